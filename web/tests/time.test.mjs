@@ -34,7 +34,8 @@ async function past(page) {
   await page.locator(".console .history li", { hasText: "eggs" }).last().locator("button").first().click();
   await page.getByRole("tab", { name: "Versions" }).click();
   await page.locator(".sheet-about", { hasText: "cart" }).waitFor();
-  const versions = await page.locator(".sheet-words").textContent();
+  // A jump shows the newest events first, and those of the first write a moment later.
+  const versions = await page.locator(".sheet-words", { hasText: "milk" }).textContent();
   await page.getByRole("tab", { name: "History" }).click();
   const operations = await page.locator(".intervals .interval").evaluateAll((all) => all.map((one) => one.getAttribute("aria-label") ?? one.textContent));
   await page.keyboard.press("Escape");
@@ -44,9 +45,6 @@ async function past(page) {
   await page.locator("h1").click();
   return { versions, operations, story };
 }
-
-/** The first suspicion about B: a jump shows the newest events first, and the others a moment later. */
-const earlyEvents = (page) => page.locator(".story li", { hasText: "suspects" }).last();
 
 /** A run in which B crashed, was written past, and time stands still. */
 async function crashAndStop(page) {
@@ -258,8 +256,8 @@ describe("a shared run", () => {
       await command(page, "split B");
       await page.locator("#command-line").blur();
       await speedUp(page, "10×");
-      await page.waitForFunction((seconds) => Number.parseFloat(document.querySelector(".now b").title) > seconds, 10);
-      // A jump shows the newest 4,096 events, and time goes on while the page is slow.
+      await page.waitForFunction((seconds) => Number.parseFloat(document.querySelector(".now b").title) > seconds, 20);
+      // Time goes on while the page is slow.
       await page.keyboard.press("[");
       await command(page, "heal");
       await command(page, "put cart eggs");
@@ -273,14 +271,12 @@ describe("a shared run", () => {
       address = await share(page);
       await pressAndMove(page, "Home");
       await pressAndMove(page, "End");
-      await earlyEvents(page).waitFor();
       assert.deepEqual(await past(page), seen, "after a jump there and back");
     });
     await onPage(
       DESK,
       async (page) => {
         await page.locator(".remark", { hasText: "the same hash" }).waitFor();
-        await earlyEvents(page).waitFor();
         const again = await past(page);
         // The newest line is the first; the founding of the cluster may stand below what the author saw.
         assert.ok(again.story.startsWith(seen.story), again.story);
