@@ -225,7 +225,9 @@ impl<S: Storage> Node<S> {
         match verdict {
             LifeVerdict::Stale { boot } if !self.start.config.has_bug(PlantedBug::TrustOldCopy) => {
                 let is_renewed = self.trial.is_renewed;
-                let former = self.former.filter(|_| is_renewed);
+                // Such a store has forgotten no promise, so it keeps the vote of the actor that the layout names.
+                let named = self.layout().last_store(&self.start.node).filter(|store| *store == actor);
+                let former = named.or(self.former).filter(|_| is_renewed);
                 let reason = alloc::format!("{from} remembers a later life of this store");
                 self.begin_life(boot, !is_renewed, former, &reason);
             }

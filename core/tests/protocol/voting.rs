@@ -9,7 +9,7 @@ use crate::nodes::{Nodes, SECONDS, name_of};
 use quorate_core::config::Config;
 use quorate_core::id::{NodeId, Token};
 use quorate_core::layout::{Ballot, Change, Decision, Farewell, Verdict};
-use quorate_core::message::{Envelope, Message, NodeMessage};
+use quorate_core::message::{Envelope, LifeVerdict, Message, NodeMessage};
 use quorate_core::node::{Input, Wish};
 use quorate_core::storage::MemoryStore;
 
@@ -91,6 +91,30 @@ fn a_store_that_was_excluded_and_came_back_votes_as_the_one_it_was_too() {
     assert_eq!(voters(&nodes, "D"), ["A", "D"], "the others have another name by now");
     nodes.run(SECONDS(10));
     assert_eq!(voters(&nodes, "D"), ["A", "B", "C", "D", "E"]);
+}
+
+/// A member that hears of two actors of one store in the wrong order calls the newer one an old copy.
+#[test]
+fn a_store_that_came_back_keeps_its_vote_when_it_must_take_yet_another_actor() {
+    let mut nodes = five_of_which_forgot(&[]);
+    let store = nodes.nodes.remove("E").expect("it runs").into_storage();
+    wish(&mut nodes, "D", Wish::Force { changes: remove("E") });
+    nodes.run(SECONDS(1));
+    nodes.begin_with("E", &["D"], Config::default(), store);
+    let called_old = nodes.flying.iter().find_map(|(_, from, envelope)| match envelope.message {
+        Message::Node(NodeMessage::Life { nonce, .. }) if *from == name_of("E") => Some((nonce, envelope.clone())),
+        _ => None,
+    });
+    let (nonce, mut envelope) = called_old.expect("a store asks about its life at its start");
+    nodes.run(SECONDS(10));
+    assert_eq!(voters(&nodes, "D"), ["A", "B", "C", "D", "E"], "it is back");
+    nodes.nodes.retain(|name, _| name != "A" && name != "B");
+    let (actor, verdict) = (nodes.nodes["E"].actor(), LifeVerdict::Stale { boot: 9 });
+    envelope.message = Message::Node(NodeMessage::LifeAnswer { actor, nonce, verdict });
+    nodes.step("E", Input::Message { from: name_of("C"), envelope });
+    assert_eq!(voters(&nodes, "D"), ["C", "D"], "it has another actor");
+    nodes.run(SECONDS(10));
+    assert_eq!(voters(&nodes, "D"), ["C", "D", "E"], "its own vote made the majority");
 }
 
 #[test]
