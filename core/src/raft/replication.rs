@@ -190,7 +190,9 @@ impl Raft {
         };
         let most = if self.bugs.has(PlantedBug::CommitOlderTerm) { 1 } else { APPEND_ENTRIES_MAX };
         let entries = if may_send { next_entries(&self.log, follower.next_index, most) } else { Vec::new() };
-        if entries.is_empty() && !is_owed && (follower.told >= commit || !may_send) {
+        // While later entries wait for their commit, the commit index goes with the next entries, heartbeat or commit.
+        let tells_commit = may_send && follower.told < commit && commit == self.log.last().index;
+        if entries.is_empty() && !is_owed && !tells_commit {
             return None;
         }
         if let Flow::Stream { unanswered } = &mut follower.flow

@@ -344,6 +344,20 @@ fn an_entry_of_an_older_term_is_committed_by_one_of_the_own_term() {
 }
 
 #[test]
+fn a_commit_gets_a_message_of_its_own_only_if_no_entry_waits() {
+    let mut raft = new_leader(Planted::default());
+    raft.propose(Time::ZERO, Payload::Empty).expect("it leads");
+    raft.replicate(Time::ZERO);
+    raft.on_durable(Time::ZERO, raft.state());
+    raft.take_messages();
+    for (matched, messages) in [(2, 0), (3, 1)] {
+        let answer = Appended { term: Term(2), matched: Ok(Index(matched)), round: 0, has_room: true };
+        raft.handle(Time::ZERO, seat(2), Message::Appended(answer));
+        assert_eq!((raft.commit_index(), raft.take_messages().len()), (Index(matched), messages));
+    }
+}
+
+#[test]
 fn a_refusal_that_says_nothing_new_is_not_answered() {
     let mut raft = new_leader(Planted::default());
     raft.take_messages();
