@@ -39,8 +39,8 @@ pub enum NameError {
 macro_rules! text_name {
     ($(#[$doc:meta])* $name:ident, $what:literal, $max:expr, $allowed:literal, $accepts:expr) => {
         $(#[$doc])*
-        #[derive(Clone, Serialize, Deserialize)]
-        #[serde(try_from = "SmolStr", into = "SmolStr")]
+        #[derive(Clone, Deserialize)]
+        #[serde(try_from = "SmolStr")]
         pub struct $name {
             head: Head,
             text: SmolStr,
@@ -52,15 +52,7 @@ macro_rules! text_name {
             /// # Errors
             /// [`NameError`] says which rule was broken.
             pub fn new(text: &str) -> Result<Self, NameError> {
-                let length = text.len();
-                if length == 0 || length > $max {
-                    return Err(NameError::Length { what: $what, max: $max, length });
-                }
-                let accepts: fn(char) -> bool = $accepts;
-                match text.chars().find(|&c| !accepts(c)) {
-                    Some(found) => Err(NameError::Character { what: $what, allowed: $allowed, found }),
-                    None => Ok(Self { head: Head::of(text), text: SmolStr::new(text) }),
-                }
+                SmolStr::new(text).try_into()
             }
 
             /// The name as text.
@@ -111,13 +103,21 @@ macro_rules! text_name {
             type Error = NameError;
 
             fn try_from(text: SmolStr) -> Result<Self, NameError> {
-                Self::new(&text)
+                let length = text.len();
+                if length == 0 || length > $max {
+                    return Err(NameError::Length { what: $what, max: $max, length });
+                }
+                let accepts: fn(char) -> bool = $accepts;
+                match text.chars().find(|&c| !accepts(c)) {
+                    Some(found) => Err(NameError::Character { what: $what, allowed: $allowed, found }),
+                    None => Ok(Self { head: Head::of(&text), text }),
+                }
             }
         }
 
-        impl From<$name> for SmolStr {
-            fn from(name: $name) -> Self {
-                name.text
+        impl Serialize for $name {
+            fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+                self.text.serialize(serializer)
             }
         }
 

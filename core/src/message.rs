@@ -343,6 +343,11 @@ impl Envelope {
         wire::encode(self)
     }
 
+    /// Appends the wire form to a buffer.
+    pub fn encode_into(&self, buffer: &mut Vec<u8>) {
+        wire::append(self, buffer);
+    }
+
     /// Reads the wire form and checks its content.
     ///
     /// # Errors

@@ -85,7 +85,7 @@ pub enum ContextError {
 /// a text that is not accepted again.)
 #[must_use]
 pub fn encode(secret: &ContextSecret, key: &Key, context: &VersionVector) -> String {
-    let mut token = postcard::to_extend(context, Vec::from([FORMAT])).expect("plain data serializes into memory");
+    let mut token = crate::wire::encode(&(FORMAT, context));
     let seal = seal(secret, key, &token).finalize().into_bytes();
     token.extend(&seal[..SEAL_BYTES]);
     URL_SAFE_NO_PAD.encode(token)

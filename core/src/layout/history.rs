@@ -363,6 +363,10 @@ impl History {
         for slice in Slice::all().filter(|slice| synced & bit(*slice) != 0) {
             self.reading[place(slice)] = newest;
         }
+        if self.reading.iter().zip(&self.writing).all(|(read, written)| *read < newest || *written == newest) {
+            // No slice waits for its former owners.
+            return self.reading != before.0;
+        }
         let fenced: Vec<(u64, u64)> = self
             .needed()
             .iter()

@@ -8,6 +8,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::storage::{Batch, Space, Storage, StorageError};
+use crate::wire;
 
 /// A row and its new content; `None` removes it.
 pub(super) type Change = (Bytes, Option<Bytes>);
@@ -42,8 +43,7 @@ impl<'a, S: Storage> Draft<'a, S> {
 
     pub(super) fn put(&mut self, key: &[u8], row: &impl Serialize) {
         self.encoded.clear();
-        self.encoded =
-            postcard::to_extend(row, core::mem::take(&mut self.encoded)).expect("every row has a stored form");
+        wire::append(row, &mut self.encoded);
         let (key, row) = (keep(&mut self.room, key), keep(&mut self.room, &self.encoded));
         self.changes.insert(key, Some(row));
     }
@@ -60,7 +60,7 @@ impl<'a, S: Storage> Draft<'a, S> {
 
     /// Writes the changes, all of them or none.
     pub(super) fn write(&mut self) -> Result<(), StorageError> {
-        let mut batch = Batch::default();
+        let mut batch = Batch { changes: Vec::with_capacity(self.changes.len()), ..Batch::default() };
         for (key, row) in core::mem::take(&mut self.changes) {
             if let Some(written) = &mut self.written {
                 written.push((key.clone(), row.clone()));

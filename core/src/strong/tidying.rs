@@ -63,8 +63,8 @@ impl Map {
     }
 
     fn drop_history<S: Storage>(&mut self, draft: &mut Draft<'_, S>) -> Result<(), StorageError> {
-        // The rows of a revision show what was there before it, so those of the floor itself go too.
-        let (from, to) = (self.state.dropped, self.state.floor.next());
+        // The rows of a revision show what was there before it, so those of the floor itself go too. Revision 0 has none.
+        let (from, to) = (self.state.dropped.max(Revision(1)), self.state.floor.next());
         if from >= to {
             return Ok(());
         }

@@ -84,11 +84,10 @@ impl<S: Storage> Coordinator<'_, S> {
         let (picture, at, view) = (self.picture, self.at(), self.view);
         let answers = self.operation.round().map(|round| round.answers(view)).unwrap_or_default();
         let request = &self.operation.request;
-        let actors: Vec<_> = set.context().iter().map(|span| span.actor).collect();
-        let issuers: BTreeMap<_, _> = actors
-            .into_iter()
-            .filter_map(|actor| picture.issuers.get(&actor).map(|node| (actor, node.clone())))
-            .collect();
+        let mut issuers = BTreeMap::new();
+        for span in set.context().iter() {
+            issuers.extend(picture.issuers.get(&span.actor).map(|node| (span.actor, node.clone())));
+        }
         Success {
             context: causality::encode(&picture.secret, &request.key, seen),
             coordinator: picture.me.clone(),
@@ -123,6 +122,9 @@ impl<S: Storage> Coordinator<'_, S> {
         let (trace, layout, at) = (self.operation.request.trace, self.picture.rings.id, self.at());
         let key = &self.operation.request.key;
         self.context.effects.cause = self.operation.cause;
+        if round.is_unanimous() {
+            return;
+        }
         let merged = round.merged();
         let now = self.context.reading_time(at.slice());
         let ended = |set: &SiblingSet| {

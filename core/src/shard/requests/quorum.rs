@@ -261,6 +261,12 @@ impl Round {
         self.sets
     }
 
+    /// True if all answers are votes for the same set.
+    pub(super) fn is_unanimous(&self) -> bool {
+        self.sets.windows(2).all(|pair| pair[0].1 == pair[1].1)
+            && self.sets.iter().all(|(node, _)| self.voted.contains(node))
+    }
+
     fn place_of(&self, node: &NodeId) -> Result<usize, usize> {
         self.sets.binary_search_by(|(other, _)| other.cmp(node))
     }
