@@ -95,7 +95,7 @@ impl Btree {
     fn commit<'a>(
         &self,
         table: Table,
-        changes: impl Iterator<Item = (&'a Bytes, &'a Option<Bytes>)>,
+        changes: impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)>,
     ) -> Result<(), StorageError> {
         let mut transaction = self.database.begin_write().map_err(from_redb)?;
         transaction.set_quick_repair(true);
@@ -107,9 +107,9 @@ impl Btree {
                     let taken = u64::try_from((key.len() + row.len()).next_power_of_two()).unwrap_or(u64::MAX);
                     let less = |free: u64| Some(free.saturating_sub(taken));
                     let _ = self.reusable_bytes.fetch_update(Ordering::Relaxed, Ordering::Relaxed, less);
-                    rows.insert(&key[..], &row[..]).map(drop)
+                    rows.insert(key, row).map(drop)
                 }
-                None => rows.remove(&key[..]).map(drop),
+                None => rows.remove(key).map(drop),
             }
             .map_err(from_redb)?;
         }

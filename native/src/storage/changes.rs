@@ -7,10 +7,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::ops::Bound;
 
-use bytes::Bytes;
-
-/// A row that was set, or `None` for one that was removed.
-pub(super) type Change = Option<Bytes>;
+use super::change::Change;
 
 /// The most keys with a common head that get no node of their own. A node takes the room of a dozen keys.
 const FEW_MAX: usize = 12;
@@ -28,7 +25,7 @@ pub(super) struct Changes {
 #[derive(Debug, Default)]
 struct Node {
     /// These bytes. Their number is a multiple of [`HEAD_BYTES`], so that nodes can be put between others.
-    shared: Bytes,
+    shared: Box<[u8]>,
     by_head: BTreeMap<Head, Slot>,
 }
 
@@ -40,9 +37,9 @@ struct Head(u64, usize);
 /// The changes of all keys with one head.
 #[derive(Debug)]
 enum Slot {
-    One(Bytes, Change),
+    One(Change),
     /// In the order of their keys.
-    Few(Vec<(Bytes, Change)>),
+    Few(Vec<Change>),
     Many(Box<Node>),
 }
 
@@ -66,8 +63,8 @@ fn shared_bytes(a: &[u8], b: &[u8]) -> usize {
 
 impl Changes {
     /// Records a change, in place of an earlier one of the same key.
-    pub(super) fn set(&mut self, key: Bytes, change: Change) {
-        self.len += usize::from(self.root.set(key, change));
+    pub(super) fn set(&mut self, change: Change) {
+        self.len += usize::from(self.root.set(change));
     }
 
     /// Finds the change of a key.
@@ -75,10 +72,10 @@ impl Changes {
         let mut node = &self.root;
         loop {
             match node.by_head.get(&Head::of(key, node.shared.len()))? {
-                Slot::One(other, change) => return (other == key).then_some(change),
+                Slot::One(change) => return (change.key() == key).then_some(change),
                 Slot::Few(changes) => {
-                    let place = changes.binary_search_by(|(other, _)| other[..].cmp(key)).ok()?;
-                    return Some(&changes[place].1);
+                    let place = changes.binary_search_by(|other| other.key().cmp(key)).ok()?;
+                    return Some(&changes[place]);
                 }
                 Slot::Many(below) if key.starts_with(&below.shared) => node = below,
                 Slot::Many(_) => return None,
@@ -91,59 +88,64 @@ impl Changes {
     }
 
     /// All changes, in order.
-    pub(super) fn iter(&self) -> impl Iterator<Item = (&Bytes, &Change)> {
-        self.range(&[], None)
+    pub(super) fn to_vec(&self) -> Vec<&Change> {
+        let mut all = Vec::with_capacity(self.len);
+        self.root.list(&mut all);
+        all
     }
 
     /// The changes from `from` (included) to `to` (excluded; `None` is the end), in order.
-    pub(super) fn range<'a>(
-        &'a self,
-        from: &'a [u8],
-        to: Option<&'a [u8]>,
-    ) -> impl Iterator<Item = (&'a Bytes, &'a Change)> {
+    pub(super) fn range<'a>(&'a self, from: &'a [u8], to: Option<&'a [u8]>) -> impl Iterator<Item = &'a Change> {
         self.root.range(from, to)
     }
 }
 
 impl Node {
     /// Records a change. Returns true if the key had none.
-    fn set(&mut self, key: Bytes, change: Change) -> bool {
-        match self.by_head.entry(Head::of(&key, self.shared.len())) {
+    fn set(&mut self, change: Change) -> bool {
+        match self.by_head.entry(Head::of(change.key(), self.shared.len())) {
             Entry::Vacant(place) => {
-                place.insert(Slot::One(key, change));
+                place.insert(Slot::One(change));
                 true
             }
-            Entry::Occupied(slot) => slot.into_mut().set(key, change),
+            Entry::Occupied(slot) => slot.into_mut().set(change),
         }
     }
 
     /// A node for keys that have a head in common, in their order.
-    fn of(changes: Vec<(Bytes, Change)>) -> Self {
-        let (first, last) = (&changes[0].0, &changes[changes.len() - 1].0);
-        let mut node = Self { shared: first.slice(..shared_bytes(first, last)), by_head: BTreeMap::new() };
-        for (key, change) in changes {
-            node.set(key, change);
+    fn of(changes: Vec<Change>) -> Self {
+        let (first, last) = (changes[0].key(), changes[changes.len() - 1].key());
+        let mut node = Self { shared: first[..shared_bytes(first, last)].into(), by_head: BTreeMap::new() };
+        for change in changes {
+            node.set(change);
         }
         node
     }
 
     /// A node above this one, for a key that differs from its keys in the bytes that these have in common.
     fn part(&mut self, key: &[u8]) {
-        let shared = self.shared.slice(..shared_bytes(&self.shared, key));
+        let shared = Box::<[u8]>::from(&self.shared[..shared_bytes(&self.shared, key)]);
         let head = Head::of(&self.shared, shared.len());
         let below = std::mem::replace(self, Self { shared, by_head: BTreeMap::new() });
         self.by_head.insert(head, Slot::Many(Box::new(below)));
     }
 
-    fn range<'a>(
-        &'a self,
-        from: &'a [u8],
-        to: Option<&'a [u8]>,
-    ) -> Box<dyn Iterator<Item = (&'a Bytes, &'a Change)> + 'a> {
+    /// Appends all changes, in order. Unlike a range, it reads no key.
+    fn list<'a>(&'a self, all: &mut Vec<&'a Change>) {
+        for slot in self.by_head.values() {
+            match slot {
+                Slot::One(change) => all.push(change),
+                Slot::Few(changes) => all.extend(changes),
+                Slot::Many(node) => node.list(all),
+            }
+        }
+    }
+
+    fn range<'a>(&'a self, from: &'a [u8], to: Option<&'a [u8]>) -> Box<dyn Iterator<Item = &'a Change> + 'a> {
         let at = self.shared.len();
         // An end that differs earlier lies before all of these keys, or behind them.
         let first = match from.get(..at) {
-            Some(start) if start == self.shared => Bound::Included(Head::of(from, at)),
+            Some(start) if *start == *self.shared => Bound::Included(Head::of(from, at)),
             _ if from > &self.shared[..] => return Box::new(std::iter::empty()),
             _ => Bound::Unbounded,
         };
@@ -158,25 +160,25 @@ impl Node {
 
 impl Slot {
     /// Records a change. Returns true if the key had none.
-    fn set(&mut self, key: Bytes, change: Change) -> bool {
+    fn set(&mut self, change: Change) -> bool {
         match self {
-            Self::One(other, before) if *other == key => {
+            Self::One(before) if before.key() == change.key() => {
                 *before = change;
                 false
             }
-            Self::One(other, before) => {
-                let mut changes = vec![(std::mem::take(other), before.take()), (key, change)];
-                changes.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
+            Self::One(other) => {
+                let mut changes = vec![other.clone(), change];
+                changes.sort_unstable_by(|a, b| a.key().cmp(b.key()));
                 *self = Self::Few(changes);
                 true
             }
-            Self::Few(changes) => match changes.binary_search_by(|(other, _)| other.cmp(&key)) {
+            Self::Few(changes) => match changes.binary_search_by(|other| other.key().cmp(change.key())) {
                 Ok(place) => {
-                    changes[place].1 = change;
+                    changes[place] = change;
                     false
                 }
                 Err(place) => {
-                    changes.insert(place, (key, change));
+                    changes.insert(place, change);
                     if changes.len() > FEW_MAX {
                         *self = Self::Many(Box::new(Node::of(std::mem::take(changes))));
                     }
@@ -184,28 +186,29 @@ impl Slot {
                 }
             },
             Self::Many(node) => {
-                if !key.starts_with(&node.shared) {
-                    node.part(&key);
+                if !change.key().starts_with(&node.shared) {
+                    node.part(change.key());
                 }
-                node.set(key, change)
+                node.set(change)
             }
         }
     }
 
     /// The changes from `from` (included) to `to` (excluded), in order.
-    fn range<'a>(&'a self, from: &'a [u8], to: Option<&'a [u8]>) -> impl Iterator<Item = (&'a Bytes, &'a Change)> {
-        let (one, few, many) = match self {
-            Self::One(key, change) => (Some((key, change)), None, None),
-            Self::Few(changes) => (None, Some(changes.iter().map(|(key, change)| (key, change))), None),
-            Self::Many(node) => (None, None, Some(node.range(from, to))),
+    fn range<'a>(&'a self, from: &'a [u8], to: Option<&'a [u8]>) -> impl Iterator<Item = &'a Change> {
+        let (few, many) = match self {
+            Self::One(change) => (std::slice::from_ref(change), None),
+            Self::Few(changes) => (&changes[..], None),
+            Self::Many(node) => (&[][..], Some(node.range(from, to))),
         };
-        let is_in = move |(key, _): &(&Bytes, &Change)| key[..] >= *from && to.is_none_or(|to| key[..] < *to);
-        one.into_iter().chain(few.into_iter().flatten()).filter(is_in).chain(many.into_iter().flatten())
+        let is_in = move |change: &&Change| change.key() >= from && to.is_none_or(|to| change.key() < to);
+        few.iter().filter(is_in).chain(many.into_iter().flatten())
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use bytes::Bytes;
     use proptest::collection::vec;
     use proptest::prelude::*;
 
@@ -224,17 +227,18 @@ mod tests {
             ends in vec((key(), proptest::option::of(key())), 1..20),
         ) {
             let (mut changes, mut expected) = (Changes::default(), BTreeMap::new());
-            for (key, change) in writes {
-                changes.set(key.clone(), change.clone());
+            for (key, row) in writes {
+                let change = Change::new(&key, row.as_deref());
+                changes.set(change.clone());
                 expected.insert(key, change);
             }
             prop_assert_eq!(changes.len(), expected.len());
-            prop_assert!(changes.iter().eq(&expected));
+            prop_assert!(changes.to_vec().into_iter().eq(expected.values()));
             for (from, to) in ends {
                 prop_assert_eq!(changes.get(&from), expected.get(&from));
                 let is_in = |key: &Bytes| *key >= from && to.as_ref().is_none_or(|to| key < to);
                 let found = changes.range(&from, to.as_deref());
-                prop_assert!(found.eq(expected.iter().filter(|(key, _)| is_in(key))));
+                prop_assert!(found.eq(expected.iter().filter(|(key, _)| is_in(key)).map(|(_, change)| change)));
             }
         }
     }

@@ -23,6 +23,8 @@ const PREFIX_BYTES: usize = 12;
 /// A file grows by this many bytes at once, filled with zeros, because an fsync of new blocks costs more than one of
 /// old blocks.
 const STEP_BYTES: usize = 256 * 1_024;
+/// The size that few records exceed.
+const USUAL_RECORD_BYTES: usize = 128 * 1_024;
 
 /// The operations of a file that a journal needs.
 pub(super) trait Medium {
@@ -79,6 +81,12 @@ impl Record {
     /// The number of bytes so far.
     pub(super) fn len(&self) -> usize {
         self.0.len() - PREFIX_BYTES
+    }
+
+    /// Empties the record. It keeps the memory of a usual one.
+    pub(super) fn clear(&mut self) {
+        self.0.truncate(PREFIX_BYTES);
+        self.0.shrink_to(USUAL_RECORD_BYTES);
     }
 
     fn seal(&mut self, salt: u64, at: usize) -> io::Result<&[u8]> {

@@ -9,6 +9,7 @@ use std::thread::{self, JoinHandle};
 use bytes::Bytes;
 use quorate_core::storage::{Page, PageLimit, StorageError};
 
+use super::change::Change;
 use super::engine::Engine;
 use super::journal::{Journal, Medium, Record, Unsynced};
 use super::locked;
@@ -71,23 +72,29 @@ struct Ahead {
 }
 
 impl Ahead {
-    fn find(&self, table: Table, key: &[u8]) -> Option<Option<Bytes>> {
-        if let Some(row) = self.recent.get(table, key) {
-            return Some(Some(row.clone()));
+    /// Finds the row of a key, or its removal; `None` if only the engine knows.
+    fn find(&mut self, table: Table, key: &[u8]) -> Option<Option<Bytes>> {
+        if let Some(change) = self.recent.get(table, key) {
+            return Some(change.to_row());
         }
-        self.rows.find(table, key).or_else(|| self.merging.find(table, key)).cloned()
+        let change = self.rows.find(table, key).or_else(|| self.merging.find(table, key))?;
+        self.recent.keep(table, change);
+        Some(change.to_row())
     }
 
     fn add(&mut self, write: Write) {
         self.record.add(|bytes| postcard::to_extend(&write, bytes).expect("rows can be written"));
-        self.recent.write(&write);
-        self.rows.set(write);
+        let change = Change::new(&write.key, write.row.as_deref());
+        self.recent.write(write.table, &change);
+        self.rows.set(write.table, change);
     }
 }
 
 /// The journal, and the merge that must end before the journal can continue in its other file.
 struct Filling<M> {
     journal: Journal<M>,
+    /// The record that is written; empty between two writes. It takes turns with the pending one, so that both keep their memory.
+    record: Record,
     merging: Option<JoinHandle<()>>,
 }
 
@@ -104,9 +111,9 @@ impl<F: Folder> Journaled<F> {
             let mut rows = Rows::default();
             for mut record in records {
                 while !record.is_empty() {
-                    let (write, rest) = postcard::take_from_bytes(record)
+                    let (Write { table, key, row }, rest) = postcard::take_from_bytes(record)
                         .map_err(|error| StorageError::Corrupt(format!("a record of the journal: {error}")))?;
-                    rows.set(write);
+                    rows.set(table, Change::new(&key, row.as_deref()));
                     record = rest;
                 }
             }
@@ -115,7 +122,7 @@ impl<F: Folder> Journaled<F> {
         let sizes = Arc::<Sizes>::default();
         sizes.measure(&*engine);
         sizes.journal.store(length(&journal), Ordering::Relaxed);
-        let journal = Mutex::new(Filling { journal, merging: None });
+        let journal = Mutex::new(Filling { journal, record: Record::default(), merging: None });
         Ok(Self { engine, ahead: Arc::default(), journal, sizes, values })
     }
 
@@ -135,7 +142,7 @@ impl<F: Folder> Journaled<F> {
     /// Reads a row, or the place of a large one.
     fn read(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
         let (found, merges) = {
-            let ahead = locked(&self.ahead);
+            let mut ahead = locked(&self.ahead);
             (ahead.find(table, key), ahead.merges)
         };
         if let Some(row) = found {
@@ -146,7 +153,7 @@ impl<F: Folder> Journaled<F> {
             let mut ahead = locked(&self.ahead);
             // A write may have replaced the row meanwhile.
             if ahead.merges == merges && ahead.find(table, key).is_none() {
-                ahead.recent.keep(table, key, row);
+                ahead.recent.keep(table, &Change::new(key, Some(row)));
             }
         }
         Ok(row)
@@ -277,7 +284,7 @@ impl<F: Folder> Journaled<F> {
         if is_full && let Some(merging) = filling.merging.take() {
             merging.join().map_err(|_| StorageError::Io(MERGE_PANICKED.into()))?;
         }
-        let (mut record, merging) = {
+        let merging = {
             let mut ahead = locked(&self.ahead);
             if let Some(error) = &ahead.failure {
                 return Err(error.clone());
@@ -286,12 +293,14 @@ impl<F: Folder> Journaled<F> {
                 ahead.merging = Arc::new(std::mem::take(&mut ahead.rows));
                 ahead.merges += 1;
             }
-            (std::mem::take(&mut ahead.record), is_full.then(|| Arc::clone(&ahead.merging)))
+            std::mem::swap(&mut ahead.record, &mut filling.record);
+            is_full.then(|| Arc::clone(&ahead.merging))
         };
-        if record.len() > 0 {
+        if filling.record.len() > 0 {
             // A record names large rows only once the disk has them.
             self.values.sync()?;
-            filling.journal.append(&mut record)?;
+            filling.journal.append(&mut filling.record)?;
+            filling.record.clear();
         }
         if let Some(rows) = merging {
             // A turn makes the records durable. So the engine never has rows that a power cut could take from the

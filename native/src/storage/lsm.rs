@@ -104,8 +104,8 @@ impl Engine for Lsm {
             let mut file = self.keyspace(table).start_ingestion().map_err(from_fjall)?;
             for (key, row) in changes.of(table) {
                 match row {
-                    Some(row) => file.write(&key[..], &row[..]),
-                    None => file.write_tombstone(&key[..]),
+                    Some(row) => file.write(key, row),
+                    None => file.write_tombstone(key),
                 }
                 .map_err(from_fjall)?;
             }

@@ -3,6 +3,7 @@
 
 mod barrier;
 mod btree;
+mod change;
 mod changes;
 mod directory;
 mod disk;

@@ -6,8 +6,9 @@ use std::cmp::Ordering;
 use bytes::Bytes;
 use quorate_core::storage::{Page, PageLimit, StorageError};
 
-use super::changes::{Change, Changes};
-use super::table::{Table, Write};
+use super::change::Change;
+use super::changes::Changes;
+use super::table::Table;
 
 /// The changes of all tables.
 #[derive(Debug, Default)]
@@ -17,8 +18,8 @@ pub(super) struct Rows {
 
 impl Rows {
     /// Records a write, in place of an earlier one of the same key.
-    pub(super) fn set(&mut self, write: Write) {
-        self.tables[write.table.number()].set(write.key, write.row);
+    pub(super) fn set(&mut self, table: Table, change: Change) {
+        self.tables[table.number()].set(change);
     }
 
     /// Finds the change of a key; `None` if the key was neither set nor removed.
@@ -27,8 +28,8 @@ impl Rows {
     }
 
     /// The changes of a table, in order.
-    pub(super) fn of(&self, table: Table) -> impl Iterator<Item = (&Bytes, &Change)> {
-        self.tables[table.number()].iter()
+    pub(super) fn of(&self, table: Table) -> impl Iterator<Item = (&[u8], Option<&[u8]>)> {
+        self.tables[table.number()].to_vec().into_iter().map(|change| (change.key(), change.row()))
     }
 
     /// The number of changes of a table.
@@ -45,13 +46,13 @@ pub(super) fn first(
     from: &[u8],
     to: Option<&[u8]>,
     limit: PageLimit,
-) -> Vec<(Bytes, Change)> {
+) -> Vec<Change> {
     let [newer, older] = [newer, older].map(|rows| rows.tables[table.number()].range(from, to));
     let (mut first, mut room) = (Vec::new(), Room::new(limit));
-    for (key, row) in over(newer, older, |newer, older| newer.0.cmp(older.0)) {
-        first.push((key.clone(), row.clone()));
+    for change in over(newer, older, |newer, older| newer.key().cmp(older.key())) {
+        first.push(change.clone());
         // The first row without room is included too, because it shows that there are more.
-        if row.as_ref().is_some_and(|row| !room.takes(key, row)) {
+        if change.row().is_some_and(|row| !room.takes(change.key(), row)) {
             break;
         }
     }
@@ -60,13 +61,14 @@ pub(super) fn first(
 
 /// Merges changes with the engine's rows into a page. `read` gets each key with its row, and returns the row to show.
 pub(super) fn page(
-    changes: Vec<(Bytes, Change)>,
+    changes: Vec<Change>,
     rows: impl Iterator<Item = Result<(Bytes, Bytes), StorageError>>,
     limit: PageLimit,
     read: impl Fn(&[u8], Bytes) -> Result<Option<Bytes>, StorageError>,
 ) -> Result<Page, StorageError> {
     let rows = rows.map(|row| row.map(|(key, row)| (key, Some(row))));
-    let as_changed = over(changes.into_iter().map(Ok), rows, |change, row| match (change, row) {
+    let changes = changes.into_iter().map(|change| Ok((Bytes::copy_from_slice(change.key()), change.to_row())));
+    let as_changed = over(changes, rows, |change, row| match (change, row) {
         (Ok(change), Ok(row)) => change.0.cmp(&row.0),
         // An error comes first.
         _ => Ordering::Greater,
@@ -117,7 +119,7 @@ impl Room {
     }
 
     /// Takes the room for a row. True if it fits; the first one always does.
-    fn takes(&mut self, key: &Bytes, row: &Bytes) -> bool {
+    fn takes(&mut self, key: &[u8], row: &[u8]) -> bool {
         let bytes = u64::try_from(key.len() + row.len()).expect("a length fits 64 bits");
         let fits = self.is_empty || self.rows > 0 && bytes <= self.bytes;
         self.is_empty = false;
@@ -147,7 +149,7 @@ mod tests {
     fn rows(table: &BTreeMap<Vec<u8>, Option<&'static str>>) -> Rows {
         let mut rows = Rows::default();
         for (key, row) in table {
-            rows.set(Write { table: Table::Hints, key: key.clone().into(), row: row.map(Bytes::from) });
+            rows.set(Table::Hints, Change::new(key, row.map(str::as_bytes)));
         }
         rows
     }

@@ -3,10 +3,11 @@
 use std::fs;
 use std::path::PathBuf;
 
+use super::super::change::Change;
 use super::super::engine::Engine as _;
 use super::super::lsm::Lsm;
 use super::super::rows::Rows;
-use super::super::table::{Table, Write};
+use super::super::table::Table;
 use super::*;
 
 /// Long enough that no two share a block.
@@ -75,7 +76,7 @@ fn a_compaction_that_meets_damage_ends_the_store() {
     let engine = Lsm::open(&root.path().join("store")).expect("opens");
     let refused = (0..100).find_map(|number: u8| {
         let mut rows = Rows::default();
-        rows.set(Write { table: Table::Objects, key: vec![number].into(), row: Some(row(number).into()) });
+        rows.set(Table::Objects, Change::new(&[number], Some(row(number).as_ref())));
         engine.merge(&rows).err()
     });
     assert!(refused.is_some_and(|error| error.to_string().contains("could not be compacted")));

@@ -1,0 +1,62 @@
+//! A row in memory with its key, in one allocation of their exact size. A row as the core gives it is often a part of a
+//! larger buffer, which would stay in memory as long as the row.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+/// The bytes before the key: its length, and a byte that is 1 if a row follows the key.
+const PREFIX_BYTES: usize = 5;
+/// The size from which a row is shared with its reader. A smaller one is copied, which takes less time.
+const SHARED_BYTES: usize = 1_024;
+
+/// A key with the row that it was set to, or without one if it was removed. Clones share the bytes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Change(Arc<[u8]>);
+
+impl Change {
+    pub(super) fn new(key: &[u8], row: Option<&[u8]>) -> Self {
+        let key_bytes = u32::try_from(key.len()).expect("a key is short").to_le_bytes();
+        Self([&key_bytes[..], &[row.is_some().into()], key, row.unwrap_or_default()].concat().into())
+    }
+
+    fn key_end(&self) -> usize {
+        let key_bytes = u32::from_le_bytes(*self.0.first_chunk().expect("the prefix"));
+        PREFIX_BYTES + usize::try_from(key_bytes).expect("32 bits fit")
+    }
+
+    pub(super) fn key(&self) -> &[u8] {
+        &self.0[PREFIX_BYTES..self.key_end()]
+    }
+
+    pub(super) fn row(&self) -> Option<&[u8]> {
+        (self.0[PREFIX_BYTES - 1] == 1).then(|| &self.0[self.key_end()..])
+    }
+
+    /// The row, for a reader that keeps it.
+    pub(super) fn to_row(&self) -> Option<Bytes> {
+        self.row().map(|row| match row.len() {
+            ..SHARED_BYTES => Bytes::copy_from_slice(row),
+            _ => Bytes::from_owner(Arc::clone(&self.0)).slice(self.key_end()..),
+        })
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.0.len()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn key_and_row_come_back_and_an_empty_row_is_no_removal() {
+        for key in [&b""[..], b"\x01", &[7; 70_000][..]] {
+            for row in [None, Some(&b""[..]), Some(b"row"), Some(&[9; SHARED_BYTES])] {
+                let change = Change::new(key, row);
+                assert_eq!((change.key(), change.row(), change.to_row().as_deref()), (key, row, row));
+            }
+        }
+    }
+}
