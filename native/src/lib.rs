@@ -36,5 +36,6 @@ mod trace;
 #[cfg(any(test, fuzzing))]
 pub mod untrusted;
 mod watch;
+mod yielding;
 
 pub use client::Client;

@@ -1,6 +1,7 @@
 //! The callers that wait for replies of a shard: each for one reply, or for those to a batch. Never looks at a reply.
 
 use std::collections::{BTreeMap, HashMap};
+use std::mem::take;
 use std::time::Duration;
 
 use quorate_core::id::Token;
@@ -16,11 +17,11 @@ pub(super) type TimedReply = (Box<Reply>, Duration);
 pub(super) struct Callers {
     /// The number of the next token.
     next: u64,
-    single: HashMap<Token, oneshot::Sender<Reply>>,
+    single: HashMap<Token, oneshot::Sender<Box<Reply>>>,
     /// Batches by their first token; the tokens of a batch follow each other.
     batches: BTreeMap<u64, Batch>,
     /// Replies that are complete and not handed over yet.
-    replies: Vec<(oneshot::Sender<Reply>, Box<Reply>)>,
+    replies: Vec<(oneshot::Sender<Box<Reply>>, Box<Reply>)>,
     replies_to_batches: Vec<(oneshot::Sender<Vec<TimedReply>>, Vec<TimedReply>)>,
 }
 
@@ -33,7 +34,7 @@ struct Batch {
 
 impl Callers {
     /// Adds the caller of one request, and returns its token.
-    pub(super) fn add(&mut self, caller: oneshot::Sender<Reply>) -> Token {
+    pub(super) fn add(&mut self, caller: oneshot::Sender<Box<Reply>>) -> Token {
         let token = Token(self.next);
         self.next += 1;
         self.single.insert(token, caller);
@@ -72,14 +73,20 @@ impl Callers {
         }
     }
 
-    /// Hands the complete replies to their callers; a caller may have gone.
-    pub(super) fn hand_over(&mut self) {
-        for (caller, reply) in self.replies.drain(..) {
-            let _ = caller.send(*reply);
-        }
-        for (caller, replies) in self.replies_to_batches.drain(..) {
-            let _ = caller.send(replies);
-        }
+    /// Returns the job that hands the complete replies to their callers; `None` if there are none.
+    pub(super) fn take_replies(&mut self) -> Option<impl FnOnce() + use<>> {
+        let (single, batches) = (take(&mut self.replies), take(&mut self.replies_to_batches));
+        (!single.is_empty() || !batches.is_empty()).then_some(move || {
+            deliver(single);
+            deliver(batches);
+        })
+    }
+}
+
+/// Hands replies to their callers; a caller may have gone.
+pub(super) fn deliver<T>(replies: Vec<(oneshot::Sender<T>, T)>) {
+    for (caller, reply) in replies {
+        let _ = caller.send(reply);
     }
 }
 
@@ -103,13 +110,13 @@ mod tests {
         let later = Time::ZERO + Duration::from_secs(1);
         callers.answer(later, tokens[1], reply("b"));
         callers.answer(later, single, reply("alone"));
-        callers.hand_over();
-        assert_eq!(alone.try_recv().expect("answered"), *reply("alone"));
+        callers.take_replies().expect("a complete reply")();
+        assert_eq!(alone.try_recv().expect("answered"), reply("alone"));
         assert!(together.try_recv().is_err(), "one reply is missing");
         // A second reply to one request changes nothing.
         callers.answer(later, tokens[1], reply("c"));
         callers.answer(later, tokens[0], reply("a"));
-        callers.hand_over();
+        callers.take_replies().expect("a complete reply")();
         let took = Duration::from_secs(1);
         assert_eq!(together.try_recv().expect("answered"), [(reply("a"), took), (reply("b"), took)]);
     }

@@ -52,7 +52,7 @@ pub(super) enum ShardInput {
     /// Messages that a peer sent together; `room` is held for their bytes.
     Messages { from: NodeId, envelopes: Vec<Envelope>, room: OwnedSemaphorePermit },
     /// The request of a client; the sender takes the reply.
-    Request { request: Request, reply: oneshot::Sender<Reply> },
+    Request { request: Request, reply: oneshot::Sender<Box<Reply>> },
     /// Requests of a client that go on at the same time; the sender takes all replies, in the same order.
     Batch { requests: Vec<Request>, replies: oneshot::Sender<Vec<TimedReply>> },
     /// The request of a client for a page of keys; the sender takes the page.

@@ -3,9 +3,8 @@
 
 use std::io;
 use std::pin::pin;
-use std::sync::Arc;
-use std::task::{Context, Poll, Wake, Waker};
-use std::thread::{self, Thread};
+use std::task::{Context, Poll, Waker};
+use std::thread;
 use std::time::Instant;
 
 use quorate_core::storage::Seq;
@@ -16,8 +15,10 @@ use super::clock::Clock;
 use super::fatal::die;
 use super::pulse::Pulse;
 use super::syncer::Syncer;
+use super::wake;
 use crate::config::Durability;
 use crate::storage::Store;
+use crate::yielding::yield_if_quick;
 
 /// Inputs taken at once: one fsync serves them all.
 const TURN_MAX: usize = 512;
@@ -111,12 +112,13 @@ impl<M: Machine> Driver<M> {
 
     fn run(mut self, mut inputs: mpsc::Receiver<M::Input>) {
         let mut waiting = Vec::with_capacity(TURN_MAX);
-        let waker = Waker::from(Arc::new(Unpark(thread::current())));
+        let waker = wake::after_ready_tasks();
         loop {
             let now = self.now();
             self.pulse.begin(now);
             self.turn(&mut waiting);
             self.pulse.end();
+            yield_if_quick();
             let until = self.wake.map(|at| self.clock.instant(at));
             if !self.wait(&waker, &mut inputs, &mut waiting, until) {
                 return;
@@ -186,18 +188,5 @@ impl<M: Machine> Driver<M> {
                 Some(left) => thread::park_timeout(left),
             }
         }
-    }
-}
-
-/// Wakes a thread that sleeps.
-struct Unpark(Thread);
-
-impl Wake for Unpark {
-    fn wake(self: Arc<Self>) {
-        self.0.unpark();
-    }
-
-    fn wake_by_ref(self: &Arc<Self>) {
-        self.0.unpark();
     }
 }

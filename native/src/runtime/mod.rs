@@ -15,6 +15,7 @@ mod pulse;
 mod shard;
 mod strong;
 mod syncer;
+mod wake;
 mod witness;
 
 use std::io;
@@ -166,11 +167,12 @@ impl Runtime {
         let mut pulses = Vec::new();
         for (index, inputs) in (0_u32..).zip(shard_inputs) {
             let shard = Shard::start(clock.now(), shard_start(settings, &node, index), store.clone())?;
-            let machine = ShardMachine::new(shard, clock, Outbox::new(peers.clone()), control.clone(), witness.clone());
+            let machine =
+                ShardMachine::new(shard, clock, Outbox::relayed(peers.clone()), control.clone(), witness.clone());
             pulses.extend(machine::spawn(format!("shard-{index}"), clock, store.clone(), machine, inputs)?);
         }
         let machine = Strong::start(clock.now(), strong_start(settings, &node), store.clone(), strong_rng)?;
-        let machine = StrongMachine::new(machine, Outbox::new(peers.clone()), control.clone(), witness.clone());
+        let machine = StrongMachine::new(machine, Outbox::relayed(peers.clone()), control.clone(), witness.clone());
         pulses.extend(machine::spawn("strong".into(), clock, store.clone(), machine, strong_inputs)?);
         let (leaves, left) = oneshot::channel();
         let (events, _) = broadcast::channel(EVENTS_WAITING_MAX);
@@ -206,7 +208,7 @@ impl Runtime {
         let shard = &self.shards[shard_of(slice, self.shards.len())];
         let (reply, answered) = oneshot::channel();
         shard.try_send(ShardInput::Request { request, reply }).map_err(|_| RequestError::Overloaded)?;
-        answered.await.unwrap_or_else(|_| Err(stopping()))
+        answered.await.map_or_else(|_| Err(stopping()), |reply| *reply)
     }
 
     /// Carries out requests of one client at the same time. Returns the replies in the order of the requests, each with

@@ -136,7 +136,6 @@ impl Machine for ShardMachine {
     }
 
     fn hand_over(&mut self) {
-        self.outbox.hand_over();
-        self.callers.hand_over();
+        self.outbox.hand_over_with(self.callers.take_replies());
     }
 }

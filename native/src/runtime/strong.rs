@@ -10,6 +10,7 @@ use quorate_core::time::Time;
 use quorate_core::transaction::StrongReply;
 use tokio::sync::{mpsc, oneshot};
 
+use super::callers::deliver;
 use super::fatal::die;
 use super::input::{ControlInput, StrongInput};
 use super::machine::{Due, Machine};
@@ -25,7 +26,7 @@ pub(super) struct StrongMachine {
     callers: HashMap<Token, oneshot::Sender<StrongReply>>,
     next_token: u64,
     /// Replies that are not handed over yet.
-    replies: Vec<(oneshot::Sender<StrongReply>, Box<StrongReply>)>,
+    replies: Vec<(oneshot::Sender<StrongReply>, StrongReply)>,
     /// Told once another node may lead.
     stopping: Option<oneshot::Sender<()>>,
     log: trace::Data,
@@ -49,7 +50,7 @@ impl StrongMachine {
             match output {
                 Output::Send { to, envelope } => self.outbox.add(to, &envelope),
                 Output::Reply { token, reply } => {
-                    self.replies.extend(self.callers.remove(&token).map(|caller| (caller, reply)));
+                    self.replies.extend(self.callers.remove(&token).map(|caller| (caller, *reply)));
                 }
                 Output::Sync { upto } => due.sync = Some(upto),
                 Output::Wake { at } => due.wake = Some(at),
@@ -121,10 +122,7 @@ impl Machine for StrongMachine {
     }
 
     fn hand_over(&mut self) {
-        self.outbox.hand_over();
-        for (caller, reply) in self.replies.drain(..) {
-            // The caller may have gone.
-            let _ = caller.send(*reply);
-        }
+        let replies = std::mem::take(&mut self.replies);
+        self.outbox.hand_over_with((!replies.is_empty()).then_some(move || deliver(replies)));
     }
 }

@@ -13,6 +13,7 @@ use super::clock::Clock;
 use super::fatal::die;
 use super::pulse::Pulse;
 use crate::storage::Store;
+use crate::yielding::yield_if_quick;
 
 /// Batches to be made durable, and the thread that waits for them.
 type Ask = (Seq, Thread);
@@ -64,6 +65,8 @@ impl Syncer {
 
 fn run(asked: &Receiver<Ask>, clock: Clock, store: &Store, durable: &AtomicU64, pulse: &Pulse) {
     while let Ok(first) = asked.recv() {
+        // The machine may have more to write for this fsync.
+        yield_if_quick();
         let (upto, machine) = asked.try_iter().last().unwrap_or(first);
         pulse.begin(clock.now());
         if let Err(error) = store.settle() {

@@ -1,0 +1,121 @@
+//! Wake-ups between a machine's thread and the threads of connections. A woken thread often takes the processor from its
+//! waker. If each request woke the other side, that side would run once for each request. So both sides finish their
+//! work first, and wake once.
+
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::task::{Poll, Wake, Waker};
+use std::thread::{self, Thread};
+
+use tokio::runtime::Handle;
+use tokio::sync::mpsc;
+
+/// Jobs that wait for a [`Relay`]; beyond, the machine waits.
+const JOBS_MAX: usize = 64;
+
+/// Returns a waker of the calling thread. If a task uses it, the tasks that are ready run first: they bring more inputs.
+pub(super) fn after_ready_tasks() -> Waker {
+    Waker::from(Arc::new(Unpark(thread::current())))
+}
+
+struct Unpark(Thread);
+
+impl Wake for Unpark {
+    fn wake(self: Arc<Self>) {
+        if tokio::task::try_id().is_none() {
+            return self.0.unpark();
+        }
+        Handle::current().spawn(async move {
+            // A new task runs next, before those that are ready.
+            requeue().await;
+            self.0.unpark();
+        });
+    }
+}
+
+/// Puts the task behind those that are ready. Unlike `yield_now`, it costs no system call.
+async fn requeue() {
+    let mut has_waited = false;
+    poll_fn(|context| {
+        if std::mem::replace(&mut has_waited, true) {
+            return Poll::Ready(());
+        }
+        context.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
+}
+
+/// A task that runs a machine's jobs on a thread of connections, in order. There a job wakes other tasks without a system call.
+pub(super) struct Relay(mpsc::Sender<Box<dyn FnOnce() + Send>>);
+
+impl Relay {
+    /// Starts the task, which ends with this value. Must be called inside a tokio runtime.
+    pub(super) fn start() -> Self {
+        let (sender, mut jobs) = mpsc::channel(JOBS_MAX);
+        let relay = Self(sender);
+        tokio::spawn(async move {
+            while let Some(job) = jobs.recv().await {
+                job();
+            }
+        });
+        relay
+    }
+
+    /// Queues a job, which must not block. Must be called outside the runtime.
+    pub(super) fn run(&self, job: impl FnOnce() + Send + 'static) {
+        // Without the runtime no connection is left to wait for the job.
+        let _ = self.0.blocking_send(Box::new(job));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::{Duration, Instant};
+
+    use super::*;
+
+    const PATIENCE: Duration = Duration::from_secs(20);
+
+    fn runtime(workers: usize) -> tokio::runtime::Runtime {
+        tokio::runtime::Builder::new_multi_thread().worker_threads(workers).build().expect("a runtime")
+    }
+
+    fn assert_woken() {
+        let begun = Instant::now();
+        thread::park_timeout(PATIENCE);
+        assert!(begun.elapsed() < PATIENCE, "the thread is not woken");
+    }
+
+    #[test]
+    fn a_thread_wakes_a_machine_without_a_runtime() {
+        let waker = after_ready_tasks();
+        thread::spawn(move || waker.wake());
+        assert_woken();
+    }
+
+    #[test]
+    fn a_task_wakes_a_machine_though_the_runtime_is_never_idle() {
+        let (runtime, waker) = (runtime(1), after_ready_tasks());
+        runtime.spawn(async move {
+            waker.wake();
+            loop {
+                requeue().await;
+            }
+        });
+        assert_woken();
+    }
+
+    #[test]
+    fn jobs_keep_their_order_beyond_the_length_of_the_queue() {
+        let runtime = runtime(4);
+        let relay = runtime.block_on(async { Relay::start() });
+        let (done, order) = std::sync::mpsc::channel();
+        for number in 0..10 * JOBS_MAX {
+            let done = done.clone();
+            relay.run(move || done.send(number).expect("the test waits"));
+        }
+        drop(done);
+        assert!(order.iter().eq(0..10 * JOBS_MAX));
+    }
+}
