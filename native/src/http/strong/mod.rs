@@ -99,7 +99,7 @@ impl App {
         check_key(&head.extensions, key)?;
         let strong_key = deed.key().clone();
         let conditions = conditions::of_headers(&head.headers, &strong_key)?;
-        let otherwise = vec![Deed::Get(strong_key.clone())];
+        let otherwise = if conditions.is_empty() { Vec::new() } else { vec![Deed::Get(strong_key.clone())] };
         let transaction = Transaction { conditions, then: vec![deed], otherwise };
         let (outcome, clock_ms) = self.transact(transaction, head, query).await?;
         match <[Done; 1]>::try_from(outcome.results) {
