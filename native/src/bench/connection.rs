@@ -23,6 +23,8 @@ use crate::client::{Answer, Refusal, TryError};
 pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(20);
 /// How long a key may refuse to be written before the measuring.
 const PREPARE_PATIENCE: Duration = Duration::from_secs(5);
+/// The text that fills a value up to its size.
+const FILLER: &str = "abcdefghijklmnopqrstuvwxyz";
 
 /// The values that are written.
 #[derive(Clone, Copy, Debug, Default)]
@@ -82,10 +84,8 @@ impl Shared {
     fn text(&self) -> String {
         let number = self.written.fetch_add(1, Ordering::Relaxed);
         let mut text = format!("{number:016x}").chars().rev().collect::<String>();
+        text.push_str(&FILLER.repeat(self.values.bytes.div_ceil(FILLER.len())));
         text.truncate(self.values.bytes);
-        let filler = "abcdefghijklmnopqrstuvwxyz".bytes().cycle().map(char::from);
-        let missing = self.values.bytes - text.len();
-        text.extend(filler.take(missing));
         text
     }
 }
