@@ -33,6 +33,7 @@ pub(crate) fn server(workspace: &Workspace, progress: &mut Progress) -> Result<P
                 fs::remove_dir_all(&counts).with_context(|| format!("cannot empty {}", counts.display()))?;
             }
             bench::exercise(workspace, progress, &counting)?;
+            simulate(&counting)?;
             let mut merge = Command::new(tools::profdata()?);
             command::run(merge.arg("merge").arg("--output").arg(&profile).arg(&counts))
         })?;
@@ -40,6 +41,14 @@ pub(crate) fn server(workspace: &Workspace, progress: &mut Progress) -> Result<P
     progress.part("server, as users get it", |_| {
         build(workspace, &directory, &page, &format!("-Cprofile-use={}", profile.display()))
     })
+}
+
+/// Runs a few seeds of the simulated world. Without counts, its code would be optimised for size.
+fn simulate(binary: &Path) -> Result<()> {
+    for swarm in [None, Some("--strong")] {
+        command::output(Command::new(binary).args(["sim", "--seed=1", "--seeds=6", "--threads=1"]).args(swarm))?;
+    }
+    Ok(())
 }
 
 /// Builds the server with these flags for the compiler. Naming the target keeps them from build scripts.
