@@ -18,6 +18,8 @@ use crate::time::Time;
 const MOVE_AFTER: Duration = Duration::from_secs(300);
 /// The interval at which a seat without a leader looks for one.
 const SEARCH_INTERVAL: Duration = Duration::from_secs(1);
+/// The time for which a seat is offered. A store never takes an offer twice, so one that has lost the seat needs another.
+const OFFERED_FOR: Duration = Duration::from_secs(5);
 /// Entries that a learner may lack when it gets a vote.
 const BEHIND_MAX: u64 = 1_000;
 
@@ -28,6 +30,8 @@ pub(super) struct Seating {
     dead_since: SortedMap<NodeId, Time>,
     /// Seats whose stores have forgotten them.
     lost: SortedSet<SeatId>,
+    /// The time since which the store of each new seat says that it does not have it.
+    untaken_since: SortedMap<SeatId, Time>,
     /// The last time at which the leader named itself, or a seat without a leader looked for one.
     told_at: Option<Time>,
 }
@@ -41,6 +45,19 @@ impl Seating {
     /// Notes that the store of a seat has it.
     pub(super) fn found(&mut self, seat: SeatId) {
         self.lost.remove(&seat);
+        self.untaken_since.remove(&seat);
+    }
+
+    /// Notes that the store of a new seat does not have it. True if the seat has been offered for long enough.
+    fn note_untaken(&mut self, now: Time, seat: SeatId) -> bool {
+        now.since(*self.untaken_since.entry(seat).or_insert(now)) >= OFFERED_FOR
+    }
+
+    /// Drops the notes about seats that the group no longer has.
+    fn keep_only(&mut self, seats: &Seats) {
+        let exists = |id: &SeatId| seats.node(*id).is_some();
+        self.lost = self.lost.iter().copied().filter(exists).collect();
+        self.untaken_since.retain(|id, _| exists(id));
     }
 
     /// True once in each interval.
@@ -68,7 +85,9 @@ impl<S: Storage> Strong<S> {
         let leads = self.leads();
         let Some(seat) = self.seat.as_ref().filter(|seat| leads && seat.group == group) else { return };
         let has_anything = seat.raft.match_index(id).is_some_and(|index| index > Index(0));
-        if has_anything || seat.raft.log().seats().may_vote(id) {
+        let seats = seat.raft.log().seats();
+        self.seating.keep_only(seats);
+        if has_anything || seats.may_vote(id) || self.seating.note_untaken(self.effects.now, id) {
             self.seating.lost.insert(id);
         } else {
             self.offer(id);

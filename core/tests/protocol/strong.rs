@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use quorate_core::sim::{Action, DiskFate, LayoutChange, Setting, StrongOperation, World};
-use quorate_core::time::Time;
-use quorate_core::view::{OutcomeView, SeatRole};
+use quorate_core::sim::{Action, DiskFate, DiskFault, LayoutChange, Setting, StrongOperation, World};
+use quorate_core::view::{OutcomeView, SeatRole, SeatView};
 use quorate_protocol::node;
 
 /// Asks a node until it succeeds, for a minute at most.
@@ -21,6 +20,20 @@ fn insist(world: &mut World, at: &str, operation: &StrongOperation) -> OutcomeVi
         }
         assert!(world.now() < end, "{at} does not answer {operation:?}");
     }
+}
+
+/// Runs the world until a node's seat is as wanted, for a minute at most.
+#[track_caller]
+fn wait_for_seat(world: &mut World, of: &str, is_wanted: fn(Option<&SeatView>) -> bool) {
+    let end = world.now() + Duration::from_secs(60);
+    while !is_wanted(world.view().strong.expect("this world has strong keys").seat(&node(of))) {
+        assert!(world.now() < end, "the seat of {of} stays as it is: {:?}", world.view().strong);
+        world.run_until(world.now() + Duration::from_millis(10));
+    }
+}
+
+fn has_vote(seat: Option<&SeatView>) -> bool {
+    seat.is_some_and(|seat| seat.role != SeatRole::Learner && seat.applied == seat.last)
 }
 
 /// Three nodes are cut off before they hear that the strong keys are open, and an operator there gives up all others. These
@@ -59,14 +72,7 @@ fn a_leader_without_the_log_that_a_majority_lacks_sends_it_a_copy() {
     world.apply(&Action::Partition { groups: [[node("C")].into()].into() });
     assert_eq!(insist(&mut world, "A", &put(20)), OutcomeView::Written);
     world.apply(&Action::Layout { node: node("A"), change: LayoutChange::Leave });
-    let has_vote = |world: &World| {
-        let group = world.view().strong.expect("this world has strong keys");
-        group.seat(&node("D")).is_some_and(|seat| seat.role != SeatRole::Learner && seat.applied == seat.last)
-    };
-    while !has_vote(&world) {
-        assert!(world.now() < Time::from_ms(120_000), "D gets no vote: {:?}", world.view().strong);
-        world.run_until(world.now() + Duration::from_millis(10));
-    }
+    wait_for_seat(&mut world, "D", has_vote);
     world.apply(&Action::Crash { node: node("B"), disk: DiskFate::Kept });
     world.apply(&Action::Heal);
     assert_eq!(insist(&mut world, "D", &put(21)), OutcomeView::Written);
@@ -74,4 +80,26 @@ fn a_leader_without_the_log_that_a_majority_lacks_sends_it_a_copy() {
         insist(&mut world, "C", &StrongOperation::Get { key: "key".into() }),
         OutcomeView::Found(vec!["21".into()])
     );
+}
+
+/// D turns out to be an old copy before the leader has heard that it took its seat. It never takes the same offer again.
+#[test]
+fn a_store_that_loses_its_seat_before_its_first_entry_gets_another_one() {
+    let mut world = World::new(&Setting { nodes: 4, strong: true, unsparing: true, ..Setting::default() });
+    wait_for_seat(&mut world, "C", has_vote);
+    let (from, to) = (node("D"), node("A"));
+    world.apply(&Action::Link { from, to, cut: true, loss_per_million: 0, latency: Duration::ZERO });
+    world.apply(&Action::Layout { node: node("C"), change: LayoutChange::Leave });
+    wait_for_seat(&mut world, "D", |seat| seat.is_some());
+    world.run_until(world.now() + Duration::from_millis(100));
+    world.apply(&Action::Disk { node: node("D"), fault: DiskFault::Copied });
+    for disk in [DiskFate::Kept, DiskFate::RolledBack] {
+        world.apply(&Action::Crash { node: node("D"), disk });
+        world.apply(&Action::Restart { node: node("D") });
+        world.run_until(world.now() + Duration::from_millis(500));
+    }
+    wait_for_seat(&mut world, "D", |seat| seat.is_none());
+    world.apply(&Action::Heal);
+    wait_for_seat(&mut world, "D", has_vote);
+    assert_eq!(world.conclude().violations, []);
 }
