@@ -71,9 +71,18 @@ pub(super) struct Trial {
     tick_due: Time,
     /// The batch that raises the tick; others are told once it is durable.
     ticking: Option<Seq>,
-    /// True if this process has taken its actor itself, after its store was confirmed. No old copy can have that actor. If
-    /// others call it old, they remember more starts of an earlier store.
-    is_renewed: bool,
+    origin: ActorOrigin,
+}
+
+/// The way in which this process got its actor. It decides what a verdict of `Stale` proves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ActorOrigin {
+    /// The actor may be that of an old copy.
+    Unproven,
+    /// The process minted it after its store was confirmed. Members that call it old remember more starts of an earlier store.
+    Returned,
+    /// The process minted it and gave up all earlier promises. Only a clone, with a greater boot, can have made others since.
+    Reborn,
 }
 
 impl Trial {
@@ -81,7 +90,16 @@ impl Trial {
     pub(super) fn new(sure: bool, now: Time) -> Self {
         let answered = SortedSet::new();
         let (until, tick_due) = (now + PATIENCE, now + TICK_INTERVAL);
-        Self { sure, answered, told: false, until, due: Some(now), tick_due, ticking: None, is_renewed: false }
+        Self {
+            sure,
+            answered,
+            told: false,
+            until,
+            due: Some(now),
+            tick_due,
+            ticking: None,
+            origin: ActorOrigin::Unproven,
+        }
     }
 
     pub(super) const fn is_sure(&self) -> bool {
@@ -224,12 +242,17 @@ impl<S: Storage> Node<S> {
         }
         match verdict {
             LifeVerdict::Stale { boot } if !self.start.config.has_bug(PlantedBug::TrustOldCopy) => {
-                let is_renewed = self.trial.is_renewed;
-                // Such a store has forgotten no promise, so it keeps the vote of the actor that the layout names.
+                let forgot = match self.trial.origin {
+                    ActorOrigin::Unproven => true,
+                    ActorOrigin::Returned => false,
+                    // Otherwise the member has heard of two actors in the wrong order.
+                    ActorOrigin::Reborn => boot > self.boot,
+                };
+                // A store that has forgotten no promise keeps the vote of the actor that the layout names.
                 let named = self.layout().last_store(&self.start.node).filter(|store| *store == actor);
-                let former = named.or(self.former).filter(|_| is_renewed);
+                let former = named.or(self.former).filter(|_| !forgot);
                 let reason = alloc::format!("{from} remembers a later life of this store");
-                self.begin_life(boot, !is_renewed, former, &reason);
+                self.begin_life(boot, forgot, former, &reason);
             }
             LifeVerdict::Stale { .. } | LifeVerdict::Confirmed => {
                 self.trial.answered.insert(from.clone());
@@ -249,7 +272,7 @@ impl<S: Storage> Node<S> {
     /// Comes back as a new store after the other members have stopped counting on this one. Its data is still there.
     /// The old actor is remembered as `former`: if a revert makes it an owner again, it still has its vote.
     pub(super) fn return_as_another(&mut self, reason: &str) {
-        self.trial.is_renewed = self.trial.sure;
+        self.trial.origin = if self.trial.sure { ActorOrigin::Returned } else { ActorOrigin::Unproven };
         self.begin_life(self.boot, false, Some(self.actor()), reason);
     }
 
@@ -258,6 +281,9 @@ impl<S: Storage> Node<S> {
     fn begin_life(&mut self, boot: u64, forgot: bool, former: Option<ActorId>, reason: &str) {
         self.mint_actor(boot.max(self.boot).saturating_add(1), forgot, former, reason);
         self.trial.sure = true;
+        if forgot {
+            self.trial.origin = ActorOrigin::Reborn;
+        }
         self.show_anew();
     }
 

@@ -93,28 +93,52 @@ fn a_store_that_was_excluded_and_came_back_votes_as_the_one_it_was_too() {
     assert_eq!(voters(&nodes, "D"), ["A", "B", "C", "D", "E"]);
 }
 
+/// Excludes E, and starts it with its store. Returns a function by which C tells that process that it is an old copy.
+fn exclude_and_restart(nodes: &mut Nodes) -> impl Fn(&mut Nodes, u64) + use<> {
+    let store = nodes.nodes.remove("E").expect("it runs").into_storage();
+    wish(nodes, "D", Wish::Force { changes: remove("E") });
+    nodes.run(SECONDS(1));
+    nodes.begin_with("E", &["D"], Config::default(), store);
+    let asked = nodes.flying.iter().rev().find_map(|(_, from, envelope)| match envelope.message {
+        Message::Node(NodeMessage::Life { nonce, .. }) if *from == name_of("E") => Some((nonce, envelope.clone())),
+        _ => None,
+    });
+    let (nonce, envelope) = asked.expect("a store asks about its life at its start");
+    move |nodes, boot| {
+        let (actor, verdict) = (nodes.nodes["E"].actor(), LifeVerdict::Stale { boot });
+        let message = Message::Node(NodeMessage::LifeAnswer { actor, nonce, verdict });
+        nodes.step("E", Input::Message { from: name_of("C"), envelope: Envelope { message, ..envelope.clone() } });
+    }
+}
+
+/// The voters among C, D and E, some time after A and B have stopped and E was called an old copy.
+fn voters_after_verdict(nodes: &mut Nodes, call_old: impl Fn(&mut Nodes, u64), boot: u64) -> Vec<String> {
+    nodes.run(SECONDS(10));
+    assert_eq!(voters(nodes, "D"), ["A", "B", "C", "D", "E"], "it is back");
+    nodes.nodes.retain(|name, _| name != "A" && name != "B");
+    call_old(nodes, boot);
+    assert_eq!(voters(nodes, "D"), ["C", "D"], "it has another actor");
+    nodes.run(SECONDS(10));
+    voters(nodes, "D")
+}
+
 /// A member that hears of two actors of one store in the wrong order calls the newer one an old copy.
 #[test]
 fn a_store_that_came_back_keeps_its_vote_when_it_must_take_yet_another_actor() {
     let mut nodes = five_of_which_forgot(&[]);
-    let store = nodes.nodes.remove("E").expect("it runs").into_storage();
-    wish(&mut nodes, "D", Wish::Force { changes: remove("E") });
-    nodes.run(SECONDS(1));
-    nodes.begin_with("E", &["D"], Config::default(), store);
-    let called_old = nodes.flying.iter().find_map(|(_, from, envelope)| match envelope.message {
-        Message::Node(NodeMessage::Life { nonce, .. }) if *from == name_of("E") => Some((nonce, envelope.clone())),
-        _ => None,
-    });
-    let (nonce, mut envelope) = called_old.expect("a store asks about its life at its start");
-    nodes.run(SECONDS(10));
-    assert_eq!(voters(&nodes, "D"), ["A", "B", "C", "D", "E"], "it is back");
-    nodes.nodes.retain(|name, _| name != "A" && name != "B");
-    let (actor, verdict) = (nodes.nodes["E"].actor(), LifeVerdict::Stale { boot: 9 });
-    envelope.message = Message::Node(NodeMessage::LifeAnswer { actor, nonce, verdict });
-    nodes.step("E", Input::Message { from: name_of("C"), envelope });
-    assert_eq!(voters(&nodes, "D"), ["C", "D"], "it has another actor");
-    nodes.run(SECONDS(10));
-    assert_eq!(voters(&nodes, "D"), ["C", "D", "E"], "its own vote made the majority");
+    let call_old = exclude_and_restart(&mut nodes);
+    assert_eq!(voters_after_verdict(&mut nodes, call_old, 9), ["C", "D", "E"], "its own vote made the majority");
+}
+
+#[test]
+fn an_old_copy_loses_its_new_vote_only_to_a_clone() {
+    for (reason, boot, expected) in [("the wrong order", 10, &["C", "D", "E"][..]), ("a clone", 11, &["C", "D"])] {
+        let mut nodes = five_of_which_forgot(&[]);
+        let call_old = exclude_and_restart(&mut nodes);
+        // Its new actor has boot 10.
+        call_old(&mut nodes, 9);
+        assert_eq!(voters_after_verdict(&mut nodes, call_old, boot), expected, "{reason}");
+    }
 }
 
 #[test]
