@@ -141,7 +141,7 @@ impl<S: Storage> Strong<S> {
                 (nodes[0].clone(), Group { id, first, is_open: false, heir_of: open })
             }
             None => {
-                let reason = "none of these nodes has a copy. Name the nodes that have one, or begin without any key";
+                let reason = "none of these nodes has a copy. Name the nodes that have one, or add `--empty` to begin without any key";
                 self.founding = None;
                 return self.finish(number, refused(reason.into()));
             }

@@ -8,6 +8,10 @@ use crate::level::Level;
 use crate::storage::Storage;
 use crate::transaction::StrongError;
 
+/// The advice for a founding that has not ended within a request's time-out.
+const CURE: &str = "try again in a moment. It takes a majority of the owners: if half of them are lost for ever, run \
+                    `quorate layout force`, then `quorate strong force --empty`";
+
 /// The reason why clients are not served yet.
 pub(super) struct Closed {
     pub(super) reason: String,
@@ -25,7 +29,7 @@ impl<S: Storage> Strong<S> {
     /// The reason why clients cannot be served yet; `None` if they can.
     pub(super) fn closed(&self) -> Option<Closed> {
         let never = |reason: String| Some(Closed { reason, opens_soon: false });
-        let soon = |reason: &str| Some(Closed { reason: reason.into(), opens_soon: true });
+        let soon = |reason: &str| Some(Closed { reason: format!("{reason}; {CURE}"), opens_soon: true });
         let Some(picture) = &self.picture else { return never("this node is not a member of a cluster yet".into()) };
         let layout = picture.rings.layout();
         match layout.group() {
@@ -35,13 +39,13 @@ impl<S: Storage> Strong<S> {
                  them are; if these are lost, `quorate strong force` founds them anew"
                     .into(),
             ),
-            Some(_) => soon("their first nodes are being chosen; try again in a moment"),
+            Some(_) => soon("their first nodes are being chosen"),
             None if layout.level() < Level::STRONG_KEYS => never(format!(
                 "they need level {}, and the cluster is at level {}: `quorate upgrade finish` raises it",
                 Level::STRONG_KEYS,
                 layout.level()
             )),
-            None => soon("the owners are about to found them; try again in a moment"),
+            None => soon("the owners are about to found them"),
         }
     }
 }
