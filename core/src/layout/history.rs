@@ -20,6 +20,7 @@ use crate::config::{ClusterConfig, Replication};
 use crate::hash::{Slice, StableHasher};
 use crate::id::{ActorId, NodeId};
 use crate::limits;
+use crate::ring::Ring;
 use crate::sorted::SortedMap;
 
 /// What an owner says of itself. Only the owner raises the turn.
@@ -359,7 +360,8 @@ impl History {
     ) -> bool {
         let newest = self.newest().id.version;
         let before = (self.reading, self.writing);
-        let synced = self.synced(replication, awaited);
+        let is_read_anew = self.reading.iter().all(|read| *read == newest);
+        let synced = if is_read_anew { 0 } else { self.synced(replication, awaited) };
         for slice in Slice::all().filter(|slice| synced & bit(*slice) != 0) {
             self.reading[place(slice)] = newest;
         }
@@ -390,10 +392,10 @@ impl History {
             owners.map(|owner| (owner, self.says(owner, |said| said.synced))).collect();
         let held_up = synced.iter().filter(|(owner, synced)| **synced != u64::MAX && awaited(owner));
         let held_up: SortedMap<&NodeId, u64> = held_up.map(|(owner, synced)| (*owner, !synced)).collect();
-        self.newest().ring.primaries_by_slices().fold(u64::MAX, |all, (owners, slices)| {
+        slices_where(&self.newest().ring, |owners| {
             let is_enough = in_so_many(needed.min(owners.len()), owners.iter().map(|owner| synced[&owner]));
             let waits = owners.iter().filter_map(|owner| held_up.get(&owner)).fold(0, |waits, slices| waits | slices);
-            all & !(slices & (waits | !is_enough))
+            is_enough & !waits
         })
     }
 
@@ -404,9 +406,9 @@ impl History {
         };
         let moved: SortedMap<&NodeId, u64> =
             older.layout.roles().map(|(owner, role)| (owner, moved(owner, role))).collect();
-        older.ring.primaries_by_slices().fold(u64::MAX, |all, (owners, slices)| {
+        slices_where(&older.ring, |owners| {
             let refusing = owners.len() + 1 - usize::from(replication.r.get()).min(owners.len());
-            all & !(slices & !in_so_many(refusing, owners.iter().map(|owner| moved[&owner])))
+            in_so_many(refusing, owners.iter().map(|owner| moved[&owner]))
         })
     }
 
@@ -459,6 +461,13 @@ fn in_so_many(count: usize, sets: impl Iterator<Item = u64>) -> u64 {
         }
     }
     counted.last().copied().unwrap_or(u64::MAX)
+}
+
+/// The slices in which a condition holds for every list of primaries. `holds_in` returns the slices for one list.
+fn slices_where(ring: &Ring, holds_in: impl Fn(&[NodeId]) -> u64) -> u64 {
+    ring.primaries_by_slices().fold(u64::MAX, |left, (owners, slices)| {
+        if left & slices == 0 { left } else { left & (!slices | holds_in(owners)) }
+    })
 }
 
 fn is_owner_under(layouts: &[Arc<Active>], node: &NodeId) -> bool {
