@@ -333,7 +333,27 @@ pub enum DecodeError {
     Content(String),
 }
 
+/// The machine that takes a message. Its wire form is the beginning of that of [`Message`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+pub enum Addressee {
+    /// The control plane.
+    Node,
+    /// The shard that holds a slice.
+    Shard(Slice),
+    /// The machine that keeps the strong keys.
+    Strong,
+}
+
 impl Envelope {
+    /// Reads no more of the wire form than the machine that it is for. The rest may be malformed.
+    ///
+    /// # Errors
+    /// [`DecodeError::Form`].
+    pub fn addressee(bytes: &[u8]) -> Result<Addressee, DecodeError> {
+        type Head = (Option<ClusterId>, Option<EventId>, Option<TraceId>, Addressee);
+        postcard::from_bytes::<Head>(bytes).map(|(.., addressee)| addressee).map_err(|_| DecodeError::Form)
+    }
+
     /// The wire form.
     ///
     /// # Panics

@@ -195,16 +195,24 @@ enum RowKey {
 /// The greatest length that does not make the map's entries larger.
 const SHORT_KEY_BYTES: usize = 30;
 
+impl RowKey {
+    /// `None` if the key is long.
+    fn short(key: &[u8]) -> Option<Self> {
+        let mut bytes = [0; SHORT_KEY_BYTES];
+        bytes.get_mut(..key.len())?.copy_from_slice(key);
+        Some(Self::Short { length: u8::try_from(key.len()).ok()?, bytes })
+    }
+
+    /// The first bytes of a short key as a number, filled up with zeros. They decide most comparisons.
+    fn head(&self) -> Option<u64> {
+        let Self::Short { bytes, .. } = self else { return None };
+        bytes.first_chunk().map(|head| u64::from_be_bytes(*head))
+    }
+}
+
 impl From<Bytes> for RowKey {
     fn from(key: Bytes) -> Self {
-        match u8::try_from(key.len()) {
-            Ok(length) if key.len() <= SHORT_KEY_BYTES => {
-                let mut bytes = [0; SHORT_KEY_BYTES];
-                bytes[..key.len()].copy_from_slice(&key);
-                Self::Short { length, bytes }
-            }
-            _ => Self::Long(key),
-        }
+        Self::short(&key).unwrap_or(Self::Long(key))
     }
 }
 
@@ -233,7 +241,10 @@ impl PartialOrd for RowKey {
 
 impl Ord for RowKey {
     fn cmp(&self, other: &Self) -> Ordering {
-        Borrow::<[u8]>::borrow(self).cmp(other.borrow())
+        match (self.head(), other.head()) {
+            (Some(head), Some(other)) if head != other => head.cmp(&other),
+            _ => Borrow::<[u8]>::borrow(self).cmp(other.borrow()),
+        }
     }
 }
 
@@ -342,7 +353,8 @@ impl MemoryStore {
 
 impl Storage for MemoryStore {
     fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
-        Ok(self.space(space).get(key).cloned())
+        let rows = self.space(space);
+        Ok(RowKey::short(key).map_or_else(|| rows.get(key), |short| rows.get(&short)).cloned())
     }
 
     fn scan(&self, space: Space, from: &[u8], to: Option<&[u8]>, limit: PageLimit) -> Result<Page, StorageError> {

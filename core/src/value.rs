@@ -55,10 +55,7 @@ impl ContentType {
     /// # Errors
     /// [`ContentTypeError`] when it is empty or longer than [`limits::CONTENT_TYPE_BYTES_MAX`].
     pub fn new(text: &str) -> Result<Self, ContentTypeError> {
-        if text.is_empty() || text.len() > limits::CONTENT_TYPE_BYTES_MAX {
-            return Err(ContentTypeError { length: text.len() });
-        }
-        Ok(Self(SmolStr::new(text)))
+        SmolStr::new(text).try_into()
     }
 
     /// `application/json`.
@@ -84,6 +81,9 @@ impl TryFrom<SmolStr> for ContentType {
     type Error = ContentTypeError;
 
     fn try_from(text: SmolStr) -> Result<Self, ContentTypeError> {
-        Self::new(&text)
+        if text.is_empty() || text.len() > limits::CONTENT_TYPE_BYTES_MAX {
+            return Err(ContentTypeError { length: text.len() });
+        }
+        Ok(Self(text))
     }
 }

@@ -66,6 +66,10 @@ impl<V> ByDot<V> {
         self.0.iter().map(|(dot, value)| (*dot, value))
     }
 
+    pub(super) fn as_slice(&self) -> &[(Dot, V)] {
+        &self.0
+    }
+
     pub(super) fn keys(&self) -> impl DoubleEndedIterator<Item = Dot> {
         self.0.iter().map(|(dot, _)| *dot)
     }

@@ -121,7 +121,10 @@ impl SiblingSet {
     pub fn merged<'a>(mut sets: impl Iterator<Item = &'a Self>) -> Self {
         let mut merged = sets.next().cloned().unwrap_or_default();
         for set in sets {
-            let _ = merged.merge(set);
+            // Most replicas agree, and comparing costs less than merging.
+            if *set != merged {
+                let _ = merged.merge(set);
+            }
         }
         merged
     }
@@ -134,35 +137,35 @@ impl SiblingSet {
     /// # Errors
     /// [`SetLimit`] when the two together are more than any honest set is. Nothing was changed.
     pub fn merge(&mut self, other: &Self) -> Result<bool, SetLimit> {
-        let mut merged = Self { known: self.known.clone(), live: ByDot::new(), past: self.merged_past(other) };
-        let mut changed = merged.known.merge(&other.known);
-        check_spans(&merged.known)?;
-        let superseded = |by: &Self, dot: Dot| by.known.covers(dot) && !by.live.contains_key(dot);
+        if self.known.len() + other.known.len() > limits::ACTORS_MAX {
+            let mut known = self.known.clone();
+            known.merge(&other.known);
+            check_spans(&known)?;
+        }
         let adopted = other.live.keys().filter(|dot| !self.known.covers(*dot)).count();
-        let kept = self.live.keys().filter(|dot| !superseded(other, *dot)).count();
+        let kept = self.live.keys().filter(|dot| !other.is_covered(*dot)).count();
         if adopted > 0 && kept + adopted > limits::SIBLINGS_WIRE_MAX {
             return Err(SetLimit::Siblings { found: kept + adopted });
         }
-        if merged.past.len() > limits::REQUESTS_WIRE_MAX {
-            return Err(SetLimit::Requests { found: merged.past.len() });
+        let past = self.merged_past(other);
+        if past.len() > limits::REQUESTS_WIRE_MAX {
+            return Err(SetLimit::Requests { found: past.len() });
         }
 
-        let before = self.live.len();
-        merged.live = core::mem::take(&mut self.live);
-        merged.live.retain(|dot, _| !superseded(other, dot));
-        changed |= merged.live.len() < before;
+        let mut changed = kept < self.live.len();
+        self.live.retain(|dot, _| !other.is_covered(dot));
         for (dot, version) in other.live.iter() {
-            match merged.live.get_mut(dot) {
+            match self.live.get_mut(dot) {
                 Some(own) => changed |= own.join(version),
-                None if !self.known.covers(dot) => merged.live.insert(dot, version.clone()),
+                None if !self.known.covers(dot) => self.live.insert(dot, version.clone()),
                 None => {}
             }
         }
-        merged.settle_duplicates();
-        changed |= merged.past != self.past;
-        *self = merged;
+        changed |= self.known.merge(&other.known);
+        let past_before = core::mem::replace(&mut self.past, past);
+        self.settle_duplicates();
         self.assert_consistent();
-        Ok(changed)
+        Ok(changed || self.past != past_before)
     }
 
     /// Accepts a write at the actor's own store: what the context covers is superseded, here now and elsewhere when it
@@ -349,6 +352,15 @@ impl SiblingSet {
         values
     }
 
+    /// The number of [`Self::values`].
+    #[must_use]
+    pub fn value_count(&self) -> usize {
+        match self.live.values().filter(|version| version.value.value().is_some()).count() {
+            count @ ..2 => count,
+            _ => self.values().len(),
+        }
+    }
+
     /// The newest live version by its stamp, be it a deletion: what is left where the last writer wins.
     #[must_use]
     pub fn newest(&self) -> Option<(Dot, &Version)> {
@@ -445,44 +457,44 @@ fn check_spans(known: &VersionVector) -> Result<(), SetLimit> {
 
 /// A set as it is stored and travels: a live dot is named by the span that covers it and its number in that span.
 #[derive(Serialize, Deserialize)]
-struct Wire<K, V> {
+struct Wire<K = VersionVector, L = Vec<(u32, u64, Version)>, P = Vec<(Dot, Remembered)>> {
     known: K,
-    live: Vec<(u32, u64, V)>,
-    past: Vec<(Dot, Remembered)>,
+    live: L,
+    past: P,
+}
+
+/// The live versions of a set, which are written without a list in between.
+struct Live<'a>(&'a SiblingSet);
+
+impl Serialize for Live<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut spans = self.0.known.iter().zip(0_u32..).peekable();
+        serializer.collect_seq(self.0.live.iter().map(|(dot, version)| {
+            // Both are in order: the span is that of the last dot, or a later one.
+            while spans.next_if(|(span, _)| (span.actor, span.upto) < (dot.actor, dot.counter)).is_some() {}
+            let (span, index) = spans.peek().filter(|(span, _)| span.actor == dot.actor).expect("a live dot is known");
+            (*index, dot.counter - span.after, version)
+        }))
+    }
 }
 
 impl Serialize for SiblingSet {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut spans = self.known.iter().zip(0_u32..);
-        let mut span = spans.next();
-        let mut live = Vec::with_capacity(self.live.len());
-        for (dot, version) in self.live.iter() {
-            // Both are in order: the span is this one or a later one.
-            while let Some((here, index)) = span {
-                if here.actor == dot.actor && dot.counter <= here.upto {
-                    live.push((index, dot.counter - here.after, version));
-                    break;
-                }
-                span = spans.next();
-            }
-        }
-        assert_eq!(live.len(), self.live.len(), "a live dot is known");
-        let past = self.past.iter().map(|(dot, remembered)| (dot, *remembered)).collect();
-        Wire { known: &self.known, live, past }.serialize(serializer)
+        Wire { known: &self.known, live: Live(self), past: self.past.as_slice() }.serialize(serializer)
     }
 }
 
 impl<'de> Deserialize<'de> for SiblingSet {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let wire = Wire::<VersionVector, Version>::deserialize(deserializer)?;
+        let wire: Wire = Wire::deserialize(deserializer)?;
         Self::try_from(wire).map_err(serde::de::Error::custom)
     }
 }
 
-impl TryFrom<Wire<VersionVector, Version>> for SiblingSet {
+impl TryFrom<Wire> for SiblingSet {
     type Error = Malformed;
 
-    fn try_from(wire: Wire<VersionVector, Version>) -> Result<Self, Malformed> {
+    fn try_from(wire: Wire) -> Result<Self, Malformed> {
         if wire.live.len() > limits::SIBLINGS_WIRE_MAX {
             return Err(Malformed::SiblingCount { found: wire.live.len() });
         }

@@ -93,9 +93,14 @@ impl<S: Storage> Shard<S> {
         self.context.effects.act_alone();
         self.requests.on_time(&mut self.context);
         self.listings.on_time(&mut self.context);
-        self.upkeep.on_time(&mut self.context);
-        self.do_tasks();
-        self.ask_to_be_woken();
+        let mut upkeep_due = self.upkeep.due(&self.context);
+        // Most steps are those of requests, and leave the jobs nothing to do.
+        if upkeep_due.is_some_and(|due| due <= now) || !self.context.tasks.is_empty() {
+            self.upkeep.on_time(&mut self.context);
+            self.do_tasks();
+            upkeep_due = self.upkeep.due(&self.context);
+        }
+        self.ask_to_be_woken(upkeep_due);
         self.context.effects.outputs()
     }
 
@@ -185,7 +190,8 @@ impl<S: Storage> Shard<S> {
     }
 
     fn on_durable(&mut self, upto: Seq) {
-        for (cause, then) in self.context.durable(upto) {
+        self.context.durable(upto);
+        while let Some((cause, then)) = self.context.next_durable() {
             self.context.effects.cause = cause;
             match then {
                 Then::Send { to, slice, message: ShardMessage::Collection(message) } => {
@@ -235,9 +241,8 @@ impl<S: Storage> Shard<S> {
         }
     }
 
-    fn ask_to_be_woken(&mut self) {
-        let due =
-            [self.requests.due(), self.listings.due(), self.upkeep.due(&self.context)].into_iter().flatten().min();
+    fn ask_to_be_woken(&mut self, upkeep_due: Option<Time>) {
+        let due = [self.requests.due(), self.listings.due(), upkeep_due].into_iter().flatten().min();
         if let Some(at) = due {
             let at = at.max(self.context.effects.now);
             self.context.effects.push(Output::Wake { at });

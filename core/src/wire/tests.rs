@@ -13,6 +13,7 @@ use serde::de::DeserializeOwned;
 use super::explore::{Explorer, Inventor, Label, Reader};
 use crate::causality::SiblingSet;
 use crate::level::Level;
+use crate::message::{Addressee, Envelope, Message};
 
 /// A line for each example: what it is, the variants in it, its bytes. A line `# Level N` stands before those that an older program
 /// cannot read.
@@ -144,5 +145,17 @@ fn whole(fields: &[&str]) -> Option<Vec<u8>> {
 
 #[test]
 fn messages_are_what_they_were() {
-    check::<crate::message::Envelope>("message");
+    check::<Envelope>("message");
+}
+
+#[test]
+fn the_addressee_of_each_message_is_read_from_its_beginning() {
+    for Example { bytes, .. } in Example::pinned("message") {
+        let expected = match postcard::from_bytes::<Envelope>(&bytes).expect("old bytes are read").message {
+            Message::Node(_) => Addressee::Node,
+            Message::Shard(slice, _) => Addressee::Shard(slice),
+            Message::Strong(_) => Addressee::Strong,
+        };
+        assert_eq!(Envelope::addressee(&bytes), Ok(expected));
+    }
 }

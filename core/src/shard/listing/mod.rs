@@ -139,7 +139,9 @@ impl Listings {
     /// Asks silent owners again, and ends pages whose time is over.
     pub(super) fn on_time<S: Storage>(&mut self, context: &mut Context<S>) {
         let now = context.effects.now;
-        self.with_each(context, |listing| listing.due() <= now, Listing::on_time);
+        if !self.0.is_empty() {
+            self.with_each(context, |listing| listing.due() <= now, Listing::on_time);
+        }
     }
 
     /// Slices that are routed differently are read anew; owners that came back are asked too.

@@ -117,7 +117,7 @@ impl<S: Storage> Coordinator<'_, S> {
     }
 
     fn note_siblings(&mut self, set: &SiblingSet) {
-        let siblings = set.values().len();
+        let siblings = set.value_count();
         if siblings > 1 {
             let key = &self.operation.request.key;
             let siblings = u32::try_from(siblings).unwrap_or(u32::MAX);

@@ -10,7 +10,7 @@ use core::time::Duration;
 
 use super::coordinator::Coordinator;
 use super::operation::Stage;
-use crate::causality::{self, SiblingSet, Version, VersionVector};
+use crate::causality::{self, SiblingSet, Version};
 use crate::config::Strategy;
 use crate::error::RequestError;
 use crate::event::{EventKind, OperationKind};
@@ -27,27 +27,27 @@ pub(in crate::shard) const LATE_ANSWERS: Duration = Duration::from_millis(500);
 
 impl<S: Storage> Coordinator<'_, S> {
     pub(super) fn note_quorum(&mut self) {
-        let (operation, key) = (self.operation.request.kind(), self.operation.request.key.clone());
-        let by = self.operation.round().map(|round| round.votes_of().to_vec()).unwrap_or_default();
-        self.operation.cause = self.context.effects.detail_as_cause(|| EventKind::QuorumMet { operation, key, by });
+        self.operation.cause = self.context.effects.detail_as_cause(|| {
+            let (operation, key) = (self.operation.request.kind(), self.operation.request.key.clone());
+            let by = self.operation.round().map(|round| round.voters()).unwrap_or_default();
+            EventKind::QuorumMet { operation, key, by }
+        });
     }
 
     /// Answers a request whose quorum is met. After that it only waits for late answers.
     pub(super) fn succeed(&mut self) {
         let until = self.context.effects.now + LATE_ANSWERS;
         let written = match &self.operation.stage {
-            Stage::Writing { write, .. } => Some((write.set.clone(), write.seen.clone())),
+            Stage::Writing { write, .. } => Some(write.set.clone()),
             _ => None,
         };
         let unmerged = self.context.has_bug(PlantedBug::AnswerWithoutMerging);
         let Some(round) = self.operation.round() else { return };
         let lingered = round.linger_until.take().is_some();
         round.replied = true;
-        let (set, seen) = written.unwrap_or_else(|| {
-            let one = round.votes_of().first().and_then(|node| round.set_of(node)).filter(|_| unmerged);
-            let merged = one.cloned().unwrap_or_else(|| round.merged());
-            let seen = merged.context().clone();
-            (merged, seen)
+        let set = written.unwrap_or_else(|| {
+            let one = unmerged.then(|| round.set_of(round.voters().first()?)).flatten();
+            one.cloned().unwrap_or_else(|| round.merged())
         });
         self.desk.answered.insert(self.operation.id);
         self.operation.deadline = until;
@@ -56,7 +56,7 @@ impl<S: Storage> Coordinator<'_, S> {
             self.leave_turn();
         }
         let set = self.shown(set);
-        let success = self.success(set, &seen);
+        let success = self.success(set);
         self.reply(Ok(success));
         self.reschedule();
         self.judge();
@@ -80,10 +80,14 @@ impl<S: Storage> Coordinator<'_, S> {
         shown
     }
 
-    fn success(&mut self, set: SiblingSet, seen: &VersionVector) -> Success {
+    fn success(&mut self, set: SiblingSet) -> Success {
         let (picture, at, view) = (self.picture, self.at(), self.view);
         let answers = self.operation.round().map(|round| round.answers(view)).unwrap_or_default();
         let request = &self.operation.request;
+        let seen = match &self.operation.stage {
+            Stage::Writing { write, .. } => &write.seen,
+            _ => set.context(),
+        };
         let mut issuers = BTreeMap::new();
         for span in set.context().iter() {
             issuers.extend(picture.issuers.get(&span.actor).map(|node| (span.actor, node.clone())));

@@ -5,8 +5,8 @@
 //! two. Copies that two fallbacks keep for one owner become one copy when they are delivered.
 
 use alloc::vec::Vec;
-use core::mem;
 use core::time::Duration;
+use core::{iter, mem};
 
 use super::retry::Retry;
 use crate::causality::SiblingSet;
@@ -16,7 +16,7 @@ use crate::id::{NodeId, RequestId};
 use crate::layout::Rings;
 use crate::limits;
 use crate::node::Picture;
-use crate::sorted::SortedSet;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Time, WallTime};
 
 /// The conditions for a quorum.
@@ -49,22 +49,13 @@ pub(super) struct Round {
     /// The id of the question. Answers to earlier questions of the same request carry another one.
     pub(super) name: RequestId,
     pub(super) needs: Needs,
-    /// The owners that are asked: for a read those of one layout, for a write those of all layouts that are still read.
-    owners: Vec<NodeId>,
-    /// The owners that a busy node's read asks only if the others cannot meet its quorum.
-    reserve: Vec<NodeId>,
-    /// The fallbacks that were asked, in that order.
-    stand_ins: Vec<StandIn>,
-    /// The time at which each node was asked first.
-    asked: Vec<(NodeId, Time)>,
-    /// The answers to a read, sorted by node, with those that are no votes.
-    sets: Vec<(NodeId, SiblingSet)>,
-    /// The nodes whose answers are votes, in the order of arrival.
-    voted: Vec<NodeId>,
-    /// The nodes that answered with an error.
-    refused: Vec<NodeId>,
-    /// Those of them whose copy is damaged.
-    damaged: Vec<NodeId>,
+    /// The owners, then the fallbacks in the order in which they were asked. The owners of a read are those of one layout,
+    /// those of a write of all layouts that are still read.
+    members: Vec<Member>,
+    /// The number of owners among them.
+    owners: usize,
+    /// The number of votes and refusals so far.
+    answers: u32,
     /// The time of day by which answers are judged: a value whose deadline has come then is none.
     pub(super) reading_time: WallTime,
     /// True if an answer lacked a value that has not ended yet.
@@ -77,6 +68,50 @@ pub(super) struct Round {
     pub(super) linger_until: Option<Time>,
     /// The time at which silent nodes are asked again.
     pub(super) retry: Retry,
+}
+
+/// A node of a round, with everything that the round knows of it. So its name is compared once for each answer.
+#[derive(Clone, Debug)]
+struct Member {
+    node: NodeId,
+    /// The index of the owner that it stands in for; `None` for an owner.
+    target: Option<usize>,
+    /// True if a busy node's read asks this owner only once the others cannot meet its quorum.
+    is_reserve: bool,
+    /// The time at which it was asked first.
+    asked_at: Option<Time>,
+    state: State,
+    /// True if it has reported a damaged copy.
+    is_damaged: bool,
+    /// Its answer to a read, be it a vote or not.
+    set: Option<SiblingSet>,
+}
+
+/// The result of asking a member. The numbers are the order of arrival.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum State {
+    Open,
+    Voted(u32),
+    /// It answered with an error, and may still vote.
+    Refused(u32),
+}
+
+impl Member {
+    fn new(node: &NodeId, target: Option<usize>) -> Self {
+        let node = node.clone();
+        Self { node, target, is_reserve: false, asked_at: None, state: State::Open, is_damaged: false, set: None }
+    }
+
+    const fn has_voted(&self) -> bool {
+        matches!(self.state, State::Voted(_))
+    }
+
+    /// True if it may still answer, be it asked or in reserve.
+    fn is_awaited(&self, view: View<'_>) -> bool {
+        // A fallback that holds nothing has answered; an owner that is not synced is asked again.
+        let said_nothing = self.target.is_some() && self.set.is_some();
+        self.state == State::Open && !said_nothing && !view.is_down(&self.node)
+    }
 }
 
 /// The state of the quorum, best first.
@@ -109,7 +144,7 @@ impl<'a> View<'a> {
     }
 
     fn is_down(&self, node: &NodeId) -> bool {
-        node != self.me && self.down.contains(node)
+        self.down.contains(node) && node != self.me
     }
 
     /// True if fallbacks may stand in. While the owners of the slice change they may not, because each layout has other
@@ -120,37 +155,15 @@ impl<'a> View<'a> {
 }
 
 impl Round {
-    pub(super) fn new(
-        name: RequestId,
-        needs: Needs,
-        patience: Duration,
-        retry: Retry,
-        rings: &Rings,
-        at: Position,
-    ) -> Self {
-        let mut owners = Vec::new();
-        if needs.question == Question::Write {
-            let all =
-                rings.writing(at.slice()).iter().rev().flat_map(|active| active.ring.preference_list(at).primaries());
-            for node in all {
-                if !owners.contains(node) {
-                    owners.push(node.clone());
-                }
-            }
-        } else {
-            owners.extend_from_slice(rings.reading(at.slice()).ring.preference_list(at).primaries());
-        }
+    pub(super) fn new(name: RequestId, needs: Needs, patience: Duration, retry: Retry, view: View<'_>) -> Self {
+        let read = view.owners.iter().map(|owner| Member::new(owner, None));
+        let members = if needs.question == Question::Write { writers(view) } else { read.collect() };
         Self {
             name,
             needs,
-            reserve: Vec::new(),
-            stand_ins: Vec::new(),
-            asked: Vec::with_capacity(owners.len()),
-            sets: Vec::new(),
-            voted: Vec::with_capacity(owners.len()),
-            owners,
-            refused: Vec::new(),
-            damaged: Vec::new(),
+            owners: members.len(),
+            members,
+            answers: 0,
             reading_time: WallTime::default(),
             lacks_value: false,
             patience,
@@ -160,76 +173,126 @@ impl Round {
         }
     }
 
+    fn owners(&self) -> &[Member] {
+        &self.members[..self.owners]
+    }
+
+    fn fallbacks(&self) -> &[Member] {
+        &self.members[self.owners..]
+    }
+
+    /// The fallbacks that were asked for an owner.
+    fn stand_ins(&self, owner: &NodeId) -> impl Iterator<Item = &Member> {
+        self.fallbacks().iter().filter(move |fallback| self.target(fallback) == Some(owner))
+    }
+
+    fn target(&self, member: &Member) -> Option<&NodeId> {
+        member.target.map(|index| &self.members[index].node)
+    }
+
+    fn member(&self, node: &NodeId) -> Option<&Member> {
+        self.members.iter().find(|member| member.node == *node)
+    }
+
+    fn member_mut(&mut self, node: &NodeId) -> Option<&mut Member> {
+        self.members.iter_mut().find(|member| member.node == *node)
+    }
+
+    fn has_voted(&self, node: &NodeId) -> bool {
+        self.member(node).is_some_and(Member::has_voted)
+    }
+
+    fn has_reserve(&self) -> bool {
+        self.owners().iter().any(|owner| owner.is_reserve)
+    }
+
     /// Asks no more owners than the quorum needs, unless one of those fails. The first ones after this node are asked, so
     /// that the work is spread evenly.
     pub(super) fn keep_reserve(&mut self, view: View<'_>) {
-        let needed = self.owners_needed();
-        let first = self.owners.iter().position(|owner| owner == view.me).unwrap_or(0);
-        let in_turn = self.owners.iter().cycle().skip(first).take(self.owners.len());
-        self.reserve = in_turn.filter(|owner| !view.is_down(owner)).skip(needed).cloned().collect();
+        let (needed, first) = (self.owners_needed(), self.first_in_turn(view));
+        let (before, from) = self.members[..self.owners].split_at_mut(first);
+        let living = from.iter_mut().chain(before).filter(|owner| !view.is_down(&owner.node));
+        living.skip(needed).for_each(|owner| owner.is_reserve = true);
+    }
+
+    /// The index of the owner that is asked before all others: this node, if it is one.
+    fn first_in_turn(&self, view: View<'_>) -> usize {
+        self.owners().iter().position(|owner| owner.node == *view.me).unwrap_or(0)
     }
 
     /// Takes the owners out of the reserve if those that were asked cannot meet the quorum, or are late.
     pub(super) fn call_reserve(&mut self, view: View<'_>, now: Time) -> Vec<NodeId> {
-        let is_late = |owner: &NodeId| self.waited_for(owner, now).is_some_and(|for_| for_ >= self.patience);
-        let is_unanswered = |owner: &NodeId| self.set_of(owner).is_none() && self.is_awaited(owner, view);
-        let is_hopeful = |owner: &&NodeId| {
-            let is_asked = !self.reserve.contains(owner);
-            let has_answered = self.voted.contains(owner) && !self.has_dropped(owner);
-            is_asked && (has_answered || is_unanswered(owner) && !is_late(owner))
+        let is_hopeful = |owner: &&Member| {
+            let has_answered = owner.has_voted() && !self.has_dropped(owner);
+            let is_unanswered = || owner.set.is_none() && owner.is_awaited(view);
+            !owner.is_reserve && (has_answered || is_unanswered() && !self.is_late(owner, now))
         };
-        if self.replied || self.owners.iter().filter(is_hopeful).count() >= self.owners_needed() {
+        if self.replied
+            || !self.has_reserve()
+            || self.owners().iter().filter(is_hopeful).count() >= self.owners_needed()
+        {
             return Vec::new();
         }
-        mem::take(&mut self.reserve)
+        let first = self.first_in_turn(view);
+        let (before, from) = self.members[..self.owners].split_at_mut(first);
+        let call = |owner: &mut Member| mem::take(&mut owner.is_reserve).then(|| owner.node.clone());
+        from.iter_mut().chain(before).filter_map(call).collect()
+    }
+
+    fn is_late(&self, member: &Member, now: Time) -> bool {
+        member.asked_at.is_some_and(|at| now.since(at) >= self.patience)
     }
 
     /// The owners that must answer a read for its quorum to be met without fallbacks.
     fn owners_needed(&self) -> usize {
-        at_most(self.needs.votes.max(self.needs.primaries), &self.owners)
+        at_most(self.needs.votes.max(self.needs.primaries), self.owners())
     }
 
     pub(super) fn is_write(&self) -> bool {
         self.needs.question == Question::Write
     }
 
-    pub(super) fn is_owner(&self, node: &NodeId) -> bool {
-        self.owners.contains(node)
-    }
-
     /// The owner that a fallback stands in for; `None` for an owner.
     pub(super) fn target_of(&self, node: &NodeId) -> Option<&NodeId> {
-        self.stand_ins.iter().find(|pair| pair.fallback == *node).map(|pair| &pair.target)
+        self.target(self.fallbacks().iter().find(|fallback| fallback.node == *node)?)
     }
 
     /// True if the node is an owner, or a fallback that was asked.
     pub(super) fn includes(&self, node: &NodeId) -> bool {
-        self.is_owner(node) || self.target_of(node).is_some()
+        self.member(node).is_some()
     }
 
-    pub(super) fn votes_of(&self) -> &[NodeId] {
-        &self.voted
+    /// The nodes whose answers are votes, in the order of arrival.
+    pub(super) fn voters(&self) -> Vec<NodeId> {
+        self.in_order_of_arrival(Member::has_voted)
+    }
+
+    fn in_order_of_arrival(&self, is_meant: fn(&Member) -> bool) -> Vec<NodeId> {
+        let after = |last: State| {
+            let later = self.members.iter().filter(|member| is_meant(member) && member.state > last);
+            later.min_by_key(|member| member.state)
+        };
+        iter::successors(after(State::Open), |last| after(last.state)).map(|member| member.node.clone()).collect()
     }
 
     /// Notes the time at which a node is asked, if this is the first time.
     pub(super) fn note_asked(&mut self, node: &NodeId, now: Time) {
-        if !self.asked.iter().any(|(asked, _)| asked == node) {
-            self.asked.push((node.clone(), now));
+        if let Some(member) = self.member_mut(node) {
+            member.asked_at.get_or_insert(now);
         }
     }
 
     /// The time since the node was asked first.
     pub(super) fn waited_for(&self, node: &NodeId, now: Time) -> Option<Duration> {
-        self.asked.iter().find(|(asked, _)| asked == node).map(|(_, at)| now.since(*at))
+        self.member(node)?.asked_at.map(|at| now.since(at))
     }
 
     /// Counts a vote. True if it is the first one of this node.
     pub(super) fn count(&mut self, from: &NodeId) -> bool {
-        if !self.includes(from) || self.voted.contains(from) {
-            return false;
-        }
-        self.refused.retain(|node| node != from);
-        self.voted.push(from.clone());
+        let vote = State::Voted(self.answers);
+        let Some(member) = self.member_mut(from).filter(|member| !member.has_voted()) else { return false };
+        member.state = vote;
+        self.answers += 1;
         true
     }
 
@@ -238,64 +301,58 @@ impl Round {
     /// An owner that is not synced may lack versions: its answer is no vote, and it is asked again later. A fallback
     /// may lack versions too, so an empty answer is no vote, unless the read precedes a write.
     pub(super) fn take(&mut self, from: &NodeId, set: SiblingSet, synced: bool) -> bool {
-        if !self.includes(from) {
-            return false;
-        }
-        let tells =
-            if self.is_owner(from) { synced } else { !set.is_empty() || self.needs.question == Question::ReadToWrite };
-        self.lacks_value |= set.lacks_value(self.reading_time);
-        match self.place_of(from) {
-            Ok(index) => self.sets[index].1 = set,
-            Err(index) => self.sets.insert(index, (from.clone(), set)),
-        }
+        let (precedes_write, lacks_value) =
+            (self.needs.question == Question::ReadToWrite, set.lacks_value(self.reading_time));
+        let Some(member) = self.member_mut(from) else { return false };
+        let tells = if member.target.is_none() { synced } else { !set.is_empty() || precedes_write };
+        member.set = Some(set);
+        self.lacks_value |= lacks_value;
         tells && self.count(from)
     }
 
     /// The set that a node answered a read with.
     pub(super) fn set_of(&self, node: &NodeId) -> Option<&SiblingSet> {
-        self.place_of(node).ok().map(|index| &self.sets[index].1)
+        self.member(node)?.set.as_ref()
     }
 
     /// All answers to a read, sorted by node.
-    pub(super) fn into_sets(self) -> Vec<(NodeId, SiblingSet)> {
-        self.sets
+    pub(super) fn into_sets(self) -> SortedMap<NodeId, SiblingSet> {
+        self.members.into_iter().filter_map(|member| Some((member.node, member.set?))).collect()
     }
 
     /// True if all answers are votes for the same set.
     pub(super) fn is_unanimous(&self) -> bool {
-        self.sets.windows(2).all(|pair| pair[0].1 == pair[1].1)
-            && self.sets.iter().all(|(node, _)| self.voted.contains(node))
-    }
-
-    fn place_of(&self, node: &NodeId) -> Result<usize, usize> {
-        self.sets.binary_search_by(|(other, _)| other.cmp(node))
+        let mut answered = self.members.iter().filter(|member| member.set.is_some());
+        let Some(first) = answered.next() else { return true };
+        first.has_voted() && answered.all(|member| member.has_voted() && member.set == first.set)
     }
 
     /// Notes that a node's copy is damaged.
     pub(super) fn note_damaged(&mut self, node: &NodeId) {
-        if !self.damaged.contains(node) {
-            self.damaged.push(node.clone());
+        if let Some(member) = self.member_mut(node) {
+            member.is_damaged = true;
         }
     }
 
     /// True if the copies of all owners that have answered are damaged, and all others may still answer.
     pub(super) fn finds_only_damage(&self, view: View<'_>) -> bool {
-        let is_damaged = |owner: &NodeId| self.damaged.contains(owner) && !self.voted.contains(owner);
-        !self.damaged.is_empty() && self.owners.iter().all(|owner| is_damaged(owner) || self.is_awaited(owner, view))
+        self.members.iter().any(|member| member.is_damaged)
+            && self.owners().iter().all(|owner| owner.is_damaged && !owner.has_voted() || owner.is_awaited(view))
     }
 
     /// Notes that a node cannot answer.
     pub(super) fn refuse(&mut self, node: &NodeId) {
-        if self.includes(node) && !self.voted.contains(node) && !self.refused.contains(node) {
-            self.refused.push(node.clone());
+        let refusal = State::Refused(self.answers);
+        if let Some(member) = self.member_mut(node).filter(|member| member.state == State::Open) {
+            member.state = refusal;
+            self.answers += 1;
         }
     }
 
     /// The nodes that are asked and may still answer.
     pub(super) fn waiting(&self, view: View<'_>) -> impl Iterator<Item = &NodeId> {
-        let stand_ins = self.stand_ins.iter().map(|pair| &pair.fallback);
-        let nodes = self.owners.iter().chain(stand_ins).filter(|node| !self.reserve.contains(node));
-        nodes.filter(move |node| self.is_awaited(node, view))
+        let waiting = self.members.iter().filter(move |member| !member.is_reserve && member.is_awaited(view));
+        waiting.map(|member| &member.node)
     }
 
     /// True if no node that is asked may still answer.
@@ -303,17 +360,9 @@ impl Round {
         self.waiting(view).next().is_none()
     }
 
-    /// True if the node may still answer, be it asked or in reserve.
-    fn is_awaited(&self, node: &NodeId, view: View<'_>) -> bool {
-        // A fallback that holds nothing has answered; an owner that is not synced is asked again.
-        let said_nothing = !self.is_owner(node) && self.set_of(node).is_some();
-        !(self.voted.contains(node) || self.refused.contains(node) || said_nothing || view.is_down(node))
-    }
-
     /// True if the owner has a vote, its own or that of a fallback.
     fn is_covered(&self, owner: &NodeId) -> bool {
-        let by_fallback = |pair: &StandIn| pair.target == *owner && self.voted.contains(&pair.fallback);
-        self.voted.contains(owner) || (self.needs.sloppy && self.stand_ins.iter().any(by_fallback))
+        self.has_voted(owner) || self.needs.sloppy && self.stand_ins(owner).any(Member::has_voted)
     }
 
     /// The number of votes among the owners that a read asks, for display.
@@ -336,31 +385,33 @@ impl Round {
         }
         match self.standing_among(view.owners, view) {
             Standing::Met if self.absence_is_sure(view) => Standing::Met,
-            Standing::Met if self.reserve.is_empty() && self.is_complete(view) => Standing::Missed,
+            Standing::Met if !self.has_reserve() && self.is_complete(view) => Standing::Missed,
             Standing::Met => Standing::Open,
             other => other,
         }
     }
 
     fn standing_among(&self, primaries: &[NodeId], view: View<'_>) -> Standing {
+        let (mut answered, mut may_answer, mut covered, mut may_be_covered) = (0, 0, 0, 0);
+        for owner in primaries {
+            let member = self.member(owner);
+            let has_voted = member.is_some_and(Member::has_voted);
+            let may_vote = has_voted || member.map_or_else(|| !view.is_down(owner), |member| member.is_awaited(view));
+            let stand_ins = || self.stand_ins(owner).filter(|_| self.needs.sloppy);
+            let is_covered = has_voted || stand_ins().any(Member::has_voted);
+            answered += usize::from(has_voted);
+            may_answer += usize::from(may_vote);
+            covered += usize::from(is_covered);
+            may_be_covered += usize::from(is_covered || may_vote || stand_ins().any(|member| member.is_awaited(view)));
+        }
         let (votes, owners) = (at_most(self.needs.votes, primaries), at_most(self.needs.primaries, primaries));
-        let count = |counts: &dyn Fn(&NodeId) -> bool| primaries.iter().filter(|owner| counts(owner)).count();
-        let answered = |owner: &NodeId| self.voted.contains(owner);
-        let may_answer = |owner: &NodeId| answered(owner) || self.is_awaited(owner, view);
-        let may_be_covered =
-            |owner: &NodeId| self.is_covered(owner) || may_answer(owner) || self.has_hopeful_stand_in(owner, view);
-        if count(&|owner| self.is_covered(owner)) >= votes && count(&answered) >= owners {
+        if covered >= votes && answered >= owners {
             Standing::Met
-        } else if count(&may_be_covered) < votes || count(&may_answer) < owners {
+        } else if may_be_covered < votes || may_answer < owners {
             Standing::Missed
         } else {
             Standing::Open
         }
-    }
-
-    fn has_hopeful_stand_in(&self, owner: &NodeId, view: View<'_>) -> bool {
-        let hopeful = |pair: &StandIn| pair.target == *owner && self.is_awaited(&pair.fallback, view);
-        self.needs.sloppy && self.stand_ins.iter().any(hopeful)
     }
 
     /// True unless a client's read would find no value with too few answers of owners. Only a quorum of owners can say
@@ -372,7 +423,7 @@ impl Round {
         if self.lacks_value && self.merged().lacks_value(self.reading_time) {
             return self.is_dropped_everywhere(view);
         }
-        let owners = view.owners.iter().filter(|owner| self.voted.contains(owner)).count();
+        let owners = view.owners.iter().filter(|owner| self.has_voted(owner)).count();
         owners >= at_most(self.needs.votes, view.owners) || {
             let mut merged = self.merged();
             merged.end(self.reading_time);
@@ -384,14 +435,15 @@ impl Round {
     /// answered, or most have dropped it. Then this clock is wrong. Until then theirs may be, and an error is never an
     /// absence.
     fn is_dropped_everywhere(&self, view: View<'_>) -> bool {
-        let dropped = view.owners.iter().filter(|owner| self.has_dropped(owner)).count();
-        let have_all_answered = view.owners.iter().all(|owner| self.voted.contains(owner));
-        let is_complete = self.reserve.is_empty() && self.is_complete(view);
+        let members = view.owners.iter().filter_map(|owner| self.member(owner));
+        let dropped = members.filter(|owner| self.has_dropped(owner)).count();
+        let have_all_answered = view.owners.iter().all(|owner| self.has_voted(owner));
+        let is_complete = !self.has_reserve() && self.is_complete(view);
         is_complete && (have_all_answered || 2 * dropped > view.owners.len())
     }
 
-    fn has_dropped(&self, node: &NodeId) -> bool {
-        self.lacks_value && self.set_of(node).is_some_and(|set| set.lacks_value(self.reading_time))
+    fn has_dropped(&self, member: &Member) -> bool {
+        self.lacks_value && member.set.as_ref().is_some_and(|set| set.lacks_value(self.reading_time))
     }
 
     /// The owners that need a fallback now, in the order of the preference list.
@@ -404,24 +456,21 @@ impl Round {
             return Vec::new();
         }
         let is_missing = || self.needs.sloppy && self.standing(view) != Standing::Met;
-        let is_late =
-            |node: &NodeId| self.waited_for(node, now).is_some_and(|for_| for_ >= self.patience) && is_missing();
-        let is_hopeful = |node: &NodeId| self.is_awaited(node, view) && !is_late(node);
+        let serves = |member: &Member| {
+            member.has_voted() || member.is_awaited(view) && !(self.is_late(member, now) && is_missing())
+        };
         if !self.is_write() {
-            let owners = self.owners.iter().filter(|owner| self.voted.contains(owner) || is_hopeful(owner)).count();
-            if owners >= at_most(self.needs.votes, &self.owners) || !is_missing() {
+            let owners = self.owners().iter().filter(|owner| serves(owner)).count();
+            if owners >= at_most(self.needs.votes, self.owners()) || !is_missing() {
                 return Vec::new();
             }
         }
-        let is_vacant = |owner: &&NodeId| {
-            let mut stand_ins = self.stand_ins.iter().filter(|pair| pair.target == **owner).map(|pair| &pair.fallback);
-            let has_one = stand_ins.clone().any(|node| self.voted.contains(node) || is_hopeful(node));
-            !self.voted.contains(owner)
-                && !is_hopeful(owner)
-                && !has_one
-                && stand_ins.by_ref().count() < limits::STAND_INS_PER_OWNER_MAX
+        let is_vacant = |owner: &&Member| {
+            !serves(owner)
+                && !self.stand_ins(&owner.node).any(serves)
+                && self.stand_ins(&owner.node).count() < limits::STAND_INS_PER_OWNER_MAX
         };
-        self.owners.iter().filter(is_vacant).cloned().collect()
+        self.owners().iter().filter(is_vacant).map(|owner| owner.node.clone()).collect()
     }
 
     /// Takes the next fallbacks of the preference list that are not down and were not asked yet.
@@ -430,7 +479,10 @@ impl Round {
         let free = list.fallbacks().filter(|node| !view.is_down(node) && !self.includes(node));
         let pair = |(target, fallback): (NodeId, &NodeId)| StandIn { fallback: fallback.clone(), target };
         let enlisted: Vec<StandIn> = vacancies.into_iter().zip(free).map(pair).collect();
-        self.stand_ins.extend(enlisted.iter().cloned());
+        for StandIn { fallback, target } in &enlisted {
+            let index = self.owners().iter().position(|owner| owner.node == *target).expect("a vacancy is an owner");
+            self.members.push(Member::new(fallback, Some(index)));
+        }
         enlisted
     }
 
@@ -441,34 +493,47 @@ impl Round {
 
     /// The time at which the next awaited answer becomes late; `None` if no other node would be asked because of that.
     fn next_late(&self, view: View<'_>, now: Time) -> Option<Time> {
-        let has_others = !self.reserve.is_empty() || self.needs.sloppy && view.has_fallbacks();
-        if self.replied || self.linger_until.is_some() || !has_others {
+        let has_others = || self.has_reserve() || self.needs.sloppy && view.has_fallbacks();
+        if self.replied || self.linger_until.is_some() || !has_others() {
             return None;
         }
-        let awaited = self.asked.iter().filter(|(node, _)| self.is_awaited(node, view));
-        awaited.map(|(_, at)| *at + self.patience).filter(|late_at| *late_at > now).min()
+        let asked = self.members.iter().filter(|member| member.is_awaited(view)).filter_map(|member| member.asked_at);
+        asked.map(|at| at + self.patience).filter(|late_at| *late_at > now).min()
     }
 
     /// The nodes that answered, those that failed, and the fallbacks that stood in for owners.
     pub(super) fn answers(&self, view: View<'_>) -> Answers {
-        let mut failed = self.refused.clone();
-        let lost = |owner: &&NodeId| view.is_down(owner) && !self.voted.contains(owner) && !failed.contains(owner);
-        let down: Vec<NodeId> = self.owners.iter().filter(lost).cloned().collect();
-        failed.extend(down);
-        let stood_in = |pair: &&StandIn| self.voted.contains(&pair.fallback);
-        let stand_ins = self.stand_ins.iter().filter(stood_in).cloned().collect();
-        Answers { successful: self.voted.clone(), failed, stand_ins }
+        let mut failed = self.in_order_of_arrival(|member| matches!(member.state, State::Refused(_)));
+        let down = self.owners().iter().filter(|owner| owner.state == State::Open && view.is_down(&owner.node));
+        failed.extend(down.map(|owner| owner.node.clone()));
+        let pair =
+            |member: &Member| Some(StandIn { fallback: member.node.clone(), target: self.target(member)?.clone() });
+        let stand_ins = self.fallbacks().iter().filter(|member| member.has_voted()).filter_map(pair).collect();
+        Answers { successful: self.voters(), failed, stand_ins }
     }
 
     /// Merges the answers that are votes. Others are left out: a store that is not synced may show a version that was
     /// superseded long ago, by one that has been collected since.
     pub(super) fn merged(&self) -> SiblingSet {
-        SiblingSet::merged(self.sets.iter().filter(|(node, _)| self.voted.contains(node)).map(|(_, set)| set))
+        let voters = self.members.iter().filter(|member| member.has_voted());
+        SiblingSet::merged(voters.filter_map(|member| member.set.as_ref()))
     }
 }
 
+/// The owners under all layouts that are still read, those of the newest one first.
+fn writers(view: View<'_>) -> Vec<Member> {
+    let layouts = view.rings.writing(view.at.slice()).iter().rev();
+    let mut owners: Vec<Member> = Vec::with_capacity(view.owners.len());
+    for node in layouts.flat_map(|active| active.ring.preference_list(view.at).primaries()) {
+        if owners.iter().all(|owner| owner.node != *node) {
+            owners.push(Member::new(node, None));
+        }
+    }
+    owners
+}
+
 /// The number of votes needed, at most one for each owner.
-fn at_most(needed: u8, primaries: &[NodeId]) -> usize {
+fn at_most<T>(needed: u8, primaries: &[T]) -> usize {
     usize::from(needed).min(primaries.len())
 }
 

@@ -72,7 +72,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let patience = if is_write { STAND_IN_AFTER } else { self.desk.replica_latency.patience() };
         let burden = self.burden();
         let retry = Retry::new(self.context.effects.now, RETRY_INTERVAL, burden);
-        let mut round = Round::new(name, needs, patience + burden, retry, &self.picture.rings, self.at());
+        let mut round = Round::new(name, needs, patience + burden, retry, self.view);
         if !is_write && self.is_busy {
             self.desk.busy_reads = (self.desk.busy_reads + 1) % READS_TO_ALL;
             if self.desk.busy_reads != 0 {
@@ -188,11 +188,13 @@ impl<S: Storage> Coordinator<'_, S> {
 
     fn note_vote(&mut self, from: &NodeId) {
         let view = self.view;
-        let key = self.operation.request.key.clone();
-        let Some(round) = self.operation.round() else { return };
+        let Coordination { request, stage: Stage::Reading(round) | Stage::Writing { round, .. }, .. } = self.operation
+        else {
+            return;
+        };
         self.context.effects.detail_as_cause(|| {
             let (votes, needed) = (round.votes(view), round.needed(view));
-            EventKind::VoteCounted { key, from: from.clone(), votes, needed }
+            EventKind::VoteCounted { key: request.key.clone(), from: from.clone(), votes, needed }
         });
     }
 

@@ -1,8 +1,7 @@
 //! The durability barrier: answers and marks that depend on a batch wait here until the batch is durable. It only
 //! returns them then, and never carries them out.
 
-use alloc::collections::BTreeMap;
-use alloc::vec::Vec;
+use alloc::collections::{BTreeMap, VecDeque};
 use core::ops::Bound;
 
 use xxhash_rust::xxh64::xxh64;
@@ -30,7 +29,7 @@ pub(in crate::shard) enum Then {
 /// The waiting actions, by the batch that they wait for.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Barrier {
-    waiting: BTreeMap<Seq, Vec<(Option<EventId>, Then)>>,
+    waiting: VecDeque<(Seq, Option<EventId>, Then)>,
     /// The last batch that wrote each row, for rows whose last batch is not durable yet.
     rows: BTreeMap<RowName, Seq>,
     /// The last batch that wrote any row.
@@ -86,30 +85,35 @@ impl Barrier {
 
     pub(super) fn wait(&mut self, seq: Seq, cause: Option<EventId>, then: Then) {
         assert!(seq > self.durable, "the batch is durable already");
-        self.waiting.entry(seq).or_default().push((cause, then));
+        self.waiting.insert(self.waiting_upto(seq), (seq, cause, then));
+    }
+
+    /// The number of actions that wait for this batch or an earlier one.
+    fn waiting_upto(&self, upto: Seq) -> usize {
+        match self.waiting.back() {
+            Some((last, ..)) if *last > upto => self.waiting.partition_point(|(seq, ..)| *seq <= upto),
+            _ => self.waiting.len(),
+        }
     }
 
     /// Drops the actions that would mark slices as synced.
     pub(super) fn forget_synced(&mut self) {
-        for waiting in self.waiting.values_mut() {
-            waiting.retain(|(_, then)| !matches!(then, Then::Synced { .. }));
-        }
+        self.waiting.retain(|(.., then)| !matches!(then, Then::Synced { .. }));
     }
 
     /// Drops the actions that would extend leases.
     pub(super) fn forget_leases(&mut self) {
-        for waiting in self.waiting.values_mut() {
-            waiting.retain(|(_, then)| !matches!(then, Then::Leased { .. }));
-        }
+        self.waiting.retain(|(.., then)| !matches!(then, Then::Leased { .. }));
     }
 
-    /// Notes that everything up to this batch is durable. Returns the actions that waited for it, by batch and then in
-    /// the order they were added.
-    pub(super) fn durable(&mut self, upto: Seq) -> impl Iterator<Item = (Option<EventId>, Then)> + use<> {
+    /// Notes that everything up to this batch is durable.
+    pub(super) fn durable(&mut self, upto: Seq) {
         self.durable = self.durable.max(upto);
-        let later = self.waiting.split_off(&Seq(upto.0.saturating_add(1)));
-        let due = core::mem::replace(&mut self.waiting, later);
         self.rows.retain(|_, seq| *seq > upto);
-        due.into_values().flatten()
+    }
+
+    /// Takes the next action whose batch is durable: by batch, and then in the order they were added.
+    pub(super) fn next_due(&mut self) -> Option<(Option<EventId>, Then)> {
+        self.waiting.pop_front_if(|(seq, ..)| *seq <= self.durable).map(|(_, cause, then)| (cause, then))
     }
 }

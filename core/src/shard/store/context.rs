@@ -6,6 +6,7 @@ use alloc::string::ToString;
 use alloc::sync::Arc;
 
 use super::barrier::{Barrier, Then};
+use super::by_slice::BySlice;
 use super::fold::LongKeys;
 use super::hints::Hints;
 use super::marks::{Marks, Whole};
@@ -49,18 +50,18 @@ pub(in crate::shard) struct Context<S> {
     pub(super) storage: S,
     pub(super) barrier: Barrier,
     /// The dots that this store issues, by slice.
-    pub(super) issuers: SortedMap<Slice, Issuer>,
+    pub(super) issuers: BySlice<Issuer>,
     /// Leases of dots that are not durable yet, by slice.
     pub(super) leasing: SortedMap<Slice, u64>,
     /// The dot minted last, until this store holds its write.
     pub(super) unstored: Option<(Slice, Dot)>,
     /// The layouts under which this store holds everything, durably, by slice.
-    pub(super) synced: SortedMap<Slice, Whole>,
-    pub(super) marks: SortedMap<Slice, Marks>,
-    pub(super) horizons: SortedMap<Slice, WallTime>,
+    pub(super) synced: BySlice<Whole>,
+    pub(super) marks: BySlice<Marks>,
+    pub(super) horizons: BySlice<WallTime>,
     pub(super) long_keys: LongKeys,
     pub(super) hints: Hints,
-    pub(super) trees: SortedMap<Slice, SliceTree>,
+    pub(super) trees: BySlice<SliceTree>,
     /// Slices whose trees are being rebuilt.
     pub(super) broken: SortedSet<Slice>,
     pub(super) holds_data: bool,
@@ -97,7 +98,7 @@ impl<S: Storage> Context<S> {
             horizons: rows.horizons,
             long_keys: LongKeys::default(),
             hints,
-            broken: rows.trees.iter().filter(|(_, tree)| !tree.is_whole()).map(|(slice, _)| *slice).collect(),
+            broken: rows.trees.iter().filter(|(_, tree)| !tree.is_whole()).map(|(slice, _)| slice).collect(),
             trees: rows.trees,
             holds_data: rows.holds_data,
             lost: SortedMap::new(),
@@ -113,7 +114,7 @@ impl<S: Storage> Context<S> {
 
     /// True if a slice belongs to this shard.
     pub(in crate::shard) fn has_slice(&self, slice: Slice) -> bool {
-        self.issuers.contains_key(&slice)
+        self.issuers.contains(slice)
     }
 
     pub(in crate::shard) const fn set_wall(&mut self, wall: WallTime) {
@@ -201,9 +202,14 @@ impl<S: Storage> Context<S> {
         }
     }
 
-    /// Everything up to this batch is durable. Returns what waited for that, in the order it came.
-    pub(in crate::shard) fn durable(&mut self, upto: Seq) -> impl Iterator<Item = (Option<EventId>, Then)> + use<S> {
-        self.barrier.durable(upto)
+    /// Notes that everything up to this batch is durable.
+    pub(in crate::shard) fn durable(&mut self, upto: Seq) {
+        self.barrier.durable(upto);
+    }
+
+    /// Takes the next action that waited for a batch which is durable now.
+    pub(in crate::shard) fn next_durable(&mut self) -> Option<(Option<EventId>, Then)> {
+        self.barrier.next_due()
     }
 
     /// Starts to name questions from somewhere else, as each life of a store does.

@@ -12,7 +12,7 @@ use crate::storage::{Batch, Storage, StorageError};
 
 impl<S: Storage> Context<S> {
     pub(in crate::shard) fn issuer(&self, slice: Slice) -> &Issuer {
-        &self.issuers[&slice]
+        &self.issuers[slice]
     }
 
     /// Issues the next dot for a key. It lies above the dots of this actor in the key's `set` and in the replaced
@@ -27,14 +27,14 @@ impl<S: Storage> Context<S> {
         replaces: &VersionVector,
     ) -> Result<FreshDot, IssueError> {
         let sealed = self.sealed_upto(slice);
-        let issuer = self.issuers.get_mut(&slice).expect("requests come to the shard of their slice");
+        let issuer = self.issuers.get_mut(slice).expect("requests come to the shard of their slice");
         let known = set.context().get(issuer.actor()).max(replaces.get(issuer.actor()));
         issuer.next(known.max(sealed))
     }
 
     /// Notes a minted dot. Asks for the next lease when half of this one is used, so that no write waits for it.
     pub(in crate::shard) fn note_minted(&mut self, slice: Slice, dot: Dot) {
-        if let Some(upto) = self.issuers[&slice].lease_due() {
+        if let Some(upto) = self.issuers[slice].lease_due() {
             // Dots of this lease are left, and the next write asks again. The failure is already on the trace.
             let _ = self.lease(slice, upto);
         }
@@ -51,7 +51,7 @@ impl<S: Storage> Context<S> {
     pub(in crate::shard) fn notice_unstored(&mut self) {
         if let Some((slice, _)) = self.unstored.take()
             && !self.has_bug(PlantedBug::RememberRefused)
-            && let Some(issuer) = self.issuers.get_mut(&slice)
+            && let Some(issuer) = self.issuers.get_mut(slice)
         {
             issuer.forgot();
         }
@@ -60,8 +60,8 @@ impl<S: Storage> Context<S> {
     /// Compares this store's dots in a peer's set with those that it holds. If the peer knows more, the store has
     /// forgotten some. Dots below the floor do not count: the store forgets those on purpose.
     pub(in crate::shard) fn observe(&mut self, slice: Slice, held: &SiblingSet, set: &SiblingSet) {
-        let Some(issuer) = self.issuers.get_mut(&slice) else { return };
-        let floor = self.marks.get(&slice).map_or(0, |marks| marks.floor.get(issuer.actor()));
+        let Some(issuer) = self.issuers.get_mut(slice) else { return };
+        let floor = self.marks.get(slice).map_or(0, |marks| marks.floor.get(issuer.actor()));
         issuer.observe(held.context(), set.context(), floor);
     }
 
@@ -69,7 +69,7 @@ impl<S: Storage> Context<S> {
     /// then.
     pub(in crate::shard) fn tell_of_forgotten_dots(&mut self, slice: Slice, set: &SiblingSet) {
         let trusting = self.has_bug(PlantedBug::ReuseDot) || self.has_bug(PlantedBug::TrustOldCopy);
-        let Some(issuer) = self.issuers.get(&slice).filter(|_| !trusting) else { return };
+        let Some(issuer) = self.issuers.get(slice).filter(|_| !trusting) else { return };
         let actor = issuer.actor();
         if set.context().get(actor) > issuer.issued() {
             self.tell(FromShard::Forgotten { actor });
@@ -79,7 +79,7 @@ impl<S: Storage> Context<S> {
     /// Notes that the store has lost an object, which other nodes hold as `merged`. It may have been the only copy of
     /// some of this store's own dots.
     pub(in crate::shard) fn note_lost(&mut self, slice: Slice, merged: &SiblingSet) {
-        if let Some(issuer) = self.issuers.get_mut(&slice) {
+        if let Some(issuer) = self.issuers.get_mut(slice) {
             issuer.forgot();
         }
         self.tell_of_forgotten_dots(slice, merged);
@@ -104,7 +104,7 @@ impl<S: Storage> Context<S> {
     /// Adds a lease that has become durable.
     pub(in crate::shard) fn extend_lease(&mut self, slice: Slice, upto: u64) {
         self.leasing.retain(|of, under_way| *of != slice || *under_way > upto);
-        self.issuers.get_mut(&slice).expect("a lease of an own slice").extended(upto);
+        self.issuers.get_mut(slice).expect("a lease of an own slice").extended(upto);
     }
 
     /// Begins to issue dots under a new actor. The sync marks name the old one, so they no longer count.
@@ -112,7 +112,7 @@ impl<S: Storage> Context<S> {
         self.start.actor = actor;
         self.start.boot = boot;
         self.rename_requests();
-        for (slice, issuer) in &mut self.issuers {
+        for (slice, issuer) in self.issuers.iter_mut() {
             assert!(issuer.actor() != actor, "a new actor has issued nothing in {slice:?}");
             *issuer = Issuer::new(actor);
         }

@@ -21,22 +21,22 @@ use crate::time::WallTime;
 impl<S: Storage> Context<S> {
     /// The floor of a slice; an empty one if none was agreed on.
     pub(in crate::shard) fn floor(&self, slice: Slice) -> Floor {
-        self.marks.get(&slice).map(|marks| marks.floor.clone()).unwrap_or_default()
+        self.marks.get(slice).map(|marks| marks.floor.clone()).unwrap_or_default()
     }
 
     /// Both bounds of a slice.
     pub(in crate::shard) fn marks(&self, slice: Slice) -> Marks {
-        self.marks.get(&slice).cloned().unwrap_or_default()
+        self.marks.get(slice).cloned().unwrap_or_default()
     }
 
     pub(in crate::shard) fn is_sealed(&self, slice: Slice, dot: Dot) -> bool {
-        self.marks.get(&slice).is_some_and(|marks| marks.sealed.covers(dot) || marks.floor.covers(dot))
+        self.marks.get(slice).is_some_and(|marks| marks.sealed.covers(dot) || marks.floor.covers(dot))
     }
 
     /// The counter above which this store's next dot must lie for all owners to take it.
     pub(super) fn sealed_upto(&self, slice: Slice) -> u64 {
         let of_me = |marks: &Marks| marks.sealed.get(self.start.actor).max(marks.floor.get(self.start.actor));
-        self.marks.get(&slice).map_or(0, of_me)
+        self.marks.get(slice).map_or(0, of_me)
     }
 
     /// The part of a set from outside that may be merged with what is held of the key: all but versions that lie below the
@@ -50,7 +50,7 @@ impl<S: Storage> Context<S> {
         held: &SiblingSet,
         set: &'a SiblingSet,
     ) -> Cow<'a, SiblingSet> {
-        let marks = self.marks.get(&at.slice()).filter(|_| self.has_seen_all(at));
+        let marks = self.marks.get(at.slice()).filter(|_| self.has_seen_all(at));
         let Some(marks) = marks else { return Cow::Borrowed(set) };
         let is_dead = |dot: Dot| marks.floor.covers(dot) && !held.contains(dot);
         if !set.live().any(|(dot, _)| is_dead(dot)) {
@@ -64,7 +64,7 @@ impl<S: Storage> Context<S> {
     /// Raises this store's floor, durably; not while it may lack something. Returns the batch, if there was one.
     pub(in crate::shard) fn adopt_floor(&mut self, slice: Slice, floor: &Floor) -> Option<Seq> {
         let mut marks = self.marks(slice);
-        if !self.synced.contains_key(&slice) || !marks.floor.raise(floor) {
+        if !self.synced.contains(slice) || !marks.floor.raise(floor) {
             return None;
         }
         let raised = marks.floor.clone();

@@ -134,7 +134,7 @@ impl<S: Storage> Context<S> {
 
     /// The floor of the slice; `None` if this store has not seen everything at that position.
     fn floor_at(&self, at: Position) -> Option<&Floor> {
-        let marks = self.marks.get(&at.slice()).filter(|_| self.has_seen_all(at));
+        let marks = self.marks.get(at.slice()).filter(|_| self.has_seen_all(at));
         marks.map(|marks| &marks.floor)
     }
 

@@ -13,7 +13,7 @@ use crate::time::WallTime;
 impl<S: Storage> Context<S> {
     /// The horizon of a slice; the epoch if none was agreed on.
     pub(in crate::shard) fn horizon(&self, slice: Slice) -> WallTime {
-        self.horizons.get(&slice).copied().unwrap_or_default()
+        self.horizons.get(slice).copied().unwrap_or_default()
     }
 
     /// The time up to which deadlines have come for readers: now, or the horizon if this node's clock is behind it.

@@ -5,6 +5,7 @@
 
 pub(super) mod answer;
 pub(super) mod barrier;
+mod by_slice;
 mod context;
 mod dots;
 mod floors;

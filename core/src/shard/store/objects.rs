@@ -250,7 +250,7 @@ impl<S: Storage> Context<S> {
             return;
         }
         let picture = self.routing();
-        let siblings = merged.values().len();
+        let siblings = merged.value_count();
         let primaries = picture.rings.ring().preference_list(Position::of(key)).primaries();
         let teller = primaries.iter().find(|owner| !picture.down.contains(*owner));
         if siblings > 1 && teller == Some(&self.start.node) && picture.config.strategies.of(key) == Strategy::Siblings {

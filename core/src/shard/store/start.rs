@@ -1,31 +1,30 @@
 //! Reads a shard's rows when it starts.
 
+use super::by_slice::BySlice;
 use super::marks::{Marks, Whole};
 use super::rows::{self, bounds, leased_by, marks_key, read_synced};
 use super::trees::SliceTree;
 use crate::causality::Issuer;
-use crate::hash::Slice;
 use crate::node::StartError;
 use crate::planted::PlantedBug;
 use crate::shard::interface::Start;
-use crate::sorted::SortedMap;
 use crate::storage::{PageLimit, Space, Storage};
 use crate::time::{Time, WallTime};
 
 /// The rows of a shard's slices, without objects and hints.
 pub(super) struct Rows {
-    pub(super) issuers: SortedMap<Slice, Issuer>,
-    pub(super) synced: SortedMap<Slice, Whole>,
-    pub(super) marks: SortedMap<Slice, Marks>,
-    pub(super) horizons: SortedMap<Slice, WallTime>,
-    pub(super) trees: SortedMap<Slice, SliceTree>,
+    pub(super) issuers: BySlice<Issuer>,
+    pub(super) synced: BySlice<Whole>,
+    pub(super) marks: BySlice<Marks>,
+    pub(super) horizons: BySlice<WallTime>,
+    pub(super) trees: BySlice<SliceTree>,
     pub(super) holds_data: bool,
 }
 
 impl Rows {
     pub(super) fn read<S: Storage>(storage: &S, start: &Start, now: Time) -> Result<Self, StartError> {
-        let (issuers, synced) = (SortedMap::new(), SortedMap::new());
-        let (marks, horizons, trees) = (SortedMap::new(), SortedMap::new(), SortedMap::new());
+        let (issuers, synced) = (BySlice::new(), BySlice::new());
+        let (marks, horizons, trees) = (BySlice::new(), BySlice::new(), BySlice::new());
         let mut rows = Self { issuers, synced, marks, horizons, trees, holds_data: false };
         for &slice in &start.slices {
             let leased = match storage.get(Space::Meta, rows::lease_key(slice).as_bytes())? {

@@ -14,25 +14,25 @@ use crate::storage::{Batch, Storage};
 impl<S: Storage> Context<S> {
     /// The mark of a slice that this store holds all of.
     pub(in crate::shard) fn synced(&self, slice: Slice) -> Option<Whole> {
-        self.synced.get(&slice).copied()
+        self.synced.get(slice).copied()
     }
 
     /// True if this store holds all that the node owns of a slice under the newest layout.
     pub(in crate::shard) fn is_whole(&self, slice: Slice) -> bool {
         let newest = self.picture.as_ref().map(|picture| picture.rings.id);
-        self.synced.get(&slice).is_some_and(|whole| Some(whole.at) == newest)
+        self.synced.get(slice).is_some_and(|whole| Some(whole.at) == newest)
     }
 
     /// True if this store held all that the node owned of a slice under a version, and has missed nothing since.
     pub(in crate::shard) fn is_synced_under(&self, slice: Slice, version: u64) -> bool {
         let Some(picture) = &self.picture else { return false };
-        self.synced.get(&slice).is_some_and(|whole| whole.spans(version) && picture.rings.knows(whole.at))
+        self.synced.get(slice).is_some_and(|whole| whole.spans(version) && picture.rings.knows(whole.at))
     }
 
     /// True if the node owns a position, and this store has held all of it ever since. Of a position that the node has lost
     /// it may hold a late write alone, beside which others are missing.
     pub(in crate::shard) fn has_seen_all(&self, at: Position) -> bool {
-        let (Some(picture), Some(whole)) = (&self.picture, self.synced.get(&at.slice())) else { return false };
+        let (Some(picture), Some(whole)) = (&self.picture, self.synced.get(at.slice())) else { return false };
         picture.rings.keeps(&picture.me, whole.at, at)
     }
 
@@ -96,7 +96,7 @@ impl<S: Storage> Context<S> {
         if self.holds_data {
             self.tell(FromShard::HoldsData);
         }
-        for (slice, whole) in self.synced.clone() {
+        for (slice, &whole) in self.synced.clone().iter() {
             self.tell_synced(slice, whole, 0);
         }
     }
@@ -119,7 +119,7 @@ impl<S: Storage> Context<S> {
         for &slice in &self.start.slices {
             rows::remove_synced(&mut batch, slice);
             rows::remove_marks(&mut batch, slice);
-            rows::remove_horizon(&mut batch, slice, self.horizons.contains_key(&slice));
+            rows::remove_horizon(&mut batch, slice, self.horizons.contains(slice));
         }
         self.picture = None;
         self.marks.clear();

@@ -130,7 +130,7 @@ impl SliceTree {
 impl<S: Storage> Context<S> {
     /// Begins to rebuild a tree that does not match its rows.
     fn break_down(&mut self, slice: Slice) {
-        let state = self.trees.get_mut(&slice).expect("an own slice");
+        let state = self.trees.get_mut(slice).expect("an own slice");
         state.cut.clear();
         state.rebuild = Some(Box::new(Rebuild::new(slice, self.effects.now, false)));
         self.broken.insert(slice);
@@ -155,7 +155,7 @@ impl<S: Storage> Context<S> {
         rows::put_ending(&mut batch, key, before, set);
         batch.more_objects = i64::from(set.is_some()) - i64::from(!before.context().is_empty());
         let (old, new) = (rows::entry(key, before), set.map_or(Sum::EMPTY, |set| rows::entry(key, set)));
-        let state = &self.trees[&slice];
+        let state = &self.trees[slice];
         let mut leaf_sum = None;
         if state.is_whole() {
             match state.tree.leaf_with(at, old, new) {
@@ -182,7 +182,7 @@ impl<S: Storage> Context<S> {
             None => rows::put_broken(&mut batch, slice),
         }
         let seq = self.apply(batch)?;
-        let state = self.trees.get_mut(&slice).expect("an own slice");
+        let state = self.trees.get_mut(slice).expect("an own slice");
         match (sum, &mut state.rebuild) {
             (Some(sum), _) => state.tree.set_leaf(leaf, sum),
             (None, Some(rebuild)) => rebuild.marked = true,
@@ -205,7 +205,7 @@ impl<S: Storage> Context<S> {
 
     /// Updates a tree that is being rebuilt after a write to an object that it includes already.
     fn change_rebuilt(&mut self, at: Position, place: &[u8], old: Sum, new: Sum) {
-        let state = self.trees.get_mut(&at.slice()).expect("an own slice");
+        let state = self.trees.get_mut(at.slice()).expect("an own slice");
         let Some(rebuild) = state.rebuild.as_mut().filter(|rebuild| rebuild.knows(place)) else { return };
         match rebuild.tree.leaf_with(at, old, new) {
             Ok(sum) => rebuild.tree.set_leaf(TreeNode::leaf_at(at).index(), sum),
@@ -224,13 +224,13 @@ impl<S: Storage> Context<S> {
         let page = rows::scan(&self.storage, &from, to.as_deref(), PAGE)?;
         let others: Sum = page.found.iter().filter(|object| object.key != *key).map(rows::Object::sum).sum();
         let now = self.effects.now;
-        let state = self.trees.get_mut(&slice).expect("an own slice");
+        let state = self.trees.get_mut(slice).expect("an own slice");
         match &mut state.rebuild {
             None if page.next.is_some() => self.break_down(slice),
             Some(rebuild) if rebuild.knows(&place) => **rebuild = Rebuild::new(slice, now, rebuild.marked),
             _ => {}
         }
-        let state = self.trees.get_mut(&slice).expect("an own slice");
+        let state = self.trees.get_mut(slice).expect("an own slice");
         // The damaged object was missing in the cached sums, though the leaf's sum may be the same as before.
         state.cut.clear();
         let leaf_sum = state.is_whole().then(|| others + rows::entry(key, set));
@@ -256,7 +256,7 @@ impl<S: Storage> Context<S> {
         arcs: &Arcs,
         nodes: impl IntoIterator<Item = TreeNode>,
     ) -> Result<Vec<Option<Sum>>, StorageError> {
-        let state = self.trees.get_mut(&slice).expect("an own slice");
+        let state = self.trees.get_mut(slice).expect("an own slice");
         let (storage, tree, cut) = (&self.storage, &state.tree, &mut state.cut);
         let mut damaged = Vec::new();
         let mut rows = |part: Span| sum_of_part(storage, tree, cut, part, &mut damaged);
@@ -273,7 +273,7 @@ impl<S: Storage> Context<S> {
     }
 
     pub(in crate::shard) fn tree(&self, slice: Slice) -> &SliceTree {
-        &self.trees[&slice]
+        &self.trees[slice]
     }
 
     /// True if this store may compare a slice with another owner. It must be synced, or objects that it has not pulled
@@ -282,17 +282,17 @@ impl<S: Storage> Context<S> {
     /// A store that is still pulling gets missing objects by `upkeep::transfer`. The first comparison after that finds
     /// the objects that only this store has.
     pub(in crate::shard) fn can_compare(&self, slice: Slice) -> bool {
-        self.is_whole(slice) && self.trees.get(&slice).is_some_and(SliceTree::is_whole)
+        self.is_whole(slice) && self.trees.get(slice).is_some_and(SliceTree::is_whole)
     }
 
     pub(in crate::shard) fn trees(&self) -> impl Iterator<Item = (Slice, &SliceTree)> {
-        self.trees.iter().map(|(slice, tree)| (*slice, tree))
+        self.trees.iter()
     }
 
     /// Compares the sum of a tree node with the sum of all its rows, which the caller has just read. If they differ,
     /// the tree is broken.
     pub(in crate::shard) fn check_node(&mut self, slice: Slice, node: TreeNode, rows: Sum) {
-        let state = &self.trees[&slice];
+        let state = &self.trees[slice];
         if state.is_whole() && state.tree.sum(node) != rows {
             self.break_down(slice);
         }
@@ -300,12 +300,12 @@ impl<S: Storage> Context<S> {
 
     /// The time of the next page of any rebuild.
     pub(in crate::shard) fn rebuild_due(&self) -> Option<Time> {
-        self.broken.iter().filter_map(|slice| self.trees[slice].due()).min()
+        self.broken.iter().filter_map(|slice| self.trees[*slice].due()).min()
     }
 
     pub(in crate::shard) fn rebuilds_on_time(&mut self) {
         let now = self.effects.now;
-        let is_due = |slice: &Slice| self.trees[slice].due().is_some_and(|due| due <= now);
+        let is_due = |slice: &Slice| self.trees[*slice].due().is_some_and(|due| due <= now);
         let due: Vec<Slice> = self.broken.iter().copied().filter(is_due).collect();
         for slice in due {
             if let Err(error) = self.advance_rebuild(slice) {
@@ -317,14 +317,14 @@ impl<S: Storage> Context<S> {
     /// Reads the next page of a rebuild, or puts the finished tree in place.
     fn advance_rebuild(&mut self, slice: Slice) -> Result<(), StorageError> {
         let due = self.effects.now + REBUILD_PAUSE;
-        let state = self.trees.get_mut(&slice).expect("an own slice");
+        let state = self.trees.get_mut(slice).expect("an own slice");
         let Some(rebuild) = &mut state.rebuild else { return Ok(()) };
         rebuild.due = due;
         if !rebuild.marked {
             let mut batch = Batch::default();
             rows::put_broken(&mut batch, slice);
             return self.apply(batch).map(|_| {
-                let state = self.trees.get_mut(&slice).expect("an own slice");
+                let state = self.trees.get_mut(slice).expect("an own slice");
                 state.rebuild.iter_mut().for_each(|rebuild| rebuild.marked = true);
             });
         }
@@ -354,11 +354,11 @@ impl<S: Storage> Context<S> {
         for (key, _) in self.storage.scan(Space::Tree, &first, Some(&end), all)?.rows {
             batch.remove(Space::Tree, key);
         }
-        let state = self.trees.get_mut(&slice).expect("an own slice");
+        let state = self.trees.get_mut(slice).expect("an own slice");
         let tree = state.rebuild.as_ref().map(|rebuild| rebuild.tree.clone()).unwrap_or_default();
         tree.each_leaf(|leaf, sum| rows::put_leaf(&mut batch, slice, leaf, sum));
         self.apply(batch)?;
-        let state = self.trees.get_mut(&slice).expect("an own slice");
+        let state = self.trees.get_mut(slice).expect("an own slice");
         *state = SliceTree { tree, ..SliceTree::default() };
         self.broken.remove(&slice);
         self.numbers.trees_built += 1;

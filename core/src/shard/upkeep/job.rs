@@ -18,7 +18,7 @@ pub(super) trait Job: Sized {
     /// The time of the job's next work; `None` if it has none.
     fn due<S: Storage>(&self, context: &Context<S>) -> Option<Time>;
 
-    /// Does all work that is due.
+    /// Does all work that is due. It may not be called before the time that `due` returns.
     fn on_time<S: Storage>(&mut self, context: &mut Context<S>);
 
     /// Takes a message of a peer if it belongs to this job, and returns any other one.
