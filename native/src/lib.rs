@@ -18,6 +18,7 @@ pub mod http;
 pub mod load;
 pub mod logging;
 pub mod metrics;
+mod number_map;
 pub mod operations;
 pub mod page;
 pub mod peer;

@@ -54,6 +54,13 @@ struct Usual {
     took: Histogram,
 }
 
+impl Usual {
+    fn of(operation: &str, requests: &IntCounterVec, durations: &HistogramVec) -> Self {
+        let succeeded = requests.with_label_values(&[operation, SUCCEEDED]);
+        Self { succeeded, took: durations.with_label_values(&[operation]) }
+    }
+}
+
 /// Everything that one node counts.
 #[derive(Debug)]
 pub struct Metrics {
@@ -71,6 +78,8 @@ pub struct Metrics {
     layout_refusals: IntCounter,
     rejected: IntCounter,
     transitions: IntCounterVec,
+    /// By kind of request, for the frequent ones.
+    usual_strong: [(&'static str, Usual); 2],
     strong_requests: IntCounterVec,
     strong_durations: HistogramVec,
     /// What is looked up when somebody asks.
@@ -144,10 +153,19 @@ impl Metrics {
             "Data requests that this node has answered; the outcome is ok, or the code of the error.",
             &["operation", "outcome"],
         );
-        let usual = [OperationKind::Get, OperationKind::Put, OperationKind::Delete].map(|kind| Usual {
-            succeeded: requests.with_label_values(&[operation(kind), SUCCEEDED]),
-            took: durations.with_label_values(&[operation(kind)]),
-        });
+        let usual = [OperationKind::Get, OperationKind::Put, OperationKind::Delete]
+            .map(|kind| Usual::of(operation(kind), &requests, &durations));
+        let strong_requests = names.counters(
+            "strong_requests_total",
+            "Requests for strong keys that this node has answered; the outcome is ok, or the code of the error.",
+            &["operation", "outcome"],
+        );
+        let strong_durations = names.durations(
+                "strong_request_duration_seconds",
+                "Time from a request for strong keys at this node until its answer; of a transaction, until a majority had it.",
+            );
+        let usual_strong =
+            ["get", "transaction"].map(|kind| (kind, Usual::of(kind, &strong_requests, &strong_durations)));
         let siblings = HistogramOpts::new("quorate_siblings", "Values that a read found under one key.");
         let metrics = Self {
             responses: names.counters(
@@ -175,15 +193,9 @@ impl Metrics {
                 "Changes of what this node believes of members.",
                 &["transition"],
             ),
-            strong_requests: names.counters(
-                "strong_requests_total",
-                "Requests for strong keys that this node has answered; the outcome is ok, or the code of the error.",
-                &["operation", "outcome"],
-            ),
-            strong_durations: names.durations(
-                "strong_request_duration_seconds",
-                "Time from a request for strong keys at this node until its answer; of a transaction, until a majority had it.",
-            ),
+            usual_strong,
+            strong_requests,
+            strong_durations,
             looked_up: LookedUp::new(&names),
             registry: names.0,
         };
@@ -235,6 +247,10 @@ impl Metrics {
 
     /// A request for strong keys that came to its end; `failure` is the code of the error, if there is one.
     pub(crate) fn strong_requested(&self, operation: &str, failure: Option<&str>, took: Duration) {
+        if let (None, Some((_, usual))) = (failure, self.usual_strong.iter().find(|(kind, _)| *kind == operation)) {
+            usual.succeeded.inc();
+            return usual.took.observe(took.as_secs_f64());
+        }
         self.strong_requests.with_label_values(&[operation, failure.unwrap_or(SUCCEEDED)]).inc();
         self.strong_durations.with_label_values(&[operation]).observe(took.as_secs_f64());
     }

@@ -176,7 +176,7 @@ pub(crate) fn found<'a>(key: &Key, success: &'a Success, vector_clock: &Clocks, 
         version: vector_clock.total(),
         vector_clock,
         replicas: &success.replicas,
-        siblings: if success.set.values().len() > 1 { siblings(success) } else { Vec::new() },
+        siblings: if success.set.value_count() > 1 { siblings(success) } else { Vec::new() },
     };
     Document::new(&answer, &success.context, newest.value.value().map_or(0, |value| value.bytes.len()))
 }

@@ -1,10 +1,10 @@
 //! The header that carries a causal context. Never looks inside the token.
 
 use hyper::HeaderMap;
-use hyper::header::HeaderValue;
+use hyper::header::{HeaderName, HeaderValue};
 
 /// Its name, as HTTP libraries want it.
-const HEADER: &str = "x-quorate-context";
+const HEADER: HeaderName = HeaderName::from_static("x-quorate-context");
 
 /// A context that cannot be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

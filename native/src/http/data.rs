@@ -8,7 +8,7 @@ use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use hyper::HeaderMap;
-use hyper::header::{ACCEPT, CONTENT_TYPE};
+use hyper::header::{ACCEPT, CONTENT_TYPE, HeaderName};
 use hyper::http::request::Parts;
 use quorate_core::causality::Version;
 use quorate_core::error::RequestError;
@@ -39,6 +39,9 @@ pub(super) const UNNAMED_CONTENT_TYPE: &str = "application/octet-stream";
 
 /// What `curl -d` calls every body of which nothing was said. No form looks like `{"value": ..}`, which is taken for what it is.
 const UNSAID_CONTENT_TYPE: &str = "application/x-www-form-urlencoded";
+
+/// The header with the client's name for a write.
+const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
 /// A JSON body of a write.
 #[derive(Debug, Default, Deserialize)]
@@ -266,7 +269,7 @@ impl App {
     /// The same for a client that asks for the value itself.
     fn found_bytes(&self, key: &Key, success: &Success) -> Result<Response, ApiError> {
         let (newest, clocks) = self.newest(key, success)?;
-        let count = success.set.values().len();
+        let count = success.set.value_count();
         match newest.value.value() {
             Some(value) if count == 1 => Ok(answer::raw(value, newest.value.deadline(), &success.context)),
             Some(_) => {
@@ -292,7 +295,7 @@ impl App {
     /// Logs an operation; gives how many the log has then, and the key's clock as people read it.
     fn note(&self, kind: OperationKind, key: &Key, value: Option<&Value>, success: &Success) -> (usize, Arc<Clocks>) {
         let clocks = Arc::new(answer::clocks(success.set.context(), &success.issuers));
-        let siblings = success.set.values().len();
+        let siblings = success.set.value_count();
         let logged = operations::LoggedOperation { kind, key, value, clocks: clocks.clone(), siblings };
         (self.operations.add(logged), clocks)
     }
@@ -350,7 +353,7 @@ pub(super) fn wants_bytes(headers: &HeaderMap) -> bool {
 
 /// What the client calls a write, as the core names it: any text, by its hash.
 pub(super) fn idempotency_key(headers: &HeaderMap) -> Result<Option<RequestKey>, ApiError> {
-    headers.get("idempotency-key").map(|value| request_key(value.as_bytes())).transpose()
+    headers.get(IDEMPOTENCY_KEY).map(|value| request_key(value.as_bytes())).transpose()
 }
 
 /// The same for a name that came in any way.

@@ -2,10 +2,10 @@
 //! the answer names another one only if there is one.
 
 use hyper::HeaderMap;
-use hyper::header::HeaderValue;
+use hyper::header::{HeaderName, HeaderValue};
 
 /// Its name, as HTTP libraries want it.
-pub(crate) const HEADER: &str = "x-quorate-layout";
+pub(crate) const HEADER: HeaderName = HeaderName::from_static("x-quorate-layout");
 
 /// Puts the version into the answer to a client that knows another one.
 pub(crate) fn tell(request: &HeaderMap, answer: &mut HeaderMap, version: u64) {

@@ -6,14 +6,14 @@ use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use hyper::HeaderMap;
-use hyper::header::HeaderValue;
+use hyper::header::{HeaderName, HeaderValue};
 use quorate_core::id::TraceId;
 
 use super::traceparent;
 use crate::trace::{RequestName, Span, WholeTraceId};
 
 /// The header, in requests and in answers.
-const HEADER: &str = "x-request-id";
+const HEADER: HeaderName = HeaderName::from_static("x-request-id");
 /// How many digits a name has.
 const DIGITS: usize = 16;
 
@@ -27,10 +27,16 @@ pub(crate) fn name(headers: &HeaderMap) -> RequestName {
 
 /// Puts the name into an answer.
 pub(crate) fn insert(headers: &mut HeaderMap, name: RequestName) {
-    headers.insert(HEADER, HeaderValue::try_from(name.id.to_string()).expect("digits fit a header"));
+    headers.insert(HEADER, HeaderValue::from_bytes(&digits(name.id)).expect("digits fit a header"));
     if let Some(span) = name.span {
         traceparent::insert(headers, span);
     }
+}
+
+/// A name as it is displayed. Every answer has one, and this is faster than formatting.
+fn digits(id: TraceId) -> [u8; DIGITS] {
+    let bytes = id.0.to_be_bytes();
+    std::array::from_fn(|at| b"0123456789abcdef"[usize::from(bytes[at / 2] >> (4 - at % 2 * 4) & 0xf)])
 }
 
 /// The last 16 digits of a trace id. Programs with shorter ids have them there, and zeros before.
@@ -70,6 +76,7 @@ mod tests {
             ("", None),
         ] {
             assert_eq!(parse(text).map(|name| name.to_string()).as_deref(), expected, "{text}");
+            assert_eq!(parse(text).map(digits).as_ref().map(|digits| &digits[..]), expected.map(str::as_bytes));
         }
     }
 

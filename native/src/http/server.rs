@@ -13,7 +13,10 @@ use axum::Router;
 use axum::body::{Body, HttpBody as _};
 use axum::extract::Request;
 use axum::response::Response;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
 use hyper::body::Incoming;
+use hyper::header::UPGRADE;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
@@ -139,6 +142,28 @@ impl Server {
 struct Ends {
     stop: watch::Receiver<bool>,
     crowded: Arc<Notify>,
+}
+
+/// The way in which a connection ends before its time.
+#[derive(PartialEq, Eq)]
+enum End {
+    /// After the answer that is under way.
+    Graceful,
+    AtOnce,
+}
+
+impl Ends {
+    /// Returns once the connection is to end.
+    async fn wait(&mut self, activity: &Mutex<Activity>) -> End {
+        tokio::select! {
+            () = stopped(&mut self.stop) => End::Graceful,
+            () = given_up(activity) => End::AtOnce,
+            () = in_the_way(&self.crowded, activity) => {
+                tracing::trace!("an idle connection makes room for another one");
+                End::AtOnce
+            }
+        }
+    }
 }
 
 /// What one connection is doing.
@@ -322,7 +347,10 @@ async fn serve(accepted: Accepted, routes: impl Answer, permit: ConnectionPermit
             false => Body::new(Lingering::new(body, &head.headers, busy.clone())),
         };
         let mut request = Request::from_parts(head, body);
-        request.extensions_mut().insert(permit.clone());
+        if request.headers().contains_key(UPGRADE) {
+            // An upgraded connection outlives this function.
+            request.extensions_mut().insert(permit.clone());
+        }
         if is_certified {
             request.extensions_mut().insert(Certified);
         }
@@ -343,19 +371,19 @@ async fn serve(accepted: Accepted, routes: impl Answer, permit: ConnectionPermit
         .serve_connection(TokioIo::new(Watched { stream, activity: activity.clone() }), service)
         .with_upgrades();
     tokio::pin!(connection);
+    // The set polls its one future only when that was woken, and not for each request.
+    let mut ending = FuturesUnordered::from_iter([ends.wait(&activity)]);
     let result = tokio::select! {
         result = &mut connection => result,
-        () = stopped(&mut ends.stop) => {
+        end = ending.next() => {
+            if end != Some(End::Graceful) {
+                return;
+            }
             connection.as_mut().graceful_shutdown();
             tokio::select! {
                 result = connection => result,
                 () = still(&activity) => return,
             }
-        }
-        () = given_up(&activity) => return,
-        () = in_the_way(&ends.crowded, &activity) => {
-            tracing::trace!("an idle connection makes room for another one");
-            return;
         }
     };
     if let Err(error) = result {

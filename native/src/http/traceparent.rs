@@ -3,11 +3,11 @@
 //! `tracestate`.
 
 use hyper::HeaderMap;
-use hyper::header::HeaderValue;
+use hyper::header::{HeaderName, HeaderValue};
 
 use crate::trace::{Span, WholeTraceId};
 
-const PARENT: &str = "traceparent";
+const PARENT: HeaderName = HeaderName::from_static("traceparent");
 const RESPONSE: &str = "traceresponse";
 
 /// The version of the header that is understood: others may have more fields at the end.

@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use quorate_core::level::Level;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader};
+use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::frame::{self, FrameError};
@@ -29,6 +30,18 @@ async fn say(stream: &mut (impl AsyncWrite + Unpin), frame: &[u8]) -> Result<(),
         stream.flush().await
     };
     Ok(timeout(HELLO_TIMEOUT, said).await.map_err(|_| CloseReason::NoHello)?.map_err(FrameError::from)?)
+}
+
+/// The means to end a connection because of a malformed message that was decoded later, on another thread.
+#[derive(Clone, Debug)]
+pub struct Objection(mpsc::Sender<String>);
+
+impl Objection {
+    /// Ends the connection, and counts the message.
+    pub fn raise(&self, reason: &impl ToString) {
+        // After an error the connection has ended already, or is about to.
+        let _ = self.0.try_send(reason.to_string());
+    }
 }
 
 /// Why a connection was closed from this side.
@@ -170,8 +183,14 @@ impl<R: Receive> Shared<R> {
         hello: &Hello,
         speaks: Level,
     ) -> Result<(), CloseReason> {
+        let (objection, mut objected) = mpsc::channel(1);
+        let objection = Objection(objection);
         loop {
-            let frames = frame::read_together(stream, hello.lane.frame_bytes_max()).await?;
+            let frames = tokio::select! {
+                biased;
+                Some(reason) = objected.recv() => return Err(CloseReason::Malformed(reason)),
+                frames = frame::read_together(stream, hello.lane.frame_bytes_max()) => frames?,
+            };
             if frames.is_empty() {
                 return Ok(());
             }
@@ -179,7 +198,7 @@ impl<R: Receive> Shared<R> {
                 return Err(CloseReason::Refused(reason));
             }
             self.counters.received.fetch_add(frames.len().try_into().unwrap_or(u64::MAX), Ordering::Relaxed);
-            self.receiver.receive(&hello.node, hello.lane, frames).await.map_err(CloseReason::Malformed)?;
+            self.receiver.receive(&hello.node, hello.lane, frames, &objection).await.map_err(CloseReason::Malformed)?;
         }
     }
 }

@@ -28,6 +28,7 @@ use callers::Callers;
 #[cfg(any(test, fuzzing))]
 pub(crate) use handshake::read_any as read_first_frame;
 pub use handshake::{Lane, PATH, UPGRADE};
+pub use inbound::Objection;
 use link::{Link, Parcel, Unsent};
 pub use secret::{Secret, SecretError};
 pub use upgrade::upgrade;
@@ -57,9 +58,14 @@ pub struct PeerIdentity {
 /// Who takes what peers send.
 pub trait Receive: Send + Sync + 'static {
     /// Takes messages that came together, in their order; waits while there is no room. An error ends the connection they
-    /// came on.
-    fn receive(&self, from: &NodeId, lane: Lane, frames: Vec<Bytes>)
-    -> impl Future<Output = Result<(), String>> + Send;
+    /// came on, and so does a later use of `objection`.
+    fn receive(
+        &self,
+        from: &NodeId,
+        lane: Lane,
+        frames: Vec<Bytes>,
+        objection: &Objection,
+    ) -> impl Future<Output = Result<(), String>> + Send;
 
     /// Takes the address of a peer and the level of its program, before its messages come.
     fn speaks(&self, node: &NodeId, address: &Address, level: Level) -> impl Future<Output = ()> + Send;

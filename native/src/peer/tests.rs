@@ -20,7 +20,7 @@ struct Collector {
 }
 
 impl Receive for Collector {
-    async fn receive(&self, from: &NodeId, _: Lane, frames: Vec<Bytes>) -> Result<(), String> {
+    async fn receive(&self, from: &NodeId, _: Lane, frames: Vec<Bytes>, _: &Objection) -> Result<(), String> {
         for frame in frames {
             if frame == "bad" {
                 return Err("bad is no message".into());

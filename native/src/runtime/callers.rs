@@ -1,6 +1,6 @@
 //! The callers that wait for replies of a shard: each for one reply, or for those to a batch. Never looks at a reply.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::mem::take;
 use std::time::Duration;
 
@@ -8,6 +8,8 @@ use quorate_core::id::Token;
 use quorate_core::shard::Reply;
 use quorate_core::time::Time;
 use tokio::sync::oneshot;
+
+use crate::number_map::NumberMap;
 
 /// A reply, and the time that its request took.
 pub(super) type TimedReply = (Box<Reply>, Duration);
@@ -17,7 +19,7 @@ pub(super) type TimedReply = (Box<Reply>, Duration);
 pub(super) struct Callers {
     /// The number of the next token.
     next: u64,
-    single: HashMap<Token, oneshot::Sender<Box<Reply>>>,
+    single: NumberMap<Token, oneshot::Sender<Box<Reply>>>,
     /// Batches by their first token; the tokens of a batch follow each other.
     batches: BTreeMap<u64, Batch>,
     /// Replies that are complete and not handed over yet.

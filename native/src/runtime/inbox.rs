@@ -6,13 +6,14 @@ use std::sync::Arc;
 use bytes::Bytes;
 use quorate_core::id::{Address, NodeId};
 use quorate_core::level::Level;
-use quorate_core::message::{Envelope, Message};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use quorate_core::message::{Addressee, Envelope};
+use tokio::sync::{Semaphore, mpsc};
 
+use super::arrival::Arrival;
 use super::clock::Clock;
 use super::input::{ControlInput, ShardInput, StrongInput};
 use super::shard_of;
-use crate::peer::{Lane, Receive};
+use crate::peer::{Lane, Objection, Receive};
 use crate::watch::Watch;
 
 /// Bytes of messages that wait for the shards and the strong keys, in all.
@@ -39,51 +40,52 @@ impl Inbox {
         Self { control, shards, strong, room: Arc::new(Semaphore::new(WAITING_BYTES_MAX)), watch, clock }
     }
 
-    /// Waits for room for messages that came together.
-    async fn room(&self, bytes: usize) -> Result<OwnedSemaphorePermit, String> {
+    /// Waits for room for messages that came together, and gives them to a machine.
+    async fn hand_on<I>(
+        &self,
+        (from, objection): (&NodeId, &Objection),
+        frames: Vec<Bytes>,
+        machine: &mpsc::Sender<I>,
+        input: fn(Arrival) -> I,
+    ) -> Result<(), String> {
+        if frames.is_empty() {
+            return Ok(());
+        }
+        let bytes = frames.iter().map(Bytes::len).sum::<usize>();
         let bytes = u32::try_from(bytes).expect("what comes together is shorter than 4 GiB");
-        self.room.clone().acquire_many_owned(bytes).await.map_err(|_| stopping())
+        let room = self.room.clone().acquire_many_owned(bytes).await.map_err(|_| stopping())?;
+        let arrival = Arrival { from: from.clone(), frames, objection: objection.clone(), _room: room };
+        machine.send(input(arrival)).await.map_err(|_| stopping())
     }
 }
 
 impl Receive for Inbox {
-    async fn receive(&self, from: &NodeId, lane: Lane, frames: Vec<Bytes>) -> Result<(), String> {
+    async fn receive(
+        &self,
+        from: &NodeId,
+        lane: Lane,
+        frames: Vec<Bytes>,
+        objection: &Objection,
+    ) -> Result<(), String> {
         if lane == Lane::View {
             frames.into_iter().for_each(|frame| self.watch.hear(from, frame, self.clock.now()));
             return Ok(());
         }
-        let mut of_shards: Vec<(Vec<Envelope>, usize)> = self.shards.iter().map(|_| Default::default()).collect();
-        let (mut of_strong, mut strong_bytes) = (Vec::new(), 0);
+        let (mut of_shards, mut of_strong) = (vec![Vec::new(); self.shards.len()], Vec::new());
         for frame in frames {
-            let envelope = Envelope::decode(&frame).map_err(|error| error.to_string())?;
-            match envelope.message {
-                Message::Shard(slice, _) => {
-                    let (envelopes, bytes) = &mut of_shards[shard_of(slice, self.shards.len())];
-                    envelopes.push(envelope);
-                    *bytes += frame.len();
-                }
-                Message::Strong(_) => {
-                    of_strong.push(envelope);
-                    strong_bytes += frame.len();
-                }
-                Message::Node(_) => {
-                    let (from, envelope) = (from.clone(), Box::new(envelope));
-                    self.control.send(ControlInput::Message { from, envelope }).await.map_err(|_| stopping())?;
+            match Envelope::addressee(&frame).map_err(|error| error.to_string())? {
+                Addressee::Shard(slice) => of_shards[shard_of(slice, self.shards.len())].push(frame),
+                Addressee::Strong => of_strong.push(frame),
+                Addressee::Node => {
+                    let envelope = Box::new(Envelope::decode(&frame).map_err(|error| error.to_string())?);
+                    let message = ControlInput::Message { from: from.clone(), envelope };
+                    self.control.send(message).await.map_err(|_| stopping())?;
                 }
             }
         }
-        if !of_strong.is_empty() {
-            let (from, room) = (from.clone(), self.room(strong_bytes).await?);
-            let messages = StrongInput::Messages { from, envelopes: of_strong, room };
-            self.strong.send(messages).await.map_err(|_| stopping())?;
-        }
-        for (shard, (envelopes, bytes)) in self.shards.iter().zip(of_shards) {
-            if envelopes.is_empty() {
-                continue;
-            }
-            let room = self.room(bytes).await?;
-            let messages = ShardInput::Messages { from: from.clone(), envelopes, room };
-            shard.send(messages).await.map_err(|_| stopping())?;
+        self.hand_on((from, objection), of_strong, &self.strong, StrongInput::Messages).await?;
+        for (shard, frames) in self.shards.iter().zip(of_shards) {
+            self.hand_on((from, objection), frames, shard, ShardInput::Messages).await?;
         }
         Ok(())
     }

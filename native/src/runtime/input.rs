@@ -13,8 +13,9 @@ use quorate_core::node::{JoinError, Node, NodeEvent, ShardEvent, TalkError, Wish
 use quorate_core::shard::{Reply, Request, Shard};
 use quorate_core::strong::Strong;
 use quorate_core::transaction::{StrongReply, StrongRequest};
-use tokio::sync::{OwnedSemaphorePermit, oneshot};
+use tokio::sync::oneshot;
 
+use super::arrival::Arrival;
 use super::callers::TimedReply;
 use super::machine::Look;
 use crate::storage::Store;
@@ -49,8 +50,8 @@ pub(super) enum ControlInput {
 
 /// An input of a shard's thread.
 pub(super) enum ShardInput {
-    /// Messages that a peer sent together; `room` is held for their bytes.
-    Messages { from: NodeId, envelopes: Vec<Envelope>, room: OwnedSemaphorePermit },
+    /// Messages of a peer.
+    Messages(Arrival),
     /// The request of a client; the sender takes the reply.
     Request { request: Request, reply: oneshot::Sender<Box<Reply>> },
     /// Requests of a client that go on at the same time; the sender takes all replies, in the same order.
@@ -67,8 +68,8 @@ pub(super) enum ShardInput {
 
 /// An input of the thread that keeps the strong keys.
 pub(super) enum StrongInput {
-    /// Messages that a peer sent together; `room` is held for their bytes.
-    Messages { from: NodeId, envelopes: Vec<Envelope>, room: OwnedSemaphorePermit },
+    /// Messages of a peer.
+    Messages(Arrival),
     /// The request of a client; the sender takes the reply.
     Request { request: StrongRequest, reply: oneshot::Sender<StrongReply> },
     /// An event of the control plane.

@@ -2,6 +2,7 @@
 //! store and the connections between them. It carries out; it never decides.
 
 mod announcements;
+mod arrival;
 mod callers;
 mod clock;
 mod control;

@@ -84,13 +84,12 @@ impl Machine for ShardMachine {
 
     fn take(&mut self, now: Time, input: ShardInput) -> Due {
         match input {
-            ShardInput::Messages { from, envelopes, room } => {
+            ShardInput::Messages(arrival) => {
                 let mut due = Due::default();
-                for envelope in envelopes {
-                    trace::asked(&from, &envelope);
-                    due.add(self.step(now, Input::Message { from: from.clone(), envelope }));
+                for envelope in arrival.envelopes() {
+                    trace::asked(&arrival.from, &envelope);
+                    due.add(self.step(now, Input::Message { from: arrival.from.clone(), envelope }));
                 }
-                drop(room);
                 due
             }
             ShardInput::Request { request, reply } => {

@@ -1,8 +1,6 @@
 //! The machine of the strong keys on its thread: requests of clients come in with a caller that waits for the reply. Decides
 //! nothing.
 
-use std::collections::HashMap;
-
 use quorate_core::id::Token;
 use quorate_core::storage::Seq;
 use quorate_core::strong::{Input, Output, Strong};
@@ -16,6 +14,7 @@ use super::input::{ControlInput, StrongInput};
 use super::machine::{Due, Machine};
 use super::outbox::Outbox;
 use super::witness::Witness;
+use crate::number_map::NumberMap;
 use crate::storage::Store;
 use crate::trace;
 
@@ -23,7 +22,7 @@ pub(super) struct StrongMachine {
     strong: Strong<Store>,
     outbox: Outbox,
     control: mpsc::Sender<ControlInput>,
-    callers: HashMap<Token, oneshot::Sender<StrongReply>>,
+    callers: NumberMap<Token, oneshot::Sender<StrongReply>>,
     next_token: u64,
     /// Replies that are not handed over yet.
     replies: Vec<(oneshot::Sender<StrongReply>, StrongReply)>,
@@ -83,12 +82,11 @@ impl Machine for StrongMachine {
 
     fn take(&mut self, now: Time, input: StrongInput) -> Due {
         match input {
-            StrongInput::Messages { from, envelopes, room } => {
+            StrongInput::Messages(arrival) => {
                 let mut due = Due::default();
-                for envelope in envelopes {
-                    due.add(self.step(now, Input::Message { from: from.clone(), envelope }));
+                for envelope in arrival.envelopes() {
+                    due.add(self.step(now, Input::Message { from: arrival.from.clone(), envelope }));
                 }
-                drop(room);
                 due
             }
             StrongInput::Request { request, reply } => {

@@ -1,6 +1,7 @@
 //! A row in memory with its key, in one allocation of their exact size. A row as the core gives it is often a part of a
 //! larger buffer, which would stay in memory as long as the row.
 
+use std::iter;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -17,7 +18,13 @@ pub(super) struct Change(Arc<[u8]>);
 impl Change {
     pub(super) fn new(key: &[u8], row: Option<&[u8]>) -> Self {
         let key_bytes = u32::try_from(key.len()).expect("a key is short").to_le_bytes();
-        Self([&key_bytes[..], &[row.is_some().into()], key, row.unwrap_or_default()].concat().into())
+        let parts = [&key_bytes[..], &[row.is_some().into()], key, row.unwrap_or_default()];
+        let mut bytes: Arc<[u8]> = iter::repeat_n(0, parts.iter().map(|part| part.len()).sum()).collect();
+        let mut rest = Arc::get_mut(&mut bytes).expect("not shared yet");
+        for part in parts {
+            rest.split_off_mut(..part.len()).expect("there is room for all").copy_from_slice(part);
+        }
+        Self(bytes)
     }
 
     fn key_end(&self) -> usize {

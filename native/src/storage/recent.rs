@@ -1,7 +1,7 @@
 //! The rows that were read not long ago, each as of its last write. A key that is overwritten is read before, and an
 //! engine looks into several files for it.
 
-use std::hash::{BuildHasher as _, BuildHasherDefault, Hasher, RandomState};
+use std::hash::{BuildHasher as _, BuildHasherDefault, RandomState};
 
 use quick_cache::Weighter;
 use quick_cache::unsync::{Cache, DefaultLifecycle};
@@ -9,6 +9,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::change::Change;
 use super::table::Table;
+use crate::number_map::NumberHasher;
 
 /// Memory for the rows of one table, in bytes.
 const ROWS_BYTES: u64 = 7 * 1_024 * 1_024;
@@ -22,23 +23,9 @@ const TABLES: [Table; 2] = [Table::Objects, Table::Strong];
 /// Rows by the hashes of their keys, as many as have room. Those that were not read for the longest time go first. Of
 /// two keys with one hash, one is kept.
 pub(super) struct Recent {
-    tables: [Cache<u64, Change, Weight, BuildHasherDefault<Hashed>>; TABLES.len()],
+    tables: [Cache<u64, Change, Weight, BuildHasherDefault<NumberHasher>>; TABLES.len()],
     /// A random number, so that clients cannot choose keys with similar hashes.
     seed: u64,
-}
-
-/// The hasher of numbers that are hashes already.
-#[derive(Default)]
-struct Hashed(u64);
-
-impl Hasher for Hashed {
-    fn write(&mut self, bytes: &[u8]) {
-        self.0 = u64::from_ne_bytes(bytes.try_into().expect("a number of 64 bits"));
-    }
-
-    fn finish(&self) -> u64 {
-        self.0
-    }
 }
 
 #[derive(Clone)]

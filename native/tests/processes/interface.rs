@@ -555,7 +555,9 @@ fn a_hostile_peer_is_cut_off_and_told_why_where_it_can_be() {
     hello.push(7);
     hello.extend(b"\x0b127.0.0.1:1");
     hello.extend([0; 34]);
-    for message in [framed(&[255; 1_000]), u32::MAX.to_be_bytes().to_vec(), framed(&[0, 0, 0, 0])] {
+    // The last two name a shard and the strong keys, whose own threads find out that the rest is malformed.
+    let malformed = [&[255; 1_000][..], &[0, 0, 0, 0], &[0, 0, 0, 1, 5, 127], &[0, 0, 0, 2, 127]].map(framed);
+    for message in malformed.into_iter().chain([u32::MAX.to_be_bytes().to_vec()]) {
         let mut stream = peer_connection(node.port);
         stream.write_all(&framed(&hello)).expect("writes");
         let mut length = [0; 4];
@@ -564,7 +566,7 @@ fn a_hostile_peer_is_cut_off_and_told_why_where_it_can_be() {
         closed(stream);
     }
     eventually("it was counted", PATIENCE, || {
-        (node.get("/status").json()["messages"]["malformed"].as_u64() >= Some(1)).then_some(())
+        (node.get("/status").json()["messages"]["malformed"].as_u64() >= Some(4)).then_some(())
     });
     assert!(node.log().matches("stranger sends what is not understood").count() == 1, "{}", node.log());
 }

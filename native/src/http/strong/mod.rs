@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use axum::extract::{Request, State};
 use axum::response::Response;
 use hyper::HeaderMap;
-use hyper::header::{ETAG, HeaderValue};
+use hyper::header::{ETAG, HeaderName, HeaderValue};
 use hyper::http::request::Parts;
 use quorate_core::error::RequestError;
 use quorate_core::id::Key;
@@ -42,6 +42,8 @@ use super::{App, answer};
 pub(crate) const PREFIX: &str = "/api/v1/strong/data/";
 /// The most bytes of a body beyond the largest value: JSON around it.
 const BODY_OVERHEAD_BYTES: usize = 64 * 1_024;
+/// The header that counts the requests of a session.
+const IDEMPOTENCY_NUMBER: HeaderName = HeaderName::from_static("idempotency-number");
 
 /// A kind of request, for the metrics.
 #[derive(Clone, Copy, Debug)]
@@ -120,7 +122,7 @@ fn other_request() -> ApiError {
 
 /// The name of a transaction. Requests of one session may share a name and count up a number.
 fn transaction_name(headers: &HeaderMap) -> Result<Option<TransactionName>, ApiError> {
-    let number = headers.get("idempotency-number").map(|value| {
+    let number = headers.get(IDEMPOTENCY_NUMBER).map(|value| {
         let number = value.to_str().ok().and_then(|text| text.trim().parse().ok());
         number.ok_or_else(|| ApiError::invalid("Idempotency-Number must be a whole number"))
     });
