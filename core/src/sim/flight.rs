@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use bytes::Bytes;
+use xxhash_rust::xxh64::xxh64;
 
 use super::Invariant;
 use super::action::MessageFate;
@@ -74,7 +75,8 @@ impl World {
             return self.lose(flight, reason);
         }
         self.hasher.u64(flight.id);
-        self.hasher.bytes(&flight.bytes);
+        // The world's own hash takes a byte at a time.
+        self.hasher.u64(xxh64(&flight.bytes, 0));
         if flight.from != flight.to && self.network.arrived(flight.from, flight.to, flight.id) {
             self.checker.note(Fault::Reordering);
         }
