@@ -45,7 +45,7 @@ use crate::time::Time;
 
 /// The time that a start waits for silent members that are not believed dead, once one member has answered.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// The interval at which a silent member is asked, until the store is confirmed.
+/// The interval at which a silent member is asked, until the store is confirmed and [`PATIENCE`] is over.
 const ASK_INTERVAL: Duration = Duration::from_millis(200);
 /// The same interval after that: all members should remember this life, even if they were away when it began.
 const ASK_LATER: Duration = Duration::from_secs(2);
@@ -123,7 +123,8 @@ impl<S: Storage> Node<S> {
             silent.retain(|node| !self.trial.answered.contains(node));
             self.trial.due = None;
             if !silent.is_empty() || !self.trial.sure {
-                self.trial.due = Some(now + if self.trial.sure { ASK_LATER } else { ASK_INTERVAL });
+                let is_late = self.trial.sure && now >= self.trial.until;
+                self.trial.due = Some(now + if is_late { ASK_LATER } else { ASK_INTERVAL });
             }
             silent.into_iter().for_each(|node| self.tell_life(node));
         }
@@ -220,14 +221,15 @@ impl<S: Storage> Node<S> {
             return self.reject(from.clone(), "it asks about its life and is no member".to_string());
         }
         let before = self.lives.get(from).cloned().unwrap_or_default();
-        let listed = self.membership.member(from).map(|known| known.member.actor);
-        if boot == 1 && !before.0.is_empty() && !before.knows(actor) && listed != Some(actor) {
-            // Either a new store, or a late message of an older one. The list of members will soon show which, and a
-            // new store asks again.
-            return;
-        }
         let mut lives = before.clone();
         let verdict = lives.judge(Remembered { actor, boot, nonce: Some(nonce), tick });
+        let is_new = !before.0.is_empty() && !before.knows(actor) && verdict == LifeVerdict::Confirmed;
+        let is_listed = self.membership.member(from).is_some_and(|known| known.member.actor == actor);
+        if !is_listed && (is_new || self.is_only_named(from, actor)) {
+            // Only the list of members shows the order of a node's actors: it may still bring an earlier one, or this
+            // message may be late. A store that runs asks again.
+            return;
+        }
         let ticked = before.0.last().is_some_and(|life| life.nonce == Some(nonce));
         if lives != before {
             self.save_lives(from.clone(), lives, !ticked);
@@ -280,7 +282,7 @@ impl<S: Storage> Node<S> {
     /// `forgot` is true if the store is known to be an old copy.
     fn begin_life(&mut self, boot: u64, forgot: bool, former: Option<ActorId>, reason: &str) {
         self.mint_actor(boot.max(self.boot).saturating_add(1), forgot, former, reason);
-        self.trial.sure = true;
+        (self.trial.sure, self.trial.until) = (true, self.effects.now + PATIENCE);
         if forgot {
             self.trial.origin = ActorOrigin::Reborn;
         }
@@ -310,9 +312,19 @@ impl<S: Storage> Node<S> {
             return;
         }
         let mut lives = self.lives.get(&member.node).cloned().unwrap_or_default();
+        if self.is_only_named(&member.node, member.actor) {
+            // The layout was ahead of the list, which may have shown earlier actors since.
+            lives.forget(member.actor);
+        }
         if lives.hear(member.actor, member.boot) {
             self.save_lives(member.node.clone(), lives, true);
         }
+    }
+
+    /// True if the layout names a store of a node, and is the only source by which this node knows of that store.
+    fn is_only_named(&self, node: &NodeId, actor: ActorId) -> bool {
+        self.layout().last_store(node) == Some(actor)
+            && self.lives.get(node).is_some_and(|lives| lives.lacks_boot(actor))
     }
 
     /// Remembers which stores the newest layout has replaced, so that an old member record is never taken for a newer

@@ -39,6 +39,15 @@ impl Lives {
         self.0.iter().any(|life| life.actor == actor && life.nonce.is_some())
     }
 
+    /// True if the actor is known by [`Self::note_order`] alone.
+    pub(super) fn lacks_boot(&self, actor: ActorId) -> bool {
+        self.0.iter().any(|life| life.actor == actor && life.boot == 0)
+    }
+
+    pub(super) fn forget(&mut self, actor: ActorId) {
+        self.0.retain(|life| life.actor != actor);
+    }
+
     /// Takes over the actor and boot of a member record. True if they were new.
     pub(super) fn hear(&mut self, actor: ActorId, boot: u64) -> bool {
         match self.0.iter_mut().find(|life| life.actor == actor) {

@@ -20,6 +20,8 @@ pub(crate) struct Nodes {
     pub(crate) nodes: BTreeMap<String, Node<MemoryStore>>,
     wakes: BTreeMap<String, Time>,
     pub(crate) flying: VecDeque<(String, NodeId, Envelope)>,
+    /// A node whose messages are held back, and these messages with their senders.
+    pub(crate) held: Option<(String, Vec<(NodeId, Envelope)>)>,
     pub(crate) introduced: Vec<(Token, Result<NodeId, JoinError>)>,
     pub(crate) changed: Vec<(Token, Result<LayoutId, ChangeError>)>,
     /// What each one's application heard.
@@ -42,7 +44,7 @@ impl Nodes {
     pub(crate) fn new() -> Self {
         let (nodes, wakes, flying, introduced, changed) = Default::default();
         let (heard, fired, asked) = Default::default();
-        Self { now: Time::ZERO, nodes, wakes, flying, introduced, changed, heard, fired, asked }
+        Self { now: Time::ZERO, nodes, wakes, flying, held: None, introduced, changed, heard, fired, asked }
     }
 
     pub(crate) fn begin(&mut self, name: &str, seeds: &[&str]) {
@@ -90,6 +92,10 @@ impl Nodes {
         while self.now < end {
             while let Some((to, from, envelope)) = self.flying.pop_front() {
                 assert!(matches!(envelope.message, Message::Node(_)));
+                if let Some((_, held)) = self.held.as_mut().filter(|(name, _)| *name == to) {
+                    held.push((from, envelope));
+                    continue;
+                }
                 self.step(&to, speaks(&from));
                 self.step(&to, Input::Message { from, envelope });
             }

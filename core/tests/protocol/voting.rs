@@ -188,3 +188,38 @@ fn a_proposer_that_forgets_uses_no_ballot_twice() {
         }
     }
 }
+
+/// Seed 91004522 of the strong swarm: the store lost its vote at its next start, and too few voters were left.
+#[test]
+fn a_store_is_no_old_copy_to_a_member_that_heard_of_it_before_the_one_that_it_replaced() {
+    for overtaker in ["its question", "the layout"] {
+        let mut nodes = five_of_which_forgot(&[]);
+        nodes.held = Some(("D".into(), Vec::new()));
+        nodes.begin("E", &["A"]);
+        nodes.run(HEARD_WITHIN);
+        let (_, held) = nodes.held.as_ref().expect("it was set");
+        let of_e = |(from, envelope): &(NodeId, Envelope)| match envelope.message {
+            Message::Node(NodeMessage::Life { actor, nonce, .. }) if *from == name_of("E") => {
+                Some((actor, nonce, envelope.clone()))
+            }
+            _ => None,
+        };
+        let (actor, nonce, envelope) = held.iter().find_map(of_e).expect("a store asks about its life");
+        let message = Message::Node(NodeMessage::LifeAnswer { actor, nonce, verdict: LifeVerdict::Stale { boot: 1 } });
+        nodes.step("E", Input::Message { from: name_of("C"), envelope: Envelope { message, ..envelope } });
+        nodes.run(SECONDS(1));
+        let (newest, (_, mut held)) = (nodes.nodes["E"].actor(), nodes.held.take().expect("it was set"));
+        assert!(newest != actor && voters(&nodes, "A").len() == 5, "the layout names its second actor");
+        held.sort_by_key(|(_, envelope)| match &envelope.message {
+            Message::Node(NodeMessage::Life { actor, .. }) => !(overtaker == "its question" && *actor == newest),
+            Message::Node(NodeMessage::Layout(_)) => overtaker != "the layout",
+            _ => true,
+        });
+        nodes.flying.extend(held.into_iter().map(|(from, envelope)| ("D".into(), from, envelope)));
+        nodes.run(SECONDS(1));
+        let store = nodes.nodes.remove("E").expect("it runs").into_storage();
+        nodes.begin_with("E", &["D"], Config::default(), store);
+        nodes.run(SECONDS(5));
+        assert_eq!(nodes.nodes["E"].actor(), newest, "{overtaker} came first");
+    }
+}
