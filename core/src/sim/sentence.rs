@@ -276,6 +276,7 @@ pub(super) fn strong_operation(operation: &StrongOperation) -> String {
         }
         StrongOperation::Put { key, value, .. } => format!("set the strong key {key} to {value}"),
         StrongOperation::Delete { key } => format!("delete the strong key {key}"),
+        StrongOperation::Append { key, number } => format!("append {number} to the list {key}"),
         StrongOperation::Transfer { from, to, amount } => format!("move {amount} from {from} to {to}"),
         StrongOperation::FoundAgain { .. } => "found the strong keys again".into(),
         StrongOperation::Watch => "tell all changes of strong keys".into(),

@@ -1,9 +1,12 @@
 //! Clients of the strong keys, and what they are held to. Every answer names its revision, so all operations have a claimed
 //! order. The order of the log is known here, and a naive model carries it out: each answer must be the model's at that
 //! revision, and no revision may be older than one that a client had seen before it asked. Together that is strict
-//! serializability.
+//! serializability, which `tests` compares with trying every order.
 
+mod appending;
 mod shown;
+#[cfg(test)]
+mod tests;
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -14,6 +17,7 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use self::appending::{Appended, Appending};
 use self::shown::Told;
 use super::Invariant;
 use super::network::HostIndex;
@@ -78,6 +82,13 @@ pub enum StrongOperation {
         /// The nodes.
         nodes: Vec<NodeId>,
     },
+    /// Add a number to the end of a list: read it, and write it unless it has changed. Nothing else may write the key.
+    Append {
+        /// The key of the list.
+        key: String,
+        /// The number, which no other operation appends.
+        number: u64,
+    },
 }
 
 /// A request on its way, or under way.
@@ -96,6 +107,8 @@ pub(super) struct StrongAsked {
     rounds: u32,
     /// Its number in the picture.
     shown: Option<u64>,
+    /// The state of the append that it is a part of.
+    appending: Option<Appending>,
 }
 
 /// A request that arrives at a node.
@@ -132,12 +145,24 @@ pub(super) struct StrongClients {
     carried_out: Index,
     pub(super) seats: Seats,
     model: Model,
+    appended: Appended,
     last_success: Option<Token>,
     told: Told,
 }
 
 fn key(name: &str) -> StrongKey {
     StrongKey::new(String::from(name)).expect("a short name")
+}
+
+/// The write of a key, if it still has the revision that was seen; 0 stands for its absence. Else the key is read.
+fn put(key: StrongKey, json: String, seen: Option<Revision>, ttl_ms: Option<u64>) -> Transaction {
+    let test = |revision| match revision {
+        Revision(0) => Test::Exists(false),
+        revision => Test::Revision(revision),
+    };
+    let conditions = seen.map(|seen| Condition { key: key.clone(), test: test(seen) }).into_iter().collect();
+    let put = Deed::Put { key: key.clone(), value: Value::json(json), ttl_ms };
+    Transaction { conditions, then: [put].into(), otherwise: [Deed::Get(key)].into() }
 }
 
 impl World {
@@ -150,12 +175,13 @@ impl World {
         retry: &[NodeId],
     ) -> Token {
         let clients = &mut self.strong;
-        clients.next += 1;
-        let name = TransactionName { id: RequestKey(u128::from(clients.next) << 64), number: 1 };
+        let name = clients.new_name();
         let everything = KeyRange::with_prefix(bytes::Bytes::new());
         let transact = |transaction| StrongQuery::Transact { name: Some(name), transaction };
         let (query, rounds) = match operation {
-            StrongOperation::Get { key: name } => (StrongQuery::Get { key: key(name), at: Moment::Now }, 0),
+            StrongOperation::Get { key: name } | StrongOperation::Append { key: name, .. } => {
+                (StrongQuery::Get { key: key(name), at: Moment::Now }, 0)
+            }
             StrongOperation::List => (StrongQuery::List { range: everything, at: Moment::Now, limit: 200 }, 0),
             StrongOperation::Watch => (StrongQuery::Watch { range: everything, since: None }, WATCH_ROUNDS),
             StrongOperation::FoundAgain { nodes } => {
@@ -169,18 +195,16 @@ impl World {
             }
             StrongOperation::Put { key: name, value, informed, ttl_ms } => {
                 let seen = clients.seen.get(&(client.into(), name.clone())).copied().filter(|_| *informed);
-                let test = |revision| match revision {
-                    Revision(0) => Test::Exists(false),
-                    revision => Test::Revision(revision),
-                };
-                let conditions = seen.map(|seen| Condition { key: key(name), test: test(seen) }).into_iter().collect();
-                let put = Deed::Put { key: key(name), value: Value::json(value.clone()), ttl_ms: *ttl_ms };
-                (transact(Transaction { conditions, then: [put].into(), otherwise: [Deed::Get(key(name))].into() }), 0)
+                (transact(put(key(name), value.clone(), seen, *ttl_ms)), 0)
             }
         };
         let (retry, known, epoch) = (retry.to_vec(), clients.known, clients.epoch);
         let (client, tries, shown) = (client.into(), 0, None);
-        self.ask_strong(host, StrongAsked { client, query, retry, tries, known, epoch, rounds, shown })
+        let appending = match operation {
+            StrongOperation::Append { key: name, number } => Some(clients.appended.begin(key(name), *number)),
+            _ => None,
+        };
+        self.ask_strong(host, StrongAsked { client, query, retry, tries, known, epoch, rounds, shown, appending })
     }
 
     fn ask_strong(&mut self, host: HostIndex, mut asked: StrongAsked) -> Token {
@@ -245,7 +269,7 @@ impl World {
         let broken = match reply {
             // The operator has accepted that what it saw may be lost.
             _ if asked.epoch != self.strong.epoch => None,
-            Ok(answer) => self.strong.judge(&asked, answer),
+            Ok(answer) => self.strong.judge(&asked, answer).or_else(|| self.strong.appended.judge(&asked, answer)),
             Err(StrongError::Compacted { revision, .. }) if *revision >= self.strong.model.floor => {
                 Some(format!("revision {revision} was refused as too old, though the history begins before it"))
             }
@@ -264,6 +288,7 @@ impl World {
                 if asked.rounds > 0 {
                     self.go_on_watching(&asked, host, answer.revision);
                 }
+                self.go_on_appending(&asked, host, answer);
             }
             Err(error) if error.is_retryable() => self.retry_strong(*token),
             Err(_) => _ = self.strong.open.remove(token),
@@ -342,6 +367,11 @@ fn plain(keys: &Keys) -> Vec<(&StrongKey, Revision, Revision, &Value)> {
 }
 
 impl StrongClients {
+    fn new_name(&mut self) -> TransactionName {
+        self.next += 1;
+        TransactionName { id: RequestKey(u128::from(self.next) << 64), number: 1 }
+    }
+
     fn compare(&mut self, group: GroupId, index: Index, entry: Entry) -> Option<String> {
         if matches!(entry.content, Payload::Command(_)) && *self.group.get_or_insert(group) != group {
             return Some(format!("a second group {group} serves clients beside {:?}", self.group));
@@ -371,6 +401,7 @@ impl StrongClients {
         }
         self.known = self.known.min(self.model.revision());
         self.seen.clear();
+        self.appended = Appended::default();
         self.epoch += 1;
     }
 

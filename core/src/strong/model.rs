@@ -69,7 +69,7 @@ impl Model {
         Applied::Outcome(outcome)
     }
 
-    fn carry_out(&mut self, transaction: &Transaction) -> Result<Outcome, TransactionError> {
+    pub(crate) fn carry_out(&mut self, transaction: &Transaction) -> Result<Outcome, TransactionError> {
         let mut keys = self.now().clone();
         let holds = |Condition { key, test }: &Condition| match (test, keys.get(key)) {
             (Test::Exists(exists), found) => *exists == found.is_some(),

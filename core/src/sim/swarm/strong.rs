@@ -1,4 +1,4 @@
-//! Clients of strong keys: they compare and set, move money, list and watch, each at any node, while everything goes wrong.
+//! Clients of strong keys: they compare and set, move money, append, list and watch, each at any node, while everything goes wrong.
 
 use alloc::format;
 use alloc::string::String;
@@ -18,6 +18,8 @@ const OPERATIONS: u64 = 500;
 const KEYS: [&str; 5] = ["lock", "leader", "config", "a", "a/b"];
 /// Numbers between which money moves.
 const ACCOUNTS: [&str; 3] = ["alice", "bob", "carol"];
+/// The key of the list that clients append to.
+const LIST: &str = "list";
 /// Clients that watch all changes.
 const WATCHERS: u64 = 4;
 
@@ -29,8 +31,8 @@ impl Draw {
         for number in 0..OPERATIONS {
             let mut at = Time(rng.between(begin.0, end.0));
             let together = if rng.chance(200_000) { rng.between(2, 8) } else { 1 };
-            for _ in 0..together {
-                let operation = draw_operation(&mut rng, number);
+            for turn in 0..together {
+                let operation = draw_operation(&mut rng, number, turn);
                 self.ask_strong(at, operation, &mut rng);
                 at = at + Duration::from_millis(rng.below(10));
             }
@@ -51,10 +53,10 @@ impl Draw {
     }
 }
 
-fn draw_operation(rng: &mut Rng, number: u64) -> StrongOperation {
+fn draw_operation(rng: &mut Rng, number: u64, turn: u64) -> StrongOperation {
     let pick = |rng: &mut Rng, names: &[&str]| String::from(*rng.pick(names).expect("there are some"));
     let key = pick(rng, &KEYS);
-    match rng.below(20) {
+    match rng.below(23) {
         0..6 => StrongOperation::Get { key },
         6 => StrongOperation::List,
         7 => StrongOperation::Delete { key },
@@ -62,6 +64,8 @@ fn draw_operation(rng: &mut Rng, number: u64) -> StrongOperation {
             let (from, to) = (pick(rng, &ACCOUNTS), pick(rng, &ACCOUNTS));
             StrongOperation::Transfer { from, to, amount: i64::try_from(rng.between(1, 9)).expect("small") }
         }
+        // Operations that come together have one number, and there are fewer than ten of them.
+        20..23 => StrongOperation::Append { key: LIST.into(), number: number * 10 + turn },
         _ => {
             let ttl_ms = rng.chance(300_000).then(|| rng.between(100, 20_000));
             StrongOperation::Put { key, value: format!("{number}"), informed: rng.chance(500_000), ttl_ms }
