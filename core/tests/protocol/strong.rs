@@ -6,6 +6,9 @@ use quorate_core::sim::{Action, DiskFate, DiskFault, LayoutChange, Setting, Stro
 use quorate_core::view::{OutcomeView, SeatRole, SeatView};
 use quorate_protocol::node;
 
+use crate::versions::install;
+use crate::waiting::wait;
+
 /// Asks a node until it succeeds, for a minute at most.
 #[track_caller]
 fn insist(world: &mut World, at: &str, operation: &StrongOperation) -> OutcomeView {
@@ -102,4 +105,31 @@ fn a_store_that_loses_its_seat_before_its_first_entry_gets_another_one() {
     world.apply(&Action::Heal);
     wait_for_seat(&mut world, "D", has_vote);
     assert_eq!(world.conclude().violations, []);
+}
+
+/// The disks are lost before, during and after the founding. Two of four owners decide nothing, so an operator helps.
+#[test]
+fn an_upgraded_cluster_has_one_group_though_half_of_its_disks_are_lost_that_day() {
+    let (all, lost) = (["A", "B", "C", "D"], ["A", "B"]);
+    for after_ms in [50, 200, 250, 300, 500, 5_000] {
+        let mut world =
+            World::new(&Setting { nodes: 4, older: 4, strong: true, unsparing: true, ..Setting::default() });
+        wait(&mut world, "one cluster", World::is_settled);
+        all.iter().for_each(|name| install(&mut world, &node(name), false));
+        world.apply(&Action::Layout { node: node("C"), change: LayoutChange::Raise });
+        world.run_until(world.now() + Duration::from_millis(after_ms));
+        lost.iter().for_each(|name| world.apply(&Action::Crash { node: node(name), disk: DiskFate::Lost }));
+        world.apply(&Action::Layout { node: node("C"), change: LayoutChange::Force { lost: lost.map(node).into() } });
+        lost.iter().for_each(|name| world.apply(&Action::Restart { node: node(name) }));
+        wait(&mut world, "all four own the ring", World::is_settled);
+        let operation = StrongOperation::FoundAgain { nodes: ["C", "D"].map(node).into() };
+        world.apply(&Action::Strong { client: "operator".into(), node: node("C"), operation, retry: Vec::new() });
+        let put = StrongOperation::Put { key: "key".into(), value: "1".into(), informed: false, ttl_ms: None };
+        assert_eq!(insist(&mut world, "D", &put), OutcomeView::Written, "after {after_ms} ms");
+        for name in all {
+            let found = insist(&mut world, name, &StrongOperation::Get { key: "key".into() });
+            assert_eq!(found, OutcomeView::Found(vec!["1".into()]), "at {name}, after {after_ms} ms");
+        }
+        assert_eq!(world.conclude().violations, [], "after {after_ms} ms");
+    }
 }

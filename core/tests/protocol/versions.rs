@@ -24,7 +24,7 @@ fn older(setting: Setting) -> World {
 }
 
 /// Stops a node and starts another program there.
-fn install(world: &mut World, node: &NodeId, older: bool) {
+pub(crate) fn install(world: &mut World, node: &NodeId, older: bool) {
     world.apply(&Action::Install { node: node.clone(), older });
     world.apply(&Action::Crash { node: node.clone(), disk: DiskFate::Kept });
     world.apply(&Action::Restart { node: node.clone() });
