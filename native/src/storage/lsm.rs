@@ -26,10 +26,6 @@ const CACHE_BYTES: u64 = 4 * 1_024 * 1_024;
 /// thread busy-loops on a core during each compaction.
 const WORKERS: usize = 1;
 
-/// The files of a table that may overlap before they are compacted. More of them halve the work of compactions, and cost reads
-/// little: each file has a filter.
-const OVERLAPPING_FILES_MAX: u8 = 8;
-
 /// The most bytes that a compaction needs at a time: the old files are removed only when the new ones are complete.
 const SPARE_BYTES_MAX: u64 = 1_024 * 1_024 * 1_024;
 
@@ -147,8 +143,20 @@ impl Engine for Lsm {
 /// The settings of a new table. One that exists keeps its own.
 fn options(table: Table) -> KeyspaceCreateOptions {
     let compaction =
-        Leveled::default().with_l0_threshold(OVERLAPPING_FILES_MAX).with_table_target_size(file_bytes(table));
+        Leveled::default().with_l0_threshold(overlapping_files_max(table)).with_table_target_size(file_bytes(table));
     KeyspaceCreateOptions::default().compaction_strategy(Arc::new(compaction))
+}
+
+/// The files of a table that may overlap before they are compacted. More of them save work of compactions, and cost reads
+/// little: each file has a filter. A scan looks into all of them.
+///
+/// The first level is as large as so many files. The history of strong keys gets new rows all over, so each compaction
+/// rewrites it. With this number a full history of small values fits into that level, and is not rewritten in a second one.
+const fn overlapping_files_max(table: Table) -> u8 {
+    match table {
+        Table::Strong => 28,
+        Table::Meta | Table::Objects | Table::Hints | Table::Tree | Table::Operations => 8,
+    }
 }
 
 /// The size of a table's files. Each is made durable as a whole, and meanwhile the journal waits for the disk. Strong keys are
