@@ -6,7 +6,7 @@ use std::path::Path;
 
 use anyhow::Result;
 
-use super::{CONNECTIONS, KEYS, Run, SIZE, STRONG_WRITES, WRITES, mebibytes};
+use super::{BLIND, CONNECTIONS, KEYS, Run, SIZE, STRONG_WRITES, mebibytes};
 use crate::bench::load::Load;
 use crate::progress::Progress;
 use crate::usage;
@@ -15,8 +15,10 @@ use crate::usage;
 const SHOWN: usize = 10;
 
 impl Run<'_> {
+    /// The writes are blind, so that the data keep their size. With contexts, two writes that meet leave siblings, and no client
+    /// reads and replaces these.
     pub(in crate::bench) fn memory(&mut self, progress: &mut Progress) -> Result<()> {
-        self.overwrite(progress, "the same keys", KEYS, WRITES)
+        self.overwrite(progress, "the same keys", KEYS, BLIND)
     }
 
     /// One strong key: its history is what could grow.
