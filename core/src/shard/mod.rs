@@ -305,6 +305,12 @@ impl<S: Storage> Shard<S> {
         self.context.clock_off_ms()
     }
 
+    /// The time of day at the last step: the last one that was given, and the time since.
+    #[cfg(feature = "sim")]
+    pub(crate) fn wall_now(&self) -> crate::time::WallTime {
+        self.context.wall_now()
+    }
+
     /// The floor of a slice: this store has seen everything below it that was ever written.
     #[must_use]
     pub fn floor(&self, slice: Slice) -> Floor {

@@ -243,7 +243,8 @@ pub(super) struct Host {
     disks: Vec<SimStore>,
     drive: Drive,
     clock: WallClock,
-    /// The latest time that the clock had shown when it was set last.
+    /// The latest time that the clock had shown when it was set last, or that a shard went by. A shard learns up to a second
+    /// later that the clock was set back.
     latest_wall: WallTime,
     config: Config,
     /// True if its seat believes that it leads until it hears of a greater term.
@@ -710,6 +711,7 @@ impl Host {
                     shard.storage_mut().begin_step();
                     out.extend(shard.step(now, input).filter_map(|output| shard_wish(part, output, told)));
                     *cost = cost.or_greater(shard.storage().step_cost());
+                    self.latest_wall = self.latest_wall.max(shard.wall_now());
                 }
             }
         }
