@@ -2,47 +2,37 @@
 //! to the next node.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
-use hyper::StatusCode;
-use hyper::header::HeaderValue;
-use quorate_core::id::Key;
 use rand_chacha::ChaCha8Rng;
 use tokio::time::sleep;
 
 use super::BenchError;
 use super::choice::{Choice, Mix, stream};
+use super::link::{Answer, Request};
 use super::pace::Pace;
 use super::route::{Nodes, Route};
 use super::tally::{Failure, Tally};
-use crate::client::{Answer, Refusal, TryError};
+use super::values::Values;
+use crate::client::Refusal;
 
 /// Before going on after a failure where no timetable says when, so that nodes that refuse are not drowned.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(20);
 /// How long a key may refuse to be written before the measuring.
 const PREPARE_PATIENCE: Duration = Duration::from_secs(5);
-/// The text that fills a value up to its size.
-const FILLER: &str = "abcdefghijklmnopqrstuvwxyz";
-
-/// The values that are written.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Values {
-    pub(super) bytes: usize,
-    pub(super) ttl_s: Option<u64>,
-}
+/// The most characters of an answer that a failure shows.
+const SHOWN_MAX: usize = 200;
 
 /// What all connections share.
 #[derive(Debug)]
 pub(super) struct Shared {
     pub(super) nodes: Nodes,
     pub(super) mix: Mix,
-    values: Values,
-    /// What the last write of each key has seen; nothing for blind writes.
-    contexts: Option<Vec<Mutex<Option<HeaderValue>>>>,
+    pub(super) values: Values,
+    /// The context of the last write of each key, empty if it failed; `None` for blind writes.
+    contexts: Option<Vec<Mutex<String>>>,
     next_key: AtomicU64,
-    written: AtomicU64,
     pub(super) done: AtomicU64,
     pub(super) failed: AtomicU64,
 }
@@ -51,8 +41,8 @@ impl Shared {
     pub(super) fn new(nodes: Nodes, mix: Mix, values: Values, is_blind: bool) -> Self {
         let contexts = (!is_blind).then(|| (0..mix.keys()).map(|_| Mutex::default()).collect());
         let zero = AtomicU64::default;
-        let (next_key, written, done, failed) = (zero(), zero(), zero(), zero());
-        Self { nodes, mix, values, contexts, next_key, written, done, failed }
+        let (next_key, done, failed) = (zero(), zero(), zero());
+        Self { nodes, mix, values, contexts, next_key, done, failed }
     }
 
     /// How many operations were done until now, and how many of them failed.
@@ -66,27 +56,17 @@ impl Shared {
         self.failed.store(0, Ordering::Relaxed);
     }
 
-    pub(super) fn context(&self, key: u64) -> Option<&Mutex<Option<HeaderValue>>> {
-        self.contexts.as_ref()?.get(usize::try_from(key).expect("one of the keys"))
+    /// The context of a key's last write; `None` for blind writes.
+    pub(super) fn context(&self, key: u64) -> Option<MutexGuard<'_, String>> {
+        let context = self.contexts.as_ref()?.get(usize::try_from(key).expect("one of the keys"))?;
+        Some(context.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    fn body(&self) -> Bytes {
-        format!("{{{}}}", self.written()).into()
-    }
-
-    /// The fields of a write that say what is written.
-    pub(super) fn written(&self) -> String {
-        let ttl = self.values.ttl_s.map(|ttl_s| format!(r#","ttl_s":{ttl_s}"#)).unwrap_or_default();
-        format!(r#""value":"{}"{ttl}"#, self.text())
-    }
-
-    /// A text of the wanted size that no other write has, as far as there is room for that.
-    fn text(&self) -> String {
-        let number = self.written.fetch_add(1, Ordering::Relaxed);
-        let mut text = format!("{number:016x}").chars().rev().collect::<String>();
-        text.push_str(&FILLER.repeat(self.values.bytes.div_ceil(FILLER.len())));
-        text.truncate(self.values.bytes);
-        text
+    /// Keeps the context that a write was answered with. After a failure there is none: the next write reads first.
+    pub(super) fn remember(&self, key: u64, context: Option<&str>) {
+        if let Some(mut kept) = self.context(key) {
+            context.unwrap_or_default().clone_into(&mut kept);
+        }
     }
 }
 
@@ -113,7 +93,7 @@ impl Connection {
             let start = Instant::now();
             while let Err((failure, is_final)) = self.serve(Choice { key, is_read: false }).await {
                 if is_final || start.elapsed() > PREPARE_PATIENCE {
-                    return Err(BenchError::Prepare { key: name(key).to_string(), reason: failure.told });
+                    return Err(BenchError::Prepare { key: name(key), reason: failure.told });
                 }
                 self.route.go_on();
                 sleep(RETRY_PAUSE).await;
@@ -142,75 +122,42 @@ impl Connection {
 
     /// One operation, tried once; where it failed, also whether it would always fail.
     async fn serve(&mut self, choice: Choice) -> Result<(), (Failure, bool)> {
-        let served = if choice.is_read {
-            let key = name(choice.key);
-            judged(self.route.session(&self.shared.nodes, &key, true).read(key.as_str()).await).map(drop)
-        } else {
-            self.write(choice.key).await
-        };
+        let served = if choice.is_read { self.read(choice.key).await } else { self.write(choice.key).await };
         self.shared.done.fetch_add(1, Ordering::Relaxed);
         self.shared.failed.fetch_add(u64::from(served.is_err()), Ordering::Relaxed);
         served
     }
 
+    async fn read(&mut self, key: u64) -> Result<(), (Failure, bool)> {
+        let (nodes, name) = (&self.shared.nodes, name(key));
+        let request = Request { method: "GET", path: [nodes.directory(), &name], context: None, body: [b"", b""] };
+        judged(self.route.link(nodes, &name, true).send(request).await).map(drop)
+    }
+
     async fn write(&mut self, key: u64) -> Result<(), (Failure, bool)> {
-        let (name, body) = (name(key), self.shared.body());
-        let session = self.route.session(&self.shared.nodes, &name, false);
-        let Some(place) = self.shared.context(key) else {
-            return judged(session.put(name.as_str(), body, None).await).map(drop);
-        };
-        let context = place.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let answer = judged(session.put(name.as_str(), body, context.as_ref()).await);
-        // Copied, for it would hold the whole answer. Whoever has failed has seen nothing: the next write finds out by itself.
-        let seen = answer.as_ref().ok().and_then(Answer::context);
-        let seen = seen.and_then(|context| HeaderValue::from_bytes(context.as_bytes()).ok());
-        *place.lock().unwrap_or_else(PoisonError::into_inner) = seen;
+        let (Shared { nodes, values, .. }, name) = (&*self.shared, name(key));
+        let context = self.shared.context(key).filter(|context| !context.is_empty()).map(|context| context.clone());
+        let (beginning, rest) = values.next_body();
+        let (path, body) = ([nodes.directory(), &name], [beginning.as_bytes(), rest.as_bytes()]);
+        let request = Request { method: "PUT", path, context: context.as_deref(), body };
+        let answer = judged(self.route.link(nodes, &name, false).send(request).await);
+        self.shared.remember(key, answer.as_ref().ok().and_then(|answer| answer.context));
         answer.map(drop)
     }
 }
 
-pub(super) fn name(key: u64) -> Key {
-    Key::new(&format!("bench-{key}")).expect("a good key")
+pub(super) fn name(key: u64) -> String {
+    format!("bench-{key}")
 }
 
-/// The answer, if it is a success; else what it is, and whether it would always be that.
-pub(super) fn judged(tried: Result<Answer, TryError>) -> Result<Answer, (Failure, bool)> {
-    let answer = match tried {
-        Ok(answer) if answer.status.is_success() => return Ok(answer),
-        Ok(answer) => answer,
-        Err(error) => {
-            let kind = match &error {
-                TryError::Connect { .. } => "no_connection",
-                TryError::Broken { .. } => "connection_broken",
-                TryError::Timeout { .. } => "no_answer",
-            };
-            return Err((Failure { kind: kind.into(), told: error.to_string() }, false));
-        }
-    };
-    let refusal = Refusal::in_body(&answer.body);
-    let kind = refusal.map_or_else(|| format!("status_{}", answer.status.as_u16()), |refusal| refusal.code);
-    let is_final = answer.status.is_client_error() && answer.status != StatusCode::TOO_MANY_REQUESTS;
-    Err((Failure { kind, told: answer.told() }, is_final))
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::Value;
-
-    use super::*;
-    use crate::client::Access;
-
-    #[test]
-    fn values_have_their_size_and_differ() {
-        for size in [0, 1, 15, 16, 17, 100, 5_000] {
-            let values = Values { bytes: size, ttl_s: None };
-            let shared = Shared::new(Nodes::new(Vec::new(), Access::default()), Mix::new(1, None, 0.0), values, true);
-            let values = [shared.body(), shared.body()].map(|body| {
-                let body: Value = serde_json::from_slice(&body).expect("JSON");
-                body["value"].as_str().expect("a text").to_owned()
-            });
-            assert!(values.iter().all(|value| value.len() == size), "{values:?}");
-            assert_eq!(values[0] != values[1], size > 0, "{values:?}");
-        }
+/// The answer if it is a success. Else the failure, and true if the same request would always fail.
+pub(super) fn judged(tried: Result<Answer<'_>, Failure>) -> Result<Answer<'_>, (Failure, bool)> {
+    let answer @ Answer { status, body, .. } = tried.map_err(|failure| (failure, false))?;
+    if (200..300).contains(&status) {
+        return Ok(answer);
     }
+    let kind = Refusal::in_body(body).map_or_else(|| format!("status_{status}"), |refusal| refusal.code);
+    let text: String = String::from_utf8_lossy(body).chars().take(SHOWN_MAX).collect();
+    let is_final = (400..500).contains(&status) && status != 429;
+    Err((Failure { kind, told: format!("{status} {text}") }, is_final))
 }

@@ -7,11 +7,13 @@
 mod batch;
 mod choice;
 mod connection;
+mod link;
 mod pace;
 mod progress;
 mod report;
 mod route;
 mod tally;
+mod values;
 
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -21,12 +23,13 @@ use clap::{Args, value_parser};
 use tokio::task::JoinSet;
 
 use self::choice::Mix;
-use self::connection::{Connection, Shared, Values};
+use self::connection::{Connection, Shared};
 use self::pace::Pace;
 use self::progress::Progress;
 use self::report::Report;
 use self::route::Nodes;
 use self::tally::Tally;
+use self::values::Values;
 use crate::client::{Access, ClientArguments};
 use crate::config::{Size, Span};
 use crate::tls::TlsError;
@@ -144,11 +147,11 @@ pub enum BenchError {
 pub async fn run(arguments: &BenchArguments, out: &mut impl Write) -> Result<(), BenchError> {
     let client = &arguments.client;
     let (token, tls, is_strong) = (client.token().map(Into::into), client.tls()?, arguments.strong);
-    let access = Access { token, tls, timeout: TRY_TIMEOUT, is_strong };
+    let access = Access { token, tls, timeout: TRY_TIMEOUT };
     let mix = Mix::new(arguments.keys, arguments.zipfian, arguments.read_share);
-    let nodes = Nodes::new(client.endpoint.clone(), access);
+    let nodes = Nodes::new(client.endpoint.clone(), access, is_strong);
     let nodes = if arguments.direct { nodes.learn().await? } else { nodes };
-    let values = Values { bytes: arguments.value_size, ttl_s: arguments.ttl.map(|Span(ttl)| ttl.as_secs()) };
+    let values = Values::new(arguments.value_size, arguments.ttl.map(|Span(ttl)| ttl.as_secs()));
     let shared = Arc::new(Shared::new(nodes, mix, values, arguments.blind || is_strong));
     prepare(&shared, arguments).await?;
 

@@ -3,8 +3,9 @@
 
 use quorate_core::id::Key;
 
+use super::link::Link;
 use super::{BenchError, TRY_TIMEOUT};
-use crate::client::{Access, Error, Group, Layout, Session, TryError};
+use crate::client::{Access, DATA, Error, Group, Layout, STRONG_DATA, Session, TryError};
 use crate::config::Endpoint;
 
 /// The nodes under load.
@@ -12,6 +13,8 @@ use crate::config::Endpoint;
 pub(super) struct Nodes {
     endpoints: Vec<Endpoint>,
     access: Access,
+    /// True if the load is for strong keys.
+    is_strong: bool,
     /// Who holds which key, where that matters.
     layout: Option<Layout>,
     /// The leader of the strong keys, where that matters.
@@ -19,8 +22,13 @@ pub(super) struct Nodes {
 }
 
 impl Nodes {
-    pub(super) const fn new(endpoints: Vec<Endpoint>, access: Access) -> Self {
-        Self { endpoints, access, layout: None, leader: None }
+    pub(super) const fn new(endpoints: Vec<Endpoint>, access: Access, is_strong: bool) -> Self {
+        Self { endpoints, access, is_strong, layout: None, leader: None }
+    }
+
+    /// The path that the names of keys follow.
+    pub(super) const fn directory(&self) -> &'static str {
+        if self.is_strong { STRONG_DATA } else { DATA }
     }
 
     /// Learns who holds which key, so that operations go straight there.
@@ -43,9 +51,9 @@ impl Nodes {
     }
 
     async fn ask(&self, endpoint: &Endpoint) -> Result<Result<(Layout, Option<Endpoint>), Error>, TryError> {
-        let mut session = self.session(endpoint);
+        let mut session = Session::with_access(endpoint.clone(), self.access.clone());
         let layout = match Layout::ask(&mut session, TRY_TIMEOUT).await? {
-            Ok(layout) if self.access.is_strong => layout,
+            Ok(layout) if self.is_strong => layout,
             told => return Ok(told.map(|layout| (layout, None))),
         };
         let group = Group::ask(&mut session, &layout, TRY_TIMEOUT).await?;
@@ -53,52 +61,48 @@ impl Nodes {
     }
 
     /// The nodes that a connection asks about a key. Strong writes go to the leader, until a failure says that another node may lead.
-    fn nodes_for(&self, key: &Key, is_read: bool, has_failed: bool) -> &[Endpoint] {
-        if self.access.is_strong {
+    fn nodes_for(&self, key: &str, is_read: bool, has_failed: bool) -> &[Endpoint] {
+        if self.is_strong {
             let leader = self.leader.as_ref().filter(|_| !is_read && !has_failed);
             return leader.map_or(&self.endpoints, std::slice::from_ref);
         }
-        let holders = self.layout.as_ref().map_or(&[][..], |layout| layout.replicas_of(key));
+        let holders =
+            self.layout.as_ref().map_or(&[][..], |layout| layout.replicas_of(&Key::new(key).expect("a good key")));
         if holders.is_empty() { &self.endpoints } else { holders }
-    }
-
-    fn session(&self, endpoint: &Endpoint) -> Session {
-        Session::with_access(endpoint.clone(), self.access.clone())
     }
 }
 
 /// The way of one connection.
-#[derive(Debug)]
 pub(super) struct Route {
     /// Which of those who may be asked is, round and round.
     turn: usize,
     /// True after a failure.
     has_failed: bool,
     /// One to each node that was asked.
-    sessions: Vec<Session>,
+    links: Vec<Link>,
 }
 
 impl Route {
     /// Connections with other turns begin at other nodes.
     pub(super) const fn new(turn: usize) -> Self {
-        Self { turn, has_failed: false, sessions: Vec::new() }
+        Self { turn, has_failed: false, links: Vec::new() }
     }
 
-    /// The session with the node that is asked about a key.
-    pub(super) fn session(&mut self, nodes: &Nodes, key: &Key, is_read: bool) -> &mut Session {
+    /// The connection to the node that is asked about a key.
+    pub(super) fn link(&mut self, nodes: &Nodes, key: &str, is_read: bool) -> &mut Link {
         let choice = nodes.nodes_for(key, is_read, self.has_failed);
         let endpoint = &choice[self.turn % choice.len()];
-        let known = self.sessions.iter().position(|session| session.endpoint() == endpoint.0.as_str());
+        let known = self.links.iter().position(|link| link.endpoint() == endpoint);
         let index = known.unwrap_or_else(|| {
-            self.sessions.push(nodes.session(endpoint));
-            self.sessions.len() - 1
+            self.links.push(Link::new(endpoint.clone(), nodes.access.clone()));
+            self.links.len() - 1
         });
-        &mut self.sessions[index]
+        &mut self.links[index]
     }
 
     /// The one that was asked last has failed: the next one is asked.
     pub(super) fn go_on(&mut self) {
         (self.turn, self.has_failed) = (self.turn + 1, true);
-        self.sessions.clear();
+        self.links.clear();
     }
 }

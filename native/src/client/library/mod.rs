@@ -35,7 +35,7 @@ pub use self::keys::Keys;
 pub(in crate::client) use self::keys::Part;
 pub(crate) use self::layout::Layout;
 use self::nodes::Nodes;
-pub(crate) use self::session::{Access, Answer, Session, TryError};
+pub(crate) use self::session::{Access, Answer, BATCH, CONTEXT, DATA, STRONG_DATA, Session, TryError};
 use self::strong::Sessions;
 pub use self::value::{Context, Found, Value};
 use crate::config::Endpoint;
@@ -123,7 +123,7 @@ impl Client {
         if let Some(token) = &token {
             tokens::check(token).map_err(Error::invalid)?;
         }
-        let nodes = Nodes::new(Access { token, tls, timeout: TRY_MAX, ..Access::default() });
+        let nodes = Nodes::new(Access { token, tls, timeout: TRY_MAX });
         let (layout, learned, sessions, group) = Default::default();
         let shared = Shared { endpoints, timeout, nodes, layout, learned, sessions, group };
         let mut failure = Error::invalid("a client needs at least one endpoint, host:port");

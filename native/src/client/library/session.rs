@@ -21,13 +21,13 @@ use crate::tls::{self, TlsClient};
 /// How long one try may take where nothing else was said, its connection included.
 const TRY_TIMEOUT: Duration = Duration::from_secs(2);
 /// Carries what a read or write has seen.
-pub(super) const CONTEXT: &str = "x-quorate-context";
+pub(crate) const CONTEXT: &str = "x-quorate-context";
 /// Where the keys are.
-pub(super) const DATA: &str = "/api/v1/data/";
+pub(crate) const DATA: &str = "/api/v1/data/";
 /// The path of the strong keys.
-const STRONG_DATA: &str = "/api/v1/strong/data/";
+pub(crate) const STRONG_DATA: &str = "/api/v1/strong/data/";
 /// The path of batches.
-pub(super) const BATCH: &str = "/api/v1/batch";
+pub(crate) const BATCH: &str = "/api/v1/batch";
 
 /// How nodes are spoken to.
 #[derive(Clone, Debug)]
@@ -37,8 +37,6 @@ pub(crate) struct Access {
     pub(crate) tls: Option<TlsClient>,
     /// How long one try may take, its connection included.
     pub(crate) timeout: Duration,
-    /// True if [`Session::put`] and [`Session::read`] are for strong keys.
-    pub(crate) is_strong: bool,
 }
 
 /// A connection to one node, opened when it is needed.
@@ -82,7 +80,7 @@ pub(crate) enum TryError {
 
 impl Default for Access {
     fn default() -> Self {
-        Self { token: None, tls: None, timeout: TRY_TIMEOUT, is_strong: false }
+        Self { token: None, tls: None, timeout: TRY_TIMEOUT }
     }
 }
 
@@ -107,42 +105,14 @@ impl Session {
 
     /// Writes a key once, however often this is asked for: the write is named after it.
     pub(crate) async fn write(&mut self, key: &str) -> Result<Answer, TryError> {
-        let request = self.writing(key).header("idempotency-key", key);
+        let request = Request::builder().method(Method::PUT).uri(format!("{DATA}{key}"));
+        let request = request.header(CONTENT_TYPE, "application/json").header("idempotency-key", key);
         self.send(request, Body::from(format!(r#"{{"value":"{key}"}}"#)), self.access.timeout).await
     }
 
-    /// Writes a JSON body, in place of what the context covers if there is one.
-    pub(crate) async fn put(
-        &mut self,
-        key: &str,
-        body: Bytes,
-        context: Option<&HeaderValue>,
-    ) -> Result<Answer, TryError> {
-        let mut request = self.writing(key);
-        if let Some(context) = context {
-            request = request.header(CONTEXT, context);
-        }
-        self.send(request, Body::from(body), self.access.timeout).await
-    }
-
     pub(crate) async fn read(&mut self, key: &str) -> Result<Answer, TryError> {
-        let request = Request::builder().uri(self.path_of(key));
+        let request = Request::builder().uri(format!("{DATA}{key}"));
         self.send(request, Body::empty(), self.access.timeout).await
-    }
-
-    fn path_of(&self, key: &str) -> String {
-        let keys = if self.access.is_strong { STRONG_DATA } else { DATA };
-        format!("{keys}{key}")
-    }
-
-    fn writing(&self, key: &str) -> Builder {
-        Request::builder().method(Method::PUT).uri(self.path_of(key)).header(CONTENT_TYPE, "application/json")
-    }
-
-    /// Sends the JSON body of a batch.
-    pub(crate) async fn batch(&mut self, body: Bytes) -> Result<Answer, TryError> {
-        let request = Request::builder().method(Method::POST).uri(BATCH).header(CONTENT_TYPE, "application/json");
-        self.send(request, Body::from(body), self.access.timeout).await
     }
 
     /// Sends one request, and waits for the answer no longer than `limit`, the connection included.
