@@ -36,8 +36,10 @@ struct Meter {
 
 impl Meter {
     fn note(&self, cost: StepCost) {
-        self.rows.fetch_add(cost.rows, Relaxed);
-        self.stack_bytes.fetch_max(cost.stack_bytes, Relaxed);
+        // One thread steps a machine, so no change needs to be atomic as a whole.
+        let before = self.read();
+        self.rows.store(before.rows + cost.rows, Relaxed);
+        self.stack_bytes.store(before.stack_bytes.max(cost.stack_bytes), Relaxed);
     }
 
     fn read(&self) -> StepCost {

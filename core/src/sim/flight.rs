@@ -4,7 +4,6 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use bytes::Bytes;
 use xxhash_rust::xxh64::xxh64;
 
 use super::Invariant;
@@ -31,7 +30,7 @@ pub(super) struct Flight {
     id: u64,
     from: HostIndex,
     pub(super) to: HostIndex,
-    bytes: Bytes,
+    bytes: Vec<u8>,
     cause: Option<EventId>,
     pub(super) kind: MessageKind,
     key: Option<Key>,
@@ -107,7 +106,7 @@ impl World {
             id: self.counter,
             from,
             to,
-            bytes: envelope.encode().into(),
+            bytes: envelope.encode(),
             cause: envelope.cause,
             kind: envelope.message.kind(),
             key: envelope.message.key().cloned().or_else(|| strong::key_of(&envelope.message)),

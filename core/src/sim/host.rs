@@ -68,20 +68,20 @@ pub(super) const CONTROL: Part = 0;
 /// The part that keeps the strong keys.
 const STRONG: Part = SHARDS + 1;
 
-/// What a process asks of the world.
+/// A request of a process to the world. Large parts are boxed: most wishes are wake-ups, and each is moved several times.
 #[derive(Clone, Debug)]
 pub(super) enum Wish {
     Send {
         to: NodeId,
-        envelope: Envelope,
+        envelope: Box<Envelope>,
     },
     Contact {
         address: Address,
-        envelope: Envelope,
+        envelope: Box<Envelope>,
     },
     Reply {
         token: Token,
-        reply: Reply,
+        reply: Box<Reply>,
     },
     Listed {
         token: Token,
@@ -99,7 +99,7 @@ pub(super) enum Wish {
         part: Part,
         at: Time,
     },
-    Event(Event),
+    Event(Box<Event>),
     /// The node routes by this layout from now on: it is durable, so nobody can see another one of its version.
     Routed(Arc<Rings>),
     /// The node has left the cluster for good.
@@ -651,8 +651,12 @@ impl Host {
         };
         let mut out = core::mem::take(&mut self.spare);
         let (clock, cost, needs) = (self.clock, &mut self.cost, &mut self.needs);
-        told.push_back(last);
-        while let Some(next) = told.pop_front() {
+        // Nearly always nothing else waits, and the input need not pass through the queue.
+        let mut first = Some(last);
+        if !told.is_empty() {
+            told.extend(first.take());
+        }
+        while let Some(next) = first.take().or_else(|| told.pop_front()) {
             match next {
                 ProcessInput::Node(input) => {
                     node.storage_mut().begin_step();
@@ -666,16 +670,18 @@ impl Host {
                                 let event = strong.is_some().then_some(strong::Input::Control(event));
                                 told.extend(event.map(ProcessInput::Strong));
                             }
-                            node::Output::Send { to, envelope } => out.push(Wish::Send { to, envelope }),
+                            node::Output::Send { to, envelope } => {
+                                out.push(Wish::Send { to, envelope: Box::new(envelope) })
+                            }
                             node::Output::Contact { address, envelope } => {
-                                out.push(Wish::Contact { address, envelope });
+                                out.push(Wish::Contact { address, envelope: Box::new(envelope) });
                             }
                             node::Output::Sync { upto } => out.push(Wish::Sync { part: CONTROL, upto }),
                             node::Output::Level { stored, needed } => {
                                 *needs = Needs { stored: needs.stored.max(stored), peers: needed };
                             }
                             node::Output::Wake { at } => out.push(Wish::Wake { part: CONTROL, at }),
-                            node::Output::Event(event) => out.push(Wish::Event(event)),
+                            node::Output::Event(event) => out.push(Wish::Event(Box::new(event))),
                             node::Output::Failed(error) => out.push(Wish::Failed(error)),
                             node::Output::Left => out.push(Wish::Left),
                             // The name is the address, nobody introduces nodes here, operators look at the layout, and
@@ -820,13 +826,13 @@ fn shard_wish(part: Part, output: shard::Output, told: &mut VecDeque<ProcessInpu
             told.push_back(ProcessInput::Node(node::Input::Shard(event)));
             return None;
         }
-        shard::Output::Send { to, envelope } => Wish::Send { to, envelope },
-        shard::Output::Reply { token, reply } => Wish::Reply { token, reply: *reply },
+        shard::Output::Send { to, envelope } => Wish::Send { to, envelope: Box::new(envelope) },
+        shard::Output::Reply { token, reply } => Wish::Reply { token, reply },
         shard::Output::Listed { token, result } => Wish::Listed { token, result },
         shard::Output::Sync { upto } => Wish::Sync { part, upto },
         shard::Output::Wake { at } => Wish::Wake { part, at },
         shard::Output::Failed(error) => Wish::Failed(error),
-        shard::Output::Event(event) => Wish::Event(event),
+        shard::Output::Event(event) => Wish::Event(Box::new(event)),
     })
 }
 
@@ -837,12 +843,12 @@ fn strong_wish(output: strong::Output, told: &mut VecDeque<ProcessInput>) -> Opt
             told.push_back(ProcessInput::Node(node::Input::Shard(event)));
             return None;
         }
-        strong::Output::Send { to, envelope } => Wish::Send { to, envelope },
+        strong::Output::Send { to, envelope } => Wish::Send { to, envelope: Box::new(envelope) },
         strong::Output::Reply { token, reply } => Wish::StrongReply { token, reply },
         strong::Output::Sync { upto } => Wish::Sync { part: STRONG, upto },
         strong::Output::Wake { at } => Wish::Wake { part: STRONG, at },
         strong::Output::Failed(error) => Wish::Failed(error),
-        strong::Output::Event(event) => Wish::Event(event),
+        strong::Output::Event(event) => Wish::Event(Box::new(event)),
         // A process that said goodbye ends after a while, whoever leads then.
         strong::Output::MayStop => return None,
     })

@@ -98,7 +98,7 @@ pub(super) struct ClientReply {
     pub(super) asked: Option<Arc<Asked>>,
     pub(super) host: HostIndex,
     pub(super) token: Token,
-    reply: Reply,
+    reply: Box<Reply>,
     pub(super) sent_at: Time,
 }
 
@@ -405,14 +405,14 @@ impl World {
         let clock = self.clock_of(arrived);
         let Some(open) = self.clients.end(self.now, token, &arrived.reply, clock) else { return };
         self.judge_reply(token, &open, &arrived.reply);
-        if arrived.reply.as_ref().is_err_and(crate::error::RequestError::is_retryable) {
+        if (*arrived.reply).as_ref().is_err_and(crate::error::RequestError::is_retryable) {
             self.try_again(open);
         }
     }
 
     /// The clock of the node that made an answer, when it did.
     fn clock_of(&self, ClientReply { host, reply, sent_at, .. }: &ClientReply) -> Clock {
-        let coordinator = reply.as_ref().ok().and_then(|success| self.index(&success.coordinator));
+        let coordinator = (**reply).as_ref().ok().and_then(|success| self.index(&success.coordinator));
         let ahead_ms = self.hosts[coordinator.unwrap_or(*host)].clock_ahead_ms(*sent_at);
         Clock { wall: true_wall(*sent_at), ahead_ms }
     }
@@ -529,7 +529,7 @@ impl World {
                         self.put(at, Item::Wake { host, life, part, at });
                     }
                 }
-                Wish::Event(event) => self.note(host, event),
+                Wish::Event(event) => self.note(host, *event),
                 Wish::Routed(rings) => {
                     self.note_passed();
                     self.checker.layout(self.now, &rings);
@@ -560,7 +560,7 @@ impl World {
         }
     }
 
-    fn reply(&mut self, host: HostIndex, token: Token, reply: Reply) {
+    fn reply(&mut self, host: HostIndex, token: Token, reply: Box<Reply>) {
         let asked = self.clients.open(token).map(|open| open.asked.clone());
         if self.clients.reply(token) {
             let detail = alloc::format!("{} answered request {} again", self.hosts[host].node, token.0);
@@ -678,7 +678,7 @@ impl World {
     /// The answer that arrives next, if an answer is the next thing to happen.
     pub(super) fn next_reply(&self) -> Option<(Token, &Reply)> {
         match self.queue.first_key_value()?.1 {
-            Item::Reply(reply) => Some((reply.token, &reply.reply)),
+            Item::Reply(reply) => Some((reply.token, &*reply.reply)),
             _ => None,
         }
     }

@@ -286,11 +286,16 @@ pub(in crate::shard) fn merge(held: &mut SiblingSet, set: &SiblingSet) -> Result
 }
 
 pub(crate) fn load<S: Storage>(storage: &S, key: &Key) -> Result<SiblingSet, StorageError> {
-    let place = object_key(key);
-    match storage.get(Space::Objects, &place)? {
-        Some(row) => decode(&place, &row),
+    let read = |place: &[u8]| match storage.get(Space::Objects, place)? {
+        Some(row) => decode(place, &row),
         None => Ok(SiblingSet::default()),
-    }
+    };
+    // The place of a usual key needs no allocation.
+    let mut room = [0; 64];
+    let Some(place) = room.get_mut(..8 + key.as_bytes().len()) else { return read(&object_key(key)) };
+    place[..8].copy_from_slice(&Position::of(key).0.to_be_bytes());
+    place[8..].copy_from_slice(key.as_bytes());
+    read(place)
 }
 
 pub(in crate::shard) fn put_object(batch: &mut Batch, place: Bytes, set: &SiblingSet) {
