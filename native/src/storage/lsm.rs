@@ -9,6 +9,7 @@
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
 use fjall::compaction::Leveled;
@@ -41,6 +42,8 @@ pub(super) struct Lsm {
     tree: Keyspace,
     operations: Keyspace,
     strong: Keyspace,
+    /// The number of files that the last merge has left in the first levels, if no compaction has ended since it began.
+    overlapping: AtomicUsize,
 }
 
 impl Lsm {
@@ -55,6 +58,7 @@ impl Lsm {
             tree: keyspace(Table::Tree)?,
             operations: keyspace(Table::Operations)?,
             strong: keyspace(Table::Strong)?,
+            overlapping: AtomicUsize::new(0),
             database,
         })
     }
@@ -65,6 +69,18 @@ impl Lsm {
             fjall::Error::Io(error) => error,
             other => io::Error::other(other),
         })
+    }
+
+    /// The number of files in the first levels. Only a compaction lowers it.
+    fn overlapping_files(&self) -> usize {
+        Table::ALL.map(|table| self.keyspace(table).l0_table_count()).iter().sum()
+    }
+
+    /// Removes the files that compactions have replaced. By itself fjall does that at a table's next compaction, or when a
+    /// memory table is rotated. Those are otherwise never used here.
+    fn remove_old_files(&self) -> Result<(), StorageError> {
+        self.operations.remove(NO_OPERATION).map_err(from_fjall)?;
+        self.operations.rotate_memtable().map(drop).map_err(from_fjall)
     }
 
     const fn keyspace(&self, table: Table) -> &Keyspace {
@@ -96,6 +112,10 @@ impl Engine for Lsm {
     }
 
     fn merge(&self, changes: &Rows) -> Result<(), StorageError> {
+        let mut overlapping = self.overlapping_files();
+        if overlapping < self.overlapping.load(Ordering::Relaxed) {
+            self.remove_old_files()?;
+        }
         for table in Table::ALL.into_iter().filter(|table| changes.count(*table) > 0) {
             let mut file = self.keyspace(table).start_ingestion().map_err(from_fjall)?;
             for (key, row) in changes.of(table) {
@@ -106,7 +126,9 @@ impl Engine for Lsm {
                 .map_err(from_fjall)?;
             }
             file.finish().map_err(from_fjall)?;
+            overlapping += 1;
         }
+        self.overlapping.store(overlapping, Ordering::Relaxed);
         // Nothing is left to be synced. The call returns an error if compactions have failed.
         self.database.persist(PersistMode::Buffer).map_err(from_fjall)
     }
@@ -134,9 +156,7 @@ impl Engine for Lsm {
         for table in tables.into_iter().take_while(|table| table.disk_space() <= SPARE_BYTES_MAX) {
             table.major_compact().map_err(from_fjall)?;
         }
-        // Old files are removed only when a memory table is rotated, and those are otherwise never used here.
-        self.operations.remove(NO_OPERATION).map_err(from_fjall)?;
-        self.operations.rotate_memtable().map(drop).map_err(from_fjall)
+        self.remove_old_files()
     }
 }
 
@@ -201,5 +221,40 @@ fn from_fjall(error: fjall::Error) -> StorageError {
             "an earlier write failed, or a damaged file could not be compacted: nothing is accepted any more".into(),
         ),
         error => StorageError::Io(error.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::{Duration, Instant};
+
+    use super::super::change::Change;
+    use super::*;
+
+    #[test]
+    fn files_that_a_compaction_has_replaced_go_with_the_next_merge() {
+        let root = tempfile::tempdir().expect("a directory");
+        let lsm = Lsm::open(root.path()).expect("opens");
+        let merge = |table| {
+            let mut rows = Rows::default();
+            rows.set(table, Change::new(b"key", Some(b"row")));
+            lsm.merge(&rows).expect("merges");
+        };
+        let files = || std::fs::read_dir(lsm.objects.path().join("tables")).expect("lists").count();
+        let begun = Instant::now();
+        let wait = |is_done: &dyn Fn() -> bool| {
+            while !is_done() {
+                assert!(begun.elapsed() < Duration::from_secs(60), "{} files are left", files());
+                std::thread::yield_now();
+            }
+        };
+        // The first file has nothing to overlap with, and leaves the first level at once.
+        merge(Table::Objects);
+        wait(&|| lsm.objects.l0_table_count() == 0);
+        (0..overlapping_files_max(Table::Objects)).for_each(|_| merge(Table::Objects));
+        wait(&|| lsm.objects.l0_table_count() == 0);
+        merge(Table::Tree);
+        wait(&|| files() == 1);
+        assert_eq!(lsm.get(Table::Objects, b"key"), Ok(Some("row".into())));
     }
 }
