@@ -44,6 +44,8 @@ const CROWD_INTERVAL: Duration = Duration::from_millis(250);
 const STILL_MAX: Duration = Duration::from_millis(500);
 /// Pause after the system refused a connection, for example because too many files are open.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+/// The most bytes of an answer whose head and body are copied into one buffer.
+const JOINED_BYTES_MAX: usize = 1_536;
 
 /// The maker of all answers. Each connection has a clone.
 pub trait Answer: Clone + Send + 'static {
@@ -243,6 +245,12 @@ impl AsyncWrite for Watched {
         context: &mut Context<'_>,
         parts: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
+        // The system takes one buffer faster than several.
+        if parts.len() > 1 && parts.iter().map(|part| part.len()).sum::<usize>() <= JOINED_BYTES_MAX {
+            let mut joined = io::Cursor::new([0; JOINED_BYTES_MAX]);
+            let length = io::Write::write_vectored(&mut joined, parts)?;
+            return self.poll_write(context, &joined.get_ref()[..length]);
+        }
         let written = Pin::new(&mut self.stream).poll_write_vectored(context, parts);
         if written.is_ready() {
             locked(&self.activity).since = Instant::now();

@@ -23,7 +23,7 @@ const GATHERED_BYTES: usize = 64 * 1_024;
 const PART_BYTES: usize = 256 * 1_024;
 
 /// Memory is taken as bytes arrive, at most so much ahead of them: a length alone costs its receiver nothing.
-const READ_AHEAD_BYTES: usize = 64 * 1_024;
+const READ_AHEAD_BYTES: usize = 256 * 1_024;
 
 /// Why no frame could be read. The connection is of no use any more.
 #[derive(Debug, thiserror::Error)]

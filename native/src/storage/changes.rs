@@ -1,6 +1,6 @@
 //! The changes of one table that are in memory, in the order of their keys. Rows of one kind begin with the same bytes, and
 //! each comparison of two keys would read these again. So this is a trie whose nodes are B-trees. Each node leaves out the
-//! bytes that its keys have in common, and compares the next eight of them as a number (Mao et al., "Cache Craftiness for
+//! bytes that its keys have in common, and compares the next seven of them as a number (Mao et al., "Cache Craftiness for
 //! Fast Multicore Key-Value Storage").
 
 use std::collections::BTreeMap;
@@ -12,7 +12,7 @@ use super::change::Change;
 /// The most keys with a common head that get no node of their own. A node takes the room of a dozen keys.
 const FEW_MAX: usize = 12;
 /// The bytes of a head.
-const HEAD_BYTES: usize = 8;
+const HEAD_BYTES: usize = 7;
 
 /// The changes of a table.
 #[derive(Debug, Default)]
@@ -29,10 +29,10 @@ struct Node {
     by_head: BTreeMap<Head, Slot>,
 }
 
-/// The next bytes of a key as a number, filled up with zeros, and how many the key has. Keys with one head have all of these
-/// bytes in common, or are equal.
+/// The next bytes of a key as a number, filled up with zeros. Its last byte says how many of them the key has. Keys with one
+/// head have all of these bytes in common, or are equal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Head(u64, usize);
+struct Head(u64);
 
 /// The changes of all keys with one head.
 #[derive(Debug)]
@@ -46,12 +46,13 @@ enum Slot {
 impl Head {
     fn of(key: &[u8], at: usize) -> Self {
         let rest = key.get(at..).unwrap_or_default();
-        if let Some(head) = rest.first_chunk() {
-            return Self(u64::from_be_bytes(*head), HEAD_BYTES);
-        }
-        let mut head = [0; HEAD_BYTES];
-        head[..rest.len()].copy_from_slice(rest);
-        Self(u64::from_be_bytes(head), rest.len())
+        let mut head = rest.first_chunk().copied().unwrap_or_else(|| {
+            let mut short = [0; HEAD_BYTES + 1];
+            short[..rest.len()].copy_from_slice(rest);
+            short
+        });
+        head[HEAD_BYTES] = u8::try_from(rest.len().min(HEAD_BYTES)).expect("at most seven");
+        Self(u64::from_be_bytes(head))
     }
 }
 
@@ -216,7 +217,7 @@ mod tests {
 
     /// Keys that have many bytes in common, end inside a head, or go on with zeros.
     fn key() -> impl Strategy<Value = Bytes> {
-        let part = prop::sample::select(vec!["a", "\0", "\0\0\0\0\0\0\0\0", "sameheads", "samehead", "b"]);
+        let part = prop::sample::select(vec!["a", "\0", "\0\0\0\0\0\0\0", "oneheads", "onehead", "b"]);
         vec(part, 0..6).prop_map(|parts| Bytes::from(parts.concat()))
     }
 
