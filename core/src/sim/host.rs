@@ -661,39 +661,14 @@ impl Host {
                 ProcessInput::Node(input) => {
                     node.storage_mut().begin_step();
                     for output in node.step(now, input) {
-                        match output {
-                            node::Output::Shards(event) => {
-                                out.extend(new_route(&event, routed));
-                                let to_all =
-                                    (0..SHARDS).map(|i| ProcessInput::Shard(i, shard::Input::Control(event.clone())));
-                                told.extend(to_all);
-                                let event = strong.is_some().then_some(strong::Input::Control(event));
-                                told.extend(event.map(ProcessInput::Strong));
-                            }
-                            node::Output::Send { to, envelope } => {
-                                out.push(Wish::Send { to, envelope: Box::new(envelope) })
-                            }
-                            node::Output::Contact { address, envelope } => {
-                                out.push(Wish::Contact { address, envelope: Box::new(envelope) });
-                            }
-                            node::Output::Sync { upto } => out.push(Wish::Sync { part: CONTROL, upto }),
-                            node::Output::Level { stored, needed } => {
-                                *needs = Needs { stored: needs.stored.max(stored), peers: needed };
-                            }
-                            node::Output::Wake { at } => out.push(Wish::Wake { part: CONTROL, at }),
-                            node::Output::Event(event) => out.push(Wish::Event(Box::new(event))),
-                            node::Output::Failed(error) => out.push(Wish::Failed(error)),
-                            node::Output::Left => out.push(Wish::Left),
-                            // The name is the address, nobody introduces nodes here, operators look at the layout, and
-                            // no application hears events or asks.
-                            node::Output::Address(_)
-                            | node::Output::Introduced { .. }
-                            | node::Output::LayoutChanged { .. }
-                            | node::Output::Fired { .. }
-                            | node::Output::Asked { .. }
-                            | node::Output::Answered { .. }
-                            | node::Output::Heard(_) => {}
+                        if let node::Output::Shards(event) = &output {
+                            let to_all =
+                                (0..SHARDS).map(|i| ProcessInput::Shard(i, shard::Input::Control(event.clone())));
+                            told.extend(to_all);
+                            let event = strong.is_some().then(|| strong::Input::Control(event.clone()));
+                            told.extend(event.map(ProcessInput::Strong));
                         }
+                        out.extend(node_wish(output, routed, needs));
                     }
                     *cost = cost.or_greater(node.storage().step_cost());
                 }
@@ -817,6 +792,33 @@ impl Host {
         let rows: usize = self.stores().into_iter().map(|store| store.memory().len(space)).sum();
         u64::try_from(rows).expect("a count fits 64 bits")
     }
+}
+
+/// The wish of a control plane; `None` if the output concerns only its own process.
+fn node_wish(output: node::Output, routed: &mut LayoutId, needs: &mut Needs) -> Option<Wish> {
+    Some(match output {
+        node::Output::Shards(event) => return new_route(&event, routed),
+        node::Output::Level { stored, needed } => {
+            *needs = Needs { stored: needs.stored.max(stored), peers: needed };
+            return None;
+        }
+        node::Output::Send { to, envelope } => Wish::Send { to, envelope: Box::new(envelope) },
+        node::Output::Contact { address, envelope } => Wish::Contact { address, envelope: Box::new(envelope) },
+        node::Output::Sync { upto } => Wish::Sync { part: CONTROL, upto },
+        node::Output::Wake { at } => Wish::Wake { part: CONTROL, at },
+        node::Output::Event(event) => Wish::Event(Box::new(event)),
+        node::Output::Failed(error) => Wish::Failed(error),
+        node::Output::Left => Wish::Left,
+        // The name is the address, no node is introduced here, operators look at the layout, and no application hears events
+        // or asks.
+        node::Output::Address(_)
+        | node::Output::Introduced { .. }
+        | node::Output::LayoutChanged { .. }
+        | node::Output::Fired { .. }
+        | node::Output::Asked { .. }
+        | node::Output::Answered { .. }
+        | node::Output::Heard(_) => return None,
+    })
 }
 
 /// What a shard asks of the world; `None` if it tells the control plane of its process something.
