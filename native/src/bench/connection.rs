@@ -15,14 +15,12 @@ use super::pace::Pace;
 use super::route::{Nodes, Route};
 use super::tally::{Failure, Tally};
 use super::values::Values;
-use crate::client::Refusal;
+use crate::client::{Refusal, answer_text};
 
 /// Before going on after a failure where no timetable says when, so that nodes that refuse are not drowned.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(20);
 /// How long a key may refuse to be written before the measuring.
 const PREPARE_PATIENCE: Duration = Duration::from_secs(5);
-/// The most characters of an answer that a failure shows.
-const SHOWN_MAX: usize = 200;
 
 /// What all connections share.
 #[derive(Debug)]
@@ -157,7 +155,6 @@ pub(super) fn judged(tried: Result<Answer<'_>, Failure>) -> Result<Answer<'_>, (
         return Ok(answer);
     }
     let kind = Refusal::in_body(body).map_or_else(|| format!("status_{status}"), |refusal| refusal.code);
-    let text: String = String::from_utf8_lossy(body).chars().take(SHOWN_MAX).collect();
     let is_final = (400..500).contains(&status) && status != 429;
-    Err((Failure { kind, told: format!("{status} {text}") }, is_final))
+    Err((Failure { kind, told: answer_text(status, body) }, is_final))
 }

@@ -7,13 +7,12 @@ use std::pin::Pin;
 
 use httparse::Status;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
 use tokio::time::{Instant, Sleep, sleep};
 
 use super::tally::Failure;
-use crate::client::{Access, CONTEXT};
+use crate::client::{Access, CONTEXT, open_stream};
 use crate::config::Endpoint;
-use crate::tls::{self, Duplex};
+use crate::tls::Duplex;
 
 /// The most headers of an answer.
 const HEADERS_MAX: usize = 64;
@@ -101,7 +100,7 @@ impl Link {
             let refused = |error| failure("no_connection", format!("no connection to {address}: {error}"));
             let mut stream = match kept.take() {
                 Some(stream) => stream,
-                None => Box::pin(connect(address, access)).await.map_err(refused)?,
+                None => Box::pin(open_stream(address, access.tls.as_ref())).await.map_err(refused)?,
             };
             let sent = async {
                 stream.write_all(sending).await?;
@@ -128,13 +127,6 @@ impl Link {
 
 fn failure(kind: &str, told: String) -> Failure {
     Failure { kind: kind.into(), told }
-}
-
-async fn connect(address: &str, access: &Access) -> io::Result<Box<dyn Duplex>> {
-    let stream = TcpStream::connect(address).await?;
-    stream.set_nodelay(true)?;
-    let stream = tls::over(access.tls.as_ref(), stream, address).await;
-    stream.map_err(|error| io::Error::other(format!("it cannot be spoken to over TLS: {error}")))
 }
 
 /// Writes a request. Returns the second part of its body instead of copying it, if that is large.

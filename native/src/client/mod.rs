@@ -25,7 +25,9 @@ pub use error::ClientError;
 pub use events::EventsArguments;
 pub use library::strong;
 pub(crate) use library::strong::Group;
-pub(crate) use library::{Access, BATCH, CONTEXT, DATA, Layout, Outcome, STRONG_DATA, Session, TryError};
+pub(crate) use library::{
+    Access, BATCH, CONTEXT, DATA, Layout, Outcome, STRONG_DATA, Session, TryError, answer_text, open_stream,
+};
 pub use library::{
     Client, ClientOptions, Context, Error, ErrorKind, Found, Keys, Quorum, ReadOptions, Value, WriteOptions,
 };

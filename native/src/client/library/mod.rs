@@ -35,7 +35,9 @@ pub use self::keys::Keys;
 pub(in crate::client) use self::keys::Part;
 pub(crate) use self::layout::Layout;
 use self::nodes::Nodes;
-pub(crate) use self::session::{Access, Answer, BATCH, CONTEXT, DATA, STRONG_DATA, Session, TryError};
+pub(crate) use self::session::{
+    Access, Answer, BATCH, CONTEXT, DATA, STRONG_DATA, Session, TryError, answer_text, open_stream,
+};
 use self::strong::Sessions;
 pub use self::value::{Context, Found, Value};
 use crate::config::Endpoint;

@@ -16,7 +16,7 @@ use tokio::time::timeout;
 
 use crate::call;
 use crate::config::Endpoint;
-use crate::tls::{self, TlsClient};
+use crate::tls::{self, Duplex, TlsClient};
 
 /// How long one try may take where nothing else was said, its connection included.
 const TRY_TIMEOUT: Duration = Duration::from_secs(2);
@@ -140,13 +140,24 @@ impl Session {
     }
 }
 
+/// Opens a connection for requests.
+pub(crate) async fn open_stream(endpoint: &str, tls: Option<&TlsClient>) -> io::Result<Box<dyn Duplex>> {
+    let stream = TcpStream::connect(endpoint).await?;
+    stream.set_nodelay(true)?;
+    let stream = tls::over(tls, stream, endpoint).await;
+    stream.map_err(|error| io::Error::other(format!("it cannot be spoken to over TLS: {error}")))
+}
+
+/// The status and the beginning of an answer, for people.
+pub(crate) fn answer_text(status: u16, body: &[u8]) -> String {
+    const SHOWN_MAX: usize = 200;
+    let text: String = String::from_utf8_lossy(body).chars().take(SHOWN_MAX).collect();
+    format!("{status} {text}")
+}
+
 async fn connect(endpoint: &str, tls: Option<&TlsClient>) -> Result<SendRequest<Body>, TryError> {
     let refused = |source| TryError::Connect { endpoint: endpoint.into(), source };
-    let stream = TcpStream::connect(endpoint).await.map_err(refused)?;
-    stream.set_nodelay(true).map_err(refused)?;
-    let stream = tls::over(tls, stream, endpoint).await;
-    let stream =
-        stream.map_err(|error| refused(io::Error::other(format!("it cannot be spoken to over TLS: {error}"))))?;
+    let stream = open_stream(endpoint, tls).await.map_err(refused)?;
     let (open, connection) = handshake(TokioIo::new(stream))
         .await
         .map_err(|source| TryError::Broken { endpoint: endpoint.into(), source })?;
@@ -175,8 +186,6 @@ impl Answer {
 
     /// What it says, for people.
     pub(crate) fn told(&self) -> String {
-        const SHOWN_MAX: usize = 200;
-        let text: String = String::from_utf8_lossy(&self.body).chars().take(SHOWN_MAX).collect();
-        format!("{} {text}", self.status.as_u16())
+        answer_text(self.status.as_u16(), &self.body)
     }
 }
