@@ -42,7 +42,8 @@ fn start(count: usize) -> Cluster {
         eventually("all nodes vote, and serve strong keys", PATIENCE, || {
             let status = node.get("/api/v1/strong/status").json();
             let voters = status["seats"].as_array()?.iter().filter(|seat| seat["votes"] == true).count();
-            (voters == count && node.get(&path("none")).status == 404).then_some(())
+            // Seats vote before their change is decided. Until then the first voter must not be lost.
+            (voters == count && status["votes"] == true && node.get(&path("none")).status == 404).then_some(())
         });
     }
     cluster
