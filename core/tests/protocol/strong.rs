@@ -1,28 +1,37 @@
 //! The strong keys while the layout changes below them.
 
+use std::mem;
 use std::time::Duration;
 
 use quorate_core::sim::{Action, DiskFate, DiskFault, LayoutChange, Setting, StrongOperation, World};
+use quorate_core::strong::StrongStatus;
+use quorate_core::time::Time;
 use quorate_core::view::{OutcomeView, SeatRole, SeatView};
 use quorate_protocol::node;
 
 use crate::versions::install;
 use crate::waiting::wait;
 
-/// Asks a node until it succeeds, for a minute at most.
-#[track_caller]
-fn insist(world: &mut World, at: &str, operation: &StrongOperation) -> OutcomeView {
-    let end = world.now() + Duration::from_secs(60);
-    loop {
+/// Asks a node until it succeeds. `None` if it has not within that span.
+fn ask_for(world: &mut World, at: &str, operation: &StrongOperation, span: Duration) -> Option<OutcomeView> {
+    let end = world.now() + span;
+    while world.now() < end {
         let (client, retry) = ("alice".into(), Vec::new());
         world.apply(&Action::Strong { client, node: node(at), operation: operation.clone(), retry });
         world.run_until(world.now() + Duration::from_millis(500));
         match world.view().operations.last().and_then(|asked| asked.outcome.clone()) {
             Some(OutcomeView::Failed { .. }) | None => {}
-            Some(outcome) => return outcome,
+            outcome => return outcome,
         }
-        assert!(world.now() < end, "{at} does not answer {operation:?}");
     }
+    None
+}
+
+/// Asks a node until it succeeds, for a minute at most.
+#[track_caller]
+fn insist(world: &mut World, at: &str, operation: &StrongOperation) -> OutcomeView {
+    let outcome = ask_for(world, at, operation, Duration::from_secs(60));
+    outcome.unwrap_or_else(|| panic!("{at} does not answer {operation:?}"))
 }
 
 /// Runs the world until a node's seat is as wanted, for a minute at most.
@@ -132,4 +141,39 @@ fn an_upgraded_cluster_has_one_group_though_half_of_its_disks_are_lost_that_day(
         }
         assert_eq!(world.conclude().violations, [], "after {after_ms} ms");
     }
+}
+
+/// The states of the strong keys at all nodes but A.
+fn states_of_the_others(world: &World) -> Vec<StrongStatus> {
+    world.strong_states().filter(|(name, _)| **name != node("A")).map(|(_, status)| status).collect()
+}
+
+/// A founds the group alone and gives B and C votes by a joint configuration, which needs A. It is killed at each moment of that.
+#[test]
+fn two_new_voters_go_on_without_the_founder_once_they_say_that_they_vote() {
+    let put =
+        |value: &str| StrongOperation::Put { key: "key".into(), value: value.into(), informed: false, ttl_ms: None };
+    let mut growing = World::new(&Setting { nodes: 1, strong: true, ..Setting::default() });
+    assert_eq!(insist(&mut growing, "A", &put("first")), OutcomeView::Written);
+    (0..2).for_each(|_| growing.apply(&Action::Add));
+    let (mut states, mut stalls_with_three_votes) = (Vec::new(), 0);
+    while states.len() < 2 || !states.iter().all(|status: &StrongStatus| status.votes) {
+        growing.step().expect("nodes never rest");
+        assert!(growing.now() < Time::ZERO + Duration::from_secs(60), "B and C get no vote: {states:?}");
+        if mem::replace(&mut states, states_of_the_others(&growing)) == states {
+            continue;
+        }
+        let mut world = growing.clone();
+        world.apply(&Action::Crash { node: node("A"), disk: DiskFate::Kept });
+        let goes_on = ask_for(&mut world, "B", &put("first"), Duration::from_secs(10)).is_some();
+        assert!(goes_on || !states.iter().all(|status| status.votes), "{states:?}");
+        let has_three_votes = |status: &StrongStatus| status.seats.iter().filter(|seat| seat.votes).count() == 3;
+        stalls_with_three_votes += usize::from(!goes_on && states.iter().all(has_three_votes));
+        world.apply(&Action::Restart { node: node("A") });
+        let found = insist(&mut world, "C", &StrongOperation::Get { key: "key".into() });
+        assert_eq!(found, OutcomeView::Found(vec!["first".into()]), "{states:?}");
+        assert_eq!(insist(&mut world, "B", &put("second")), OutcomeView::Written, "{states:?}");
+        assert_eq!(world.conclude().violations, [], "{states:?}");
+    }
+    assert!(stalls_with_three_votes > 0, "the votes of the seats do not tell that the founder may go");
 }
