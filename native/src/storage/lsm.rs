@@ -6,13 +6,16 @@
 //! errors, and new rows replace those in it. A compaction that meets one stops the engine, and with it the node, which
 //! must then be started with an empty directory.
 
+use std::fs::File;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::thread;
 
 use bytes::Bytes;
 use fjall::compaction::Leveled;
+use fjall::config::PartitioningPolicy;
 use fjall::{Database, Keyspace, KeyspaceCreateOptions, LsmError, PersistMode, Readable as _};
 use quorate_core::storage::StorageError;
 
@@ -21,8 +24,13 @@ use super::rows::Rows;
 use super::table::Table;
 use crate::descriptors::TABLES_MAX;
 
-/// Size of the block cache, in bytes. The operating system caches the files too.
-const CACHE_BYTES: u64 = 4 * 1_024 * 1_024;
+/// Size of the block cache for each processor, in bytes: fjall divides the cache by their number. The operating system
+/// caches the files too.
+const CACHE_BYTES_PER_PROCESSOR: u64 = 1_024 * 1_024;
+/// The least size of the cache in a database without [`PARTITIONED`]. A read that misses it loads the index of a whole file.
+const UNPARTITIONED_CACHE_BYTES: u64 = 48 * 1_024 * 1_024;
+/// An empty file in each database that was made with partitioned indexes and filters.
+const PARTITIONED: &str = "partitioned";
 /// Worker threads for compactions. Use one: with more, fjall reserves a thread for work that it never gets here. That
 /// thread busy-loops on a core during each compaction.
 const WORKERS: usize = 1;
@@ -68,7 +76,8 @@ impl Lsm {
         open_database(store).map(drop).map_err(|error| match error {
             fjall::Error::Io(error) => error,
             other => io::Error::other(other),
-        })
+        })?;
+        File::create(store.join(PARTITIONED)).map(drop)
     }
 
     /// The number of files in the first levels. Only a compaction lowers it.
@@ -161,10 +170,16 @@ impl Engine for Lsm {
 }
 
 /// The settings of a new table. One that exists keeps its own.
+///
+/// Indexes and filters are partitioned: a read loads 4 KiB of each, not those of a whole file. So a small cache serves a
+/// large table.
 fn options(table: Table) -> KeyspaceCreateOptions {
     let compaction =
         Leveled::default().with_l0_threshold(overlapping_files_max(table)).with_table_target_size(file_bytes(table));
-    KeyspaceCreateOptions::default().compaction_strategy(Arc::new(compaction))
+    KeyspaceCreateOptions::default()
+        .compaction_strategy(Arc::new(compaction))
+        .index_block_partitioning_policy(PartitioningPolicy::all(true))
+        .filter_block_partitioning_policy(PartitioningPolicy::all(true))
 }
 
 /// The files of a table that may overlap before they are compacted. More of them save work of compactions, and cost reads
@@ -188,8 +203,14 @@ const fn file_bytes(table: Table) -> u64 {
     }
 }
 
+fn cache_bytes(store: &Path) -> u64 {
+    let processors = thread::available_parallelism().map_or(1, usize::from);
+    let bytes = u64::try_from(processors).expect("a count fits 64 bits") * CACHE_BYTES_PER_PROCESSOR;
+    if store.join(PARTITIONED).exists() { bytes } else { bytes.max(UNPARTITIONED_CACHE_BYTES) }
+}
+
 fn open_database(store: &Path) -> fjall::Result<Database> {
-    let settings = Database::builder(store).max_cached_files(Some(TABLES_MAX)).cache_size(CACHE_BYTES);
+    let settings = Database::builder(store).max_cached_files(Some(TABLES_MAX)).cache_size(cache_bytes(store));
     settings.worker_threads(WORKERS).open()
 }
 
@@ -231,6 +252,46 @@ mod tests {
     use super::super::change::Change;
     use super::*;
 
+    /// The bytes that this thread has read from files so far.
+    #[cfg(target_os = "linux")]
+    fn bytes_read() -> u64 {
+        let figures = std::fs::read_to_string("/proc/thread-self/io").expect("Linux counts them");
+        figures.lines().find_map(|line| line.strip_prefix("rchar: ")?.parse().ok()).expect("a number")
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn a_read_loads_small_parts_of_a_file_and_finds_each_row() {
+        let root = tempfile::tempdir().expect("a directory");
+        Lsm::make(root.path()).expect("made");
+        let lsm = Lsm::open(root.path()).expect("opens");
+        let (numbers, row) = (0..60_000_u32, [7; 200]);
+        let mut rows = Rows::default();
+        numbers
+            .clone()
+            .step_by(2)
+            .for_each(|key| rows.set(Table::Objects, Change::new(&key.to_be_bytes(), Some(&row))));
+        lsm.merge(&rows).expect("merges");
+        let before = bytes_read();
+        for key in numbers {
+            let found = lsm.get(Table::Objects, &key.to_be_bytes()).expect("reads");
+            assert_eq!(found.as_deref(), key.is_multiple_of(2).then_some(&row[..]), "{key}");
+            if key == 0 {
+                let bytes = bytes_read() - before;
+                assert!(bytes < 24 * 1_024, "{bytes} bytes for one row");
+            }
+        }
+    }
+
+    #[test]
+    fn a_database_of_an_earlier_version_gets_room_for_whole_indexes() {
+        let root = tempfile::tempdir().expect("a directory");
+        Lsm::make(root.path()).expect("made");
+        let partitioned = cache_bytes(root.path());
+        std::fs::remove_file(root.path().join(PARTITIONED)).expect("it was made with the mark");
+        assert_eq!(cache_bytes(root.path()), partitioned.max(UNPARTITIONED_CACHE_BYTES));
+    }
+
     #[test]
     fn files_that_a_compaction_has_replaced_go_with_the_next_merge() {
         let root = tempfile::tempdir().expect("a directory");
@@ -245,7 +306,7 @@ mod tests {
         let wait = |is_done: &dyn Fn() -> bool| {
             while !is_done() {
                 assert!(begun.elapsed() < Duration::from_secs(60), "{} files are left", files());
-                std::thread::yield_now();
+                thread::yield_now();
             }
         };
         // The first file has nothing to overlap with, and leaves the first level at once.

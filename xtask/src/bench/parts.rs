@@ -158,8 +158,9 @@ impl<'a> Run<'a> {
         progress.part("a million keys", |_| {
             let plan = self.plan(1, "million", &["--durability", "os"])?;
             let nodes = self.start_plan(&plan)?;
-            let load = Load { keys: MANY_KEYS, ..self.load(&nodes.addresses, CONNECTIONS, "1s", READS) };
-            load.run(&nodes.cluster.process_ids(), || Ok(()), |_| Ok(()))?;
+            let load = Load { keys: MANY_KEYS, ..self.load(&nodes.addresses, CONNECTIONS, self.length, READS) };
+            let outcome = load.run(&nodes.cluster.process_ids(), || Ok(()), |_| Ok(()))?;
+            self.add("one node, a million keys: reads", &outcome)?;
             let filled = usage::resident_bytes(&nodes.cluster.process_ids())?;
             nodes.cluster.stop()?;
             let began = Instant::now();
