@@ -1,6 +1,9 @@
 //! The Worker of the page: a simulated cluster that runs beside the page, so that the page never waits for it. Takes
 //! commands and gives updates as bytes whose buffers change hands; decides nothing itself, see `quorate_core::sim::player`.
 
+#[path = "../allocator.rs"]
+mod allocator;
+
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
