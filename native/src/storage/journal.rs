@@ -84,9 +84,14 @@ impl Record {
     }
 
     /// Empties the record. It keeps the memory of a usual one.
+    ///
+    /// A larger one is dropped, not shrunk. Shrinking allocates on the thread that syncs, and a writer frees that later.
+    /// mimalloc takes such memory back only as its first thread allocates more, which that one hardly does.
     pub(super) fn clear(&mut self) {
+        if self.0.capacity() > USUAL_RECORD_BYTES {
+            *self = Self::default();
+        }
         self.0.truncate(PREFIX_BYTES);
-        self.0.shrink_to(USUAL_RECORD_BYTES);
     }
 
     fn seal(&mut self, salt: u64, at: usize) -> io::Result<&[u8]> {
