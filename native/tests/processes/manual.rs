@@ -27,6 +27,10 @@ curl() {
   printf '%s\n' "${all%$'\n'*}"
   case $status in 2*|404) ;; *) echo "curl $* was answered $status" >&2; return 1 ;; esac
 }
+settled() {
+    for _ in $(seq 600); do case $(quorate layout show) in *'is under way'*) sleep 0.1 ;; *) return ;; esac; done
+    echo "data is still moving" >&2; return 1
+}
 serving() {
   for port in "$@"; do
     for _ in $(seq 600); do [ "$(command curl -s -o /dev/null -w '%{http_code}' "127.0.0.1:$port/ready")" = 200 ] && continue 2; sleep 0.1; done
@@ -136,6 +140,9 @@ fn commands(page: &str) -> String {
     let blocks = text.split("\n```sh\n").skip(1).map(|rest| rest.split("\n```").next().expect("a block"));
     let waits = |block: &str| block.contains("quorate serve").then_some("serving $PORTS");
     let lines = blocks.flat_map(|block| block.lines().chain(waits(block)));
+    // Only four versions of a layout can be active, and a script changes it faster than data moves.
+    let lines =
+        lines.flat_map(|line| line.starts_with("quorate remove").then_some("settled").into_iter().chain([line]));
     lines.filter(|line| !line.starts_with("cargo ")).fold(String::new(), |all, line| all + line + "\n")
 }
 
