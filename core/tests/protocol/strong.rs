@@ -151,10 +151,14 @@ fn states_of_the_others(world: &World) -> Vec<StrongStatus> {
 /// A founds the group alone and gives B and C votes by a joint configuration, which needs A. It is killed at each moment of that.
 #[test]
 fn two_new_voters_go_on_without_the_founder_once_they_say_that_they_vote() {
-    let put =
-        |value: &str| StrongOperation::Put { key: "key".into(), value: value.into(), informed: false, ttl_ms: None };
+    let put = |key: &str, value: &str| StrongOperation::Put {
+        key: key.into(),
+        value: value.into(),
+        informed: false,
+        ttl_ms: None,
+    };
     let mut growing = World::new(&Setting { nodes: 1, strong: true, ..Setting::default() });
-    assert_eq!(insist(&mut growing, "A", &put("first")), OutcomeView::Written);
+    assert_eq!(insist(&mut growing, "A", &put("key", "first")), OutcomeView::Written);
     (0..2).for_each(|_| growing.apply(&Action::Add));
     let (mut states, mut stalls_with_three_votes) = (Vec::new(), 0);
     while states.len() < 2 || !states.iter().all(|status: &StrongStatus| status.votes) {
@@ -165,14 +169,14 @@ fn two_new_voters_go_on_without_the_founder_once_they_say_that_they_vote() {
         }
         let mut world = growing.clone();
         world.apply(&Action::Crash { node: node("A"), disk: DiskFate::Kept });
-        let goes_on = ask_for(&mut world, "B", &put("first"), Duration::from_secs(10)).is_some();
+        let goes_on = ask_for(&mut world, "B", &put("other", "meanwhile"), Duration::from_secs(10)).is_some();
         assert!(goes_on || !states.iter().all(|status| status.votes), "{states:?}");
         let has_three_votes = |status: &StrongStatus| status.seats.iter().filter(|seat| seat.votes).count() == 3;
         stalls_with_three_votes += usize::from(!goes_on && states.iter().all(has_three_votes));
         world.apply(&Action::Restart { node: node("A") });
         let found = insist(&mut world, "C", &StrongOperation::Get { key: "key".into() });
         assert_eq!(found, OutcomeView::Found(vec!["first".into()]), "{states:?}");
-        assert_eq!(insist(&mut world, "B", &put("second")), OutcomeView::Written, "{states:?}");
+        assert_eq!(insist(&mut world, "B", &put("key", "second")), OutcomeView::Written, "{states:?}");
         assert_eq!(world.conclude().violations, [], "{states:?}");
     }
     assert!(stalls_with_three_votes > 0, "the votes of the seats do not tell that the founder may go");
