@@ -47,8 +47,10 @@ pub enum Msg {
     Workload(Option<Workload>),
     /// The request options of all clients from now on.
     Asking(Asking),
-    /// A dialog that is closed, or is to be closed.
-    Closed(Dialog),
+    /// A dialog that is to be closed.
+    Close(Dialog),
+    /// The browser has closed the dialog of this opening. The report can arrive after a later opening.
+    Closed(u32),
     /// A moment of the run to go to.
     Seek(Time),
     /// The new selection, and a moment of the run to go to.

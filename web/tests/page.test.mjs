@@ -440,6 +440,24 @@ describe("the frame", () => {
       await page.waitForFunction(() => document.activeElement.id === "command-line");
     }));
 
+  test("opens a dialog again before the browser has reported that it closed", () =>
+    onPage(DESK, async (page) => {
+      for (const [key, name] of [["?", "Help"], ["s", "Share"]]) {
+        const dialog = page.getByRole("dialog", { name });
+        await page.keyboard.press(key);
+        const first = await dialog.elementHandle();
+        await first.evaluate((element) => {
+          window.addEventListener("close", (event) => event.stopPropagation(), { capture: true, once: true });
+          element.close();
+        });
+        await page.keyboard.press(key);
+        await dialog.waitFor();
+        await first.dispatchEvent("close");
+        await dialog.getByRole("button", { name: "Close" }).click();
+        await page.locator("dialog").waitFor({ state: "detached" });
+      }
+    }));
+
   test("opens a dialog while the browser has yet to tell that the one before was closed", () =>
     onPage(DESK, async (page) => {
       await page.keyboard.press("?");

@@ -160,8 +160,14 @@ impl App {
     }
 
     /// Opens a dialog. An older remark is not about it.
-    fn open_dialog(&mut self, dialog: Dialog) {
-        (self.dialog, self.remark) = (Some(dialog), None);
+    pub(super) fn open_dialog(&mut self, dialog: Dialog) {
+        self.remark = None;
+        self.show_dialog(dialog);
+    }
+
+    pub(super) fn show_dialog(&mut self, dialog: Dialog) {
+        self.dialog = Some(dialog);
+        self.openings += 1;
     }
 
     /// Clients that work by themselves are to be seen: what stands still goes on.

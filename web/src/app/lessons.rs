@@ -36,7 +36,7 @@ impl App {
     pub(super) fn learn(&mut self, context: &Context<Self>, msg: LessonMsg) {
         match msg {
             LessonMsg::Begin(id) => self.accept(context, Invitation::to(id)),
-            LessonMsg::Open => self.dialog = Some(Dialog::Lesson),
+            LessonMsg::Open => self.show_dialog(Dialog::Lesson),
             LessonMsg::Forget => self.progress.forget(),
             LessonMsg::Leave => self.leave_lesson(),
             LessonMsg::Hint => self.on_course(Course::open_hint),

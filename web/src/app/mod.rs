@@ -78,6 +78,8 @@ pub struct App {
     /// The newest sentence, and when it was said.
     said: (String, f64),
     dialog: Option<Dialog>,
+    /// The number of times that a dialog was opened.
+    openings: u32,
     guide: Guide,
     /// The lesson that was begun last.
     course: Option<Course>,
@@ -133,6 +135,7 @@ impl Component for App {
             asker: (0, ""),
             said: (String::new(), 0.0),
             dialog: None,
+            openings: 0,
             guide: if is_first_visit() { Guide::Welcome } else { Guide::Away },
             course: None,
             expected: lessons::Expected::default(),
@@ -191,7 +194,8 @@ impl Component for App {
             }
             Msg::Workload(workload) => self.let_work(workload),
             Msg::Asking(asking) => self.ask_so(asking),
-            Msg::Closed(dialog) => self.dialog = self.dialog.filter(|open| *open != dialog),
+            Msg::Close(dialog) => self.dialog = self.dialog.filter(|open| *open != dialog),
+            Msg::Closed(opening) => self.dialog = self.dialog.filter(|_| opening != self.openings),
             Msg::Seek(moment) => self.seek(moment),
             Msg::Look(selection, moment) => {
                 self.select(selection);
@@ -286,7 +290,7 @@ impl Component for App {
                 <p class="spoken" aria-live="polite">{self.said.0.clone()}</p>
                 <p class="unseen" role="status">{course.map(Course::spoken)}</p>
                 if let Some(dialog) = self.dialog {
-                    <OpenDialog key={dialog.label()} {dialog} {snapshot} run={self.address.clone()}
+                    <OpenDialog key={self.openings} opening={self.openings} {dialog} {snapshot} run={self.address.clone()}
                         course={course.cloned()} progress={self.progress.clone()} remark={self.remark.clone()} {tell} />
                 }
             </div>

@@ -77,7 +77,8 @@ impl App {
 
     /// Opens the dialog that shares; without a run where it has no address.
     fn show_share(&mut self, run: String) {
-        (self.address, self.dialog, self.remark) = (run.into(), Some(Dialog::Share), None);
+        self.address = run.into();
+        self.open_dialog(Dialog::Share);
     }
 
     /// The run has come that was asked for.

@@ -19,9 +19,11 @@ use crate::msg::{Dialog, Msg, Tell};
 /// How a dialog is set up.
 #[derive(Clone, PartialEq, Properties)]
 pub struct Props {
-    /// Which it is. Each needs an element of its own, by a key: the browser tells late that one was closed, and by then another
-    /// may be on its way.
+    /// Which it is.
     pub dialog: Dialog,
+    /// The number of this opening, which is also the key. Each opening needs an element of its own: the browser reports
+    /// late that a dialog has closed.
+    pub opening: u32,
     /// The model to show.
     pub snapshot: Snapshot,
     /// The run as `share` writes it, where it was asked for.
@@ -52,9 +54,9 @@ pub fn OpenDialog(props: &Props) -> Html {
             move || element.iter().for_each(HtmlDialogElement::close)
         });
     }
-    let (dialog, tell) = (props.dialog, &props.tell);
-    let onclose = tell.reform(move |_: Event| Msg::Closed(dialog));
-    let close = tell.reform(move |_: MouseEvent| Msg::Closed(dialog));
+    let (dialog, opening, tell) = (props.dialog, props.opening, &props.tell);
+    let onclose = tell.reform(move |_: Event| Msg::Closed(opening));
+    let close = tell.reform(move |_: MouseEvent| Msg::Close(dialog));
     let remark = html! { <p class="remark" role="status">{props.remark.clone()}</p> };
     let content = match dialog {
         Dialog::NewRun => {

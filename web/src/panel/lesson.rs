@@ -30,7 +30,7 @@ pub struct Props {
 pub fn LessonPanel(props: &Props) -> Html {
     let Props { course, progress, in_sheet, tell } = props;
     let close = if *in_sheet {
-        let onclick = tell.reform(|_: MouseEvent| Msg::Closed(Dialog::Lesson));
+        let onclick = tell.reform(|_: MouseEvent| Msg::Close(Dialog::Lesson));
         html! { <button class="guide-close" {onclick} aria-label="Back to the cluster" title="Close (Esc)">{"×"}</button> }
     } else {
         let onclick = say(tell, LessonMsg::Leave);
