@@ -31,7 +31,8 @@ export async function servePhone(names) {
     const bytes = files.get(name);
     await delay(LATENCY_MS);
     response.writeHead(bytes ? 200 : 404, { "content-type": contentType(name), ...(bytes && { "content-encoding": "br" }) });
-    for (let sent = 0; sent < (bytes?.length ?? 0); sent += SLICE_BYTES) {
+    // The files of a closed tab must not take the connection from the next visit.
+    for (let sent = 0; sent < (bytes?.length ?? 0) && !response.destroyed; sent += SLICE_BYTES) {
       free = Math.max(Date.now(), free) + (SLICE_BYTES / BYTES_A_SECOND) * 1_000;
       await delay(free - Date.now());
       response.write(bytes.subarray(sent, sent + SLICE_BYTES));
