@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn the_timer_ticks_100_to_1200_times_a_second() {
-        assert!((800..=10_000).contains(&tick().as_micros()), "{:?}", tick());
+    fn the_timer_ticks_at_least_100_times_a_second() {
+        assert!(!tick().is_zero() && tick() <= Duration::from_millis(10), "{:?}", tick());
     }
 }

@@ -238,13 +238,14 @@ async fn peers(State(app): State<Arc<App>>, mut request: Request) -> Result<Resp
 
 /// A file of the page, or nothing that is known.
 async fn elsewhere(request: Request) -> Response {
-    let path = request.uri().path();
+    let (head, _) = request.into_parts();
+    let path = head.uri.path();
     if path == data::PREFIX
-        && let Err(error) = query::key_in_path(request.uri(), data::PREFIX)
+        && let Err(error) = query::key_in_path(&head.uri, data::PREFIX)
     {
         return error.into_response();
     }
-    match page::file(request.method(), path, request.headers()) {
+    match page::file(&head.method, path, &head.headers).await {
         Some(response) => response,
         None => ApiError::not_found(format!("there is nothing at {path}")).into_response(),
     }

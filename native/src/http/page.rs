@@ -6,7 +6,7 @@ use std::io::Write as _;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use axum::body::Body;
-use axum::extract::{Request, State};
+use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use bytes::Bytes;
 use flate2::Compression;
@@ -68,29 +68,29 @@ impl App {
 }
 
 /// The playground. Any page may frame it: it speaks to no node, so a press that was led astray changes nothing.
-pub(crate) async fn document(request: Request) -> Response {
-    let mut response = respond(page::document(), request.headers());
+pub(crate) async fn document(headers: HeaderMap) -> Response {
+    let mut response = respond(page::document(), &headers).await;
     let policy = page::CONTENT_SECURITY_POLICY.replace("frame-ancestors 'none'", "frame-ancestors *");
     response.headers_mut().insert(CONTENT_SECURITY_POLICY, policy.parse().expect("a policy is ASCII"));
     response
 }
 
 /// A file that the document loads, if there is one at this path.
-pub(crate) fn file(method: &Method, path: &str, headers: &HeaderMap) -> Option<Response> {
-    Some(answer(page::file(path.strip_prefix('/')?)?, method, path, headers))
+pub(crate) async fn file(method: &Method, path: &str, headers: &HeaderMap) -> Option<Response> {
+    Some(answer(page::file(path.strip_prefix('/')?)?, method, path, headers).await)
 }
 
-fn answer(asset: Asset, method: &Method, path: &str, headers: &HeaderMap) -> Response {
+async fn answer(asset: Asset, method: &Method, path: &str, headers: &HeaderMap) -> Response {
     let reads = *method == Method::GET || *method == Method::HEAD;
     if reads {
-        return respond(asset, headers);
+        return respond(asset, headers).await;
     }
     let mut refusal = ApiError::method_not_allowed(method, path).into_response();
     refusal.headers_mut().insert(ALLOW, HeaderValue::from_static("GET, HEAD"));
     refusal
 }
 
-fn respond(asset: Asset, asked: &HeaderMap) -> Response {
+async fn respond(asset: Asset, asked: &HeaderMap) -> Response {
     let list =
         |name| asked.get_all(name).iter().filter_map(|value| value.to_str().ok()).flat_map(|list| list.split(','));
     let known = list(IF_NONE_MATCH).any(|tag| tag.trim() == asset.etag || tag.trim() == "*");
@@ -103,7 +103,7 @@ fn respond(asset: Asset, asked: &HeaderMap) -> Response {
     let (bytes, encoding) = match &asset.brotli {
         Some(brotli) if takes("br") => (brotli.clone(), Some("br")),
         // Browsers ask for Brotli over TLS or from this machine only.
-        _ if asset.raw.len() >= PACKED_MIN_BYTES && takes("gzip") => (packed(&asset), Some("gzip")),
+        _ if asset.raw.len() >= PACKED_MIN_BYTES && takes("gzip") => packed_aside(asset.clone()).await,
         _ => (asset.raw, None),
     };
     let mut response = Response::new(if known { Body::empty() } else { Body::from(bytes) });
@@ -126,6 +126,13 @@ fn respond(asset: Asset, asked: &HeaderMap) -> Response {
     response
 }
 
+/// Packs a file on another thread. The thread of connections also carries gossip: peers would suspect a node that packs there.
+/// Returns the bytes with their encoding; unpacked ones if the runtime stops.
+async fn packed_aside(asset: Asset) -> (Bytes, Option<&'static str>) {
+    let raw = asset.raw.clone();
+    tokio::task::spawn_blocking(move || (packed(&asset), Some("gzip"))).await.unwrap_or((raw, None))
+}
+
 /// The bytes of a file in gzip, which are made when they are first asked for.
 fn packed(asset: &Asset) -> Bytes {
     static PACKED: Mutex<BTreeMap<String, Bytes>> = Mutex::new(BTreeMap::new());
@@ -143,6 +150,7 @@ fn packed(asset: &Asset) -> Bytes {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt as _;
     use hyper::header::HeaderName;
 
     use super::*;
@@ -162,7 +170,9 @@ mod tests {
 
     #[test]
     fn a_file_comes_in_the_encoding_asked_for_and_only_once() {
-        let get = |headers: &[(HeaderName, &str)]| answer(asset(), &Method::GET, "/a.html", &asked(headers));
+        let get = |headers: &[(HeaderName, &str)]| {
+            answer(asset(), &Method::GET, "/a.html", &asked(headers)).now_or_never().expect("nothing is packed")
+        };
         let plain = get(&[]);
         assert_eq!(plain.headers()[CONTENT_TYPE], "text/html; charset=utf-8");
         assert_eq!(plain.headers()[VARY], "Accept-Encoding");
@@ -176,14 +186,14 @@ mod tests {
         assert_eq!(get(&[(IF_NONE_MATCH, "W/\"2\"")]).status(), StatusCode::OK);
     }
 
-    #[test]
-    fn a_browser_without_brotli_gets_a_packed_file() {
+    #[tokio::test]
+    async fn a_browser_without_brotli_gets_a_packed_file() {
         let raw = Bytes::from("the same again, ".repeat(100));
         let asset = || Asset { raw: raw.clone(), etag: "W/\"long\"".to_owned(), ..asset() };
         for (offered, encoding) in
             [("gzip, deflate", Some("gzip")), ("gzip, br", Some("br")), ("gzip;q=0", None), ("", None)]
         {
-            let response = answer(asset(), &Method::GET, "/a.html", &asked(&[(ACCEPT_ENCODING, offered)]));
+            let response = answer(asset(), &Method::GET, "/a.html", &asked(&[(ACCEPT_ENCODING, offered)])).await;
             let found = response.headers().get(CONTENT_ENCODING).and_then(|value| value.to_str().ok());
             assert_eq!(found, encoding, "{offered}");
         }
@@ -193,16 +203,27 @@ mod tests {
     }
 
     #[test]
-    fn files_are_only_read() {
-        let put = answer(asset(), &Method::PUT, "/a.html", &HeaderMap::new());
+    fn a_file_is_not_packed_on_the_thread_of_connections() {
+        let runtime = tokio::runtime::Builder::new_current_thread().max_blocking_threads(1).build().expect("a runtime");
+        let _entered = runtime.enter();
+        let (_release, released) = std::sync::mpsc::channel::<()>();
+        runtime.spawn_blocking(move || released.recv());
+        let asset = Asset { raw: vec![0; PACKED_MIN_BYTES].into(), etag: "W/\"aside\"".to_owned(), ..asset() };
+        let answered = respond(asset, &asked(&[(ACCEPT_ENCODING, "gzip")])).now_or_never();
+        assert!(answered.is_none(), "it was packed though the only other thread is busy");
+    }
+
+    #[tokio::test]
+    async fn files_are_only_read() {
+        let put = answer(asset(), &Method::PUT, "/a.html", &HeaderMap::new()).await;
         let allowed = put.headers().get(ALLOW).and_then(|value| value.to_str().ok());
         assert_eq!((put.status(), allowed), (StatusCode::METHOD_NOT_ALLOWED, Some("GET, HEAD")));
     }
 
-    #[test]
-    fn only_a_file_of_the_page_is_found() {
+    #[tokio::test]
+    async fn only_a_file_of_the_page_is_found() {
         for path in ["/nothing", "//index.html", "/../index.html", ""] {
-            assert!(file(&Method::GET, path, &HeaderMap::new()).is_none(), "{path:?}");
+            assert!(file(&Method::GET, path, &HeaderMap::new()).await.is_none(), "{path:?}");
         }
     }
 }
