@@ -102,6 +102,10 @@ pub enum PlantedBug {
     EndByOwnClock,
     /// A node drops the history of the strong keys by its own clock.
     CompactAlone,
+    /// A repair or a write gives up when its scan meets the corrupt row that it is to replace.
+    KeepCorruptRow,
+    /// Dead owners are removed although too few are left to complete the rebalancing.
+    RemoveWithoutQuorum,
 }
 
 /// The bug of a machine, for parts that do not see the whole configuration.
@@ -125,7 +129,7 @@ impl Planted {
 
 impl PlantedBug {
     /// All of them.
-    pub const ALL: [Self; 45] = [
+    pub const ALL: [Self; 47] = [
         Self::ForgetHint,
         Self::ReuseDot,
         Self::AcknowledgeCovered,
@@ -171,5 +175,7 @@ impl PlantedBug {
         Self::SnapshotWithoutNews,
         Self::EndByOwnClock,
         Self::CompactAlone,
+        Self::KeepCorruptRow,
+        Self::RemoveWithoutQuorum,
     ];
 }
