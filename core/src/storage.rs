@@ -148,7 +148,7 @@ pub struct PageLimit {
 /// An error of a store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum StorageError {
-    /// The row exists, but does not match its checksum. Nothing was changed; a peer has a good copy.
+    /// A row, or a block of rows, does not match its checksum. Nothing was changed.
     #[error("a stored row is damaged: {0}")]
     Corrupt(String),
     /// The disk has no room. Nothing was changed.
@@ -160,6 +160,18 @@ pub enum StorageError {
 }
 
 /// The store of one machine. Calls are synchronous and can fail. The shell reports durability, as an input.
+///
+/// # Corruption
+/// Corruption is never an absence. A store reports it in one of three ways:
+///
+/// | what is corrupt | [`get`](Self::get) | [`scan`](Self::scan) |
+/// | --- | --- | --- |
+/// | an object, hint or Merkle leaf, unnoticed by the store | the flipped bytes | the key with the flipped bytes, and the rows after it |
+/// | a row whose key is known | [`StorageError::Corrupt`] | the key with an empty row, and the rows after it |
+/// | a block whose keys are unknown | [`StorageError::Corrupt`] | [`StorageError::Corrupt`], if the page reaches the block |
+///
+/// The core checksums objects, hints and leaves; the store protects all other rows. A corrupt row can be overwritten and removed.
+/// A corrupt block is for the shell to repair; until then the core serves the keys outside of it.
 pub trait Storage {
     /// Reads the row under a key, as of the last applied batch.
     ///
@@ -170,7 +182,7 @@ pub trait Storage {
     /// Reads rows from `from` (included) to `to` (excluded; `None` is the end), in order.
     ///
     /// # Errors
-    /// [`StorageError`].
+    /// [`StorageError`]; a corrupt row whose key is known is no error.
     fn scan(&self, space: Space, from: &[u8], to: Option<&[u8]>, limit: PageLimit) -> Result<Page, StorageError>;
 
     /// Makes a batch visible, all of it or nothing, and numbers it. It is not durable yet.
@@ -259,6 +271,8 @@ pub struct MemoryStore {
     undo: VecDeque<(Seq, Vec<Change>)>,
     applied: Seq,
     durable: Seq,
+    /// The size of all keys and rows.
+    bytes: usize,
 }
 
 impl MemoryStore {
@@ -328,10 +342,21 @@ impl MemoryStore {
     /// Carries out a change, and returns the row that was there.
     fn set(&mut self, change: Change) -> Option<Bytes> {
         let rows = &mut self.spaces[usize::from(change.space.number())];
-        match change.row {
+        let key_bytes = change.key.len();
+        let size = |row: &Option<Bytes>| row.as_ref().map_or(0, |row| key_bytes + row.len());
+        self.bytes += size(&change.row);
+        let before = match change.row {
             Some(row) => rows.insert(change.key.into(), row),
             None => rows.remove(&change.key[..]),
-        }
+        };
+        self.bytes -= size(&before);
+        before
+    }
+
+    /// The size of all keys and rows.
+    #[must_use]
+    pub const fn bytes(&self) -> usize {
+        self.bytes
     }
 
     /// The rows of a space, in the order of their keys.
@@ -346,6 +371,7 @@ impl MemoryStore {
     /// Overwrites a row as a failing device does: without a batch, a number, or an undo.
     pub fn damage(&mut self, space: Space, key: &[u8], row: Bytes) {
         if let Some(stored) = self.spaces[usize::from(space.number())].get_mut(key) {
+            self.bytes = self.bytes + row.len() - stored.len();
             *stored = row;
         }
     }

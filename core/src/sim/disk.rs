@@ -1,15 +1,31 @@
-//! A simulated disk: a store in memory that can fail in the ways disks do. It never decides when; and it never fails what
-//! a real machine keeps a reserve for.
+//! A simulated disk: a store in memory that fills up, fails and reports corruption as the real one does. It never decides
+//! when.
 
 use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use bytes::Bytes;
 
 use crate::rng::Rng;
-use crate::storage::{Batch, MemoryStore, Page, PageLimit, Seq, Space, Storage, StorageError};
+use crate::storage::{Batch, MemoryStore, Page, PageLimit, Room, Seq, Space, Storage, StorageError};
 
 /// Where bits rot: what a machine remembers of itself is small, and kept by other means.
 const ROTTING: [Space; 3] = [Space::Objects, Space::Hints, Space::Tree];
+
+/// Stands in memory for a row with [`Corruption::Row`], so that crashes and copies of the disk keep the corruption.
+const CORRUPT_ROW: &[u8] = b"\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xffcorrupt row";
+/// The same for [`Corruption::Block`].
+const CORRUPT_BLOCK: &[u8] = b"\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xffcorrupt block";
+
+/// The ways in which a store reports corruption; see [`Storage`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Corruption {
+    /// The bit with this number, modulo the bits of the row, is flipped. The store does not notice.
+    Bit(u64),
+    /// The store notices and knows the key: `get` fails, and `scan` returns the key with an empty row.
+    Row,
+    /// The store notices and does not know the key: `get` fails, and so does a `scan` that reaches the row.
+    Block,
+}
 
 /// The cost of one step of a machine: rows of its store, and stack.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -61,15 +77,15 @@ fn stack_address() -> usize {
     core::ptr::from_ref(&local).addr()
 }
 
-/// One store of a machine.
+/// The simulated store of one machine. By default it is empty and has no limit on its capacity.
 #[derive(Clone, Debug, Default)]
-pub(super) struct SimStore {
+pub struct SimStore {
     memory: MemoryStore,
     meter: Meter,
     /// The stack address at which it began.
     step_began_at: usize,
     pub(super) unreadable: bool,
-    pub(super) full: bool,
+    capacity: Option<u64>,
 }
 
 /// A row whose bytes are about to change.
@@ -81,6 +97,11 @@ pub(super) struct Rotting {
 }
 
 impl SimStore {
+    /// Free bytes below which values and hints are rejected.
+    pub const VALUES_RESERVE_BYTES: u64 = 1_024;
+    /// Free bytes below which tombstones are rejected too.
+    pub const TOMBSTONES_RESERVE_BYTES: u64 = 512;
+
     /// A store with these rows.
     pub(super) const fn of(memory: MemoryStore) -> Self {
         Self {
@@ -88,8 +109,46 @@ impl SimStore {
             meter: Meter { rows: AtomicUsize::new(0), stack_bytes: AtomicUsize::new(0) },
             step_began_at: 0,
             unreadable: false,
-            full: false,
+            capacity: None,
         }
+    }
+
+    /// Sets the size of the disk in bytes; `None` is unlimited. Rows that are there stay.
+    pub const fn set_capacity(&mut self, bytes: Option<u64>) {
+        self.capacity = bytes;
+    }
+
+    /// The size of all keys and rows. Removed rows free their space at once.
+    #[must_use]
+    pub const fn used_bytes(&self) -> u64 {
+        self.memory.bytes() as u64
+    }
+
+    fn accepts(&self, room: Room) -> bool {
+        let reserve = match room {
+            Room::None => 0,
+            Room::Tombstones => Self::TOMBSTONES_RESERVE_BYTES,
+            Room::Values => Self::VALUES_RESERVE_BYTES,
+        };
+        self.capacity.is_none_or(|capacity| capacity.saturating_sub(self.used_bytes()) >= reserve)
+    }
+
+    /// Corrupts a row, until it is overwritten or removed. Returns false if there is no such row, or no bit to flip.
+    pub fn corrupt(&mut self, space: Space, key: &[u8], corruption: Corruption) -> bool {
+        let Ok(Some(row)) = self.memory.get(space, key) else { return false };
+        let corrupt = match corruption {
+            Corruption::Bit(number) => {
+                let at = (number / 8).checked_rem(row.len() as u64).and_then(|at| usize::try_from(at).ok());
+                let Some(at) = at else { return false };
+                let mut flipped = row.to_vec();
+                flipped[at] ^= 1 << (number % 8);
+                flipped.into()
+            }
+            Corruption::Row => Bytes::from_static(CORRUPT_ROW),
+            Corruption::Block => Bytes::from_static(CORRUPT_BLOCK),
+        };
+        self.memory.damage(space, key, corrupt);
+        true
     }
 
     /// The rows.
@@ -168,28 +227,46 @@ fn failing() -> StorageError {
     StorageError::Io("the simulated disk cannot read".into())
 }
 
+fn corrupt() -> StorageError {
+    StorageError::Corrupt("the simulated disk finds a wrong checksum".into())
+}
+
 impl Storage for SimStore {
     fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
         self.note_cost(0);
-        if self.unreadable { Err(failing()) } else { self.memory.get(space, key) }
+        if self.unreadable {
+            return Err(failing());
+        }
+        match self.memory.get(space, key)? {
+            Some(row) if row == CORRUPT_ROW || row == CORRUPT_BLOCK => Err(corrupt()),
+            found => Ok(found),
+        }
     }
 
     fn scan(&self, space: Space, from: &[u8], to: Option<&[u8]>, limit: PageLimit) -> Result<Page, StorageError> {
         let page = if self.unreadable { Err(failing()) } else { self.memory.scan(space, from, to, limit) };
         self.note_cost(page.as_ref().map_or(0, |page| page.rows.len()));
-        page
+        let mut page = page?;
+        for (_, row) in &mut page.rows {
+            if *row == CORRUPT_BLOCK {
+                return Err(corrupt());
+            }
+            if *row == CORRUPT_ROW {
+                row.clear();
+            }
+        }
+        Ok(page)
     }
 
     fn apply(&mut self, batch: Batch) -> Result<Seq, StorageError> {
-        let grows = |space| matches!(space, Space::Objects | Space::Hints);
-        if self.full && batch.changes.iter().any(|change| change.row.is_some() && grows(change.space)) {
+        if !self.accepts(batch.room) {
             return Err(StorageError::Full);
         }
         self.memory.apply(batch)
     }
 
     fn has_room(&self) -> bool {
-        !self.full
+        self.accepts(Room::Values)
     }
 }
 
@@ -207,7 +284,7 @@ mod tests {
     fn a_full_disk_takes_what_frees_room_and_what_a_machine_remembers_of_itself() {
         let mut store = SimStore::default();
         store.apply(put(Space::Objects, "old")).expect("there is room");
-        store.full = true;
+        store.set_capacity(Some(0));
         for (space, result) in [(Space::Objects, Err(StorageError::Full)), (Space::Hints, Err(StorageError::Full))] {
             assert_eq!(store.apply(put(space, "new")), result);
         }

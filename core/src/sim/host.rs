@@ -477,7 +477,8 @@ impl Host {
         (self.drive.unreadable, self.drive.full) = (unreadable, full);
         self.forgot_writes |= unreadable || full;
         for store in self.stores_mut() {
-            (store.unreadable, store.full) = (unreadable, full);
+            store.unreadable = unreadable;
+            store.set_capacity(full.then_some(0));
         }
     }
 

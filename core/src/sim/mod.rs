@@ -52,6 +52,7 @@ pub use action::{
 };
 pub use asking::Asking;
 pub use bench::Bench;
+pub use disk::{Corruption, SimStore};
 pub use guarantee::{Finding, Guarantee, Judgement};
 pub use host::node_name;
 pub use invariant::Invariant;
