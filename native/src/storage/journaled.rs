@@ -159,7 +159,8 @@ impl<F: Folder> Journaled<F> {
         Ok(row)
     }
 
-    /// Reads rows from `from` (included) to `to` (excluded; `None` is the end), in order.
+    /// Reads rows from `from` (included) to `to` (excluded; `None` is the end), in order. A corrupt large row is
+    /// returned as an empty one, which fails the core's checksum.
     pub(super) fn scan(
         &self,
         table: Table,
@@ -167,10 +168,13 @@ impl<F: Folder> Journaled<F> {
         to: Option<&[u8]>,
         limit: PageLimit,
     ) -> Result<Page, StorageError> {
-        self.page(table, from, to, limit, |key, row| match self.values.place(table, &row) {
+        self.page(table, from, to, limit, |key, row| {
+            let Some(place) = self.values.place(table, &row) else { return Ok(Some(row)) };
             // The place may be out of date by now.
-            Some(place) => self.values.get(place)?.map_or_else(|| self.get(table, key), |row| Ok(Some(row))),
-            None => Ok(Some(row)),
+            match self.values.get(place).transpose().map_or_else(|| self.get(table, key), |row| row.map(Some)) {
+                Err(StorageError::Corrupt(_)) => Ok(Some(Bytes::new())),
+                row => row,
+            }
         })
     }
 
