@@ -22,8 +22,10 @@ impl Level {
     pub const VALUES_APART: Self = Self(5);
     /// Strong keys exist, and the layout names the group that keeps them.
     pub const STRONG_KEYS: Self = Self(6);
+    /// Contexts carry idempotency keys, and stores record what recovery from corruption needs.
+    pub const RECOVERY: Self = Self(7);
     /// The level of this program.
-    pub const NEWEST: Self = Self::STRONG_KEYS;
+    pub const NEWEST: Self = Self::RECOVERY;
 
     /// A level by its number.
     #[must_use]
