@@ -11,6 +11,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use hyper::StatusCode;
 use hyper::http::request::Parts;
+use quorate_core::error::RequestError;
 use quorate_core::event::OperationKind;
 use quorate_core::id::{Key, RequestKey};
 use quorate_core::shard::{Operation, Request as CoreRequest, Success};
@@ -26,10 +27,11 @@ use super::form::{Form, parse};
 use super::query::Query;
 use super::route::Access;
 use super::{App, context, layout_version};
+use crate::runtime::ReplyBudget;
 
 /// The most operations of one batch.
 const OPERATIONS_MAX: usize = 1_000;
-/// The most bytes of a body beyond the largest value: keys, contexts, and JSON around them.
+/// The most bytes of a body beyond the largest value in Base64: keys, contexts, and JSON around them.
 const OVERHEAD_BYTES: usize = 1_024 * 1_024;
 /// The number of bytes of an answer after which no outcome is added that shows a value.
 const ANSWER_BYTES_MAX: usize = 16 * 1_024 * 1_024;
@@ -111,7 +113,7 @@ pub(crate) async fn carry_out(State(app): State<Arc<App>>, request: Request) -> 
         return Err(ApiError::invalid("a batch has no context of its own: each operation has one, in \"context\""));
     }
     let name = data::idempotency_key(&parts.headers)?;
-    let bytes_max = app.settings.core.value_bytes_max + OVERHEAD_BYTES;
+    let bytes_max = app.settings.core.value_bytes_max.div_ceil(3) * 4 + OVERHEAD_BYTES;
     let body = app.read_whole_body(&parts, body, bytes_max).await;
     let body = body.map_err(|error| error.of_batch(bytes_max))?;
     let BatchBody { operations } = parse(&body.bytes)?;
@@ -153,13 +155,19 @@ impl App {
     async fn carry_out_all(&self, planned: Vec<Result<CoreRequest, ApiError>>, head: &Parts) -> Response {
         let asked: Vec<_> =
             planned.iter().map(|request| request.as_ref().map(Asked::of).map_err(Clone::clone)).collect();
-        let mut replies = self.runtime.batch(planned.into_iter().flatten().collect()).await.into_iter();
+        let budget = ReplyBudget::new(ANSWER_BYTES_MAX);
+        let mut replies = self.runtime.batch(planned.into_iter().flatten().collect(), &budget).await.into_iter();
         let (mut outcomes, mut layout) = (Outcomes::new(asked.len()), None);
         for asked in asked {
             let outcome = asked.and_then(|asked| {
                 let (reply, took) = replies.next().expect("every request has a reply");
                 self.count(head, asked.kind, &asked.key, &reply, took);
-                Ok((asked, (*reply)?))
+                match *reply {
+                    Err(RequestError::Overloaded) if asked.kind == OperationKind::Get && budget.is_spent() => {
+                        Err(ApiError::no_room_in_batch(ANSWER_BYTES_MAX))
+                    }
+                    reply => Ok((asked, reply?)),
+                }
             });
             match outcome {
                 Ok((asked, success)) => {

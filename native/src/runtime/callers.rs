@@ -1,11 +1,15 @@
-//! The callers that wait for replies of a shard: each for one reply, or for those to a batch. Never looks at a reply.
+//! The callers that wait for replies of a shard: each for one reply, or for those to a batch. Bounds the memory that
+//! the replies to a batch hold.
 
 use std::collections::BTreeMap;
 use std::mem::take;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use quorate_core::error::RequestError;
 use quorate_core::id::Token;
-use quorate_core::shard::Reply;
+use quorate_core::shard::{Operation, Reply, Request};
 use quorate_core::time::Time;
 use tokio::sync::oneshot;
 
@@ -13,6 +17,36 @@ use crate::number_map::NumberMap;
 
 /// A reply, and the time that its request took.
 pub(super) type TimedReply = (Box<Reply>, Duration);
+
+/// The bytes of values that the replies to one batch may still hold. All shards draw on it.
+#[derive(Clone, Debug)]
+pub(crate) struct ReplyBudget(Arc<AtomicU64>);
+
+impl ReplyBudget {
+    pub(crate) fn new(bytes: usize) -> Self {
+        Self(Arc::new(AtomicU64::new(u64::try_from(bytes).unwrap_or(u64::MAX))))
+    }
+
+    pub(crate) fn is_spent(&self) -> bool {
+        self.0.load(Ordering::Relaxed) == 0
+    }
+
+    /// Charges the values of a reply. The last one may overdraw the budget, so that a value of any size can be read. Beyond
+    /// it a read fails, and a write keeps its result without the values, which its response does not show.
+    fn admit(&self, reply: &mut Reply, is_read: bool) {
+        let Ok(success) = reply else { return };
+        let bytes = success.set.value_bytes();
+        let charge = |left: u64| (left > 0).then(|| left.saturating_sub(bytes));
+        if bytes == 0 || self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, charge).is_ok() {
+            return;
+        }
+        if is_read {
+            *reply = Err(RequestError::Overloaded);
+        } else {
+            success.set = take(&mut success.set).without_bytes();
+        }
+    }
+}
 
 /// The callers of one shard.
 #[derive(Default)]
@@ -30,6 +64,8 @@ pub(super) struct Callers {
 struct Batch {
     begun: Time,
     replies: Vec<Option<TimedReply>>,
+    is_read: Vec<bool>,
+    budget: ReplyBudget,
     missing: usize,
     caller: oneshot::Sender<Vec<TimedReply>>,
 }
@@ -47,25 +83,28 @@ impl Callers {
     pub(super) fn add_batch(
         &mut self,
         now: Time,
-        count: usize,
+        requests: &[Request],
+        budget: ReplyBudget,
         caller: oneshot::Sender<Vec<TimedReply>>,
     ) -> impl Iterator<Item = Token> + use<> {
-        let first = self.next;
+        let (first, count) = (self.next, requests.len());
         self.next += u64::try_from(count).expect("a batch is short");
         let replies = (0..count).map(|_| None).collect();
-        self.batches.insert(first, Batch { begun: now, replies, missing: count, caller });
+        let is_read = requests.iter().map(|request| matches!(request.operation, Operation::Get)).collect();
+        self.batches.insert(first, Batch { begun: now, replies, is_read, budget, missing: count, caller });
         (first..self.next).map(Token)
     }
 
     /// Takes the reply to a request.
-    pub(super) fn answer(&mut self, now: Time, token: Token, reply: Box<Reply>) {
+    pub(super) fn answer(&mut self, now: Time, token: Token, mut reply: Box<Reply>) {
         if let Some(caller) = self.single.remove(&token) {
             self.replies.push((caller, reply));
             return;
         }
         let Some((first, batch)) = self.batches.range_mut(..=token.0).next_back() else { return };
-        let place = usize::try_from(token.0 - first).ok().and_then(|index| batch.replies.get_mut(index));
-        let Some(place @ None) = place else { return };
+        let Ok(index) = usize::try_from(token.0 - first) else { return };
+        let Some(place @ None) = batch.replies.get_mut(index) else { return };
+        batch.budget.admit(&mut reply, batch.is_read[index]);
         *place = Some((reply, now.since(batch.begun)));
         batch.missing -= 1;
         if batch.missing == 0 {
@@ -94,7 +133,7 @@ pub(super) fn deliver<T>(replies: Vec<(oneshot::Sender<T>, T)>) {
 
 #[cfg(test)]
 mod tests {
-    use quorate_core::error::RequestError;
+    use quorate_core::id::Key;
 
     use super::*;
 
@@ -108,7 +147,8 @@ mod tests {
         let (caller, mut alone) = oneshot::channel();
         let single = callers.add(caller);
         let (caller, mut together) = oneshot::channel();
-        let tokens: Vec<Token> = callers.add_batch(Time::ZERO, 2, caller).collect();
+        let requests = ["a", "b"].map(|key| Request::get(Key::new(key).expect("valid")));
+        let tokens: Vec<Token> = callers.add_batch(Time::ZERO, &requests, ReplyBudget::new(1), caller).collect();
         let later = Time::ZERO + Duration::from_secs(1);
         callers.answer(later, tokens[1], reply("b"));
         callers.answer(later, single, reply("alone"));

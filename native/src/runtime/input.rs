@@ -16,7 +16,7 @@ use quorate_core::transaction::{StrongReply, StrongRequest};
 use tokio::sync::oneshot;
 
 use super::arrival::Arrival;
-use super::callers::TimedReply;
+use super::callers::{ReplyBudget, TimedReply};
 use super::machine::Look;
 use crate::storage::Store;
 
@@ -55,7 +55,7 @@ pub(super) enum ShardInput {
     /// The request of a client; the sender takes the reply.
     Request { request: Request, reply: oneshot::Sender<Box<Reply>> },
     /// Requests of a client that go on at the same time; the sender takes all replies, in the same order.
-    Batch { requests: Vec<Request>, replies: oneshot::Sender<Vec<TimedReply>> },
+    Batch { requests: Vec<Request>, budget: ReplyBudget, replies: oneshot::Sender<Vec<TimedReply>> },
     /// The request of a client for a page of keys; the sender takes the page.
     List { request: ListRequest, page: oneshot::Sender<Result<ListPage, ListError>> },
     /// An event of the control plane.

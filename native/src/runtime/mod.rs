@@ -47,6 +47,7 @@ use tokio::sync::{broadcast, mpsc, oneshot};
 use tokio::time::timeout;
 
 use self::announcements::Announcements;
+pub(crate) use self::callers::ReplyBudget;
 use self::callers::TimedReply;
 use self::clock::Clock;
 use self::control::ControlMachine;
@@ -213,8 +214,8 @@ impl Runtime {
     }
 
     /// Carries out requests of one client at the same time. Returns the replies in the order of the requests, each with
-    /// the time that it took.
-    pub(crate) async fn batch(&self, requests: Vec<Request>) -> Vec<TimedReply> {
+    /// the time that it took. Reads beyond the budget fail as overloaded.
+    pub(crate) async fn batch(&self, requests: Vec<Request>, budget: &ReplyBudget) -> Vec<TimedReply> {
         let mut parts: Vec<(Vec<usize>, Vec<Request>)> = self.shards.iter().map(|_| Default::default()).collect();
         let mut all: Vec<Option<TimedReply>> = requests.iter().map(|_| None).collect();
         for (place, request) in requests.into_iter().enumerate() {
@@ -224,7 +225,8 @@ impl Runtime {
         }
         let ask = |(shard, (places, requests)): (&mpsc::Sender<ShardInput>, (Vec<usize>, Vec<Request>))| {
             let (replies, answered) = oneshot::channel();
-            let sent = requests.is_empty() || shard.try_send(ShardInput::Batch { requests, replies }).is_ok();
+            let budget = budget.clone();
+            let sent = requests.is_empty() || shard.try_send(ShardInput::Batch { requests, budget, replies }).is_ok();
             (places, sent, answered)
         };
         let asked: Vec<_> = self.shards.iter().zip(parts).map(ask).collect();

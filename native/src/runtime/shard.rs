@@ -96,8 +96,8 @@ impl Machine for ShardMachine {
                 let token = self.callers.add(reply);
                 self.step(now, Input::Request { token, request })
             }
-            ShardInput::Batch { requests, replies } => {
-                let tokens = self.callers.add_batch(now, requests.len(), replies);
+            ShardInput::Batch { requests, budget, replies } => {
+                let tokens = self.callers.add_batch(now, &requests, budget, replies);
                 let mut due = Due::default();
                 for (token, request) in tokens.zip(requests) {
                     due.add(self.step(now, Input::Request { token, request }));

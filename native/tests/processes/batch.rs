@@ -162,3 +162,19 @@ fn what_is_acknowledged_stays_when_a_node_is_killed_during_a_batch() {
     }
     assert!(acknowledged >= 3_600, "two of three copies are enough: {acknowledged} of 4000");
 }
+
+#[test]
+fn reads_beyond_the_size_of_a_response_hold_no_memory() {
+    let cluster = Cluster::start(1, &[]);
+    let node = &cluster.nodes[0];
+    assert_eq!(node.request("PUT", "/api/v1/data/large", &[], &vec![7; 1 << 20]).status, 200);
+    let before = node.peak_resident_bytes();
+    let mut operations = vec![json!({ "get": "large" }); 600];
+    operations.push(json!({ "put": "large", "value": "a write still succeeds" }));
+    let outcomes = outcomes(&batch(node, &operations));
+    let statuses = [0, 599, 600].map(|place| &outcomes[place]["status"]);
+    assert_eq!(statuses, [200, 429, 200]);
+    assert!(outcomes[599].to_string().contains("fewer keys"), "{}", outcomes[599]);
+    let grown = node.peak_resident_bytes() - before;
+    assert!(grown < 300 << 20, "the peak grew by {grown} bytes");
+}

@@ -141,9 +141,18 @@ impl Node {
 
     /// How much memory the process holds.
     pub(crate) fn resident_bytes(&self) -> u64 {
+        self.memory_bytes("VmRSS:")
+    }
+
+    /// The most memory that it has held.
+    pub(crate) fn peak_resident_bytes(&self) -> u64 {
+        self.memory_bytes("VmHWM:")
+    }
+
+    fn memory_bytes(&self, field: &str) -> u64 {
         let id = self.child.as_ref().expect("it runs").id();
         let status = fs::read_to_string(format!("/proc/{id}/status")).expect("the system tells");
-        let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).expect("it is in there");
+        let line = status.lines().find_map(|line| line.strip_prefix(field)).expect("it is in there");
         line.trim().trim_end_matches(" kB").parse::<u64>().expect("a number") * 1_024
     }
 
