@@ -50,11 +50,12 @@ impl<'a> ValueText<'a> {
         Self { ttl_s: deadline.map(seconds_left), deadline_ms: deadline.map(|at| at.0), ..text }
     }
 
-    /// A value without a deadline.
+    /// A value without a deadline. JSON with whitespace around it comes in both forms, since `value` cannot hold that.
     pub(crate) fn of_value(value: &'a Value) -> Self {
         match json_of(value) {
-            Some(json) => Self { value: Some(json), ..Self::default() },
-            None => Self {
+            Some(json) if json.get().len() == value.bytes.len() => Self { value: Some(json), ..Self::default() },
+            json => Self {
+                value: json,
                 value_base64: Some(STANDARD.encode(&value.bytes)),
                 content_type: Some(value.content_type.as_str().into()),
                 ..Self::default()

@@ -197,7 +197,8 @@ impl ApiError {
         self.with("after", &after)
     }
 
-    fn with(mut self, name: &'static str, detail: &impl Serialize) -> Self {
+    /// Adds a field to the error object.
+    pub(super) fn with(mut self, name: &'static str, detail: &impl Serialize) -> Self {
         self.details.insert(name, to_raw_value(detail).expect("details have text for keys"));
         self
     }

@@ -9,7 +9,8 @@ use futures_util::StreamExt as _;
 use futures_util::stream;
 use hyper::http::request::Parts;
 use quorate_core::hash::Position;
-use quorate_core::id::Key;
+use quorate_core::id::{Key, NodeId};
+use quorate_core::layout::Rings;
 use quorate_core::listing::{Detail, ListError, ListRequest, ListedKey, Walk, cursor_text, parse_cursor};
 use quorate_core::shard::Request as CoreRequest;
 use serde::Serialize;
@@ -143,12 +144,26 @@ impl App {
             match self.runtime.list(request).await {
                 Ok(page) => walk.take(page),
                 // The keys that were found are returned, and the next request meets the error.
-                Err(error) if walk.after() == after => return Err(refused(error, after)),
+                Err(error) if walk.after() == after => return Err(self.refused(error, after).await),
                 Err(_) => break,
             }
         }
         let after = walk.after();
         Ok((walk.found(), after))
+    }
+
+    /// The error of a list. Without a quorum it also has `skip_to`, the cursor that skips the unavailable range.
+    async fn refused(&self, error: ListError, after: Option<Position>) -> ApiError {
+        let lacks_quorum = matches!(error, ListError::QuorumNotMet { .. });
+        let error = ApiError::from(error).with_cursor(after.map(cursor_text));
+        if !lacks_quorum {
+            return error;
+        }
+        let from = after.map_or(Position::MIN, Position::next);
+        match self.runtime.node(move |node| end_of_range(node.rings(), from)).await {
+            Ok(last) => error.with("skip_to", &cursor_text(last)),
+            Err(_) => error,
+        }
     }
 
     /// Deletes exactly the versions of a key that a list has found.
@@ -160,6 +175,12 @@ impl App {
     }
 }
 
-fn refused(error: ListError, after: Option<Position>) -> ApiError {
-    ApiError::from(error).with_cursor(after.map(cursor_text))
+/// The last position of the range that fails together with `from`: the following arcs of the slice that have the same owners.
+/// A sole owner fails where its store is corrupt, so its range ends with the arc.
+fn end_of_range(rings: &Rings, from: Position) -> Position {
+    let slice = from.slice();
+    let mut arcs = rings.reading(slice).ring.arcs_of(slice).filter(|(last, _)| *last >= from);
+    let Some((last, owners)) = arcs.next() else { return slice.last() };
+    let is_same = |others: &[NodeId]| others.len() == owners.len() && others.iter().all(|node| owners.contains(node));
+    arcs.take_while(|(_, others)| owners.len() > 1 && is_same(others)).last().map_or(last, |(last, _)| last)
 }
