@@ -95,9 +95,15 @@ pub enum ClientCommand {
         client: ClientArguments,
     },
     /// Save all keys with their values into a file, while the cluster runs.
+    ///
+    /// Keys that cannot be read are named, the rest is saved, and the exit code is 1. Such a backup does not replace an
+    /// existing FILE: it is saved as FILE.incomplete.
     Backup {
-        /// The file, which is there once it is whole; - writes to standard output
+        /// The file, which is replaced atomically; - is standard output, or standard input with --verify
         file: PathBuf,
+        /// Check that FILE would restore and lacks nothing, without a cluster
+        #[arg(long, conflicts_with = "prefix")]
+        verify: bool,
         /// Only keys that begin with this
         #[arg(long, value_name = "P", default_value = "", hide_default_value = true)]
         prefix: String,
@@ -105,11 +111,13 @@ pub enum ClientCommand {
         #[command(flatten)]
         client: ClientArguments,
     },
-    /// Write the keys of a backup that are missing. Begun again, it goes on where it was stopped.
+    /// Write the keys of a backup that are missing. It is safe to run again.
+    ///
+    /// Keys that the cluster rejects are named, the rest is restored, and the exit code is 1.
     Restore {
         /// The file; - reads standard input
         file: PathBuf,
-        /// Also write keys that have another value now
+        /// Also overwrite keys that have another value or TTL now
         #[arg(long)]
         replace: bool,
         /// Where to ask.
@@ -165,7 +173,8 @@ pub async fn run(command: ClientCommand, out: &mut impl io::Write) -> Result<(),
             keys::write(&client, &key, Some(keys::value_of(value, raw)?), ttl, options, out).await?;
         }
         ClientCommand::Keys { prefix, client } => list::keys(&client, &prefix, out).await?,
-        ClientCommand::Backup { file, prefix, client } => backup::save(&client, &prefix, &file, out).await?,
+        ClientCommand::Backup { file, verify: true, client, .. } => backup::verify(&file, client.json, out)?,
+        ClientCommand::Backup { file, prefix, client, .. } => backup::save(&client, &prefix, &file, out).await?,
         ClientCommand::Restore { file, replace, client } => backup::restore(&client, &file, replace, out).await?,
         ClientCommand::Delete { prefix: Some(prefix), yes, client, .. } => {
             list::delete(&client, &prefix, yes, out).await?;

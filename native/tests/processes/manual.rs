@@ -170,6 +170,7 @@ fn commands_for_a_running_cluster_work() {
     for page in [
         "README.md",
         "docs/api.md",
+        "docs/backups.md",
         "docs/clients.md",
         "docs/monitoring.md",
         "docs/playground.md",
@@ -189,7 +190,16 @@ fn a_cluster_is_made_and_changed_by_the_commands_for_that() {
 /// A page without a test would be one whose commands nobody has tried.
 #[test]
 fn every_page_with_commands_is_tried() {
-    let tried = ["README.md", "api.md", "clients.md", "monitoring.md", "playground.md", "operate.md", "strong-keys.md"];
+    let tried = [
+        "README.md",
+        "api.md",
+        "backups.md",
+        "clients.md",
+        "monitoring.md",
+        "playground.md",
+        "operate.md",
+        "strong-keys.md",
+    ];
     for entry in fs::read_dir(repository().join("docs")).expect("lists") {
         let name = entry.expect("reads").file_name().into_string().expect("text");
         if name.ends_with(".md") && !tried.contains(&name.as_str()) {

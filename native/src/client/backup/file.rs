@@ -1,17 +1,16 @@
 //! The file of a backup: lines of JSON, one for each key, between a first and a last line. Each line ends with a checksum of
-//! itself and of all lines before it, so that damage, a missing line and a missing end are found, with the place.
+//! itself and of all lines before it, so that corruption, a missing line and a missing end are found, with the place.
 
 use std::io::{self, BufRead, Write};
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use quorate_core::id::Key;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 use xxhash_rust::xxh64::xxh64;
 
-use crate::client::Value;
+use super::gap::Gap;
+use super::value::SavedValue;
+use crate::text;
 
 /// The number of the form without strong keys.
 const FORMAT: u32 = 1;
@@ -22,6 +21,10 @@ const SUM: &str = ",\"sum\":\"";
 const SUM_END: &str = "\"}";
 /// Digits of a checksum.
 const SUM_DIGITS: usize = 16;
+/// The longest first line, and the longest other one. Both are far above what a backup has: they bound the memory that some
+/// other file takes.
+const HEAD_BYTES_MAX: usize = 1 << 20;
+const LINE_BYTES_MAX: usize = 1 << 30;
 
 /// The first line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,38 +59,6 @@ pub(crate) enum Saved {
     Strong(SavedStrong),
 }
 
-/// One value: JSON as it is, or bytes in Base64 with their content type.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct SavedValue {
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) value: Option<Box<RawValue>>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) value_base64: Option<String>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) content_type: Option<String>,
-    /// The deadline, in milliseconds since the Unix epoch.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) deadline_ms: Option<u64>,
-}
-
-impl SavedValue {
-    pub(crate) fn of_bytes(bytes: &[u8], content_type: &str) -> Self {
-        Self { value_base64: Some(STANDARD.encode(bytes)), content_type: Some(content_type.into()), ..Self::default() }
-    }
-
-    /// The value as clients write it; an error for what holds none.
-    pub(crate) fn into_value(self) -> Result<Value, String> {
-        match (self.value, self.value_base64, self.content_type) {
-            (Some(json), ..) => Ok(Value::of_json(json.get().to_owned())),
-            (None, Some(text), Some(content_type)) => match STANDARD.decode(text) {
-                Ok(bytes) => Ok(Value { content_type, bytes: bytes.into() }),
-                Err(error) => Err(format!("a value is not Base64: {error}")),
-            },
-            _ => Err("a value of the backup has no content".into()),
-        }
-    }
-}
-
 /// The last line.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Tail {
@@ -95,6 +66,9 @@ pub(crate) struct Tail {
     pub(crate) keys: u64,
     #[serde(default, skip_serializing_if = "is_zero")]
     pub(crate) strong_keys: u64,
+    /// What the backup lacks. Earlier releases ignore this field, and restore the rest.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) missing: Vec<Gap>,
 }
 
 const fn is_zero(count: &u64) -> bool {
@@ -108,11 +82,14 @@ pub(crate) enum FileError {
     #[error("line {line} cannot be read: {source}")]
     Io { line: u64, source: io::Error },
     /// Content that is not what was written.
-    #[error("line {line} is damaged: {reason}; nothing behind it was read")]
-    Damaged { line: u64, reason: String },
+    #[error("line {line} is corrupt: {reason}; nothing after it was read")]
+    Corrupt { line: u64, reason: String },
     /// A file without its last line.
-    #[error("the file is cut off behind line {line}: its last line is missing")]
+    #[error("the file is truncated after line {line}: its last line is missing")]
     Cut { line: u64 },
+    /// Data after the last line, for example a second backup.
+    #[error("the backup ends with line {line}, and the data after it was not read: split the file there")]
+    Trailing { line: u64 },
     /// Some other file, or one of a later program.
     #[error("this is no backup that this program reads: {0}")]
     Foreign(String),
@@ -146,6 +123,11 @@ impl<W: Write> Writer<W> {
         self.line(key)
     }
 
+    /// Records something that the backup lacks.
+    pub(crate) fn add_gap(&mut self, gap: Gap) {
+        gap.add_to(&mut self.counted.missing);
+    }
+
     /// The number of all keys so far.
     pub(crate) const fn keys(&self) -> u64 {
         self.counted.keys + self.counted.strong_keys
@@ -174,7 +156,8 @@ pub(crate) struct Reader<R> {
     sum: u64,
     /// Lines that were read.
     line: u64,
-    counted: Tail,
+    /// The keys so far, and what is known to be missing.
+    pub(crate) counted: Tail,
 }
 
 impl<R: BufRead> Reader<R> {
@@ -199,74 +182,102 @@ impl<R: BufRead> Reader<R> {
     pub(crate) fn next(&mut self) -> Result<Option<Saved>, FileError> {
         let Some(text) = self.next_line()? else { return Err(FileError::Cut { line: self.line }) };
         if text.starts_with("{\"key\"") {
+            let saved: SavedKey = self.parse(&text)?;
             self.counted.keys += 1;
-            return self.parse(&text).map(|key| Some(Saved::Key(key)));
+            // Earlier releases saved such keys without noticing.
+            if saved.values.is_empty() {
+                self.counted.missing.push(Gap::without_values(&saved.key));
+            }
+            return Ok(Some(Saved::Key(saved)));
         }
         if text.starts_with("{\"strong\"") {
             self.counted.strong_keys += 1;
             return self.parse(&text).map(|key| Some(Saved::Strong(key)));
         }
         let tail: Tail = self.parse(&text)?;
-        if tail == self.counted {
-            return Ok(None);
+        if (tail.keys, tail.strong_keys) != (self.counted.keys, self.counted.strong_keys) {
+            let (claimed, counted) =
+                (tail.keys.saturating_add(tail.strong_keys), self.counted.keys + self.counted.strong_keys);
+            return Err(self.corrupt(format!("it counts {claimed} keys, and there are {counted}")));
         }
-        let counted = self.counted.keys + self.counted.strong_keys;
-        Err(self.damaged(format!("it counts {} keys, and there are {counted}", tail.keys + tail.strong_keys)))
+        self.counted.missing.extend(tail.missing);
+        let line = self.line;
+        match read_line(&mut self.from, HEAD_BYTES_MAX).map_err(|source| FileError::Io { line, source })? {
+            None => Ok(None),
+            Some(_) => Err(FileError::Trailing { line }),
+        }
     }
 
     fn parse<T: DeserializeOwned>(&self, text: &str) -> Result<T, FileError> {
-        serde_json::from_str(text).map_err(|error| self.damaged(error.to_string()))
+        serde_json::from_str(text).map_err(|error| self.corrupt(error.to_string()))
     }
 
-    fn damaged(&self, reason: String) -> FileError {
-        FileError::Damaged { line: self.line, reason }
+    fn corrupt(&self, reason: String) -> FileError {
+        FileError::Corrupt { line: self.line, reason }
     }
 
-    /// The content of the next line, once its checksum fits.
+    /// The content of the next line, once its checksum matches.
     fn next_line(&mut self) -> Result<Option<String>, FileError> {
-        let (mut bytes, line) = (Vec::new(), self.line + 1);
-        let count = self.from.read_until(b'\n', &mut bytes).map_err(|source| FileError::Io { line, source })?;
-        if count == 0 {
-            return Ok(None);
-        }
+        let line = self.line + 1;
+        let bytes_max = if line == 1 { HEAD_BYTES_MAX } else { LINE_BYTES_MAX };
+        let read = read_line(&mut self.from, bytes_max).map_err(|source| FileError::Io { line, source })?;
+        let Some((bytes, is_terminated)) = read else { return Ok(None) };
         self.line = line;
-        if bytes.pop() != Some(b'\n') {
-            return Err(FileError::Cut { line: line - 1 });
-        }
-        // Some programs end lines in two characters.
-        if bytes.last() == Some(&b'\r') {
-            bytes.pop();
-        }
-        let text = String::from_utf8(bytes).map_err(|_| self.damaged("it is not UTF-8".into()))?;
-        let sealed = text.strip_suffix(SUM_END).and_then(|text| {
-            let (rest, digits) = text.split_at_checked(text.len().checked_sub(SUM_DIGITS)?)?;
-            Some((rest.strip_suffix(SUM)?, u64::from_str_radix(digits, 16).ok()?))
-        });
-        let Some((content, sum)) = sealed else {
-            return Err(if line == 1 {
-                FileError::Foreign("its first line has no checksum".into())
-            } else {
-                self.damaged("it has no checksum".into())
+        let Some((content, sum)) = unseal(text::without_mark(&bytes).trim_ascii()) else {
+            return Err(match line {
+                1 if !bytes.starts_with(b"{\"quorate_backup\"") => {
+                    FileError::Foreign("its first line has no checksum".into())
+                }
+                _ if !is_terminated => FileError::Cut { line: line - 1 },
+                _ => self.corrupt("it has no checksum".into()),
             });
         };
-        self.sum = xxh64(content.as_bytes(), self.sum);
+        self.sum = xxh64(content, self.sum);
         if self.sum != sum {
-            return Err(self.damaged("its checksum does not fit".into()));
+            return Err(self.corrupt("its checksum does not match".into()));
         }
-        Ok(Some(format!("{content}}}")))
+        String::from_utf8([content, b"}"].concat()).map(Some).map_err(|_| self.corrupt("it is not UTF-8".into()))
     }
+}
+
+/// Splits a line into its content, without the closing brace, and its checksum.
+fn unseal(line: &[u8]) -> Option<(&[u8], u64)> {
+    let (rest, digits) = line.strip_suffix(SUM_END.as_bytes())?.split_last_chunk::<SUM_DIGITS>()?;
+    Some((rest.strip_suffix(SUM.as_bytes())?, u64::from_str_radix(str::from_utf8(digits).ok()?, 16).ok()?))
+}
+
+/// Reads the next line that is not blank, and whether it is terminated: by LF, CR or both, or by reaching `bytes_max`.
+fn read_line(from: &mut impl BufRead, bytes_max: usize) -> io::Result<Option<(Vec<u8>, bool)>> {
+    let mut line = Vec::new();
+    while line.len() < bytes_max {
+        let buffer = from.fill_buf()?;
+        if buffer.is_empty() {
+            return Ok((!line.trim_ascii().is_empty()).then_some((line, false)));
+        }
+        let end = buffer.iter().position(|byte| matches!(byte, b'\n' | b'\r'));
+        let length = end.map_or(buffer.len(), |end| end + 1);
+        line.extend_from_slice(&buffer[..length]);
+        from.consume(length);
+        if end.is_some() && !line.trim_ascii().is_empty() {
+            break;
+        }
+    }
+    Ok(Some((line, true)))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn value() -> SavedValue {
+        serde_json::from_str(r#"{"value":1}"#).expect("a value")
+    }
+
     fn saved(keys: &[&str]) -> Vec<u8> {
         let mut bytes = Vec::new();
         let mut writer = Writer::begin(&mut bytes, "p", "now".into(), false).expect("memory");
         for key in keys {
-            let value = SavedValue { value: RawValue::from_string("1".into()).ok(), ..SavedValue::default() };
-            writer.add(&SavedKey { key: Key::new(key).expect("good"), values: vec![value] }).expect("memory");
+            writer.add(&SavedKey { key: Key::new(key).expect("good"), values: vec![value()] }).expect("memory");
         }
         writer.end().expect("memory");
         bytes
@@ -294,26 +305,45 @@ mod tests {
         let names = ["a", "\"quoted\"\n", "ä", "{\"keys\":0}"];
         assert_eq!(read(&saved(&names)), (names.map(String::from).to_vec(), None));
         assert_eq!(read(&saved(&[])), (Vec::new(), None));
-        let windows = String::from_utf8(saved(&["a"])).expect("text").replace('\n', "\r\n");
-        assert_eq!(read(windows.as_bytes()), (vec!["a".into()], None));
+    }
+
+    #[test]
+    fn whitespace_that_editors_change_does_not_matter() {
+        let text = String::from_utf8(saved(&["a"])).expect("text");
+        let ends = ["\r\n", "\r", " \t\n", "\n\n"].map(|end| text.replace('\n', end));
+        for edited in ends.into_iter().chain([text.trim_end().into(), format!("\u{feff}{text}")]) {
+            assert_eq!(read(edited.as_bytes()), (vec!["a".into()], None), "{edited:?}");
+        }
+    }
+
+    #[test]
+    fn a_reader_reports_recorded_gaps_and_keys_without_values() {
+        let (mut bytes, key) = (Vec::new(), Key::new("empty").expect("good"));
+        let gap = Gap::Key { key: "lost".into(), reason: "corrupt".into() };
+        let mut writer = Writer::begin(&mut bytes, "", "now".into(), false).expect("memory");
+        writer.add_gap(gap.clone());
+        writer.add(&SavedKey { key: key.clone(), values: Vec::new() }).expect("memory");
+        writer.end().expect("memory");
+        let mut reader = Reader::begin(&bytes[..]).expect("a backup");
+        while reader.next().expect("intact").is_some() {}
+        assert_eq!(reader.counted.missing, [Gap::without_values(&key), gap]);
     }
 
     #[test]
     fn strong_keys_make_another_form_that_says_so() {
-        let value = || SavedValue { value: RawValue::from_string("1".into()).ok(), ..SavedValue::default() };
         let mut bytes = Vec::new();
         let mut writer = Writer::begin(&mut bytes, "", "now".into(), true).expect("memory");
         let key = |name| Key::new(name).expect("good");
         writer.add_strong(&SavedStrong { key: key("a"), values: [value()] }).expect("memory");
         writer.add(&SavedKey { key: key("a"), values: vec![value()] }).expect("memory");
         let (_, counted) = writer.end().expect("memory");
-        assert_eq!(counted, Tail { keys: 1, strong_keys: 1 });
+        assert_eq!(counted, Tail { keys: 1, strong_keys: 1, missing: Vec::new() });
         assert!(bytes.starts_with(b"{\"quorate_backup\":2,"), "an older program refuses it by its number");
         assert_eq!(read(&bytes), (vec!["strong a".into(), "a".into()], None));
     }
 
     #[test]
-    fn damage_and_a_missing_part_are_named_with_their_place() {
+    fn corruption_and_a_missing_part_are_named_with_their_place() {
         let whole = saved(&["a", "b", "c"]);
         let text = String::from_utf8(whole.clone()).expect("text");
         let lines: Vec<&str> = text.split_inclusive('\n').collect();
@@ -322,10 +352,11 @@ mod tests {
             left.map(|(_, line)| *line).collect::<String>()
         };
         for (bytes, keys, error) in [
-            (text.replace("\"b\"", "\"x\""), 1, "line 3 is damaged: its checksum does not fit"),
-            (without(2), 1, "line 3 is damaged: its checksum does not fit"),
-            (without(4), 3, "cut off behind line 4"),
-            (text[..text.len() - 5].to_owned(), 3, "cut off behind line 4"),
+            (text.replace("\"b\"", "\"x\""), 1, "line 3 is corrupt: its checksum does not match"),
+            (without(2), 1, "line 3 is corrupt: its checksum does not match"),
+            (without(4), 3, "truncated after line 4"),
+            (text[..text.len() - 5].to_owned(), 3, "truncated after line 4"),
+            (text.repeat(2), 3, "ends with line 5"),
             (String::new(), 0, "it is empty"),
             ("{\"some\": \"json\"}\n".into(), 0, "this is no backup"),
         ] {

@@ -1,17 +1,29 @@
-//! Backup and restore of a running cluster. Each key is kept as it was at some moment of the backup. Strong keys have that
-//! moment in common, and the others have none.
+//! Backup and restore of a running cluster: the commands and what they print. Each key is saved as it was at some moment of
+//! the backup. Strong keys have that moment in common, and eventual keys have none.
 
 mod file;
+mod gap;
 mod restore;
 mod save;
+mod source;
+mod strong;
+mod target;
+mod value;
+mod verify;
+mod write;
 
-use std::io::{self, Write};
+use std::io::{self, BufRead, Write};
 use std::path::Path;
 
+use quorate_core::limits;
 use serde_json::json;
 
-use self::file::{FileError, Tail};
+use self::file::{FileError, Reader, Tail};
+use self::gap::Gap;
 use self::restore::Counts;
+use self::save::SaveError;
+use self::target::Target;
+use self::verify::Findings;
 use super::answer::print_json;
 use super::arguments::ClientArguments;
 use super::error::ClientError;
@@ -23,15 +35,47 @@ pub(super) async fn save(
     path: &Path,
     out: &mut impl Write,
 ) -> Result<(), ClientError> {
-    let Tail { keys, strong_keys } = save::save(&client.connect().await?, prefix, path).await?;
-    if path == Path::new("-") {
-        return Ok(());
+    let unwritable =
+        |error| ClientError::Backup(format!("the backup cannot be written to {}: {error}", path.display()));
+    let target = Target::create(path).map_err(unwritable)?;
+    let (target, tail) = save::save(&client.connect().await?, prefix, target).await.map_err(|error| match error {
+        SaveError::Cluster(error) => error.into(),
+        SaveError::Output(error) => unwritable(error),
+    })?;
+    let (Tail { keys, strong_keys, missing }, is_stdout) = (tail, target.is_stdout);
+    let diverted = target.finish(missing.is_empty()).map_err(unwritable)?;
+    let file = diverted.as_deref().unwrap_or(path).display().to_string();
+    let summary = format!("{} saved in {file}", amount(keys, strong_keys));
+    if client.json && !is_stdout {
+        let mut counts = json!({ "keys": keys, "strong_keys": strong_keys });
+        if !missing.is_empty() {
+            (counts["file"], counts["missing"]) = (json!(file), json!(missing));
+        }
+        print_json(counts.to_string().as_bytes(), out)?;
+    } else if missing.is_empty() && !is_stdout {
+        writeln!(out, "{summary}")?;
     }
-    if client.json {
-        return print_json(json!({ "keys": keys, "strong_keys": strong_keys }).to_string().as_bytes(), out);
+    let kept = diverted.map(|_| format!("; {} is unchanged", path.display())).unwrap_or_default();
+    fail_if_incomplete(&missing, &format!("{summary}{kept}"))
+}
+
+/// `quorate backup --verify`.
+pub(super) fn verify(path: &Path, is_json: bool, out: &mut impl Write) -> Result<(), ClientError> {
+    let findings = verify::verify(open(path)?)?;
+    let Findings { begun, prefix, keys, strong_keys, expired, largest_value_bytes, missing } = &findings;
+    if is_json {
+        print_json(json!(findings).to_string().as_bytes(), out)?;
+    } else {
+        let part = if prefix.is_empty() { String::new() } else { format!(" with the prefix {prefix:?}") };
+        writeln!(out, "backup of {begun}: {}{part}, {expired} expired since", amount(*keys, *strong_keys))?;
+        if *largest_value_bytes > limits::VALUE_BYTES_DEFAULT {
+            writeln!(out, "a restore needs nodes with --max-value-size {largest_value_bytes} or more")?;
+        }
+        if missing.is_empty() {
+            writeln!(out, "{} is intact and complete", path.display())?;
+        }
     }
-    let strong = if strong_keys > 0 { format!("{strong_keys} strong keys and ") } else { String::new() };
-    Ok(writeln!(out, "{strong}{keys} keys saved in {}", path.display())?)
+    fail_if_incomplete(missing, "the rest would restore")
 }
 
 /// `quorate restore`.
@@ -41,31 +85,71 @@ pub(super) async fn restore(
     replaces: bool,
     out: &mut impl Write,
 ) -> Result<(), ClientError> {
-    let (cluster, mut counts) = (client.connect().await?, Counts::default());
-    let restored = restore::restore(&cluster, path, replaces, &mut counts).await;
-    let Counts { written, same, kept, ended } = counts;
-    if client.json {
-        let counts = json!({ "written": written, "same": same, "kept": kept, "ended": ended });
-        print_json(counts.to_string().as_bytes(), out)?;
-    } else {
-        writeln!(out, "{written} keys written, {same} were there already, {ended} have ended since")?;
-        if kept > 0 {
-            writeln!(out, "{kept} keys have other values and were left alone; --replace writes them too")?;
+    let reader = open(path)?;
+    let (counts, read) = restore::restore(&client.connect().await?, reader, replaces, warn).await;
+    print_counts(counts, read.as_deref().unwrap_or_default(), client.json, out)?;
+    let missing = read?;
+    if !missing.is_empty() {
+        gap::report(&missing).into_iter().for_each(warn);
+        warn("warning: the backup is incomplete, so the restored data is too".into());
+    }
+    let Counts { failed, skipped, .. } = counts;
+    if failed == 0 {
+        return Ok(());
+    }
+    let skipped = match skipped {
+        0 => String::new(),
+        _ => format!(", and {skipped} more were not tried because the cluster is unavailable"),
+    };
+    Err(ClientError::Backup(format!(
+        "{failed} keys were not restored{skipped}: fix the cause and run the restore again, which writes what is missing"
+    )))
+}
+
+fn print_counts(counts: Counts, missing: &[Gap], is_json: bool, out: &mut impl Write) -> Result<(), ClientError> {
+    let Counts { written, same, kept, expired, failed, skipped } = counts;
+    if is_json {
+        let mut counts = json!({ "written": written, "same": same, "kept": kept, "ended": expired });
+        if failed > 0 {
+            (counts["failed"], counts["skipped"]) = (json!(failed), json!(skipped));
         }
+        if !missing.is_empty() {
+            counts["missing"] = json!(missing);
+        }
+        return print_json(counts.to_string().as_bytes(), out);
     }
-    if restored.is_err() {
-        eprintln!("the restore was not finished; begun again, it writes what is missing");
+    writeln!(out, "{written} keys written, {same} were there already, {expired} have expired")?;
+    if kept > 0 {
+        writeln!(out, "{kept} keys have another value or TTL and were left alone; --replace overwrites them")?;
     }
-    restored
+    Ok(())
+}
+
+fn open(path: &Path) -> Result<Reader<Box<dyn BufRead + Send>>, ClientError> {
+    let unreadable = |error| ClientError::Backup(format!("{} cannot be read: {error}", path.display()));
+    Ok(Reader::begin(source::open(path).map_err(unreadable)?)?)
+}
+
+fn amount(keys: u64, strong_keys: u64) -> String {
+    if strong_keys > 0 { format!("{strong_keys} strong keys and {keys} keys") } else { format!("{keys} keys") }
+}
+
+/// Names the gaps and fails, if there are any.
+fn fail_if_incomplete(missing: &[Gap], rest: &str) -> Result<(), ClientError> {
+    if missing.is_empty() {
+        return Ok(());
+    }
+    gap::report(missing).into_iter().for_each(warn);
+    Err(ClientError::Backup(format!("the backup is incomplete; {rest}")))
+}
+
+fn warn(line: String) {
+    // A closed standard error must not stop a restore.
+    let _ = writeln!(io::stderr(), "{line}");
 }
 
 impl From<FileError> for ClientError {
     fn from(error: FileError) -> Self {
         Self::Backup(error.to_string())
     }
-}
-
-/// The error for a file that cannot be written or read.
-fn no_file(path: &Path, error: &io::Error) -> ClientError {
-    ClientError::Backup(format!("{} cannot be used: {error}", path.display()))
 }

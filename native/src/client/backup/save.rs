@@ -1,25 +1,28 @@
-//! `quorate backup`: the keys of a running cluster, page after page, into a file that is there once it is whole.
+//! `quorate backup`: the keys of a running cluster, page after page. What cannot be read is recorded as a gap and skipped.
 
-use std::ffi::OsString;
-use std::fs::{self, File};
-use std::io::{self, BufWriter, Write};
-use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime};
+use std::io::{self, Write};
+use std::time::SystemTime;
 
+use quorate_core::hash::Position;
 use quorate_core::id::Key;
+use quorate_core::listing::{cursor_text, parse_cursor};
 use serde::Deserialize;
-use serde_json::value::RawValue;
 
-use super::file::{SavedKey, SavedStrong, SavedValue, Tail, Writer};
-use crate::client::Client;
-use crate::client::error::ClientError;
-use crate::client::keys::present;
+use super::file::{SavedKey, Tail, Writer};
+use super::gap::Gap;
+use super::strong::StrongScan;
+use super::value::{SavedValue, parse};
 use crate::client::progress::{Progress, Story};
-use crate::client::strong::Entries;
-use crate::epoch;
+use crate::client::{Client, Error};
 
-/// The number of keys that an error names.
-const NAMED_MAX: usize = 10;
+/// The reason why there is no backup at all.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum SaveError {
+    #[error(transparent)]
+    Cluster(#[from] Error),
+    #[error(transparent)]
+    Output(#[from] io::Error),
+}
 
 /// A page of keys with their values.
 #[derive(Debug, Deserialize)]
@@ -32,126 +35,89 @@ struct Page {
 struct Listed {
     key: Key,
     values: Vec<SavedValue>,
-    /// True if no owner has a readable copy.
+    /// True if no owner has a readable replica.
     #[serde(default)]
     lost: bool,
 }
 
-/// Saves all keys with a prefix. Returns their numbers. A key without a readable copy is an error, once all others are saved.
-pub(super) async fn save(cluster: &Client, prefix: &str, path: &Path) -> Result<Tail, ClientError> {
-    let target = Target::create(path).map_err(|error| super::no_file(path, &error))?;
+/// Saves all readable keys with a prefix. Returns the output, and what it has and lacks.
+pub(super) async fn save<W: Write>(cluster: &Client, prefix: &str, to: W) -> Result<(W, Tail), SaveError> {
     let begun = humantime::format_rfc3339_seconds(SystemTime::now()).to_string();
-    let mut strong = if cluster.strong().is_open().await? { Some(cluster.strong().list(prefix)) } else { None };
-    let mut next = next_strong(&mut strong).await?;
-    let (mut writer, progress) = (Writer::begin(target, prefix, begun, next.is_some())?, Progress::start());
-    while let Some(key) = next {
-        writer.add_strong(&key)?;
+    let mut strong = StrongScan::begin(cluster, prefix).await;
+    let mut page = strong.next().await;
+    let (mut writer, progress) = (Writer::begin(to, prefix, begun, !page.is_empty())?, Progress::start());
+    while !page.is_empty() {
+        page.iter().try_for_each(|key| writer.add_strong(key))?;
         progress.tell(&Story { verb: "saved", keys: writer.keys(), cursor: None });
-        next = next_strong(&mut strong).await?;
+        page = strong.next().await;
     }
-    let (mut after, mut lost) = (None::<String>, Vec::new());
+    strong.gaps.into_iter().for_each(|gap| writer.add_gap(gap));
+    save_eventual(cluster, prefix, &mut writer, &progress).await?;
+    Ok(writer.end()?)
+}
+
+async fn save_eventual(
+    cluster: &Client,
+    prefix: &str,
+    writer: &mut Writer<impl Write>,
+    progress: &Progress,
+) -> Result<(), SaveError> {
+    let (mut after, mut is_degraded) = (None::<String>, false);
     loop {
-        let answer = cluster.page_with_values(prefix, after.as_deref()).await?;
-        let page: Page =
-            serde_json::from_slice(&answer.body).map_err(|error| ClientError::NotUnderstood(error.to_string()))?;
-        for Listed { key, values, lost: is_lost } in page.keys {
-            if is_lost {
-                lost.push(key);
-                continue;
+        after = match read_page(cluster, prefix, after.as_deref(), is_degraded).await {
+            Ok(page) => {
+                page.keys.into_iter().try_for_each(|listed| add(writer, listed))?;
+                page.after
             }
-            writer.add(&SavedKey { key, values: values.into_iter().map(in_one_line).collect() })?;
-        }
-        let Some(cursor) = page.after else { break };
-        progress.tell(&Story { verb: "saved", keys: writer.keys(), cursor: Some(&cursor) });
-        after = Some(cursor);
-    }
-    let (target, counted) = writer.end()?;
-    target.complete().map_err(|error| super::no_file(path, &error))?;
-    if lost.is_empty() { Ok(counted) } else { Err(unreadable(&lost, counted.keys)) }
-}
-
-/// The next strong key; all of them are of one revision.
-async fn next_strong(listed: &mut Option<Entries>) -> Result<Option<SavedStrong>, ClientError> {
-    /// A strong key as a list shows it. Raw JSON cannot be flattened, so the fields of its value are written out.
-    #[derive(Deserialize)]
-    struct Listed {
-        key: Key,
-        #[serde(default, deserialize_with = "present")]
-        value: Option<Box<RawValue>>,
-        value_base64: Option<String>,
-        content_type: Option<String>,
-        ttl_s: Option<u64>,
-    }
-    let Some(listed) = listed else { return Ok(None) };
-    let Some(json) = listed.next_text().await.transpose()? else { return Ok(None) };
-    let malformed = |error: serde_json::Error| ClientError::NotUnderstood(error.to_string());
-    let Listed { key, value, value_base64, content_type, ttl_s } =
-        serde_json::from_str(json.get()).map_err(malformed)?;
-    let deadline = ttl_s.map(|ttl_s| epoch::now() + Duration::from_secs(ttl_s));
-    let deadline_ms = deadline.map(|deadline| u64::try_from(deadline.as_millis()).unwrap_or(u64::MAX));
-    let value = SavedValue { value, value_base64, content_type, deadline_ms };
-    Ok(Some(SavedStrong { key, values: [in_one_line(value)] }))
-}
-
-/// The error that names the keys which are not in the file, or the first of them.
-fn unreadable(lost: &[Key], saved: u64) -> ClientError {
-    let shown: Vec<String> = lost.iter().take(NAMED_MAX).map(|key| format!("{key:?}")).collect();
-    let more = if lost.len() > NAMED_MAX { ", …" } else { "" };
-    ClientError::Backup(format!(
-        "{} of {} keys are not in the backup, because every copy of them is damaged: {}{more}",
-        lost.len(),
-        lost.len() as u64 + saved,
-        shown.join(", ")
-    ))
-}
-
-/// JSON whose text has several lines travels as bytes, for a key is one line of the file.
-fn in_one_line(value: SavedValue) -> SavedValue {
-    match &value.value {
-        Some(json) if json.get().contains(['\n', '\r']) => {
-            SavedValue::of_bytes(json.get().as_bytes(), "application/json")
-        }
-        _ => value,
+            Err(error) if !error.is_unreadable() && writer.keys() == 0 => return Err(error.into()),
+            Err(error) => {
+                is_degraded = true;
+                let first = after.as_deref().and_then(parse_cursor).map_or(Position::MIN, Position::next);
+                let last = end_of_gap(first, &error);
+                let reason = error.to_string();
+                writer.add_gap(Gap::Range { first: cursor_text(first), last: cursor_text(last), reason });
+                (last < Position::MAX).then(|| cursor_text(last))
+            }
+        };
+        let Some(cursor) = &after else { return Ok(()) };
+        progress.tell(&Story { verb: "saved", keys: writer.keys(), cursor: Some(cursor) });
     }
 }
 
-/// The file under another name until it is whole; or standard output.
-enum Target {
-    File { file: BufWriter<File>, part: PathBuf, path: PathBuf },
-    Output(io::Stdout),
-}
-
-impl Target {
-    fn create(path: &Path) -> io::Result<Self> {
-        if path == Path::new("-") {
-            return Ok(Self::Output(io::stdout()));
-        }
-        let mut part = OsString::from(path);
-        part.push(".part");
-        let part = PathBuf::from(part);
-        Ok(Self::File { file: BufWriter::new(File::create(&part)?), part, path: path.into() })
-    }
-
-    /// Gives the file its name, once the disk has all of it.
-    fn complete(self) -> io::Result<()> {
-        let Self::File { file, part, path } = self else { return Ok(()) };
-        file.into_inner().map_err(io::IntoInnerError::into_error)?.sync_all()?;
-        fs::rename(part, path)
-    }
-}
-
-impl Write for Target {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        match self {
-            Self::File { file, .. } => file.write(bytes),
-            Self::Output(output) => output.write(bytes),
+/// Reads a page. Only the first unavailable range is retried until the timeout: an outage has hundreds of them.
+async fn read_page(cluster: &Client, prefix: &str, after: Option<&str>, is_degraded: bool) -> Result<Page, Error> {
+    if is_degraded {
+        match cluster.probe_page(prefix, after).await {
+            Err(error) if !error.is_unreadable() => {}
+            probed => return parse(&probed?.body),
         }
     }
+    let answer = match cluster.page_with_values(prefix, after).await {
+        // The last error may be about one node, while another can say which range to skip.
+        Err(error) if !error.is_unreadable() => cluster.probe_page(prefix, after).await,
+        answer => answer,
+    };
+    parse(&answer?.body)
+}
 
-    fn flush(&mut self) -> io::Result<()> {
-        match self {
-            Self::File { file, .. } => file.flush(),
-            Self::Output(output) => output.flush(),
-        }
+/// The last position that an error makes unreadable.
+fn end_of_gap(first: Position, error: &Error) -> Position {
+    if !error.is_unreadable() {
+        return Position::MAX;
     }
+    // Earlier releases do not say where the range ends.
+    error.skip_to().and_then(parse_cursor).filter(|last| *last >= first).unwrap_or_else(|| first.slice().last())
+}
+
+fn add(writer: &mut Writer<impl Write>, Listed { key, values, lost }: Listed) -> io::Result<()> {
+    if lost {
+        writer
+            .add_gap(Gap::Key { key: key.to_string(), reason: "it has no readable replica (corrupt or lost)".into() });
+    } else if values.is_empty() {
+        writer.add_gap(Gap::without_values(&key));
+    }
+    if values.is_empty() {
+        return Ok(());
+    }
+    writer.add(&SavedKey { key, values: values.into_iter().map(SavedValue::in_one_line).collect() })
 }

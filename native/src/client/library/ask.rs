@@ -15,7 +15,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use super::error::Error;
-use super::session::{Answer, CONTEXT, DATA, Session, TryError};
+use super::session::{Answer, BATCH, CONTEXT, DATA, Session, TryError};
 use super::value::{Context, Value};
 use crate::http;
 
@@ -33,6 +33,8 @@ pub struct ReadOptions {
     pub r: Option<Quorum>,
     /// Answers of owners to wait for, 1 to the number of copies.
     pub pr: Option<u8>,
+    /// Whether the read is to fail rather than count the response of a fallback node.
+    pub strict: bool,
     /// How long it may take in all, tries included. Defaults to the client's.
     pub timeout: Option<Duration>,
 }
@@ -74,6 +76,8 @@ pub(super) struct Ask {
     session: Option<(HeaderValue, u64)>,
     /// True for strong keys.
     pub(super) is_strong: bool,
+    /// The number of operations if it is a batch, else 0.
+    pub(super) batched: usize,
 }
 
 /// The body of a write of JSON.
@@ -89,6 +93,7 @@ impl Ask {
         let mut ask = Self::new(Method::GET, key)?;
         ask.set("r", options.r.map(quorum_text));
         ask.set("pr", options.pr);
+        ask.set("sloppy", options.strict.then_some(false));
         Ok(ask)
     }
 
@@ -148,6 +153,14 @@ impl Ask {
         let content_type = Some(HeaderValue::from_static("application/json"));
         let ask = Self::about(Method::POST, None, target).in_full();
         Self { content_type, session: Some((session, number)), body: json.into(), is_strong: true, ..ask }
+    }
+
+    /// A batch of writes to one key, as the JSON of each operation.
+    pub(super) fn batch(key: &Key, operations: &[String]) -> Self {
+        let content_type = Some(HeaderValue::from_static("application/json"));
+        let body = format!(r#"{{"operations":[{}]}}"#, operations.join(",")).into();
+        let ask = Self::about(Method::POST, Some(key.clone()), format!("{BATCH}?")).in_full();
+        Self { content_type, body, batched: operations.len(), ..ask }
     }
 
     fn about_many(method: Method, prefix: &str, after: Option<&str>) -> Self {
@@ -211,8 +224,22 @@ impl Ask {
         let (name, body) = (random_name(), Bytes::new());
         let accept = "application/octet-stream";
         let (content_type, context, ttl_s, session) = (None, None, None, None);
-        let (is_json, is_strong) = (false, false);
-        Self { key, method, target, name, accept, content_type, context, ttl_s, body, is_json, session, is_strong }
+        let (is_json, is_strong, batched) = (false, false, 0);
+        Self {
+            key,
+            method,
+            target,
+            name,
+            accept,
+            content_type,
+            context,
+            ttl_s,
+            body,
+            is_json,
+            session,
+            is_strong,
+            batched,
+        }
     }
 
     fn set(&mut self, name: &str, value: Option<impl ToString>) {

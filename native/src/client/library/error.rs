@@ -13,6 +13,15 @@ pub struct Error {
     message: String,
     may_appear: bool,
     is_retryable: bool,
+    details: Option<Box<Details>>,
+}
+
+/// The fields of an error response that say how to continue.
+#[derive(Clone, Debug)]
+struct Details {
+    code: String,
+    key: Option<String>,
+    skip_to: Option<String>,
 }
 
 /// What kind of failure it was.
@@ -59,11 +68,31 @@ impl Error {
         self.may_appear
     }
 
+    /// The error code, if a node has responded.
+    pub(super) fn code(&self) -> Option<&str> {
+        Some(&self.details.as_ref()?.code)
+    }
+
+    /// The corrupt key at which a list of strong keys has failed.
+    pub(in crate::client) fn key(&self) -> Option<&str> {
+        self.details.as_ref()?.key.as_deref()
+    }
+
+    /// The cursor that skips the range at which a list has failed.
+    pub(in crate::client) fn skip_to(&self) -> Option<&str> {
+        self.details.as_ref()?.skip_to.as_deref()
+    }
+
+    /// True if nodes respond but cannot read the requested data. Other data may be readable.
+    pub(in crate::client) const fn is_unreadable(&self) -> bool {
+        matches!(self.kind, ErrorKind::QuorumNotMet | ErrorKind::Storage)
+    }
+
     pub(in crate::client) fn invalid(message: impl Into<String>) -> Self {
         Self::new(ErrorKind::InvalidArgument, message.into())
     }
 
-    pub(super) fn not_understood(message: impl Into<String>) -> Self {
+    pub(in crate::client) fn not_understood(message: impl Into<String>) -> Self {
         Self::new(ErrorKind::NotUnderstood, message.into())
     }
 
@@ -73,7 +102,7 @@ impl Error {
     }
 
     const fn new(kind: ErrorKind, message: String) -> Self {
-        Self { kind, message, may_appear: false, is_retryable: false }
+        Self { kind, message, may_appear: false, is_retryable: false, details: None }
     }
 
     /// The same of a request that writes nothing.
@@ -82,7 +111,7 @@ impl Error {
     }
 
     /// Whether another try may succeed.
-    pub(super) const fn is_retryable(&self) -> bool {
+    pub(in crate::client) const fn is_retryable(&self) -> bool {
         self.is_retryable
     }
 
@@ -105,8 +134,12 @@ impl Error {
             code: String,
             message: String,
             retryable: bool,
+            key: Option<String>,
+            skip_to: Option<String>,
         }
-        let Ok(Body { error: ErrorText { code, message, retryable } }) = serde_json::from_slice(&answer.body) else {
+        let Ok(Body { error: ErrorText { code, message, retryable, key, skip_to } }) =
+            serde_json::from_slice(&answer.body)
+        else {
             return Self::not_understood(format!("what answers is no node of quorate: {}", answer.told()));
         };
         let kind = match (code.as_str(), answer.status) {
@@ -125,7 +158,14 @@ impl Error {
         };
         // What these say of a write is that it was begun.
         let may_appear = matches!(code.as_str(), "quorum_not_met" | "timeout" | "disk_full" | "storage_failed");
-        Self { kind, message: format!("{message} ({code})"), may_appear, is_retryable: retryable }
+        let message = format!("{message} ({code})");
+        Self {
+            kind,
+            message,
+            may_appear,
+            is_retryable: retryable,
+            details: Some(Box::new(Details { code, key, skip_to })),
+        }
     }
 }
 
@@ -137,6 +177,6 @@ impl From<TryError> for Error {
             TryError::Broken { source, .. } => !source.is_canceled(),
             TryError::Timeout { .. } => true,
         };
-        Self { kind: ErrorKind::Unreachable, message: error.to_string(), may_appear, is_retryable: true }
+        Self { may_appear, ..Self::broken(error.to_string()) }
     }
 }

@@ -231,6 +231,13 @@ impl Client {
     }
 }
 
+/// The response to a batch if all its operations succeeded, else the first error.
+pub(super) fn all_succeeded(answer: Answer, operations: usize) -> Result<Answer, Error> {
+    let outcomes = Outcome::all_of(&answer.body, operations).map_err(Error::not_understood)?;
+    outcomes.iter().try_for_each(|outcome| told(outcome, &answer.body).map(drop))?;
+    Ok(answer)
+}
+
 /// An outcome as the answer to a request for one key; `all` is the answer to the batch.
 fn told(outcome: &Outcome<'_>, all: &Bytes) -> Result<Told, Error> {
     let status = StatusCode::from_u16(outcome.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);

@@ -2,6 +2,7 @@
 //! the next one, as the same write. It decides nothing about data: what a write replaces is said by its context.
 
 mod ask;
+mod backup;
 mod batch;
 mod error;
 mod keys;
@@ -29,6 +30,7 @@ use tokio::time::sleep;
 
 use self::ask::Ask;
 pub use self::ask::{ReadOptions, WriteOptions};
+pub(in crate::client) use self::backup::{Expiring, put_fields};
 pub(crate) use self::batch::Outcome;
 pub use self::error::{Error, ErrorKind};
 pub use self::keys::Keys;
@@ -213,11 +215,6 @@ impl Client {
         Keys::new(self.clone(), prefix.to_owned())
     }
 
-    /// Reads a page of the keys with a prefix, behind a cursor, with their values.
-    pub(in crate::client) async fn page_with_values(&self, prefix: &str, after: Option<&str>) -> Result<Answer, Error> {
-        self.carry_out(Ask::list_with_values(prefix, after), None).await
-    }
-
     /// Deletes the next keys with a prefix, behind a cursor.
     pub(in crate::client) async fn delete_part(&self, prefix: &str, after: Option<&str>) -> Result<Part, Error> {
         Part::of(&self.carry_out(Ask::delete_all(prefix, after), None).await?)
@@ -283,7 +280,8 @@ impl Client {
 
     async fn try_at(&self, endpoint: &Endpoint, ask: &Ask, limit: Duration) -> Result<Answer, Error> {
         let layout = self.0.layout().version;
-        judged(self.send_to(endpoint, async |session| ask.send(session, layout, limit).await).await?)
+        let answer = judged(self.send_to(endpoint, async |session| ask.send(session, layout, limit).await).await?)?;
+        if ask.batched > 0 { many::all_succeeded(answer, ask.batched) } else { Ok(answer) }
     }
 
     /// Sends something to a node, and remembers whether it answered, and whether it knows a newer layout.
@@ -424,8 +422,8 @@ struct ValueText {
 impl ValueText {
     fn value(self) -> Result<Value, Error> {
         match (self.value, self.value_base64) {
-            (Some(json), _) => Ok(Value::of_json(String::from(Box::<str>::from(json)))),
-            (None, Some(text)) => {
+            (Some(json), None) => Ok(Value::of_json(String::from(Box::<str>::from(json)))),
+            (_, Some(text)) => {
                 let bytes = STANDARD.decode(text).map_err(|error| malformed(&error))?;
                 Ok(Value { content_type: self.content_type.unwrap_or_default(), bytes: bytes.into() })
             }

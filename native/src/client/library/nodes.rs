@@ -82,6 +82,12 @@ impl Nodes {
         node.silence = Some(Silence { length, until: Instant::now() + length });
     }
 
+    /// True if a node has not responded lately.
+    pub(super) fn is_silent(&self, endpoint: &Endpoint) -> bool {
+        let silence = self.known().get(endpoint.0.as_str()).and_then(|node| node.silence);
+        silence.is_some_and(|silence| silence.until > Instant::now())
+    }
+
     /// Puts those last that have not answered lately. Who has been put last for long enough gets another chance.
     pub(super) fn sort(&self, endpoints: &mut [Endpoint]) {
         let (known, now) = (self.known(), Instant::now());

@@ -13,7 +13,6 @@ use std::time::Duration;
 
 use hyper::StatusCode;
 use percent_encoding::utf8_percent_encode;
-use serde::Deserialize;
 
 pub use self::entry::{Change, Entry, KeyChange};
 pub(crate) use self::group::Group;
@@ -25,12 +24,12 @@ pub use self::transaction::{Condition, Outcome, Step, StepResult, Transaction};
 pub use self::watch::Changes;
 use super::Client;
 use super::ask::{Ask, RESERVED};
-use super::error::{Error, ErrorKind};
+use super::error::Error;
 use super::session::Answer;
 use super::value::Value;
 
 /// The path of the strong keys.
-const ROOT: &str = "/api/v1/strong";
+pub(super) const ROOT: &str = "/api/v1/strong";
 
 /// The strong keys of a cluster. They have nothing to do with the other keys of the same names.
 ///
@@ -75,20 +74,6 @@ impl Client {
 }
 
 impl Strong {
-    /// True if the cluster has strong keys. One at an older level has none.
-    pub(in crate::client) async fn is_open(&self) -> Result<bool, Error> {
-        #[derive(Deserialize)]
-        struct Status {
-            open: bool,
-        }
-        match self.0.carry_out(Ask::get(format!("{ROOT}/status?")), None).await {
-            Ok(answer) => Ok(entry::parse::<Status>(&answer.body)?.open),
-            // An older node has no such path.
-            Err(error) if error.kind() == ErrorKind::NotUnderstood => Ok(false),
-            Err(error) => Err(error),
-        }
-    }
-
     /// Reads a key.
     ///
     /// # Errors

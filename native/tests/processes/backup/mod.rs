@@ -1,7 +1,12 @@
 //! Backup and restore of real clusters while clients write.
 
+mod files;
+mod gaps;
+mod values;
+
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::process::Output;
 
 use quorate::Client;
 use quorate::client::{Found, Value, WriteOptions};
@@ -12,7 +17,11 @@ use crate::support::{Cluster, Node, quorate, run};
 
 /// Runs a command against a node. Returns its output, or what it says of its failure.
 fn ask(node: &Node, arguments: &[&str]) -> Result<String, String> {
-    let output = run(quorate(arguments).args(["--endpoint", &node.address()]));
+    told(run(quorate(arguments).args(["--endpoint", &node.address()])))
+}
+
+/// The standard output of a command that succeeded, or the standard error of one that failed.
+fn told(output: Output) -> Result<String, String> {
     let text = |bytes| String::from_utf8(bytes).expect("text");
     if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr)) }
 }
@@ -24,6 +33,11 @@ fn backup(node: &Node, path: &Path) -> Result<String, String> {
 fn restore(node: &Node, path: &Path, flags: &[&str]) -> Result<Json, String> {
     let arguments = [&["restore", path.to_str().expect("text"), "--json"], flags].concat();
     ask(node, &arguments).map(|counts| serde_json::from_str(&counts).expect("JSON"))
+}
+
+/// Checks a file, with no cluster to ask.
+fn verify(path: &Path) -> Result<String, String> {
+    told(run(quorate(&["backup", "--verify"]).arg(path)))
 }
 
 /// The values of each key, without their order.
@@ -102,7 +116,7 @@ fn a_restore_brings_back_what_was_deleted_and_leaves_newer_values_alone() {
 }
 
 #[test]
-fn a_damaged_or_cut_file_is_refused_with_the_place() {
+fn a_corrupt_or_truncated_file_is_refused_with_the_place() {
     let (cluster, directory) = (Cluster::start(1, &[]), TempDir::new().expect("a directory"));
     let node = &cluster.nodes[0];
     node.write("a", &json!("value"));
@@ -110,13 +124,14 @@ fn a_damaged_or_cut_file_is_refused_with_the_place() {
     backup(node, &path).expect("it lives");
     let whole = std::fs::read_to_string(&path).expect("written");
     for (content, part) in [
-        (whole.replace("value\"}", "valve\"}"), "line 2 is damaged"),
-        (whole[..whole.len() - 10].to_owned(), "cut off behind line 2"),
+        (whole.replace("value\"}", "valve\"}"), "line 2 is corrupt"),
+        (whole[..whole.len() - 10].to_owned(), "truncated after line 2"),
         ("a,b\n1,2\n".to_owned(), "no backup"),
     ] {
         std::fs::write(&path, content).expect("written");
-        let error = restore(node, &path, &[]).expect_err("refused");
-        assert!(error.contains(part), "{error}");
+        for error in [restore(node, &path, &[]).expect_err("refused"), verify(&path).expect_err("refused")] {
+            assert!(error.contains(part), "{error}");
+        }
     }
     let missing = restore(node, &directory.path().join("nothing"), &[]).expect_err("refused");
     assert!(missing.contains("No such file"), "{missing}");
@@ -142,8 +157,55 @@ fn a_key_without_a_readable_copy_is_named_and_the_others_are_saved() {
     node.start(&[]);
     node.wait_ready();
     let path = directory.path().join("backup");
-    let error = backup(&node, &path).expect_err("one key is missing");
-    assert!(error.contains("1 of 2 keys") && error.contains("\"bad\""), "{error}");
+    for error in [backup(&node, &path).expect_err("one key is missing"), verify(&path).expect_err("likewise")] {
+        assert!(error.contains("missing: key \"bad\""), "{error}");
+    }
     let restored = restore(&node, &path, &[]).expect("the file is whole");
     assert_eq!((&restored["same"], &restored["written"]), (&json!(1), &json!(0)), "{restored}");
+    assert_eq!(restored["missing"][0]["key"], "bad");
+}
+
+#[test]
+fn only_replace_touches_a_key_whose_ttl_or_siblings_have_changed() {
+    let (cluster, directory) = (Cluster::start(1, &[]), TempDir::new().expect("a directory"));
+    let (node, path) = (&cluster.nodes[0], directory.path().join("backup"));
+    let context = node.read("cart").header("x-quorate-context").expect("a context").to_owned();
+    for value in ["left", "right"] {
+        assert_eq!(node.put("cart", &json!({ "value": value, "context": context })).status, 200);
+    }
+    let put = |ttls: [&[&str]; 2]| {
+        for command in [&["put"][..], &["strong", "put"]] {
+            for (key, ttl) in ["stays", "expires"].into_iter().zip(ttls) {
+                ask(node, &[command, &[key, "1"], ttl].concat()).expect("written");
+            }
+        }
+    };
+    put([&[], &["--ttl", "1h"]]);
+    backup(node, &path).expect("it lives");
+    put([&["--ttl", "1h"], &["--ttl", "9h"]]);
+    node.write("cart", &json!("right"));
+    assert_eq!(restore(node, &path, &[]), Ok(json!({ "written": 0, "same": 0, "kept": 5, "ended": 0 })));
+    assert_eq!(node.read("cart").json()["siblings"], Json::Null);
+    assert_eq!(restore(node, &path, &["--replace"]).expect("restored")["written"], 5);
+    assert_eq!(node.read("cart").json()["siblings"][1]["value"], "left");
+    for route in ["/api/v1/data", "/api/v1/strong/data"] {
+        let ttl = |key: &str| node.get(&format!("{route}/{key}")).json()["ttl_s"].as_u64();
+        assert!(ttl("stays").is_none() && ttl("expires").is_some_and(|ttl| ttl < 3_610), "{route}");
+    }
+}
+
+#[test]
+fn rejected_keys_are_all_named_and_the_others_are_restored() {
+    let (source, target) = (Cluster::start(1, &[]), Cluster::start(1, &["--max-value-size", "1KiB"]));
+    let directory = TempDir::new().expect("a directory");
+    let put = |number: usize| json!({ "put": format!("key-{number}"), "value": "x".repeat(number * 6) });
+    source.nodes[0].post("/api/v1/batch", &json!({ "operations": (0..200).map(put).collect::<Vec<_>>() }));
+    let path = directory.path().join("backup");
+    backup(&source.nodes[0], &path).expect("it lives");
+    let error = restore(&target.nodes[0], &path, &[]).expect_err("some are too large");
+    for number in 0..200 {
+        let (key, fits) = (format!("key-{number}"), number * 6 + 2 <= 1_024);
+        let found = (target.nodes[0].read(&key).status == 200, error.contains(&format!("{key:?}")));
+        assert_eq!(found, (fits, !fits), "{key}: {error}");
+    }
 }

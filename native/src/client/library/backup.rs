@@ -1,0 +1,139 @@
+//! The requests of backup and restore: lists that can skip what is unavailable, and writes that keep a value byte for byte.
+
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use percent_encoding::utf8_percent_encode;
+use quorate_core::id::Key;
+use serde::Deserialize;
+use serde_json::json;
+use serde_json::value::RawValue;
+
+use super::ask::{Ask, RESERVED, ReadOptions, WriteOptions};
+use super::error::Error;
+use super::session::Answer;
+use super::strong::ROOT;
+use super::value::{Context, Value};
+use super::{Client, TRY_MAX, context_of};
+
+/// The most bytes of siblings that are written in one batch. With their keys and contexts they fit any node's limit.
+const BATCH_BYTES_MAX: usize = 1_000_000;
+
+/// A value to write, and its TTL in seconds.
+pub(in crate::client) type Expiring = (Value, Option<u64>);
+
+impl Client {
+    /// Reads the page after a cursor, with its values.
+    pub(in crate::client) async fn page_with_values(&self, prefix: &str, after: Option<&str>) -> Result<Answer, Error> {
+        self.carry_out(Ask::list_with_values(prefix, after), None).await
+    }
+
+    /// As [`Self::page_with_values`], with one attempt at each node. Of several errors it returns one that is about the page.
+    pub(in crate::client) async fn probe_page(&self, prefix: &str, after: Option<&str>) -> Result<Answer, Error> {
+        let (ask, mut failure) = (Ask::list_with_values(prefix, after), Error::invalid("no node is known"));
+        for endpoint in self.0.everybody() {
+            if failure.is_unreadable() && self.0.nodes.is_silent(&endpoint) {
+                continue;
+            }
+            match self.try_at(&endpoint, &ask, TRY_MAX).await {
+                Ok(answer) => return Ok(answer),
+                Err(error) if !failure.is_unreadable() => failure = error,
+                Err(_) => {}
+            }
+        }
+        Err(failure)
+    }
+
+    /// True if the cluster version is too old for strong keys. A node that merely knows of none proves nothing: it may be
+    /// partitioned, or have just started.
+    pub(in crate::client) async fn predates_strong_keys(&self) -> bool {
+        #[derive(Deserialize)]
+        struct Status {
+            open: bool,
+            not_ready_reason: Option<String>,
+        }
+        let (ask, mut predates) = (Ask::get(format!("{ROOT}/status?")), false);
+        for endpoint in self.0.everybody() {
+            let answer = self.try_at(&endpoint, &ask, TRY_MAX).await;
+            predates |= match answer.map(|answer| serde_json::from_slice(&answer.body)) {
+                Ok(Ok(Status { open: true, .. })) => return false,
+                // The route that has the cluster version is closed to tokens with prefixes.
+                Ok(Ok(Status { not_ready_reason: Some(reason), .. })) => reason.contains("quorate upgrade finish"),
+                Ok(_) => false,
+                // A release without strong keys has no such route.
+                Err(error) => error.code() == Some("not_found"),
+            };
+        }
+        predates
+    }
+
+    /// Advances the clock by which the TTLs of strong keys are reported. It moves with each log entry, so in an idle cluster
+    /// a list would report TTLs as of the last write. A read-only transaction is such an entry.
+    pub(in crate::client) async fn refresh_strong_clock(&self, prefix: &str) {
+        let body = json!({ "then": [{ "get": if prefix.is_empty() { "backup" } else { prefix } }] });
+        // If it fails, the list that follows either fails too or reports TTLs that are too long, which loses nothing.
+        let _ = tokio::time::timeout(TRY_MAX, self.strong().transact(body.to_string())).await;
+    }
+
+    /// Reads the page of strong keys that starts at `from`. `moment` is empty, or a parameter that ends with `&`.
+    pub(in crate::client) async fn strong_page(&self, prefix: &str, from: &str, moment: &str) -> Result<Answer, Error> {
+        let [prefix, from] = [prefix, from].map(|text| utf8_percent_encode(text, RESERVED).to_string());
+        self.carry_out(Ask::get(format!("{ROOT}/list?prefix={prefix}&from={from}&{moment}")), None).await
+    }
+
+    /// Reads a key from its owners, as JSON: the response of an empty fallback node does not prove that it is absent.
+    pub(in crate::client) async fn get_strictly(&self, key: &Key) -> Result<(Answer, Context), Error> {
+        let answer = self.get_in_full(key.as_str(), ReadOptions { strict: true, ..ReadOptions::default() }).await?;
+        let context = context_of(&answer)?;
+        Ok((answer, context))
+    }
+
+    /// Writes values in their order, byte for byte. With a context they become siblings. Small ones are sent in one request,
+    /// so that an interrupted client leaves all of them or none.
+    pub(in crate::client) async fn put_exactly(
+        &self,
+        key: &Key,
+        values: &[Expiring],
+        context: Option<&Context>,
+    ) -> Result<(), Error> {
+        let operation = |value: &Expiring| {
+            let context = context.map(|context| format!(r#","context":{}"#, json!(context))).unwrap_or_default();
+            format!("{{{}{context}}}", put_fields(key, value))
+        };
+        if values.len() > 1 {
+            let operations: Vec<String> = values.iter().map(operation).collect();
+            if operations.iter().map(String::len).sum::<usize>() <= BATCH_BYTES_MAX {
+                return self.carry_out(Ask::batch(key, &operations), None).await.map(drop);
+            }
+        }
+        for expiring @ (value, ttl_s) in values {
+            if survives_put(value) {
+                let options = WriteOptions { context: context.cloned(), ..WriteOptions::default() };
+                self.write_in_full(key.as_str(), Some(value.clone()), ttl_s.map(Duration::from_secs), options).await?;
+            } else {
+                self.carry_out(Ask::batch(key, &[operation(expiring)]), None).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The fields of a write in a batch or a transaction, which store any value as it is.
+pub(in crate::client) fn put_fields(key: &Key, (value, ttl_s): &Expiring) -> String {
+    let ttl = ttl_s.map(|ttl_s| format!(r#","ttl_s":{ttl_s}"#)).unwrap_or_default();
+    let (bytes, content_type) = (STANDARD.encode(&value.bytes), json!(value.content_type));
+    format!(r#""put":{},"value_base64":"{bytes}","content_type":{content_type}{ttl}"#, json!(key))
+}
+
+/// True if `PUT` stores a value unchanged. It unwraps JSON and forms, and its content type is an HTTP header.
+fn survives_put(value: &Value) -> bool {
+    let Value { content_type, bytes } = value;
+    if value.is_json() {
+        let is_bare = |json: &RawValue| json.get().len() == bytes.len();
+        return content_type == "application/json" && serde_json::from_slice(bytes).is_ok_and(is_bare);
+    }
+    let is_header =
+        content_type.bytes().all(|byte| (b' '..=b'~').contains(&byte)) && content_type.trim() == content_type;
+    is_header && !content_type.to_ascii_lowercase().starts_with("application/x-www-form-urlencoded")
+}
