@@ -317,7 +317,7 @@ impl TlsClient {
         Self(Arc::new(RwLock::new(connector)))
     }
 
-    async fn wrap(&self, stream: TcpStream, address: &str) -> io::Result<Box<dyn Duplex>> {
+    async fn wrap(&self, stream: impl Duplex + 'static, address: &str) -> io::Result<Box<dyn Duplex>> {
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         let name = ServerName::try_from(plain_host(host)).map_err(io::Error::other)?;
         let connector = self.0.read().unwrap_or_else(PoisonError::into_inner).clone();
@@ -326,7 +326,11 @@ impl TlsClient {
 }
 
 /// Speaks TLS on a connection that was opened to `address`, where there is something to speak it with.
-pub(crate) async fn over(client: Option<&TlsClient>, stream: TcpStream, address: &str) -> io::Result<Box<dyn Duplex>> {
+pub(crate) async fn over(
+    client: Option<&TlsClient>,
+    stream: impl Duplex + 'static,
+    address: &str,
+) -> io::Result<Box<dyn Duplex>> {
     match client {
         Some(client) => client.wrap(stream, address).await,
         None => Ok(Box::new(stream)),

@@ -18,6 +18,8 @@ pub const UPGRADE: &str = "quorate/1";
 /// The header by which each side says which levels its program understands: the first and the last. Programs that know of no levels
 /// have none.
 pub(super) const SPEAKS: HeaderName = HeaderName::from_static("quorate-speaks");
+/// The header by which the opener asks for acknowledgements and the accepter agrees. Earlier releases neither send nor read it.
+pub(super) const ACKS: HeaderName = HeaderName::from_static("quorate-acks");
 /// Where a connection between nodes begins.
 pub const PATH: &str = "/internal/peer";
 /// Longest first frame, in bytes.

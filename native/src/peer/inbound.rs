@@ -1,6 +1,7 @@
 //! A connection that another node has opened: who it is, and the messages it brings. A message that cannot be read ends
 //! the connection; nothing a peer sends ends the process.
 
+use std::future::pending;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -11,6 +12,7 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
+use super::ack::{Counted, Progress};
 use super::frame::{self, FrameError};
 use super::handshake::{self, HELLO_BYTES_MAX, HandshakeError, Hello, Verdict};
 use super::secret::{Key, Proof, Side};
@@ -61,8 +63,12 @@ enum CloseReason {
 
 impl<R: Receive> Shared<R> {
     /// Serves a connection until either side ends it.
-    pub(super) async fn serve(self: Arc<Self>, stream: impl AsyncRead + AsyncWrite + Unpin, speaks: Level) {
-        let mut stream = BufReader::with_capacity(64 * 1_024, stream);
+    pub(super) async fn serve(
+        self: Arc<Self>,
+        mut stream: impl AsyncRead + AsyncWrite + Unpin,
+        speaks: Level,
+        wants_acks: bool,
+    ) {
         let hello = match self.greet(&mut stream, speaks).await {
             Ok(hello) => hello,
             Err(reason) => {
@@ -72,8 +78,22 @@ impl<R: Receive> Shared<R> {
         };
         let _called = self.callers.enter(&hello);
         self.wake_links(&hello.address);
-        self.receiver.speaks(&hello.node, &hello.address, speaks).await;
-        match self.listen(&mut stream, &hello, speaks).await {
+        let ((from, to), progress) = (tokio::io::split(stream), Arc::<Progress>::default());
+        let mut from = BufReader::with_capacity(64 * 1_024, Counted(from, progress.clone()));
+        let acknowledging = async {
+            if wants_acks {
+                // After a failed write there may still be messages to read.
+                let _ = progress.acknowledge(to).await;
+            }
+            pending().await
+        };
+        // Acknowledgements come first: a busy reader would use up the task's budget in every poll.
+        let ended = tokio::select! {
+            biased;
+            ended = acknowledging => ended,
+            ended = self.listen(&mut from, &hello, speaks, &progress) => ended,
+        };
+        match ended {
             Ok(()) => {}
             Err(CloseReason::Malformed(reason)) => {
                 self.counters.malformed.fetch_add(1, Ordering::Relaxed);
@@ -182,7 +202,9 @@ impl<R: Receive> Shared<R> {
         stream: &mut BufReader<impl AsyncRead + Unpin>,
         hello: &Hello,
         speaks: Level,
+        progress: &Progress,
     ) -> Result<(), CloseReason> {
+        self.receiver.speaks(&hello.node, &hello.address, speaks).await;
         let (objection, mut objected) = mpsc::channel(1);
         let objection = Objection(objection);
         loop {
@@ -198,7 +220,8 @@ impl<R: Receive> Shared<R> {
                 return Err(CloseReason::Refused(reason));
             }
             self.counters.received.fetch_add(frames.len().try_into().unwrap_or(u64::MAX), Ordering::Relaxed);
-            self.receiver.receive(&hello.node, hello.lane, frames, &objection).await.map_err(CloseReason::Malformed)?;
+            let receiving = self.receiver.receive(&hello.node, hello.lane, frames, &objection);
+            progress.blocked_by(receiving).await.map_err(CloseReason::Malformed)?;
         }
     }
 }

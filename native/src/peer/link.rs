@@ -1,40 +1,34 @@
-//! One outgoing connection: it connects when there is something to send, sends in order, and connects anew when it broke.
-//! What cannot be sent now is dropped and counted, never kept for later: the protocol survives loss, and old news harm.
+//! One outgoing link: it connects when there is something to send, sends in order, and reconnects when its connection breaks
+//! or stalls. What cannot be sent soon is dropped and counted: the protocol tolerates loss, and stale messages do harm.
 
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use axum::body::Body;
 use bytes::Bytes;
-use hyper::header::{CONNECTION, HOST, UPGRADE};
-use hyper::upgrade::Upgraded;
-use hyper::{Request, StatusCode};
-use hyper_util::rt::TokioIo;
 use quorate_core::id::{Address, NodeId};
 use quorate_core::level::Level;
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadHalf, WriteHalf};
-use tokio::net::TcpStream;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::frame::{self, FrameError, KEEPALIVE_INTERVAL, Writer};
-use super::handshake::{self, HELLO_BYTES_MAX, HandshakeError, Hello, Lane, Verdict};
-use super::secret::{Key, Proof, Side};
+use super::ack::{Acks, Counted, Progress};
+use super::dial::{CONNECT_TIMEOUT, ConnectError, Dialer, Open};
+use super::frame::{KEEPALIVE_INTERVAL, Writer};
+use super::handshake::Lane;
 use super::{Receive, Shared};
-use crate::tls;
 
 /// Parcels that wait for one connection; the next one is dropped.
 const QUEUE_PARCELS_MAX: usize = 2_048;
 /// While so many bytes wait for one connection, the next parcel is dropped.
 const QUEUE_BYTES_MAX: usize = 64 * 1_024 * 1_024;
-/// How long connecting and saying hello may take.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// A parcel that has waited this long for a connection is dropped. So a link dials only while it is in use.
+const PARCEL_AGE_MAX: Duration = CONNECT_TIMEOUT;
 /// Pause after the first failure, doubled with each further one.
 const BACKOFF_MIN: Duration = Duration::from_millis(50);
 /// Longest pause.
-const BACKOFF_MAX: Duration = Duration::from_millis(800);
+const BACKOFF_MAX: Duration = Duration::from_millis(400);
 /// A connection that nobody used for so long is closed.
 const UNUSED_MAX: Duration = Duration::from_secs(120);
 
@@ -53,10 +47,29 @@ impl Parcel {
     }
 }
 
+/// A parcel in the queue of a link.
+struct Queued {
+    parcel: Parcel,
+    since: Instant,
+    _charge: Charge,
+}
+
+/// Bytes that count as waiting until this is dropped.
+struct Charge {
+    bytes: usize,
+    total: Arc<AtomicUsize>,
+}
+
+impl Drop for Charge {
+    fn drop(&mut self) {
+        self.total.fetch_sub(self.bytes, Ordering::AcqRel);
+    }
+}
+
 /// The sending end of a link.
 #[derive(Clone)]
 pub(super) struct Link {
-    queue: mpsc::Sender<Parcel>,
+    queue: mpsc::Sender<Queued>,
     waiting_bytes: Arc<AtomicUsize>,
     /// Ends a pause early: the other side has just shown that it lives.
     woken: Arc<Notify>,
@@ -75,8 +88,8 @@ impl Link {
     pub(super) fn start<R: Receive>(shared: Arc<Shared<R>>, address: Address, lane: Lane) -> Self {
         let (queue, waiting) = mpsc::channel(QUEUE_PARCELS_MAX);
         let link = Self { queue, waiting_bytes: Arc::default(), woken: Arc::default() };
-        let (waiting_bytes, woken) = (link.waiting_bytes.clone(), link.woken.clone());
-        let task = Task { shared, address, lane, waiting, waiting_bytes, woken, last_failure: None };
+        let dialer = Dialer::new(shared.clone(), address, lane);
+        let task = Task { queue: Queue { shared, waiting }, dialer, woken: link.woken.clone(), last_failure: None };
         tokio::spawn(task.run_to_the_end());
         link
     }
@@ -85,17 +98,14 @@ impl Link {
     pub(super) fn send(&self, parcel: Parcel) -> Result<(), Unsent> {
         let (bytes, messages) = (parcel.bytes(), parcel.frames.len());
         let before = self.waiting_bytes.fetch_add(bytes, Ordering::AcqRel);
-        let unsent = if before >= QUEUE_BYTES_MAX {
-            Unsent::Full(messages)
-        } else {
-            match self.queue.try_send(parcel) {
-                Ok(()) => return Ok(()),
-                Err(mpsc::error::TrySendError::Full(_)) => Unsent::Full(messages),
-                Err(mpsc::error::TrySendError::Closed(parcel)) => Unsent::Ended(parcel),
-            }
-        };
-        self.waiting_bytes.fetch_sub(bytes, Ordering::AcqRel);
-        Err(unsent)
+        let charge = Charge { bytes, total: self.waiting_bytes.clone() };
+        if before >= QUEUE_BYTES_MAX {
+            return Err(Unsent::Full(messages));
+        }
+        self.queue.try_send(Queued { parcel, since: Instant::now(), _charge: charge }).map_err(|error| match error {
+            mpsc::error::TrySendError::Full(_) => Unsent::Full(messages),
+            mpsc::error::TrySendError::Closed(queued) => Unsent::Ended(queued.parcel),
+        })
     }
 
     /// Returns once nothing waits to be sent.
@@ -116,44 +126,19 @@ impl Link {
     }
 }
 
-/// Why a connection could not be made.
-#[derive(Debug, thiserror::Error)]
-enum ConnectError {
-    #[error("no connection: {0}")]
-    Io(#[from] io::Error),
-    #[error("what answers there is no node of this cluster: {0}")]
-    Tls(io::Error),
-    #[error("no answer within {} s", CONNECT_TIMEOUT.as_secs())]
-    Timeout,
-    #[error("what answers there is no node of quorate: {0}")]
-    NotHttp(#[from] hyper::Error),
-    #[error("what answers there is no node of quorate: status {0} instead of an upgrade")]
-    NotUpgraded(StatusCode),
-    #[error("{0}")]
-    Handshake(#[from] HandshakeError),
-    #[error("{0}")]
-    Frame(#[from] FrameError),
-    #[error("{node} refuses this node: {reason}")]
-    Refused { node: NodeId, reason: String },
-    #[error("{node} is not talked to: {reason}")]
-    TooOld { node: NodeId, reason: String },
-}
-
-type Halves = (ReadHalf<TokioIo<Upgraded>>, WriteHalf<TokioIo<Upgraded>>);
-
-/// A connection that is open, and who is at its other end.
-struct Open {
-    peer: NodeId,
-    speaks: Level,
-    halves: Halves,
+/// Why a connection is no longer used.
+enum Ended {
+    /// It broke, or it stalled and the peer is unreachable.
+    Broken,
+    /// It stalled, and this new one works.
+    Replaced(Open),
+    /// Nobody sends any more.
+    Unused,
 }
 
 struct Task<R> {
-    shared: Arc<Shared<R>>,
-    address: Address,
-    lane: Lane,
-    waiting: mpsc::Receiver<Parcel>,
-    waiting_bytes: Arc<AtomicUsize>,
+    queue: Queue<R>,
+    dialer: Dialer<R>,
     woken: Arc<Notify>,
     /// Said once: the same failure again is no news.
     last_failure: Option<String>,
@@ -162,23 +147,23 @@ struct Task<R> {
 impl<R: Receive> Task<R> {
     async fn run_to_the_end(mut self) {
         self.run().await;
-        self.waiting.close();
-        self.shared.forget_ended(&self.address, self.lane);
-        while let Some(parcel) = self.waiting.recv().await {
-            self.drop_parcel(&parcel);
+        self.queue.waiting.close();
+        self.queue.shared.forget_ended(&self.dialer.address, self.dialer.lane);
+        while let Some(queued) = self.queue.waiting.recv().await {
+            self.queue.discard(&queued);
         }
     }
 
     async fn run(&mut self) {
         let mut backoff = BACKOFF_MIN;
         loop {
-            let Ok(Some(first)) = timeout(UNUSED_MAX, self.waiting.recv()).await else { return };
-            match timeout(CONNECT_TIMEOUT, self.connect()).await.unwrap_or(Err(ConnectError::Timeout)) {
+            let Ok(Some(first)) = timeout(UNUSED_MAX, self.queue.waiting.recv()).await else { return };
+            let Some(first) = self.queue.skip_stale(Some(first)) else { continue };
+            match self.dialer.connect().await {
                 Ok(open) => {
                     self.last_failure = None;
                     let opened = Instant::now();
-                    tracing::debug!("connected to {} at {} ({:?})", open.peer, self.address, self.lane);
-                    if self.pump(open, first).await == Ended::Unused {
+                    if matches!(self.send_over(open, first).await, Ended::Unused) {
                         return;
                     }
                     if opened.elapsed() > BACKOFF_MAX {
@@ -186,8 +171,13 @@ impl<R: Receive> Task<R> {
                     }
                 }
                 Err(error) => {
-                    self.drop_parcel(&first);
+                    self.queue.discard(&first);
+                    drop(first);
                     self.note_failure(&error).await;
+                    // The timeout was the pause. Another one would delay recovery from a partition.
+                    if matches!(error, ConnectError::Unreachable | ConnectError::Unresponsive) {
+                        continue;
+                    }
                 }
             }
             self.pause(backoff).await;
@@ -195,160 +185,28 @@ impl<R: Receive> Task<R> {
         }
     }
 
-    async fn connect(&self) -> Result<Open, ConnectError> {
-        let refused = match self.connect_by(0).await {
-            Err(error @ ConnectError::Refused { .. }) => error,
-            result => return result,
-        };
-        // The other node may still know the secret before a change only.
-        let secret = self.shared.identity.secret.as_ref();
-        if secret.is_none_or(|secret| secret.known_at(Level::NEWEST).len() == 1) {
-            return Err(refused);
-        }
-        self.connect_by(1).await.map_err(|_| refused)
-    }
-
-    /// Connects by one of the secrets that are good now.
-    async fn connect_by(&self, secret: usize) -> Result<Open, ConnectError> {
-        let stream = TcpStream::connect(self.address.as_str()).await?;
-        super::tune(&stream)?;
-        let stream = tls::over(self.shared.identity.tls.as_ref(), stream, self.address.as_str()).await;
-        let stream = stream.map_err(ConnectError::Tls)?;
-        let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
-        tokio::spawn(connection.with_upgrades());
-        let request = Request::get(handshake::PATH)
-            .header(HOST, self.address.as_str())
-            .header(CONNECTION, "upgrade")
-            .header(UPGRADE, handshake::UPGRADE)
-            .header(handshake::SPEAKS, handshake::speaks())
-            .body(Body::empty())
-            .expect("an address of visible ASCII makes a header");
-        let response = sender.send_request(request).await?;
-        if response.status() != StatusCode::SWITCHING_PROTOCOLS {
-            return Err(ConnectError::NotUpgraded(response.status()));
-        }
-        let speaks = handshake::spoken(response.headers());
-        let upgraded = hyper::upgrade::on(response).await?;
-        let (mut from, mut to) = tokio::io::split(TokioIo::new(upgraded));
-        let hello = handshake::encode(&Hello {
-            cluster: self.shared.identity.cluster.clone(),
-            node: self.shared.identity.node.clone(),
-            instance: self.shared.identity.instance,
-            address: self.shared.identity.address.clone(),
-            lane: self.lane,
-            nonce: handshake::nonce()?,
-            has_secret: self.shared.identity.secret.is_some(),
-        });
-        let secrets = self.shared.identity.secret.as_ref().map(|secret| secret.known_at(speaks)).unwrap_or_default();
-        let peer = self.agree(&mut from, &mut to, &hello, secrets.get(secret)).await?;
-        if let Some(reason) = self.shared.too_old(speaks) {
-            return Err(ConnectError::TooOld { node: peer, reason });
-        }
-        self.shared.receiver.speaks(&peer, &self.address, speaks).await;
-        Ok(Open { peer, speaks, halves: (from, to) })
-    }
-
-    /// Says hello, and proves and is proven that both know the secret, if there is one.
-    async fn agree(
-        &self,
-        from: &mut (impl AsyncRead + Unpin),
-        to: &mut (impl AsyncWrite + Unpin),
-        hello: &[u8],
-        secret: Option<&Key>,
-    ) -> Result<NodeId, ConnectError> {
-        let mut answer = ask(from, to, hello).await?;
-        let mut verdict = handshake::decode(&answer)?;
-        let mut asked = None;
-        if let (Verdict::Challenge { .. }, Some(secret)) = (&verdict, secret) {
-            let challenge = answer;
-            answer = ask(from, to, &handshake::encode(&secret.proof(Side::Opener, hello, &challenge))).await?;
-            verdict = handshake::decode(&answer)?;
-            asked = Some(challenge);
-        }
-        let is_proven = |proof: Option<Proof>| match (secret, &asked, proof) {
-            (None, None, None) => true,
-            (Some(secret), Some(challenge), Some(proof)) => secret.is_proof(&proof, Side::Accepter, hello, challenge),
-            _ => false,
-        };
-        match verdict {
-            Verdict::Welcome { node, proof } if is_proven(proof) => Ok(node),
-            Verdict::Welcome { node, .. } | Verdict::Challenge { node, .. } => {
-                let reason = "it has not proven that it knows the secret of the cluster: start both with the same \
-                              --peer-secret-file";
-                Err(ConnectError::Refused { node, reason: reason.into() })
-            }
-            Verdict::Refused { node, reason } => Err(ConnectError::Refused { node, reason }),
-        }
-    }
-
-    /// Sends what waits until the connection ends.
-    async fn pump(&mut self, open: Open, first: Parcel) -> Ended {
-        let Open { peer, speaks, halves: (mut from, to) } = open;
-        let mut to = Writer::new(to);
-        let mut next = Some(first);
-        let mut used = Instant::now();
-        let mut byte = [0; 1];
+    /// Sends over a connection and over those that replace it.
+    async fn send_over(&mut self, mut open: Open, first: Queued) -> Ended {
+        let mut first = Some(first);
         loop {
-            if let Some(parcel) = next.take() {
-                used = Instant::now();
-                if self.shared.too_old(speaks).is_some() {
-                    self.drop_parcel(&parcel);
-                    return Ended::Broken;
-                }
-                if self.write_waiting(&mut to, &peer, parcel).await.is_err() {
-                    return Ended::Broken;
-                }
-            }
-            tokio::select! {
-                parcel = self.waiting.recv() => match parcel {
-                    Some(parcel) => next = Some(parcel),
-                    None => return Ended::Unused,
-                },
-                // The other side says nothing on this connection: whatever comes is its end.
-                _ = from.read(&mut byte) => return Ended::Broken,
-                () = sleep_until(Instant::now() + KEEPALIVE_INTERVAL) => {
-                    if used.elapsed() > UNUSED_MAX {
-                        return Ended::Unused;
-                    }
-                    if to.write(&[]).await.is_err() || to.flush().await.is_err() {
-                        return Ended::Broken;
-                    }
-                }
-            }
-        }
-    }
-
-    /// Writes a parcel and all that wait behind it, and flushes once.
-    async fn write_waiting(
-        &mut self,
-        to: &mut Writer<WriteHalf<TokioIo<Upgraded>>>,
-        peer: &NodeId,
-        first: Parcel,
-    ) -> io::Result<()> {
-        let mut next = Some(first);
-        while let Some(parcel) = next {
-            let written = if parcel.to.as_ref().is_some_and(|to| to != peer) {
-                // Another node has taken over the address.
-                self.shared.dropped(parcel.frames.len());
-                Ok(())
-            } else {
-                self.write_parcel(to, &parcel).await
+            let Open { peer, speaks, acknowledges, stream, reset } = open;
+            tracing::debug!("connected to {peer} at {} ({:?})", self.dialer.address, self.dialer.lane);
+            let ((from, to), written) = (tokio::io::split(stream), Arc::<Progress>::default());
+            let (mut acks, mut to) = (Acks::new(from, written.clone()), Writer::new(Counted(to, written)));
+            let next = self.queue.skip_stale(first.take());
+            let ended = tokio::select! {
+                biased;
+                ended = supervise(&mut self.dialer, &mut acks, acknowledges) => ended,
+                ended = self.queue.pump(&mut to, (&peer, speaks), next) => ended,
             };
-            next = if written.is_ok() { self.waiting.try_recv().ok() } else { None };
-            // The last one waits until it has left the buffer.
-            let flushed = if written.is_ok() && next.is_none() { to.flush().await } else { Ok(()) };
-            self.waiting_bytes.fetch_sub(parcel.bytes(), Ordering::AcqRel);
-            written.and(flushed)?;
+            if !matches!(ended, Ended::Unused) {
+                reset.on_close();
+            }
+            match ended {
+                Ended::Replaced(new) => open = new,
+                ended => return ended,
+            }
         }
-        Ok(())
-    }
-
-    async fn write_parcel(&self, to: &mut Writer<WriteHalf<TokioIo<Upgraded>>>, parcel: &Parcel) -> io::Result<()> {
-        for frame in &parcel.frames {
-            to.write(frame).await?;
-            self.shared.counters.sent.fetch_add(1, Ordering::Relaxed);
-        }
-        Ok(())
     }
 
     /// Waits, and drops what comes meanwhile.
@@ -361,51 +219,135 @@ impl<R: Receive> Task<R> {
             tokio::select! {
                 () = sleep_until(until) => return,
                 () = &mut early => return,
-                parcel = self.waiting.recv() => match parcel {
-                    Some(parcel) => self.drop_parcel(&parcel),
+                queued = self.queue.waiting.recv() => match queued {
+                    Some(queued) => self.queue.discard(&queued),
                     None => return,
                 },
             }
         }
     }
 
-    fn drop_parcel(&self, parcel: &Parcel) {
-        self.waiting_bytes.fetch_sub(parcel.bytes(), Ordering::AcqRel);
-        self.shared.dropped(parcel.frames.len());
-    }
-
     async fn note_failure(&mut self, error: &ConnectError) {
         if let ConnectError::Refused { node, reason } = error {
-            self.shared.receiver.refused(node, &self.address, reason).await;
+            self.queue.shared.receiver.refused(node, &self.dialer.address, reason).await;
         }
         let text = error.to_string();
         if self.last_failure.as_ref() != Some(&text) {
             match error {
                 // Whatever answers there is none of ours, or one of us is set up wrongly.
-                ConnectError::Tls(_) | ConnectError::NotUpgraded(_) => tracing::warn!("{}: {text}", self.address),
-                _ => tracing::debug!("{} ({:?}): {text}", self.address, self.lane),
+                ConnectError::Tls(_) | ConnectError::NotUpgraded(_) => {
+                    tracing::warn!("{}: {text}", self.dialer.address)
+                }
+                _ => tracing::debug!("{} ({:?}): {text}", self.dialer.address, self.dialer.lane),
             }
             self.last_failure = Some(text);
         }
     }
 }
 
-/// How sending came to an end.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Ended {
-    /// The connection broke.
-    Broken,
-    /// Nobody sends any more.
-    Unused,
+/// Watches a connection, and dials a new one while it is stalled. The stalled one stays in use until the new one has completed
+/// its handshake, so a peer that is only paused or overloaded keeps it and loses no message.
+async fn supervise<R: Receive>(
+    dialer: &mut Dialer<R>,
+    acks: &mut Acks<impl AsyncRead + Unpin>,
+    acknowledges: bool,
+) -> Ended {
+    if !acknowledges {
+        // Such a peer sends nothing, so the read ends only with the connection.
+        let _ = acks.next().await;
+        return Ended::Broken;
+    }
+    while acks.stalled().await.is_ok() {
+        tokio::select! {
+            biased;
+            ack = acks.next() => if ack.is_err() { break },
+            dialed = dialer.connect() => match dialed {
+                Ok(open) => return Ended::Replaced(open),
+                Err(ConnectError::Unresponsive) => {}
+                Err(_) => break,
+            },
+        }
+    }
+    Ended::Broken
 }
 
-/// Says one of the first frames, and hears what the other side says to it.
-async fn ask(
-    from: &mut (impl AsyncRead + Unpin),
-    to: &mut (impl AsyncWrite + Unpin),
-    said: &[u8],
-) -> Result<Bytes, ConnectError> {
-    frame::write(to, said).await?;
-    to.flush().await?;
-    Ok(frame::read(from, HELLO_BYTES_MAX).await?.ok_or(HandshakeError::Malformed)?)
+/// The receiving end of a link's queue.
+struct Queue<R> {
+    shared: Arc<Shared<R>>,
+    waiting: mpsc::Receiver<Queued>,
+}
+
+impl<R> Queue<R> {
+    /// Sends parcels, and keepalives between them, until a write fails or the link is unused.
+    async fn pump(
+        &mut self,
+        to: &mut Writer<impl AsyncWrite + Unpin>,
+        (peer, speaks): (&NodeId, Level),
+        mut next: Option<Queued>,
+    ) -> Ended {
+        let mut used = Instant::now();
+        loop {
+            if let Some(queued) = next.take() {
+                used = Instant::now();
+                if self.shared.too_old(speaks).is_some() {
+                    self.discard(&queued);
+                    return Ended::Broken;
+                }
+                if self.write_waiting(to, peer, queued).await.is_err() {
+                    return Ended::Broken;
+                }
+            }
+            match timeout(KEEPALIVE_INTERVAL, self.waiting.recv()).await {
+                Ok(Some(queued)) => next = Some(queued),
+                Ok(None) => return Ended::Unused,
+                Err(_) if used.elapsed() > UNUSED_MAX => return Ended::Unused,
+                Err(_) => {
+                    if to.write(&[]).await.is_err() || to.flush().await.is_err() {
+                        return Ended::Broken;
+                    }
+                }
+            }
+        }
+    }
+
+    /// Writes a parcel and all that wait behind it, and flushes once.
+    async fn write_waiting(
+        &mut self,
+        to: &mut Writer<impl AsyncWrite + Unpin>,
+        peer: &NodeId,
+        mut queued: Queued,
+    ) -> io::Result<()> {
+        loop {
+            if queued.parcel.to.as_ref().is_some_and(|to| to != peer) {
+                // Another node has taken over the address.
+                self.discard(&queued);
+            } else {
+                for frame in &queued.parcel.frames {
+                    to.write(frame).await?;
+                    self.shared.counters.sent.fetch_add(1, Ordering::Relaxed);
+                }
+            }
+            match self.waiting.try_recv() {
+                Ok(next) => queued = next,
+                // The last parcel counts as waiting until it has left the buffer.
+                Err(_) => return to.flush().await,
+            }
+        }
+    }
+
+    /// Drops stale parcels, beginning with `first`, and returns the first recent one.
+    fn skip_stale(&mut self, mut first: Option<Queued>) -> Option<Queued> {
+        loop {
+            let queued = first.take().or_else(|| self.waiting.try_recv().ok())?;
+            if queued.since.elapsed() < PARCEL_AGE_MAX {
+                return Some(queued);
+            }
+            self.discard(&queued);
+        }
+    }
+
+    /// Counts the messages of a parcel as dropped.
+    fn discard(&self, queued: &Queued) {
+        self.shared.dropped(queued.parcel.frames.len());
+    }
 }

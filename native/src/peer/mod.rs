@@ -1,12 +1,15 @@
 //! How nodes reach each other: connections on the same port as everything else, upgraded from HTTP, with frames of bytes.
 //! One connection each way for each lane. Messages may be lost, and are counted then. Never looks inside a message.
 
+mod ack;
 mod callers;
+mod dial;
 mod frame;
 mod handshake;
 mod inbound;
 mod link;
 mod secret;
+mod socket;
 mod upgrade;
 
 use std::collections::{HashMap, HashSet};
@@ -165,9 +168,9 @@ impl<R: Receive> Peers<R> {
         }
     }
 
-    /// Serves a connection that another node has opened, until it ends.
+    /// Serves a connection that another node has opened, until it ends. Sends no acknowledgements.
     pub async fn serve(&self, stream: impl AsyncRead + AsyncWrite + Unpin, speaks: Level) {
-        self.0.clone().serve(stream, speaks).await;
+        self.0.clone().serve(stream, speaks, false).await;
     }
 
     /// What became of messages since the start.
@@ -270,15 +273,6 @@ pub(crate) fn keep_alive(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let probes = TcpKeepalive::new().with_time(Duration::from_secs(10)).with_interval(Duration::from_secs(5));
     SockRef::from(stream).set_tcp_keepalive(&probes)
-}
-
-/// As [`keep_alive`], for a connection to a node: one that takes nothing is given up, which a client may do for as long as it
-/// likes.
-fn tune(stream: &TcpStream) -> io::Result<()> {
-    keep_alive(stream)?;
-    #[cfg(target_os = "linux")]
-    SockRef::from(stream).set_tcp_user_timeout(Some(Duration::from_secs(15)))?;
-    Ok(())
 }
 
 fn locked<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {

@@ -149,6 +149,46 @@ async fn a_message_that_is_none_ends_the_connection_and_nothing_else() {
     assert_eq!(other.peers.counters().malformed.load(Ordering::Relaxed), 1);
 }
 
+/// Forwards connections to a node. Each message on the returned channel stalls those that are open, without closing them: so
+/// they look while TCP backs off after a partition.
+async fn proxy(to: Address) -> (Address, mpsc::Sender<()>) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    let address = listener.local_addr().expect("bound").to_string().parse().expect("good");
+    let (stall, mut stalls) = mpsc::channel(1);
+    tokio::spawn(async move {
+        let mut stalled = Vec::new();
+        while let Ok((mut near, _)) = listener.accept().await {
+            let mut far = TcpStream::connect(to.as_str()).await.expect("the node listens");
+            tokio::select! {
+                biased;
+                _ = stalls.recv() => stalled.push((near, far)),
+                _ = tokio::io::copy_bidirectional(&mut near, &mut far) => {}
+            }
+        }
+    });
+    (address, stall)
+}
+
+#[tokio::test]
+async fn a_stalled_connection_is_replaced() {
+    let (one, mut other) = (TestNode::start("a", "c").await, TestNode::start("b", "c").await);
+    let (address, stall) = proxy(other.address.clone()).await;
+    one.peers.set_address(other.id.clone(), address);
+    for round in ["first connection", "second", "third"] {
+        let until_through = async {
+            loop {
+                one.peers.send(&other.id, Lane::Data, vec![round.into()]);
+                let received = timeout(Duration::from_millis(20), other.messages.recv()).await;
+                if received.is_ok_and(|message| message.expect("open").1 == round) {
+                    break;
+                }
+            }
+        };
+        timeout(Duration::from_secs(60), until_through).await.expect(round);
+        stall.send(()).await.expect("the proxy runs");
+    }
+}
+
 #[tokio::test]
 async fn nodes_of_other_clusters_and_namesakes_are_refused_with_the_reason() {
     let mut one = TestNode::start("a", "blue").await;

@@ -20,10 +20,11 @@ pub fn upgrade<R: Receive>(
         return None;
     }
     let speaks = handshake::spoken(request.headers());
+    let wants_acks = request.headers().contains_key(handshake::ACKS);
     let (peers, upgraded) = (peers.clone(), hyper::upgrade::on(request));
     tokio::spawn(async move {
         if let Ok(stream) = upgraded.await {
-            peers.serve(TokioIo::new(stream), speaks).await;
+            peers.0.serve(TokioIo::new(stream), speaks, wants_acks).await;
         }
         drop(permit);
     });
@@ -32,6 +33,7 @@ pub fn upgrade<R: Receive>(
         .header(CONNECTION, "upgrade")
         .header(UPGRADE, handshake::UPGRADE)
         .header(handshake::SPEAKS, handshake::speaks())
+        .header(handshake::ACKS, "1")
         .body(Body::empty());
     Some(response.expect("fixed headers are good ones"))
 }
