@@ -22,7 +22,8 @@
 //! - Up to a hundred members a suspicion lasts as long as at a hundred: what a small cluster could save is not worth what
 //!   a short pause would cost.
 //! - Lists are compared by one number, so that what is said where nothing happens does not grow with the cluster.
-//! - The dead are asked in turn, each as often whatever the size of the cluster, and more while others come back.
+//! - The dead are asked in turn, each as often whatever the size of the cluster, and more while others come back. Each is
+//!   also contacted by its successor by name in every probe interval.
 //! - Who has nothing to tell passes the first news on at once; the gossip interval bounds what follows.
 //! - A suspect is buried only by who has had no answer from it itself for a while; who has only heard of it asks first. And
 //!   who still accuses a member that has refuted it is told so. Without these, whoever misses a refutation buries the living.
@@ -93,6 +94,7 @@ pub struct Membership {
     stage: Stage,
     next_gossip: Time,
     next_push_pull: Time,
+    next_dead_contact: Time,
     /// A stranger is asked who it is at most once in a probe interval.
     next_inquiry: Time,
     /// What [`Membership::next_wake`] says.
@@ -162,6 +164,7 @@ impl Membership {
             stage: Stage::New,
             next_gossip: Time::ZERO,
             next_push_pull: Time::ZERO,
+            next_dead_contact: Time::ZERO,
             next_inquiry: Time::ZERO,
             wake: Some(Time::ZERO),
             #[cfg(any(test, feature = "sim"))]
@@ -247,6 +250,9 @@ impl Membership {
         }
         if now >= self.next_push_pull {
             self.push_pull(now, out);
+        }
+        if self.counts().dead > 0 && now >= self.next_dead_contact {
+            self.contact_dead_predecessors(now, out);
         }
         if now >= self.next_gossip {
             self.gossip(now, out);
@@ -444,6 +450,9 @@ impl Membership {
     fn settle(&mut self, now: Time) {
         let mut wake = self.probing.next.min(self.next_push_pull);
         wake = self.probing.deadlines().fold(wake, Time::min);
+        if self.counts().dead > 0 {
+            wake = wake.min(self.next_dead_contact);
+        }
         if !self.rumors.is_empty() || self.suspicions.values().any(Suspicion::is_witnessed) {
             wake = wake.min(self.next_gossip);
         }

@@ -149,6 +149,14 @@ impl Roster {
         places.filter_map(|(_, place)| self.known.get(*place))
     }
 
+    /// The other members in descending order of names, beginning below this node's and wrapping around.
+    pub(super) fn predecessors(&self) -> impl Iterator<Item = &Known> {
+        let me = &self.own().member.node;
+        let below = self.places.range::<NodeId, _>(..me).rev();
+        let above = self.places.range::<NodeId, _>((Bound::Excluded(me), Bound::Unbounded)).rev();
+        below.chain(above).filter_map(|(_, place)| self.known.get(*place))
+    }
+
     pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Known> {
         self.known.iter_mut()
     }

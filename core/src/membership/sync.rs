@@ -23,6 +23,8 @@ const DEAD_ASKED_INTERVAL: Duration = Duration::from_secs(5);
 /// So many more dead members are asked, by all the living together, for each that has come back: what was divided finds
 /// itself in a chain, and one that was alone costs little.
 const ASKED_AFTER_RETURN: u64 = 10;
+/// Most dead predecessors that a node contacts in one probe interval.
+const PREDECESSORS_MAX: usize = 3;
 /// More news than a few messages carry.
 const NEWS_MANY: usize = 4 * PIGGYBACK_CLAIMS_MAX;
 
@@ -64,6 +66,21 @@ impl Membership {
             let due = nanoseconds(self.timing.probe_interval).saturating_mul(dead);
             self.contact_dead_by_chance(due, nanoseconds(DEAD_ASKED_INTERVAL), out);
         }
+    }
+
+    /// Contacts the dead members that directly precede this node by name. Each dead member has one such successor, so a
+    /// healed partition is noticed within a probe interval, at a cost that does not grow with the cluster. Local health does
+    /// not slow this down: it is worst during a partition. A member that shut down gracefully announces its own return.
+    pub(super) fn contact_dead_predecessors(&mut self, now: Time, out: &mut Effects) {
+        self.next_dead_contact = now + self.timing.probe_interval;
+        let absent =
+            self.members.predecessors().map(|known| &known.member).take_while(|member| !member.state.is_present());
+        let dead = absent.filter(|member| member.state == State::Dead && !member.stopped);
+        let mut dead: Vec<NodeId> = dead.map(|member| member.node.clone()).collect();
+        if dead.len() > PREDECESSORS_MAX {
+            self.rng.shuffle(&mut dead);
+        }
+        dead.iter().take(PREDECESSORS_MAX).for_each(|node| self.send_summary(node, out));
     }
 
     /// Somebody is back, and may not be the only one: of all who hear of it a few ask somebody else.

@@ -39,6 +39,20 @@ fn halves_find_each_other_after_a_partition() {
 }
 
 #[test]
+fn a_healed_partition_is_noticed_within_a_probe_interval() {
+    for (count, side) in [(2, 1), (3, 1), (5, 2), (7, 1)] {
+        for (seed, lasts_s) in (0..).zip([10, 13, 17, 20, 40, 300]) {
+            let mut world = World::settled(count, seed);
+            world.partition(side);
+            world.run(lasts_s * SECOND);
+            world.heal();
+            let bound = Timing::default().probe_interval + SECOND / 2;
+            assert!(world.run_until(bound, World::all_agree_alive).is_some(), "{side} of {count} for {lasts_s} s");
+        }
+    }
+}
+
+#[test]
 fn a_killed_node_is_back_soon_after_it_starts_with_any_seed() {
     for down_s in [1, 30] {
         for seed in 0..3 {
