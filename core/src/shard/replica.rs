@@ -53,15 +53,24 @@ impl<S: Storage> Context<S> {
 
     fn holds(&mut self, under: u64, key: &Key) -> Result<Answer, Refusal> {
         let mut set = self.load(key).map_err(Refusal::Storage)?;
-        let slice = Position::of(key).slice();
+        let at = Position::of(key);
         if self.has_bug(PlantedBug::EndAlone) {
             let now = self.wall_now();
             let is_ended = |version: &Version| version.value.deadline().is_some_and(|deadline| deadline <= now);
             let ended: Vec<Dot> = set.live().filter(|(_, version)| is_ended(version)).map(|(dot, _)| dot).collect();
             set.bury(|dot| ended.contains(&dot));
         }
-        let synced = self.is_synced_under(slice, under) || self.has_bug(PlantedBug::ReadUnsynced);
+        let synced = self.is_synced_under(at.slice(), under)
+            || self.needs_no_pull(at, under)
+            || self.has_bug(PlantedBug::ReadUnsynced);
         Ok(Answer::Holds { set, synced })
+    }
+
+    /// True if reads have moved to the newest layout, and this store has owned the position throughout: the pull of its slice
+    /// adds nothing there. A forced layout moves reads before any owner is synced.
+    fn needs_no_pull(&self, at: Position, under: u64) -> bool {
+        let rings = &self.routing().rings;
+        under == rings.id.version && rings.reads_under(at.slice()) == under && self.has_seen_all(at)
     }
 
     /// Stores a copy of a write. `held` is the set that is stored, if the caller has just read it.
