@@ -6,7 +6,7 @@ use core::num::NonZeroU16;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Exclusion, Farewell, Group, Layout, Role};
+use super::{Exclusion, Farewell, Group, Layout, Remedy, Role};
 use crate::config::{ClusterConfig, ConfigError, Strategies, Strategy};
 use crate::id::{ActorId, NodeId, Zone};
 use crate::level::Level;
@@ -99,7 +99,7 @@ pub enum ChangeError {
     },
     /// Several versions are active already.
     #[error(
-        "{active} versions of the layout are active, and no more can be: wait until data has moved, or remove who cannot be reached"
+        "{active} versions of the layout are active, and no more can be: `quorate layout show` names the nodes that they wait for"
     )]
     TooManyActive {
         /// How many.
@@ -118,6 +118,20 @@ pub enum ChangeError {
     NoMajority {
         /// How many there are.
         owners: usize,
+    },
+    /// The change removes an owner, and its rebalancing needs nodes that are down.
+    #[error(
+        "this change could not complete without {}: too few replicas of some keys are reachable. Nothing was changed. \
+         Start the nodes that are down and retry; if they are permanently lost, run `{remedy}`",
+        names(nodes)
+    )]
+    Blocked {
+        /// The down nodes that it needs.
+        nodes: Vec<NodeId>,
+        /// The command that takes out all down owners.
+        remedy: Remedy,
+        /// False if too few owners are up even to decide it.
+        has_majority: bool,
     },
     /// There is nothing to go back to.
     #[error("no change is under way, so there is nothing to go back to")]

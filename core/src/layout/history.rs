@@ -413,7 +413,7 @@ impl History {
     }
 
     /// The slices that a node names in its tracker, if that is of the newest layout.
-    fn says(&self, node: &NodeId, bits: impl Fn(&Tracker) -> u64) -> u64 {
+    pub(super) fn says(&self, node: &NodeId, bits: impl Fn(&Tracker) -> u64) -> u64 {
         let tracker = self.trackers.get(node).filter(|tracker| tracker.layout == self.newest().id);
         tracker.map_or(0, bits)
     }

@@ -207,6 +207,12 @@ impl Membership {
         out.sends.push((node.clone(), MembershipMessage::Ping { sequence, claims }));
     }
 
+    /// Asks a member for a response. Unlike a probe, it accuses nobody if none comes.
+    pub(crate) fn ping(&mut self, node: &NodeId, out: &mut Effects) {
+        let (sequence, claims) = (self.probing.number(), self.claims_for(node));
+        out.sends.push((node.clone(), MembershipMessage::Ping { sequence, claims }));
+    }
+
     fn repeat_interval(&self) -> Duration {
         self.health.scale(self.timing.probe_timeout) / REPEATS_PER_TIMEOUT
     }

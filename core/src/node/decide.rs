@@ -10,6 +10,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::lives::Lives;
+use super::removal::RemovalCheck;
 use super::{Node, Output, rows};
 use crate::id::{ActorId, NodeId, Token};
 use crate::layout::{
@@ -68,6 +69,7 @@ struct Waiting {
     until: Time,
     /// The layout that it led to when it was last proposed.
     wanted: Option<LayoutId>,
+    check: Option<RemovalCheck>,
 }
 
 #[derive(Clone, Debug)]
@@ -121,6 +123,14 @@ impl Deciding {
         self.dead_since.get(node).copied()
     }
 
+    /// Notes that a node is up. The wish that has waited for that goes on at once.
+    pub(super) fn hear(&mut self, from: &NodeId, now: Time) {
+        let check = self.wishes.front_mut().and_then(|waiting| waiting.check.as_mut());
+        if check.is_some_and(|check| check.hear(from)) {
+            self.look_at = now;
+        }
+    }
+
     pub(super) fn next_wake(&self) -> Time {
         let attempt = self.attempt.as_ref().map(|attempt| attempt.ask_at.min(attempt.until));
         let wish = self.wishes.front().map(|wish| wish.until);
@@ -135,8 +145,7 @@ impl<S: Storage> Node<S> {
             return self.answer_wish(token, Err(ChangeError::NoCluster));
         }
         if let Wish::Force { changes } = &wish {
-            let changes = self.beside_readmissions(&self.not_yet_made(changes));
-            let result = self.layout().forced(&changes, &self.start.config.cluster).map(|layout| self.follow(layout));
+            let result = self.plan_force(changes).map(|layout| self.follow(layout));
             return self.answer_wish(token, result);
         }
         let waiting = self.deciding.wishes.len();
@@ -144,7 +153,7 @@ impl<S: Storage> Node<S> {
             return self.answer_wish(token, Err(ChangeError::TooManyWaiting { waiting }));
         }
         let until = self.effects.now + WISH_TIMEOUT;
-        self.deciding.wishes.push_back(Waiting { token, wish, until, wanted: None });
+        self.deciding.wishes.push_back(Waiting { token, wish, until, wanted: None, check: None });
         self.deciding.look_at = self.effects.now;
     }
 
@@ -168,6 +177,15 @@ impl<S: Storage> Node<S> {
         let next = self.layout().with(changes, &self.start.config.cluster)?;
         let after = Active::new(next.clone(), &self.start.config.cluster);
         Ok((next, Plan::new(self.history.newest(), &after)))
+    }
+
+    /// Returns the layout that forcing these changes would lead to. They may remove a node that only an older active layout
+    /// still has.
+    ///
+    /// # Errors
+    /// [`ChangeError`].
+    pub fn plan_force(&self, changes: &[Change]) -> Result<Layout, ChangeError> {
+        self.layout().forced(&self.beside_readmissions(&self.not_yet_made(changes)), &self.start.config.cluster)
     }
 
     fn answer_wish(&mut self, token: Token, result: Result<LayoutId, ChangeError>) {
@@ -217,32 +235,45 @@ impl<S: Storage> Node<S> {
     /// members.
     fn next_wanted(&mut self) -> Option<Layout> {
         let active = self.history.active().count();
-        let cluster = self.start.config.cluster.clone();
         while let Some(mut waiting) = self.deciding.wishes.pop_front() {
-            let result = match &waiting.wish {
-                _ if active >= limits::LAYOUTS_ACTIVE_MAX => Err(ChangeError::TooManyActive { active }),
-                Wish::Changes { base: Some(planned), .. } if *planned != self.layout().version() => {
-                    Err(ChangeError::Stale { planned: *planned, current: self.layout().version() })
-                }
-                Wish::Changes { changes, .. } | Wish::Force { changes } => {
-                    let alone = self.check_raise(changes).and_then(|()| self.layout().with(changes, &cluster));
-                    alone.and_then(|_| self.layout().with(&self.beside_readmissions(changes), &cluster))
-                }
-                Wish::Revert => match self.history.revertible() {
-                    Some(earlier) => self.layout().reverted_to(earlier, &cluster),
-                    None => Err(ChangeError::NothingToRevert),
-                },
-            };
+            // An earlier proposal may still be decided, so a wish that was proposed once is not refused any more.
+            let is_checked = waiting.wanted.is_some() || waiting.wish == Wish::Revert;
+            let result = self.layout_for(&waiting.wish, active).and_then(|layout| {
+                Ok((is_checked || self.check_removal(&mut waiting.check, &layout)?).then_some(layout))
+            });
             match result {
-                Ok(layout) => {
+                Ok(Some(layout)) => {
                     waiting.wanted = Some(layout.id());
                     self.deciding.wishes.push_front(waiting);
                     return Some(layout);
+                }
+                Ok(None) => {
+                    self.deciding.wishes.push_front(waiting);
+                    break;
                 }
                 Err(error) => self.answer_wish(waiting.token, Err(error)),
             }
         }
         self.wanted_by_members(active).or_else(|| self.left_undecided())
+    }
+
+    /// The next version that fulfils a wish, while `active` versions are active.
+    fn layout_for(&self, wish: &Wish, active: usize) -> Result<Layout, ChangeError> {
+        let cluster = &self.start.config.cluster;
+        match wish {
+            _ if active >= limits::LAYOUTS_ACTIVE_MAX => Err(ChangeError::TooManyActive { active }),
+            Wish::Changes { base: Some(planned), .. } if *planned != self.layout().version() => {
+                Err(ChangeError::Stale { planned: *planned, current: self.layout().version() })
+            }
+            Wish::Changes { changes, .. } | Wish::Force { changes } => {
+                let alone = self.check_raise(changes).and_then(|()| self.layout().with(changes, cluster));
+                alone.and_then(|_| self.layout().with(&self.beside_readmissions(changes), cluster))
+            }
+            Wish::Revert => match self.history.revertible() {
+                Some(earlier) => self.layout().reverted_to(earlier, cluster),
+                None => Err(ChangeError::NothingToRevert),
+            },
+        }
     }
 
     /// A layout that this node has accepted without learning the outcome. Its proposer may be gone, and it may be
@@ -346,8 +377,7 @@ impl<S: Storage> Node<S> {
     }
 
     /// True if new owners could pull the data of the dead ones. That needs fewer dead owners than a write quorum, so
-    /// that no acknowledged write is only on them. Otherwise the change would never end, and until its end no fallback
-    /// stands in for the dead.
+    /// that no acknowledged write is only on them. Otherwise the change would never end.
     fn can_do_without_the_dead(&self) -> bool {
         let has_left =
             |node: &NodeId| self.membership.member(node).is_some_and(|known| known.member.state == State::Left);

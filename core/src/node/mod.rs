@@ -14,6 +14,7 @@ mod layout;
 mod levels;
 mod life;
 mod lives;
+mod removal;
 mod rows;
 mod talk;
 
@@ -236,6 +237,7 @@ impl<S: Storage> Node<S> {
             NodeMessage::Membership(message) if ours => {
                 let mut effects = membership::Effects::default();
                 let now = self.effects.now;
+                self.deciding.hear(&from, now);
                 match self.membership.handle(now, &from, message, &mut effects) {
                     Ok(()) => self.carry_out(effects),
                     Err(error) => self.reject(from, error.to_string()),

@@ -34,6 +34,10 @@ pub(super) struct HealedCore {
     slices: Vec<Slice>,
     /// True if an owner that lacks something could pull it from them.
     can_pull: bool,
+    /// True if every node was an owner, and the core was idle: any later layout change is an operator's.
+    was_idle: bool,
+    /// True if all other nodes had crashed by then.
+    were_others_down: bool,
 }
 
 impl World {
@@ -48,7 +52,22 @@ impl World {
         let quorum = usize::from(self.setting.replication.r.max(self.setting.replication.w).get());
         let slices = Slice::all().filter(|slice| self.are_whole_among(&nodes, *slice, quorum)).collect();
         let can_pull = self.can_pull_among(&nodes);
-        self.core = Some(HealedCore { since: self.now, nodes, slices, can_pull });
+        let was_idle = self.is_idle_among(&nodes);
+        let mut others = self.hosts.iter().enumerate().filter(|(host, _)| !nodes.contains(host));
+        let were_others_down = others.all(|(_, host)| host.control().is_none());
+        self.core = Some(HealedCore { since: self.now, nodes, slices, can_pull, was_idle, were_others_down });
+    }
+
+    /// True if these nodes serve under the newest layout, in which every node is an owner, and no rebalancing is in progress.
+    fn is_idle_among(&self, nodes: &[HostIndex]) -> bool {
+        let Some(rings) = self.checker.rings() else { return false };
+        let is_idle = |control: &Node<_>| {
+            let has_vote = rings.layout().last_store(control.id()) == Some(control.actor());
+            has_vote && control.rings().id == rings.id && control.outlook().laggards().is_empty()
+        };
+        rings.layout().len() == self.hosts.len()
+            && self.unsettled_among(nodes).is_none()
+            && nodes.iter().all(|host| self.hosts[*host].control().is_some_and(is_idle))
     }
 
     /// Whether an owner that lacks something can pull it from these nodes: it asks so many old owners that any write quorum and
@@ -103,10 +122,17 @@ impl World {
 
     /// What was mended for good answers strict requests, whatever stays broken elsewhere.
     pub(super) fn demand_progress(&mut self) {
-        let Some(HealedCore { since, nodes, slices, can_pull }) = self.core.clone() else { return };
+        let Some(HealedCore { since, nodes, slices, can_pull, was_idle, were_others_down }) = self.core.clone() else {
+            return;
+        };
         self.run_until(self.now.max(since + SETTLES_WITHIN));
         // Some have pulled meanwhile what they lacked then.
-        if (can_pull || self.can_pull_among(&nodes)) && self.can_settle_among(&nodes) {
+        let can_settle = (can_pull || self.can_pull_among(&nodes)) && self.can_settle_among(&nodes);
+        // A removal that was accepted while the others were down completes, and so does forcing them out.
+        let has_removed = self.checker.rings().is_some_and(|rings| rings.layout().len() < self.hosts.len());
+        let is_promised =
+            was_idle && (were_others_down && has_removed || self.tally().faults.contains_key(&Fault::Force));
+        if can_settle || is_promised {
             self.wait_for(Invariant::ChangesEnd, CALM_WITHIN, |world| world.unsettled_among(&nodes));
         }
         let is_held = |key: &&Key| slices.contains(&Position::of(key).slice());

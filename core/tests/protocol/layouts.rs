@@ -315,15 +315,72 @@ fn what_only_a_dead_node_may_have_is_given_up_by_force_alone() {
     let before = world.view().ring.layout_version;
     change(&mut world, "A", LayoutChange::Remove { node: node("E") });
     world.run_until(world.now() + 2 * MINUTE);
-    drop(world.take_events());
+    assert_eq!(world.view().ring.layout_version, before, "the removal is refused");
     change(&mut world, "A", LayoutChange::Force { lost: vec![node("E")] });
-    wait(&mut world, "it is over", |world| world.view().ring.layout_version == before + 2);
+    wait(&mut world, "it is over", |world| world.view().ring.layout_version == before + 1);
     write_all(&mut world, 20, "C");
     all_can_be_read(&mut world, 20, "D");
 }
 
-/// With two of three owners gone nobody can tell what was written last. An eviction would not end, and would let no fallback
-/// stand in for them until then.
+#[test]
+fn a_removal_is_accepted_exactly_if_it_can_complete_without_the_dead() {
+    let remove = |name| LayoutChange::Remove { node: node(name) };
+    for ((n, r, w), dead, wish, completes) in [
+        ((3, 2, 2), &["G"][..], remove("G"), true),
+        ((3, 2, 2), &["G"], remove("B"), true),
+        ((3, 2, 2), &["G"], LayoutChange::Leave, true),
+        ((3, 2, 2), &["F", "G"], remove("G"), false),
+        ((3, 2, 2), &["F", "G"], remove("B"), false),
+        ((3, 2, 2), &["F", "G"], LayoutChange::Leave, false),
+        ((3, 2, 2), &["F", "G"], LayoutChange::Replace { old: node("G"), new: node("B") }, false),
+        ((3, 1, 2), &["G"], remove("B"), false),
+        ((5, 3, 3), &["F", "G"], remove("G"), true),
+    ] {
+        let replication = Replication::new(n, r, w).expect("good quorums");
+        let mut settled = World::new(&Setting { nodes: 7, replication, ..Setting::default() });
+        wait(&mut settled, "one cluster", World::is_settled);
+        dead.iter().for_each(|name| settled.apply(&Action::Crash { node: node(name), disk: DiskFate::Kept }));
+        // Before any node suspects them, and after all have declared them dead.
+        for dead_for in [Duration::ZERO, MINUTE / 3] {
+            let mut world = settled.clone();
+            world.run_until(world.now() + dead_for);
+            let before = world.view().ring.layout_version;
+            drop(world.take_events());
+            change(&mut world, "A", wish.clone());
+            if completes {
+                wait_for_passed(&mut world, "C", before + 1);
+            } else {
+                world.run_until(world.now() + MINUTE / 3);
+                assert_eq!(world.view().ring.layout_version, before, "{wish:?} without {dead:?} for {dead_for:?}");
+            }
+        }
+    }
+}
+
+/// The owners that are left each lack a part of most slices, and pull them from each other.
+#[test]
+fn forcing_out_two_of_five_makes_no_key_unavailable_that_was_available() {
+    let mut world = cluster(5, 60);
+    for name in ["D", "E"] {
+        world.apply(&Action::Crash { node: node(name), disk: DiskFate::Kept });
+    }
+    world.run_until(world.now() + MINUTE / 3);
+    let lost_owners = |world: &World, number| {
+        let owners = world.key_view(&key(number)).expect("there is a ring").primaries;
+        owners.iter().filter(|owner| ["D", "E"].contains(&owner.as_str())).count()
+    };
+    let available: Vec<u32> = (0..60).filter(|number| lost_owners(&world, *number) < 2).collect();
+    change(&mut world, "A", LayoutChange::Force { lost: vec![node("D"), node("E")] });
+    let forced = world.now();
+    for number in available {
+        let found = ask(&mut world, &node("A"), ClientOperation::Get { key: key(number) });
+        assert_eq!(found, OutcomeView::Found(vec![format!("{number}")]), "key {number}");
+    }
+    world.run_until(world.now().max(forced + Duration::from_secs(4)));
+    all_can_be_read(&mut world, 60, "B");
+}
+
+/// With two of three owners gone nobody can tell what was written last. An eviction would not end.
 #[test]
 fn nobody_is_evicted_while_a_whole_write_quorum_is_dead() {
     let evict_after = Some(Duration::from_secs(20));

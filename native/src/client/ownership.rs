@@ -94,7 +94,8 @@ pub enum LayoutCommand {
         #[command(flatten)]
         client: ClientArguments,
     },
-    /// Take out nodes that are lost for ever, without asking the owners: only for when most of them are lost.
+    /// Take out nodes that are lost for ever, without asking the owners: for when most of them are lost, or a change waits
+    /// for them.
     Force {
         /// Which
         #[arg(required = true, value_name = "NODE")]
@@ -205,7 +206,7 @@ async fn run_layout(command: LayoutCommand, out: &mut impl io::Write) -> Result<
     match command {
         LayoutCommand::Show { client } => {
             let answer = ask(Call::get("/api/v1/layout"), &client).await?;
-            show(&answer, &client, out, layout_text)
+            show(&answer, &client, out, |layout| layout_text(layout, &client))
         }
         LayoutCommand::Plan { changes, client } => {
             let answer = ask(post("/api/v1/layout/plan", &changes.body(None)), &client).await?;
@@ -278,7 +279,14 @@ pub(super) fn post(target: &str, body: &Value) -> Call {
 
 /// Sends a call, and reads the answer.
 pub(super) async fn ask(call: Call, client: &ClientArguments) -> Result<Value, ClientError> {
-    let answer = accepted(client.send(call).await?)?;
+    let answer = client.send(call).await?;
+    let body: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
+    let answer = accepted(answer).map_err(|mut error| {
+        if let (ClientError::Refused { message, .. }, Some(remedy)) = (&mut error, body["error"]["remedy"].as_str()) {
+            *message = message.replace(remedy, &at_endpoint(remedy, client));
+        }
+        error
+    })?;
     serde_json::from_slice(&answer.body).map_err(|_| ClientError::NotQuorate(answer.status.as_u16()))
 }
 
@@ -302,7 +310,7 @@ fn changed_text(id: &Value) -> String {
     )
 }
 
-fn layout_text(layout: &Value) -> String {
+fn layout_text(layout: &Value, client: &ClientArguments) -> String {
     let progress = &layout["progress"];
     let all = text(&progress["slices"]);
     let row = |owner: &Value| {
@@ -332,10 +340,37 @@ fn layout_text(layout: &Value) -> String {
             text(&progress["passed"])
         );
     }
+    if let Some(waiting) = waiting_text(layout, client) {
+        shown += &format!("rebalancing {waiting}\n");
+    }
     if let Some(reason) = layout["not_ready"].as_str() {
         shown += &format!("the node asked cannot serve: {reason}\n");
     }
     shown
+}
+
+/// The nodes that a rebalancing waits for, and what to do if they are down; `None` if it waits for none.
+pub(super) fn waiting_text(rebalancing: &Value, client: &ClientArguments) -> Option<String> {
+    let nodes = names(&rebalancing["waits_for"])?;
+    Some(match rebalancing["remedy"].as_str() {
+        Some(remedy) => format!(
+            "waits for {nodes} (down): start them; if they are permanently lost, run `{}`",
+            at_endpoint(remedy, client)
+        ),
+        None => format!("waits for {nodes}"),
+    })
+}
+
+/// A list of nodes; `None` if it is empty.
+fn names(nodes: &Value) -> Option<String> {
+    let names: Vec<String> = nodes.as_array()?.iter().map(text).collect();
+    (!names.is_empty()).then(|| names.join(", "))
+}
+
+/// A command that a node suggests, addressed to the same cluster as this one.
+fn at_endpoint(command: &str, client: &ClientArguments) -> String {
+    let endpoints: Vec<&str> = client.endpoint.iter().map(|endpoint| endpoint.0.as_str()).collect();
+    format!("{command} --endpoint {}", endpoints.join(","))
 }
 
 fn plan_text(plan: &Value) -> String {
@@ -354,15 +389,22 @@ fn plan_text(plan: &Value) -> String {
     let rows: Vec<_> = plan["nodes"].as_array().into_iter().flatten().map(row).collect();
     let mut shown = table::render(&["NODE", "BEFORE", "AFTER", "TAKES", "GIVES"], &rows);
     shown += &format!("planned for layout {}, which would become {}\n", text(&plan["base"]), text(&plan["version"]));
+    if let Some(nodes) = names(&plan["waits_for"]) {
+        shown += &format!("it cannot complete without {nodes} (down)\n");
+    }
     shown
 }
 
 fn risk_text(risk: &Value) -> String {
-    let lost: Vec<String> = risk["lost"].as_array().into_iter().flatten().map(text).collect();
+    let also_down = names(&risk["also_down"]).map_or_else(String::new, |nodes| {
+        format!(
+            "  also down, and not named: {nodes}; keys may stay unavailable until these are back or forced out too\n"
+        )
+    });
     format!(
         "To be given up for lost: {}\n  {}% of all keys have no owner left: they are lost\n  {}% of all keys may have lost \
-         their last acknowledged writes\n  a node that lives after all is overruled, and what only it knows is lost\n",
-        lost.join(", "),
+         their last acknowledged writes\n  a node that lives after all is overruled, and what only it knows is lost\n{also_down}",
+        names(&risk["lost"]).unwrap_or_default(),
         text(&risk["no_copy_left_percent"]),
         text(&risk["last_writes_at_risk_percent"])
     )

@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::answer::{accepted, show, text};
 use super::arguments::ClientArguments;
 use super::error::ClientError;
+use super::ownership::waiting_text;
 use super::table;
 use crate::call::Call;
 
@@ -27,11 +28,11 @@ pub(super) async fn run(client: &ClientArguments, out: &mut impl io::Write) -> R
         if let Some(affected) = &of_all {
             body["affected"].clone_from(affected);
         }
-        status_text(&body)
+        status_text(&body, client)
     })
 }
 
-fn status_text(body: &Value) -> String {
+fn status_text(body: &Value, client: &ClientArguments) -> String {
     let (cluster, replication, storage) = (&body["cluster"], &body["replication"], &body["storage"]);
     let quorum = if replication["quorum_available"] == true { "available" } else { "not available" };
     let ready = body["not_ready_reason"].as_str().unwrap_or("yes");
@@ -64,8 +65,9 @@ fn status_text(body: &Value) -> String {
     let strong = strong_text(&body["strong_keys"]).map(|strong| ("strong keys", strong));
     let held_up = held_up(&body["collection"]["held_up"]).map(|held_up| ("collection", held_up));
     let affected = affected_texts(&body["affected"]).into_iter().map(|text| ("affected", text));
-    let rows =
-        rows.into_iter().chain(strong).chain(affected).chain(held_up).map(|(name, value)| vec![name.into(), value]);
+    let rebalancing = waiting_text(&body["rebalancing"], client).map(|waiting| ("rebalancing", waiting));
+    let rows = rows.into_iter().chain(strong).chain(rebalancing).chain(affected).chain(held_up);
+    let rows = rows.map(|(name, value)| vec![name.into(), value]);
     let rows: Vec<Vec<String>> = rows.collect();
     table::render(&["WHAT", "VALUE"], &rows)
 }

@@ -21,6 +21,7 @@ use serde_json::{Value, json};
 use super::access::check_key;
 use super::error::ApiError;
 use super::query::Query;
+use super::rebalancing::Rebalancing;
 use super::{App, answer};
 use crate::clocks::Clocks;
 use crate::epoch;
@@ -45,6 +46,7 @@ pub(super) async fn status_of(app: &App) -> Result<Value, ApiError> {
     let repaired = repaired.into_iter().fold(AntiEntropyView::default(), AntiEntropyView::with);
     let collection = collection(app).await?;
     let affected = app.served().await?.text();
+    let rebalancing = Rebalancing::of(&app.runtime.node(Node::outlook).await?);
     let uptime = app.runtime.uptime();
     let ago = |at: Time| uptime.saturating_sub(Duration::from_nanos(at.0)).as_secs();
     let replication = app.settings.core.cluster.replication;
@@ -84,6 +86,7 @@ pub(super) async fn status_of(app: &App) -> Result<Value, ApiError> {
             "durability": store.durability().map(|durability| durability.to_string()),
         },
         "ring": { "layout_version": rings.id.version, "virtual_nodes": rings.ring().tokens().len() },
+        "rebalancing": rebalancing,
         "strong_keys": {
             "open": strong.is_open,
             "leader": strong.leader,

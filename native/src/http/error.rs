@@ -337,12 +337,19 @@ impl From<ChangeError> for ApiError {
             | ChangeError::Stale { .. }
             | ChangeError::NothingToRevert => (Failure::Conflict, false),
             ChangeError::TooManyActive { .. } | ChangeError::TooManyWaiting { .. } => (Failure::Conflict, true),
-            ChangeError::NoMajority { .. } => (Failure::QuorumNotMet, true),
+            ChangeError::Blocked { has_majority: true, .. } => (Failure::Conflict, false),
+            ChangeError::NoMajority { .. } | ChangeError::Blocked { .. } => (Failure::QuorumNotMet, true),
             ChangeError::NoCluster => (Failure::NotReady, true),
             ChangeError::NotUpgraded { .. } | ChangeError::Unfinished { .. } => (Failure::UpgradeUnfinished, false),
             ChangeError::Strategies(_) => (Failure::InvalidArgument, false),
         };
-        Self { retryable, ..Self::new(failure, error.to_string()) }
+        let refusal = Self { retryable, ..Self::new(failure, error.to_string()) };
+        match error {
+            ChangeError::Blocked { nodes, remedy, .. } => {
+                refusal.with("waits_for", &nodes).with("remedy", &remedy.to_string())
+            }
+            _ => refusal,
+        }
     }
 }
 

@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 use super::change::{ChangesBody, removal};
 use super::error::ApiError;
 use super::form::{Form, parse};
+use super::rebalancing::Rebalancing;
 use super::risk::{Risk, percent};
 use super::{App, answer};
 use crate::storage::Store;
@@ -35,7 +36,7 @@ impl App {
 
 /// The newest layout, and how far the change to it has come.
 pub(crate) async fn show(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
-    let answer = app
+    let (mut answer, outlook) = app
         .runtime
         .node(|node| {
             let (layout, progress) = (node.rings().layout(), node.progress());
@@ -53,9 +54,12 @@ pub(crate) async fn show(State(app): State<Arc<App>>) -> Result<Response, ApiErr
                 "passed": progress.passed,
             });
             answer["not_ready"] = json!(node.not_ready());
-            answer
+            (answer, node.outlook())
         })
         .await?;
+    let Rebalancing { waits_for, remedy } = Rebalancing::of(&outlook);
+    answer["waits_for"] = json!(waits_for);
+    answer["remedy"] = json!(remedy);
     Ok(answer::json(&answer))
 }
 
@@ -83,7 +87,7 @@ fn version_text(id: LayoutId) -> Value {
 pub(crate) async fn plan(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
     let body = app.read_small_body(request, BODY_BYTES_MAX).await?;
     let body: ChangesBody = parse(&body.bytes)?;
-    let (version, plan) = app
+    let (layout, plan, outlook) = app
         .runtime
         .node(move |node| {
             let changes = body.changes(node)?;
@@ -92,10 +96,12 @@ pub(crate) async fn plan(State(app): State<Arc<App>>, request: Request) -> Resul
                 return Err(ChangeError::Stale { planned, current }.into());
             }
             let (layout, plan) = node.plan(&changes)?;
-            Ok::<_, ApiError>((layout.version(), plan))
+            Ok::<_, ApiError>((layout, plan, node.outlook()))
         })
         .await??;
-    Ok(answer::json(&plan_text(&app, version, &plan)))
+    let mut answer = plan_text(&app, layout.version(), &plan);
+    answer["waits_for"] = json!(outlook.blockers_of(&layout));
+    Ok(answer::json(&answer))
 }
 
 fn plan_text(app: &App, version: u64, plan: &Plan) -> Value {
@@ -165,10 +171,12 @@ impl Form<'_> for ForceBody {
     const LOOKS: &'static str = r#"{"lost": [NODE, ..], "i_know_what_is_lost": true}"#;
 }
 
-/// Takes nodes out without asking the owners, because most of them are lost.
+/// Takes nodes out without asking the owners, because most of them are lost or a change waits for them.
 pub(crate) async fn force(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
     let body = app.read_small_body(request, BODY_BYTES_MAX).await?;
-    let ForceBody { lost, i_know_what_is_lost } = parse(&body.bytes)?;
+    let ForceBody { mut lost, i_know_what_is_lost } = parse(&body.bytes)?;
+    lost.sort_unstable();
+    lost.dedup();
     if lost.is_empty() || lost.contains(&app.settings.node_id) {
         return Err(ApiError::invalid(format!(
             "\"lost\" must name the nodes that are lost for ever, and {}, which was asked, is not: ask one that is left",
@@ -181,7 +189,9 @@ pub(crate) async fn force(State(app): State<Arc<App>>, request: Request) -> Resu
         .runtime
         .node({
             let changes = changes.clone();
-            move |node: &Node<Store>| node.plan(&changes).map(|_| Risk::of(node.rings(), &lost, replication))
+            move |node: &Node<Store>| {
+                node.plan_force(&changes).map(|_| Risk::of(node.rings(), &node.outlook(), &lost, replication))
+            }
         })
         .await??;
     if !i_know_what_is_lost {

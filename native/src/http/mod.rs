@@ -31,6 +31,7 @@ mod origin;
 mod page;
 mod profile;
 mod query;
+mod rebalancing;
 mod request_id;
 mod risk;
 mod route;

@@ -6,7 +6,7 @@ use std::fmt;
 use quorate_core::config::Replication;
 use quorate_core::hash::Slice;
 use quorate_core::id::NodeId;
-use quorate_core::layout::Rings;
+use quorate_core::layout::{Outlook, Rings};
 use serde::Serialize;
 
 /// What giving up some owners risks.
@@ -18,15 +18,18 @@ pub(crate) struct Risk {
     no_copy_left_percent: f64,
     /// The part of all keys whose last acknowledged writes may be with lost owners alone.
     last_writes_at_risk_percent: f64,
+    /// Owners that are down too, and are not given up. Keys may stay unavailable until they are back.
+    also_down: Vec<NodeId>,
 }
 
 impl Risk {
-    pub(crate) fn of(rings: &Rings, lost: &[NodeId], replication: Replication) -> Self {
+    pub(crate) fn of(rings: &Rings, outlook: &Outlook, lost: &[NodeId], replication: Replication) -> Self {
         let write_quorum = usize::from(replication.w.get());
         let (mut all, mut gone, mut doubtful) = (0_u128, 0_u128, 0_u128);
         for slice in Slice::all() {
             let mut first = slice.first();
-            for (last, owners) in rings.ring().arcs_of(slice) {
+            // The data is with the owners that serve reads; the newest layout may not have the lost nodes any more.
+            for (last, owners) in rings.reading(slice).ring.arcs_of(slice) {
                 let width = u128::from(last.0 - first.0) + 1;
                 let lost_owners = owners.iter().filter(|owner| lost.contains(owner)).count();
                 all += width;
@@ -40,7 +43,8 @@ impl Risk {
         }
         let share = |part: u128| percent(u64::try_from(part * 1_000_000 / all.max(1)).unwrap_or(u64::MAX));
         let (no_copy_left_percent, last_writes_at_risk_percent) = (share(gone), share(doubtful));
-        Self { lost: lost.to_vec(), no_copy_left_percent, last_writes_at_risk_percent }
+        let also_down = outlook.down().filter(|node| !lost.contains(node)).cloned().collect();
+        Self { lost: lost.to_vec(), no_copy_left_percent, last_writes_at_risk_percent, also_down }
     }
 }
 

@@ -196,6 +196,7 @@ pub(crate) const STATUS: Shape = Fields(&[
     ("affected", AFFECTED),
     ("storage", Fields(&[("keys", Number), ("bytes", Number), ("engine", Text), ("durability", Maybe(&Text))])),
     ("ring", Fields(&[("layout_version", Number), ("virtual_nodes", Number)])),
+    ("rebalancing", Fields(&[("waits_for", TEXTS), ("remedy", Maybe(&Text))])),
     (
         "strong_keys",
         Fields(&[("open", Flag), ("leader", Maybe(&Text)), ("revision", Maybe(&Number)), ("votes", Maybe(&Flag))]),
@@ -327,10 +328,13 @@ pub(crate) const LAYOUT: Shape = Fields(&[
     ("strategies", Named(&Text)),
     ("active_versions", List(&Number)),
     ("progress", Any),
+    ("waits_for", TEXTS),
+    ("remedy", Maybe(&Text)),
     ("not_ready", Maybe(&Text)),
 ]);
 
-pub(crate) const PLAN: Shape = Fields(&[("base", Any), ("version", Number), ("nodes", List(&Any)), ("note", Text)]);
+pub(crate) const PLAN: Shape =
+    Fields(&[("base", Any), ("version", Number), ("nodes", List(&Any)), ("waits_for", TEXTS), ("note", Text)]);
 
 pub(crate) const GOSSIP_STATUS: Shape = Fields(&[
     (

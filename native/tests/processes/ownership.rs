@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 
 use crate::support::http::{Response, send};
-use crate::support::{Cluster, Node, PATIENCE, eventually};
+use crate::support::{Cluster, Node, PATIENCE, eventually, quorate, run};
 use serde_json::{Value, json};
 
 /// Enough to have some in most slices.
@@ -277,6 +277,72 @@ fn a_lost_majority_is_overruled_only_by_whoever_says_that_he_knows_what_it_risks
     assert_eq!((forced.status, &forced.json()["epoch"]), (200, &json!(1)), "{}", forced.message());
     wait_settled(one, &["node-1"]);
     check(&[one]);
+}
+
+const FIVE: [&str; 5] = ["node-1", "node-2", "node-3", "node-4", "node-5"];
+
+/// Five settled nodes that hold all keys.
+fn five_filled() -> Cluster {
+    let cluster = Cluster::start(5, &[]);
+    cluster.nodes.iter().for_each(|node| drop(wait_settled(node, &FIVE)));
+    fill(&cluster.nodes);
+    cluster
+}
+
+/// Runs a command against a node. Returns whether it succeeded, and all that it printed.
+fn command(node: &Node, arguments: &str) -> (bool, String) {
+    let arguments: Vec<&str> = arguments.split(' ').collect();
+    let output = run(quorate(&arguments).env("QUORATE_ENDPOINT", node.address()));
+    (output.status.success(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+}
+
+/// Runs the command that a text suggests, as it is printed, and confirms it.
+#[track_caller]
+fn run_suggested(text: &str) {
+    let suggested = text.split('`').find_map(|part| part.strip_prefix("quorate ")).expect(text);
+    let output = run(quorate(&suggested.split(' ').collect::<Vec<_>>()).arg("--yes"));
+    assert!(output.status.success(), "{suggested}: {output:?}");
+}
+
+#[test]
+fn a_removal_that_could_not_complete_is_refused_with_a_command_that_works() {
+    let mut cluster = five_filled();
+    cluster.nodes[3..].iter_mut().for_each(Node::kill);
+    let one = &cluster.nodes[0];
+    let before = layout(one)["version"].clone();
+    // No node has noticed the crashes yet.
+    let answer = one.post("/api/v1/cluster/members", &json!({ "action": "remove", "node_id": "node-5" }));
+    refused(&answer, 409, "conflict");
+    assert_eq!(answer.json()["error"]["waits_for"], json!(["node-4", "node-5"]));
+    assert_eq!(answer.json()["error"]["remedy"], "quorate layout force node-4 node-5");
+    let (is_accepted, printed) = command(one, "layout apply --remove node-4,node-5 --yes");
+    assert!(!is_accepted && layout(one)["version"] == before, "{printed}");
+    run_suggested(&printed);
+    cluster.nodes[..3].iter().for_each(|node| drop(wait_settled(node, &FIVE[..3])));
+    check(&cluster.nodes[..3].iter().collect::<Vec<_>>());
+}
+
+#[test]
+fn a_change_names_the_nodes_that_it_waits_for_and_force_ends_it() {
+    let mut cluster = five_filled();
+    // It responds to pings, so the removal is accepted, but it syncs nothing.
+    cluster.nodes[3].set_disk_stuck(true);
+    cluster.nodes[4].kill();
+    let (is_accepted, printed) = command(&cluster.nodes[0], "remove node-5 --yes");
+    assert!(is_accepted, "{printed}");
+    cluster.nodes[3].kill();
+    let one = &cluster.nodes[0];
+    eventually("the change waits for both", PATIENCE, || {
+        let seen = layout(one);
+        (seen["waits_for"] == json!(["node-4", "node-5"]) && seen["remedy"].is_string()).then_some(())
+    });
+    let [(_, status), (_, shown)] = ["status", "layout show"].map(|arguments| command(one, arguments));
+    assert!([&status, &shown].iter().all(|text| text.contains("waits for node-4, node-5 (down)")), "{status}{shown}");
+    // The newest layout no longer has node-5.
+    run_suggested(&shown);
+    cluster.nodes[..3].iter().for_each(|node| drop(wait_settled(node, &FIVE[..3])));
+    assert_eq!(layout(one)["waits_for"], json!([]));
+    check(&cluster.nodes[..3].iter().collect::<Vec<_>>());
 }
 
 #[test]

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use crate::hash::{Position, Slice};
 use crate::id::{ActorId, NodeId};
-use crate::layout::{Active, LayoutId};
+use crate::layout::{Active, LayoutId, Sources};
 use crate::node::Picture;
 use crate::sorted::SortedSet;
 
@@ -67,10 +67,10 @@ pub(super) fn missing_sources(
         }
         let primaries = reading.ring.preference_list(at).primaries();
         let others: Vec<&NodeId> = primaries.iter().filter(|node| *node != me && !has_left(node)).collect();
-        let needed = match is_kept {
-            true => sources_beside_own(picture, reading, primaries, &others),
-            false => sources_needed(picture, reading, primaries.len(), &others),
-        };
+        let remaining = others.iter().filter(|node| !is_lost(picture, reading, node)).count();
+        let sources = Sources { owners: primaries.len(), others: others.len(), remaining };
+        let replication = picture.config.replication;
+        let needed = if is_kept { sources.needed_beside_own(replication) } else { sources.needed(replication) };
         let done = others.iter().filter(|node| gave.done.contains(**node)).count();
         if done >= needed || others.iter().all(|node| has_given(node)) {
             continue;
@@ -111,25 +111,6 @@ fn meets_all_quorums(picture: &Picture, sources: &Gave, owners: &[NodeId], forme
         if owners.contains(node) { sources.done.contains(*node) } else { sources.former.contains(*node) }
     };
     former.iter().filter(gave).count() + least(picture, former) > former.len()
-}
-
-/// The number of the `others` that must give all they hold, so that every earlier quorum contains one of them. `owners`
-/// is the number of all owners. An owner that is down and that the newest layout has excluded is not waited for, if the
-/// rest includes one of every write quorum. Then no acknowledged write is at the lost owner alone.
-fn sources_needed(picture: &Picture, reading: &Active, owners: usize, others: &[&NodeId]) -> usize {
-    let replication = picture.config.replication;
-    let (r, w) = (usize::from(replication.r.get()), usize::from(replication.w.get()));
-    let meeting_all = |quorum: usize| (owners + 1 - quorum.min(owners)).min(others.len());
-    let left = others.iter().filter(|node| !is_lost(picture, reading, node)).count();
-    meeting_all(r.min(w)).min(left.max(meeting_all(w)))
-}
-
-/// The number of the `others` that must give all they hold to a node that has been an owner all the time. Together with
-/// its own store, they include one of every earlier quorum. From now on the node takes part in smaller quorums, in
-/// which its gaps would show.
-fn sources_beside_own(picture: &Picture, reading: &Active, owners: &[NodeId], others: &[&NodeId]) -> usize {
-    let left = others.iter().filter(|node| !is_lost(picture, reading, node)).count();
-    (owners.len() - least(picture, owners)).min(left)
 }
 
 /// True if the newest layout has excluded an owner, and it is down.

@@ -41,6 +41,9 @@ const ENDINGS: [Ending; 10] = [
     Ending::Stalled,
 ];
 
+/// Runs that end with the loss of a whole write quorum instead, per million.
+const QUORUM_LOST_PER_MILLION: u32 = 200_000;
+
 /// A healed cluster is left alone for so long, so that all copies are equal.
 const REST: Duration = Duration::from_secs(100);
 
@@ -61,6 +64,13 @@ impl Ending {
 impl Draw {
     /// Draws how the run ends. Comes before everything else: one ending needs a small cluster.
     pub(super) fn end(&mut self) {
+        let Replication { n, r, w } = self.setting.replication;
+        let mut rng = Rng::labelled(self.setting.seed, "lost quorum");
+        // Every key keeps a replica, and a majority is left to decide.
+        let is_survivable = r.get() > 1 && w.get() > 1 && w < n && w.get() * 2 < self.setting.nodes;
+        if is_survivable && rng.chance(QUORUM_LOST_PER_MILLION) {
+            return self.lose_a_write_quorum(&mut rng);
+        }
         let mut rng = Rng::labelled(self.setting.seed, "ending");
         match Ending::draw(&mut rng, self.setting.replication) {
             Ending::Broken => self.break_for_ever(),
@@ -113,6 +123,34 @@ impl Draw {
                 let (at, node) = (self.after(rng, least, most), rng.pick(&core).expect("a core has nodes").clone());
                 self.at(at, Action::Layout { node, change: LayoutChange::Remove { node: lost.clone() } });
             }
+        }
+    }
+
+    /// As many nodes crash for good as a write quorum has, and an operator removes them, often before they are declared dead.
+    /// Each removal must complete or be refused. Forcing the nodes out must complete too, also if one crashed only after the
+    /// removal of another was accepted.
+    fn lose_a_write_quorum(&mut self, rng: &mut Rng) {
+        self.at(self.healed_at(), Action::HealCore { core: self.nodes.clone() });
+        self.operations_end = self.healed_at();
+        let mut nodes = self.nodes.clone();
+        rng.shuffle(&mut nodes);
+        let (lost, core) = nodes.split_at(self.setting.replication.w.get().into());
+        let (forces, mut at) = (rng.chance(500_000), self.healed_at() + REST);
+        let (early, late) = lost.split_at(if forces && rng.chance(500_000) { 1 } else { lost.len() });
+        early.iter().for_each(|node| self.crash(at, node));
+        self.at(at, Action::HealCore { core: core.to_vec() });
+        for node in lost {
+            at = at + Duration::from_millis(rng.below(10_000));
+            let change = LayoutChange::Remove { node: node.clone() };
+            self.at(at, Action::Layout { node: rng.pick(core).expect("a core has nodes").clone(), change });
+            if node == &lost[0] {
+                at = at + Duration::from_millis(rng.below(500));
+                late.iter().for_each(|node| self.crash(at, node));
+            }
+        }
+        if forces {
+            let change = LayoutChange::Force { lost: lost.to_vec() };
+            self.at(at + Duration::from_secs(15), Action::Layout { node: core[0].clone(), change });
         }
     }
 

@@ -1,0 +1,235 @@
+//! Predicts whether a rebalancing can complete while some owners are down, which nodes it waits for, and the command that
+//! unblocks it. Operators' removals are checked against it; the rebalancing itself never depends on it.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::fmt;
+
+use super::rings::cuts;
+use super::{Active, Change, Farewell, History, Layout, Rings, bit};
+use crate::config::{ClusterConfig, Replication};
+use crate::hash::{Position, Slice};
+use crate::id::NodeId;
+use crate::limits;
+use crate::sorted::SortedSet;
+
+/// A snapshot of the layout's history and of the owners that are absent.
+#[derive(Clone, Debug)]
+pub struct Outlook {
+    pub(crate) history: History,
+    pub(crate) cluster: ClusterConfig,
+    /// Owners of any active layout that are dead or do not respond.
+    pub(crate) down: SortedSet<NodeId>,
+    /// Those that have handed over their data and left.
+    pub(crate) left: SortedSet<NodeId>,
+}
+
+/// The command that takes out owners that are permanently lost. It displays as an operator types it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Remedy {
+    /// Remove them in one change: the other owners hold every acknowledged write.
+    Remove(Vec<NodeId>),
+    /// Force them out: acknowledged writes may be lost, or no majority is left to decide.
+    Force(Vec<NodeId>),
+}
+
+impl fmt::Display for Remedy {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let join = |nodes: &[NodeId], by| -> String { nodes.iter().map(NodeId::as_str).collect::<Vec<_>>().join(by) };
+        match self {
+            Self::Remove(nodes) => write!(f, "quorate layout apply --remove {}", join(nodes, ",")),
+            Self::Force(nodes) => write!(f, "quorate layout force {}", join(nodes, " ")),
+        }
+    }
+}
+
+impl Outlook {
+    /// The owners of any active layout that are down.
+    pub fn down(&self) -> impl Iterator<Item = &NodeId> {
+        self.down.iter()
+    }
+
+    /// True if a majority of the owners is up, so that a change can be decided.
+    #[must_use]
+    pub fn has_majority(&self) -> bool {
+        let layout = self.history.layout();
+        layout.owners().filter(|node| self.is_up(node)).count() * 2 > layout.len()
+    }
+
+    /// The down nodes without which the rebalancing in progress cannot complete.
+    #[must_use]
+    pub fn blockers(&self) -> Vec<NodeId> {
+        let is_complete = self.history.is_settled() && self.unsynced().next().is_none();
+        if is_complete || self.down.is_empty() { Vec::new() } else { self.blockers_towards(self.history.newest()) }
+    }
+
+    /// The down nodes without which a change to `next` could not complete.
+    #[must_use]
+    pub fn blockers_of(&self, next: &Layout) -> Vec<NodeId> {
+        if self.down.is_empty() { Vec::new() } else { self.blockers_towards(&Active::new(next.clone(), &self.cluster)) }
+    }
+
+    /// The nodes that a rebalancing without blockers waits for: owners that still pull data, or else former owners that
+    /// have not confirmed that they refuse reads under an older layout.
+    #[must_use]
+    pub fn laggards(&self) -> Vec<NodeId> {
+        let mut nodes: SortedSet<&NodeId> = self.unsynced().collect();
+        if nodes.is_empty() {
+            let older = self.history.active().filter(|layout| layout.version() < self.history.layout().version());
+            let is_silent = |node: &&NodeId| self.history.says(node, |said| said.moved) != u64::MAX;
+            nodes.extend(older.flat_map(Layout::owners).filter(is_silent).filter(|node| !self.left.contains(*node)));
+        }
+        nodes.into_iter().cloned().collect()
+    }
+
+    /// The command that takes out all down owners and then completes. A removal if that is enough.
+    #[must_use]
+    pub fn remedy(&self) -> Remedy {
+        let layout = self.history.layout();
+        let owners: Vec<NodeId> = self.down().filter(|node| layout.is_owner(node)).cloned().collect();
+        let removals: Vec<Change> =
+            owners.iter().map(|node| Change::Remove { node: node.clone(), why: Farewell::Removed }).collect();
+        let can_decide = self.has_majority() && self.history.active().count() < limits::LAYOUTS_ACTIVE_MAX;
+        if can_decide && layout.with(&removals, &self.cluster).is_ok_and(|next| self.blockers_of(&next).is_empty()) {
+            Remedy::Remove(owners)
+        } else {
+            Remedy::Force(self.down().cloned().collect())
+        }
+    }
+
+    fn is_up(&self, node: &NodeId) -> bool {
+        !self.down.contains(node) && !self.left.contains(node)
+    }
+
+    /// The owners that are up and lack a slice.
+    fn unsynced(&self) -> impl Iterator<Item = &NodeId> {
+        let lacks = |node: &&NodeId| self.history.says(node, |said| said.synced) != u64::MAX;
+        self.history.layout().owners().filter(|node| self.is_up(node)).filter(lacks)
+    }
+
+    fn blockers_towards(&self, target: &Active) -> Vec<NodeId> {
+        let rings = self.history.rings();
+        let mut blockers = SortedSet::new();
+        for slice in Slice::all() {
+            let layouts = rings.writing(slice).iter().map(|active| &**active).chain([target]);
+            for at in cuts(layouts, slice) {
+                let range = Range { outlook: self, rings: &rings, target, at };
+                let needed = range.needed_for_pulls().chain(range.needed_for_reads()).chain(range.needed_for_fences());
+                blockers.extend(needed.filter(|node| self.down.contains(*node)).cloned());
+            }
+        }
+        blockers.into_iter().collect()
+    }
+}
+
+/// A range of the ring that has the same owners throughout, on its way to the `target` layout. For each step of that way a
+/// method returns the owners involved if too few of them are up, and none otherwise.
+#[derive(Clone, Copy)]
+struct Range<'a> {
+    outlook: &'a Outlook,
+    rings: &'a Rings,
+    target: &'a Active,
+    /// Its last position.
+    at: Position,
+}
+
+impl<'a> Range<'a> {
+    const fn replication(self) -> Replication {
+        self.outlook.cluster.replication
+    }
+
+    fn owners(self, layout: &'a Active) -> &'a [NodeId] {
+        layout.ring.preference_list(self.at).primaries()
+    }
+
+    fn is_synced(self, node: &NodeId) -> bool {
+        self.outlook.history.says(node, |said| said.synced) & bit(self.at.slice()) != 0
+    }
+
+    /// True if the target is the newest layout, and not one that is only planned.
+    fn is_in_progress(self) -> bool {
+        self.target.id == self.rings.id
+    }
+
+    /// True if the node is down, and the target has taken it out.
+    fn is_lost(self, node: &NodeId) -> bool {
+        self.outlook.down.contains(node) && !self.target.layout.is_owner(node)
+    }
+
+    /// Each owner under the target pulls from enough of the owners that serve reads.
+    fn needed_for_pulls(self) -> impl Iterator<Item = &'a NodeId> {
+        let pulls = |node: &&NodeId| self.outlook.is_up(node) && !(self.is_in_progress() && self.is_synced(node));
+        let is_blocked = self.owners(self.target).iter().filter(pulls).any(|node| !self.can_pull(node));
+        self.owners(self.rings.reading(self.at.slice())).iter().filter(move |_| is_blocked)
+    }
+
+    fn can_pull(self, node: &NodeId) -> bool {
+        let reading = self.rings.reading(self.at.slice());
+        let owners = self.owners(reading);
+        let has_same_store = reading.layout.last_store(node) == self.target.layout.last_store(node);
+        let holds = owners.contains(node) && has_same_store && (reading.id != self.rings.id || self.is_synced(node));
+        let others = || owners.iter().filter(|other| *other != node && !self.outlook.left.contains(*other));
+        let sources = Sources {
+            owners: owners.len(),
+            others: others().count(),
+            remaining: others().filter(|other| !self.is_lost(other)).count(),
+        };
+        let needed = match holds {
+            true if self.owners(self.target).len() >= owners.len() => 0,
+            true => sources.needed_beside_own(self.replication()),
+            false => sources.needed(self.replication()),
+        };
+        others().filter(|other| self.outlook.is_up(other)).count() >= needed
+    }
+
+    /// Reads move to the target once a quorum of its owners is synced.
+    fn needed_for_reads(self) -> impl Iterator<Item = &'a NodeId> {
+        let (owners, Replication { r, w, .. }) = (self.owners(self.target), self.replication());
+        let syncs =
+            |node: &&NodeId| !self.outlook.down.contains(*node) || self.is_in_progress() && self.is_synced(node);
+        let has_moved = self.rings.reading(self.at.slice()).id == self.target.id;
+        let is_blocked =
+            !has_moved && owners.iter().filter(syncs).count() < usize::from(r.max(w).get()).min(owners.len());
+        owners.iter().filter(move |_| is_blocked)
+    }
+
+    /// Writes leave an older layout once no read under it can reach a quorum.
+    fn needed_for_fences(self) -> impl Iterator<Item = &'a NodeId> {
+        let may_serve = move |node: &&NodeId| {
+            let has_moved = self.outlook.history.says(node, |said| said.moved) & bit(self.at.slice()) != 0;
+            self.outlook.down.contains(*node) && !self.is_lost(node) && !(self.is_in_progress() && has_moved)
+        };
+        let r = usize::from(self.replication().r.get());
+        let older = self.rings.writing(self.at.slice()).iter().filter(move |older| older.id != self.target.id);
+        let owners = older.map(move |older| self.owners(older));
+        let unfenced = owners.filter(move |owners| owners.iter().filter(may_serve).count() >= r.min(owners.len()));
+        unfenced.flat_map(move |owners| owners.iter().filter(may_serve))
+    }
+}
+
+/// The owners of a range from which one node can pull it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Sources {
+    /// All owners.
+    pub(crate) owners: usize,
+    /// The owners other than that node, without those that have left.
+    pub(crate) others: usize,
+    /// The same, also without those that are down and that the newest layout has excluded.
+    pub(crate) remaining: usize,
+}
+
+impl Sources {
+    /// The number of others that must give all they hold, so that every earlier quorum contains one of them. An excluded
+    /// owner that is down is not waited for if the rest includes one of every write quorum: then no acknowledged write is
+    /// on the lost owner alone.
+    pub(crate) fn needed(self, Replication { r, w, .. }: Replication) -> usize {
+        let meeting_all = |quorum: u8| (self.owners + 1 - usize::from(quorum).min(self.owners)).min(self.others);
+        meeting_all(r.min(w).get()).min(self.remaining.max(meeting_all(w.get())))
+    }
+
+    /// The same for a node that has been an owner all the time, when the number of replicas shrinks. Together with its own
+    /// store they include one of every earlier quorum. From now on it takes part in smaller quorums, where its gaps would show.
+    pub(crate) fn needed_beside_own(self, Replication { r, w, .. }: Replication) -> usize {
+        self.owners.saturating_sub(usize::from(r.min(w).get())).min(self.remaining)
+    }
+}
