@@ -44,9 +44,7 @@ pub(super) async fn status_of(app: &App) -> Result<Value, ApiError> {
     let hints = hints(app).await?;
     let repaired = app.runtime.shards(Shard::anti_entropy).await?;
     let repaired = repaired.into_iter().fold(AntiEntropyView::default(), AntiEntropyView::with);
-    let collection = collection(app).await?;
     let affected = app.served().await?.text();
-    let rebalancing = Rebalancing::of(&app.runtime.node(Node::outlook).await?);
     let uptime = app.runtime.uptime();
     let ago = |at: Time| uptime.saturating_sub(Duration::from_nanos(at.0)).as_secs();
     let replication = app.settings.core.cluster.replication;
@@ -86,7 +84,7 @@ pub(super) async fn status_of(app: &App) -> Result<Value, ApiError> {
             "durability": store.durability().map(|durability| durability.to_string()),
         },
         "ring": { "layout_version": rings.id.version, "virtual_nodes": rings.ring().tokens().len() },
-        "rebalancing": rebalancing,
+        "rebalancing": Rebalancing::of(&app.runtime.node(Node::outlook).await?),
         "strong_keys": {
             "open": strong.is_open,
             "leader": strong.leader,
@@ -101,7 +99,7 @@ pub(super) async fn status_of(app: &App) -> Result<Value, ApiError> {
             "trees_built": repaired.trees_built,
             "objects_healed": repaired.objects_healed,
         },
-        "collection": collection,
+        "collection": collection(app).await?,
         "requests": { "http": app.requests_under_way(), "coordinated": coordinated },
         "messages": { "sent": sent, "dropped": dropped, "received": received, "malformed": malformed },
     }))

@@ -236,7 +236,7 @@ impl<R: Receive> Task<R> {
             match error {
                 // Whatever answers there is none of ours, or one of us is set up wrongly.
                 ConnectError::Tls(_) | ConnectError::NotUpgraded(_) => {
-                    tracing::warn!("{}: {text}", self.dialer.address)
+                    tracing::warn!("{}: {text}", self.dialer.address);
                 }
                 _ => tracing::debug!("{} ({:?}): {text}", self.dialer.address, self.dialer.lane),
             }
