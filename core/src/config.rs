@@ -359,6 +359,13 @@ pub struct Repair {
     pub request_memory: Duration,
 }
 
+impl Repair {
+    /// The pause between two pages of a scrub: a million small objects take half a day.
+    pub(crate) fn scrub_interval(&self) -> Duration {
+        self.exchange_interval / 4
+    }
+}
+
 impl Default for Repair {
     fn default() -> Self {
         Self {

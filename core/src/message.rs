@@ -278,7 +278,7 @@ pub enum ShardMessage {
 /// Part of a slice.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TransferPage {
-    /// Objects in the order of the ring.
+    /// Objects in the order of the ring. If the page is `damaged`, a corrupt key may follow, with an empty set.
     pub objects: Vec<(Key, SiblingSet)>,
     /// Where to go on; nothing at the end.
     pub next: Option<(Position, Key)>,

@@ -231,6 +231,8 @@ pub(crate) enum FromShard {
     Cleared { layout: LayoutId, slices: u64, cleared: u64 },
     /// A peer knows dots of this actor that the store never issued: the store has forgotten them.
     Forgotten { actor: ActorId },
+    /// A pull cannot finish its slice, because a key is corrupt at the node that it asks.
+    WaitsForCorrupt { key: Key, giver: NodeId },
     /// This store holds objects.
     HoldsData,
     /// A peer acts under another layout than this node, or reads a slice under an older one.

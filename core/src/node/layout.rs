@@ -2,13 +2,14 @@
 //! and tells other nodes. Each step is durable before the node acts on it. New versions are proposed in `decide`.
 
 use alloc::collections::BTreeSet;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::{Node, Output, rows};
 use crate::event::EventKind;
-use crate::hash::Slice;
-use crate::id::{ActorId, NodeId};
+use crate::hash::{Position, Slice};
+use crate::id::{ActorId, Key, NodeId};
 use crate::layout::{Farewell, History, Layout, LayoutId, Learned, News, NewsDigest, Role, bit};
 use crate::membership::{self, State};
 use crate::message::NodeMessage;
@@ -41,6 +42,8 @@ pub(super) struct Standing {
     /// The slices of which this store holds no objects of other owners, and no hint.
     cleared: u64,
     pub(super) objects_pulled: u64,
+    /// The last key that a pull found corrupt, and the node at which it is.
+    pub(super) waits_for: Option<(Key, NodeId)>,
     /// True if there is news that was not sent yet.
     is_news: bool,
     /// Nodes that lack something of what this one knows. They are told with the next round of news: an answer at once would
@@ -56,10 +59,22 @@ pub(super) struct Standing {
 }
 
 impl Standing {
+    /// A clause that names the corrupt key for which a pull still waits; empty if there is none.
+    pub(super) fn corrupt_key(&self) -> String {
+        let waiting = self.waits_for.iter().find(|(key, _)| self.ever_synced & bit(Position::of(key).slice()) == 0);
+        waiting.map_or_else(String::new, |(key, giver)| {
+            let key = key.as_str();
+            alloc::format!(
+                "; the key {key:?} is corrupt at {giver}: if no owner has an intact replica, write or delete it"
+            )
+        })
+    }
+
     pub(super) const fn new(now: Time) -> Self {
         Self {
             synced: 0,
             ever_synced: 0,
+            waits_for: None,
             moved: 0,
             cleared: 0,
             objects_pulled: 0,

@@ -271,6 +271,7 @@ impl<S: Storage> Node<S> {
             FromShard::Synced { slice, layout, objects, .. } => self.on_slice_synced(slice, layout, objects),
             FromShard::Moved { layout, slices } => self.on_slices_moved(layout, slices),
             FromShard::Cleared { layout, slices, cleared } => self.on_slices_cleared(layout, slices, cleared),
+            FromShard::WaitsForCorrupt { key, giver } => self.standing.waits_for = Some((key, giver)),
             FromShard::HoldsData => self.holds_data = true,
             FromShard::Forgotten { actor } if actor == self.actor() => {
                 self.on_forgotten("another store knows of writes here that this store has forgotten");
@@ -573,7 +574,8 @@ impl<S: Storage> Node<S> {
         }
         let synced = self.standing.ever_synced.count_ones();
         if synced < u32::from(SLICES) {
-            return Some(alloc::format!("it is pulling what it owns: {synced} of {SLICES} slices are there"));
+            let cause = self.standing.corrupt_key();
+            return Some(alloc::format!("it is pulling what it owns: {synced} of {SLICES} slices are there{cause}"));
         }
         let down = |node: &NodeId| self.membership.member(node).is_none_or(|known| known.member.state == State::Dead);
         let live = self.layout().owners().filter(|node| !down(node)).count();

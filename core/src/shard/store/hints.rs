@@ -23,7 +23,7 @@ use crate::node::StartError;
 use crate::planted::PlantedBug;
 use crate::ring::PreferenceList;
 use crate::shard::task::Task;
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, SortedSet};
 #[cfg(feature = "sim")]
 use crate::storage::MemoryStore;
 use crate::storage::{Batch, Page, PageLimit, Seq, Space, Storage, StorageError};
@@ -34,6 +34,8 @@ use crate::wire;
 pub(in crate::shard) struct Hints {
     by_slice: SortedMap<Slice, SortedMap<NodeId, u64>>,
     by_target: SortedMap<NodeId, u64>,
+    /// Slices with a corrupt block among their hints: they may have more than are counted.
+    uncounted: SortedSet<Slice>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,22 +49,31 @@ impl Hints {
     /// Counts the stored hints of these slices.
     pub(in crate::shard) fn read<S: Storage>(storage: &S, slices: &[Slice]) -> Result<Self, StartError> {
         let mut hints = Self::default();
-        for &slice in slices {
-            let mut from = Vec::from([slice.number()]);
-            loop {
-                let limit = PageLimit { rows: limits::PAGE_ROWS_MAX, bytes: limits::PAGE_BYTES_MAX };
-                let page = storage.scan(Space::Hints, &from, Some(&[slice.number() + 1]), limit)?;
-                for (place, _) in &page.rows {
-                    let (target, _) = read_place(place)?;
-                    hints.added(slice, &target);
-                    from = rows::place_after(place);
-                }
-                if !page.more {
-                    break;
-                }
-            }
-        }
+        slices.iter().try_for_each(|slice| hints.count(storage, *slice))?;
         Ok(hints)
+    }
+
+    /// Counts the hints of a slice again, up to the first corrupt block.
+    fn count<S: Storage>(&mut self, storage: &S, slice: Slice) -> Result<(), StorageError> {
+        for (target, count) in self.by_slice.remove(&slice).into_iter().flatten() {
+            take(&mut self.by_target, &target, count);
+        }
+        self.uncounted.insert(slice);
+        let mut from = Vec::from([slice.number()]);
+        loop {
+            let limit = PageLimit { rows: limits::PAGE_ROWS_MAX, bytes: limits::PAGE_BYTES_MAX };
+            let page = match storage.scan(Space::Hints, &from, Some(&[slice.number() + 1]), limit) {
+                Err(StorageError::Corrupt(_)) => return Ok(()),
+                page => page?,
+            };
+            let targets = page.rows.iter().filter_map(|(place, _)| read_place(place).ok());
+            targets.for_each(|(target, _)| self.added(slice, &target));
+            let Some((last, _)) = page.rows.last().filter(|_| page.more) else {
+                self.uncounted.remove(&slice);
+                return Ok(());
+            };
+            from = rows::place_after(last);
+        }
     }
 
     pub(in crate::shard) const fn by_target(&self) -> &SortedMap<NodeId, u64> {
@@ -70,7 +81,7 @@ impl Hints {
     }
 
     pub(in crate::shard) fn is_empty(&self) -> bool {
-        self.by_target.is_empty()
+        self.by_target.is_empty() && self.uncounted.is_empty()
     }
 
     /// The next slice and owner with hints, after the given ones.
@@ -87,7 +98,7 @@ impl Hints {
     }
 
     pub(in crate::shard) fn has_any_in(&self, slice: Slice) -> bool {
-        self.by_slice.contains_key(&slice)
+        self.by_slice.contains_key(&slice) || self.uncounted.contains(&slice)
     }
 
     pub(in crate::shard) fn added(&mut self, slice: Slice, target: &NodeId) {
@@ -95,19 +106,20 @@ impl Hints {
         *self.by_target.entry(target.clone()).or_default() += 1;
     }
 
+    /// A hint behind a corrupt block may be removed without having been counted.
     pub(in crate::shard) fn removed(&mut self, slice: Slice, target: &NodeId) {
-        let of_slice = self.by_slice.get_mut(&slice).expect("only counted hints are removed");
-        take_one(of_slice, target);
+        let Some(of_slice) = self.by_slice.get_mut(&slice).filter(|counts| counts.contains_key(target)) else { return };
+        take(of_slice, target, 1);
         if of_slice.is_empty() {
             self.by_slice.remove(&slice);
         }
-        take_one(&mut self.by_target, target);
+        take(&mut self.by_target, target, 1);
     }
 }
 
-fn take_one(counts: &mut SortedMap<NodeId, u64>, target: &NodeId) {
-    let count = counts.get_mut(target).expect("only counted hints are removed");
-    *count -= 1;
+fn take(counts: &mut SortedMap<NodeId, u64>, target: &NodeId, taken: u64) {
+    let count = counts.get_mut(target).expect("the counts by slice and by owner agree");
+    *count -= taken;
     if *count == 0 {
         counts.remove(target);
     }
@@ -181,22 +193,36 @@ impl<S: Storage> Context<S> {
 
     fn hint(&mut self, target: &NodeId, key: &Key) -> Result<Option<Hint>, StorageError> {
         let place = place(target, key);
-        let row = self.storage.get(Space::Hints, &place)?;
-        match row.as_ref().map(|row| read_row(&place, row)).transpose() {
+        let row = self.storage.get(Space::Hints, &place);
+        match row.and_then(|row| row.map(|row| read_row(&place, &row)).transpose()) {
             Err(StorageError::Corrupt(_)) => {
-                self.drop_damaged(&place, &row.unwrap_or_default())?;
+                // This fails for a corrupt block, in which the hint may not even exist.
+                let one = PageLimit { rows: 1, bytes: 0 };
+                if !self.storage.scan(Space::Hints, &place, Some(&rows::place_after(&place)), one)?.rows.is_empty() {
+                    self.drop_damaged(&place)?;
+                }
                 Ok(None)
             }
             read => read,
         }
     }
 
-    /// Removes a damaged hint. It is lost, as with a lost disk; the owners' own copies and their exchanges make up for
-    /// it.
-    pub(in crate::shard) fn drop_damaged(&mut self, place: &Bytes, row: &Bytes) -> Result<(), StorageError> {
+    /// Removes a corrupt hint. It is lost, as with a lost disk; the other replicas and anti-entropy make up for it.
+    pub(in crate::shard) fn drop_damaged(&mut self, place: &Bytes) -> Result<(), StorageError> {
         let (_, key) = read_place(place)?;
         self.effects.event(|| EventKind::Damaged { key });
-        self.forget_hint(place, row).map(drop)
+        self.remove_hint(place)
+    }
+
+    /// Counts the hints of one slice again that had a corrupt block: the store may have repaired it.
+    pub(in crate::shard) fn recount_hints(&mut self) {
+        let Some(slice) = self.hints.uncounted.iter().next().copied() else { return };
+        if let Err(error) = self.hints.count(&self.storage, slice) {
+            self.note_failure(&error);
+        }
+        if !self.hints.has_any_in(slice) && !self.stays() {
+            self.later(Task::TellCleared);
+        }
     }
 
     /// Merges all hints of a key, for all owners. Also returns the last batch that must be durable before they are
@@ -204,6 +230,9 @@ impl<S: Storage> Context<S> {
     pub(in crate::shard) fn hinted(&mut self, key: &Key) -> Result<(SiblingSet, Option<Seq>), StorageError> {
         let mut set = SiblingSet::default();
         let mut shown = None;
+        if self.hints.uncounted.contains(&Position::of(key).slice()) {
+            return Err(StorageError::Corrupt("a block of hints".into()));
+        }
         let targets: Vec<NodeId> = self.hints.targets_in(Position::of(key).slice()).cloned().collect();
         for target in targets {
             if let Some(hint) = self.hint(&target, key)? {
@@ -219,13 +248,17 @@ impl<S: Storage> Context<S> {
         if self.storage.get(Space::Hints, place)?.as_ref() != Some(sent) {
             return Ok(false);
         }
+        self.remove_hint(place).map(|()| true)
+    }
+
+    fn remove_hint(&mut self, place: &Bytes) -> Result<(), StorageError> {
         let (target, key) = read_place(place)?;
         let mut batch = Batch::default();
         batch.remove(Space::Hints, place.clone());
         let seq = self.apply(batch)?;
         self.barrier.wrote(RowName::of(place), seq);
         self.hints.removed(Position::of(&key).slice(), &target);
-        Ok(true)
+        Ok(())
     }
 }
 

@@ -41,9 +41,10 @@ impl<S: Storage> Context<S> {
 
     /// Notes that no owner has a readable copy of a key, but for these versions.
     pub(in crate::shard) fn note_unreadable(&mut self, key: &Key, left: SiblingSet) {
-        if self.lost.len() >= limits::HEALS_MAX {
-            // The others are found again when they are written.
-            self.lost.clear();
+        if self.lost.len() >= limits::HEALS_MAX && !self.lost.contains_key(key) {
+            // It is found again when it is written.
+            let other = self.lost.keys().next().cloned();
+            other.into_iter().for_each(|other| _ = self.lost.remove(&other));
         }
         self.lost.insert(key.clone(), left);
     }

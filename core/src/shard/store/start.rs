@@ -8,7 +8,7 @@ use crate::causality::Issuer;
 use crate::node::StartError;
 use crate::planted::PlantedBug;
 use crate::shard::interface::Start;
-use crate::storage::{PageLimit, Space, Storage};
+use crate::storage::{PageLimit, Space, Storage, StorageError};
 use crate::time::{Time, WallTime};
 
 /// The rows of a shard's slices, without objects and hints.
@@ -46,7 +46,10 @@ impl Rows {
             let (from, to) = bounds(slice);
             let one = PageLimit { rows: 1, bytes: 1 };
             let to = to.as_ref().map(<[u8; 8]>::as_slice);
-            let holds_objects = !storage.scan(Space::Objects, &from, to, one)?.rows.is_empty();
+            let holds_objects = match storage.scan(Space::Objects, &from, to, one) {
+                Err(StorageError::Corrupt(_)) => true,
+                page => !page?.rows.is_empty(),
+            };
             rows.trees.insert(slice, SliceTree::read(storage, slice, holds_objects, now)?);
             rows.holds_data |= holds_objects;
         }

@@ -23,6 +23,7 @@ use crate::id::Key;
 use crate::limits;
 use crate::merkle::{Arcs, Sum, Tree, TreeNode};
 use crate::node::FromShard;
+use crate::planted::PlantedBug;
 use crate::ring::Span;
 use crate::shard::task::Task;
 use crate::storage::{Batch, PageLimit, Seq, Space, Storage, StorageError};
@@ -30,6 +31,9 @@ use crate::time::Time;
 
 /// Pause between two pages of a rebuild, so that clients' requests come first.
 const REBUILD_PAUSE: Duration = Duration::from_millis(10);
+
+/// Pause after a page of a rebuild has failed.
+const REBUILD_RETRY: Duration = Duration::from_secs(1);
 
 /// Size of a page of a rebuild.
 const REBUILD_PAGE: PageLimit = PageLimit { rows: limits::STEP_ROWS_MAX, bytes: limits::PAGE_BYTES_MAX };
@@ -91,7 +95,13 @@ impl SliceTree {
         let mut broken = false;
         let mut marked = false;
         loop {
-            let page = storage.scan(Space::Tree, &from, Some(&end), PAGE)?;
+            let page = match storage.scan(Space::Tree, &from, Some(&end), PAGE) {
+                Err(StorageError::Corrupt(_)) => {
+                    broken = true;
+                    break;
+                }
+                page => page?,
+            };
             for (key, row) in &page.rows {
                 match rows::leaf_in(key, row) {
                     Some((leaf, sum)) => slice_tree.tree.set_leaf(leaf, sum),
@@ -221,19 +231,18 @@ impl<S: Storage> Context<S> {
         let (slice, leaf) = (at.slice(), TreeNode::leaf_at(at));
         let place = rows::placed(at, key);
         let (from, to) = rows::places(leaf.span(slice));
-        let page = rows::scan(&self.storage, &from, to.as_deref(), PAGE)?;
-        let others: Sum = page.found.iter().filter(|object| object.key != *key).map(rows::Object::sum).sum();
+        let others = self.sum_of_others(key, &from, to.as_deref())?;
         let now = self.effects.now;
         let state = self.trees.get_mut(slice).expect("an own slice");
         match &mut state.rebuild {
-            None if page.next.is_some() => self.break_down(slice),
+            None if others.is_none() => self.break_down(slice),
             Some(rebuild) if rebuild.knows(&place) => **rebuild = Rebuild::new(slice, now, rebuild.marked),
             _ => {}
         }
         let state = self.trees.get_mut(slice).expect("an own slice");
         // The damaged object was missing in the cached sums, though the leaf's sum may be the same as before.
         state.cut.clear();
-        let leaf_sum = state.is_whole().then(|| others + rows::entry(key, set));
+        let leaf_sum = others.filter(|_| state.is_whole()).map(|others| others + rows::entry(key, set));
         let mut batch = Batch::default();
         if set.context().is_empty() {
             batch.more_objects = -1;
@@ -246,6 +255,20 @@ impl<S: Storage> Context<S> {
         let seq = self.apply_with_tree(batch, slice, leaf.index(), leaf_sum)?;
         self.note_stored(key, seq, !set.context().is_empty());
         Ok(())
+    }
+
+    /// The sum of the objects in a range, without one key; `None` if they cannot be read in one page.
+    fn sum_of_others(&self, key: &Key, from: &[u8], to: Option<&[u8]>) -> Result<Option<Sum>, StorageError> {
+        let page = rows::scan(&self.storage, from, to, PAGE);
+        if self.has_bug(PlantedBug::KeepCorruptRow) && page.as_ref().is_ok_and(|page| page.damaged.contains(key)) {
+            return Err(StorageError::Corrupt("an object of the leaf".into()));
+        }
+        let page = match page {
+            Err(StorageError::Corrupt(_)) => return Ok(None),
+            page => page?,
+        };
+        let others = page.found.iter().filter(|object| object.key != *key);
+        Ok(page.next.is_none().then(|| others.map(rows::Object::sum).sum()))
     }
 
     /// Sums up the objects on some arcs, for each of these tree nodes. `None` for a node if an arc cuts one of its
@@ -310,6 +333,8 @@ impl<S: Storage> Context<S> {
         for slice in due {
             if let Err(error) = self.advance_rebuild(slice) {
                 self.note_failure(&error);
+                let state = self.trees.get_mut(slice).expect("an own slice");
+                state.rebuild.iter_mut().for_each(|rebuild| rebuild.due = now + REBUILD_RETRY);
             }
         }
     }
@@ -351,8 +376,13 @@ impl<S: Storage> Context<S> {
         let mut batch = Batch::default();
         let (first, end) = rows::tree_bounds(slice);
         let all = PageLimit { rows: u32::from(crate::merkle::LEAVES) + 1, bytes: u32::MAX };
-        for (key, _) in self.storage.scan(Space::Tree, &first, Some(&end), all)?.rows {
-            batch.remove(Space::Tree, key);
+        match self.storage.scan(Space::Tree, &first, Some(&end), all) {
+            // The keys in a corrupt block are unknown, so every possible one is removed.
+            Err(StorageError::Corrupt(_)) => {
+                batch.remove(Space::Tree, first.to_vec());
+                (0..crate::merkle::LEAVES).for_each(|leaf| rows::put_leaf(&mut batch, slice, leaf, Sum::EMPTY));
+            }
+            page => page?.rows.into_iter().for_each(|(key, _)| batch.remove(Space::Tree, key)),
         }
         let state = self.trees.get_mut(slice).expect("an own slice");
         let tree = state.rebuild.as_ref().map(|rebuild| rebuild.tree.clone()).unwrap_or_default();

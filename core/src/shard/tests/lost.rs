@@ -99,3 +99,32 @@ fn a_new_owner_is_whole_once_the_damaged_key_is_written_again() {
         assert_eq!(["a", "b"].map(|name| cluster.holds(name, &key)), [["2"]; 2]);
     }
 }
+
+#[test]
+fn lost_keys_do_not_keep_another_one_from_being_repaired() {
+    let mut cluster = Cluster::new(&["a", "b", "c"]);
+    let mut lost: Vec<Key> = keys(&cluster).take(crate::limits::HEALS_MAX + 1).collect();
+    lost.iter().for_each(|key| _ = cluster.ask("a", of(3, put(key, "1"))).expect("all are well"));
+    let repairable = lost.pop().expect("there are many");
+    for key in &lost {
+        damage(&mut cluster, &["a", "b", "c"], key);
+        assert!(cluster.ask("a", get(key)).is_err());
+    }
+    damage(&mut cluster, &["a"], &repairable);
+    cluster.run(2_000);
+    let _ = cluster.ask("a", get(&repairable));
+    cluster.run(1_000);
+    assert_eq!(cluster.holds("a", &repairable), ["1"]);
+}
+
+#[test]
+fn a_restarted_node_repairs_many_corrupt_objects_within_seconds_and_without_a_read() {
+    let mut cluster = Cluster::new(&["a", "b", "c"]);
+    let all: Vec<Key> = keys(&cluster).take(5 * crate::limits::HEALS_MAX).collect();
+    all.iter().for_each(|key| _ = cluster.ask("a", of(3, put(key, "1"))).expect("all are well"));
+    all.iter().for_each(|key| damage(&mut cluster, &["b"], key));
+    let disk = cluster.crash("b");
+    cluster.start("b", disk);
+    cluster.run(5_000);
+    all.iter().for_each(|key| assert_eq!(cluster.holds("b", key), ["1"]));
+}

@@ -408,8 +408,9 @@ fn told(reply: &Reply) -> String {
     let mut by: Vec<String> = answers.successful.iter().map(ToString::to_string).collect();
     by.sort();
     for pair in &answers.stand_ins {
-        let place = by.iter().position(|name| *name == pair.fallback.to_string()).expect("a stand-in has answered");
-        by[place] = format!("{} for {}", pair.fallback, pair.target);
+        if let Some(place) = by.iter().position(|name| *name == pair.fallback.to_string()) {
+            by[place] = format!("{} for {}", pair.fallback, pair.target);
+        }
     }
     let mut failed: Vec<String> = answers.failed.iter().map(ToString::to_string).collect();
     failed.sort();

@@ -98,6 +98,7 @@ impl Delivery {
         };
         let Some(mut place) = self.next_place(context, &picture) else {
             self.left_alone.clear();
+            context.recount_hints();
             self.due = (!context.hints().is_empty()).then_some(again);
             return;
         };
@@ -169,7 +170,13 @@ impl Delivery {
     ) -> Result<bool, StorageError> {
         let (target, key) = hints::read_place(place)?;
         let hint = match hints::read_row(place, row) {
-            Err(StorageError::Corrupt(_)) => return context.drop_damaged(place, row).map(|()| false),
+            Err(StorageError::Corrupt(_)) => {
+                context.drop_damaged(place)?;
+                if !context.stays() {
+                    context.later(Task::TellCleared);
+                }
+                return Ok(false);
+            }
             read => read?,
         };
         if context.has_bug(PlantedBug::DropEndedHint) && hint.set.is_over(context.wall_now()) {
@@ -214,6 +221,7 @@ impl Delivery {
         let Ok((target, _)) = hints::read_place(place) else { return };
         let list = picture.rings.ring().preference_list(at);
         let is_home = sent.took.contains(&target)
+            && list.primaries().contains(&target)
             && hints::read_row(place, &sent.row).is_ok_and(|hint| hint.owners == hints::owners_hash(&list));
         let is_delivered = is_home || picture.rings.writing(at.slice()).iter().all(|active| has_quorum(&active.ring));
         if !is_delivered {

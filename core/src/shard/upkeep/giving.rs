@@ -1,6 +1,7 @@
 //! The giving side of a transfer: pages of the objects that a new owner will own. This module keeps no state.
 
 use super::super::store::{Context, rows};
+use crate::causality::SiblingSet;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId, RequestId};
 use crate::layout::LayoutId;
@@ -66,10 +67,13 @@ fn page_for<S: Storage>(
         picture.rings.gives(&picture.me, wanted.under, asker, wanted.since, at)
             || wanted.bare && picture.rings.has_left_over(&picture.me, asker, at)
     };
-    let damaged = page.damaged.iter().any(|key| is_shared(Position::of(key)));
+    let corrupt = page.damaged.into_iter().find(|key| is_shared(Position::of(key)));
+    let damaged = corrupt.is_some();
     let next = page.next.as_deref().and_then(rows::place_before);
     let found = page.found.into_iter().filter(|object| is_shared(object.at));
-    let objects = found.map(|object| (object.key, object.set)).collect();
+    // An empty set changes nothing where it is merged. It names the corrupt key to the new owner.
+    let named = corrupt.map(|key| (key, SiblingSet::default()));
+    let objects = found.map(|object| (object.key, object.set)).chain(named).collect();
     let synced = !wanted.bare && context.is_synced_under(slice, wanted.under);
     Ok(TransferPage { objects, next, damaged, synced, floor: context.floor(slice) })
 }

@@ -4,6 +4,7 @@
 //! (see `transfer`).
 
 use alloc::collections::BTreeMap;
+use alloc::format;
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -33,6 +34,8 @@ struct Heal {
     synced: SortedSet<NodeId>,
     /// Owners whose own copy is damaged.
     damaged: SortedSet<NodeId>,
+    /// True once no owner had a readable replica.
+    is_lost: bool,
     due: Time,
 }
 
@@ -50,8 +53,13 @@ impl Heals {
     /// Begins to fetch a damaged object, unless too many are being fetched: then a later read of it tries again. A key
     /// without other owners stays damaged.
     fn begin<S: Storage>(&mut self, context: &mut Context<S>, key: &Key) {
-        if context.picture.is_none() || self.0.len() >= limits::HEALS_MAX || self.0.contains_key(key) {
+        if context.picture.is_none() || self.0.contains_key(key) {
             return;
+        }
+        if self.0.len() >= limits::HEALS_MAX {
+            // Lost objects must not keep others from being repaired.
+            let Some(lost) = self.0.iter().find(|(_, heal)| heal.is_lost).map(|(key, _)| key.clone()) else { return };
+            self.0.remove(&lost);
         }
         context.effects.event(|| EventKind::Damaged { key: key.clone() });
         if context.other_owners(key).is_empty() {
@@ -59,7 +67,7 @@ impl Heals {
         }
         let (request, due) = (context.new_request(), context.effects.now);
         let (sets, synced, damaged) = (SortedMap::new(), SortedSet::new(), SortedSet::new());
-        self.0.insert(key.clone(), Heal { request, sets, synced, damaged, due });
+        self.0.insert(key.clone(), Heal { request, sets, synced, damaged, is_lost: false, due });
     }
 
     fn ask_owners<S: Storage>(&mut self, context: &mut Context<S>, key: &Key) {
@@ -102,6 +110,12 @@ impl Heals {
             SiblingSet::merged(heal.sets.iter().filter(|(node, _)| heal.synced.contains(*node)).map(|(_, set)| set));
         let merged = context.strip(Position::of(key), &sure, &merged).into_owned();
         if synced == 0 && matches!(context.peek(key), Err(StorageError::Corrupt(_))) {
+            if let Some(heal) = self.0.get_mut(key).filter(|heal| !heal.is_lost) {
+                heal.is_lost = true;
+                let reason =
+                    format!("no owner has an intact replica of the key {:?}: write or delete it", key.as_str());
+                context.note_failure(&StorageError::Corrupt(reason));
+            }
             return context.note_unreadable(key, merged);
         }
         self.0.remove(key);

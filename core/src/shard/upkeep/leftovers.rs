@@ -327,7 +327,14 @@ fn serve_offer<S: Storage>(
         }
         let mut differing = Vec::new();
         for (key, theirs) in entries {
-            let held = context.load(key).map_err(Refusal::Storage)?;
+            let held = match context.load(key) {
+                // The former owner may have the last intact replica.
+                Err(StorageError::Corrupt(_)) => {
+                    differing.push(key.clone());
+                    continue;
+                }
+                held => held.map_err(Refusal::Storage)?,
+            };
             if rows::entry(key, &held) != *theirs {
                 differing.push(key.clone());
             }

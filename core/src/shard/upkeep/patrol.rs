@@ -1,7 +1,8 @@
-//! Reads every object once in a while, a page at a time, so that damage is found in copies that no client reads. What is
-//! found is healed by another job.
+//! The scrub: reads every object once in a while, a page at a time, to find corruption that no client reads. Another job
+//! repairs it. The scrub hurries after a start, and while it finds objects that get repaired: corruption comes in clusters.
 
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use super::job::Job;
 use crate::hash::{Position, Slice};
@@ -10,16 +11,30 @@ use crate::shard::store::{Context, rows};
 use crate::storage::{PageLimit, Storage};
 use crate::time::Time;
 
-/// Pages for each interval between two comparisons of a slice: a million small objects take half a day.
-const PAGES_PER_EXCHANGE: u32 = 4;
+/// The pause for each [`limits::PAGE_BYTES_MAX`] that were read in a hurry, and the shortest one.
+const HURRIED_PAUSE: Duration = Duration::from_millis(100);
+/// Most hurried pages after a start or a repair.
+const HURRIED_PAGES: u32 = 200;
 
-/// The way through the store.
+/// The position of the scrub.
 #[derive(Clone, Debug)]
 pub(super) struct Patrol {
     due: Time,
     /// The slice that is being read, and the place of its next object.
     slice: Slice,
     from: Vec<u8>,
+    /// The pages that are still read in a hurry.
+    hurried: u32,
+    /// The number of objects that had been repaired at the last page.
+    healed: u64,
+}
+
+/// What one step has read.
+#[derive(Default)]
+struct Read {
+    rows: usize,
+    bytes: usize,
+    corrupt: usize,
 }
 
 impl Patrol {
@@ -27,33 +42,57 @@ impl Patrol {
     fn next_slice(&mut self) {
         self.slice = self.slice.last().next().slice();
         self.from = rows::bounds(self.slice).0.to_vec();
+        if self.slice == Position::MIN.slice() {
+            self.hurried = 0;
+        }
     }
 
-    /// Reads the next objects of the slice. Returns their number.
-    fn read<S: Storage>(&mut self, context: &mut Context<S>, rows_max: u32) -> u32 {
+    /// Reads the next objects of the slice.
+    fn read<S: Storage>(&mut self, context: &mut Context<S>, rows_max: u32, read: &mut Read) {
         let limit = PageLimit { rows: rows_max, bytes: limits::PAGE_BYTES_MAX };
         let end = rows::bounds(self.slice).1;
         match context.scan(&self.from, end.as_ref().map(|end| &end[..]), limit) {
             Ok(page) => {
-                match page.next {
+                // Repairs beyond the limit have not begun: the next page starts with their objects.
+                let left_out = page.damaged.get(limits::HEALS_MAX.saturating_sub(read.corrupt));
+                match left_out.map(|key| rows::object_key(key).to_vec()).or(page.next) {
                     Some(next) => self.from = next,
                     None => self.next_slice(),
                 }
-                u32::try_from(page.found.len() + page.damaged.len()).unwrap_or(u32::MAX)
+                read.rows += page.found.len() + page.damaged.len();
+                read.bytes += page.found.iter().map(|object| object.bytes).sum::<usize>();
+                read.corrupt += page.damaged.len();
             }
             Err(error) => {
                 context.note_failure(&error);
                 self.next_slice();
-                rows_max
+                read.rows += rows_max as usize;
             }
         }
+    }
+
+    fn read_page<S: Storage>(&mut self, context: &mut Context<S>) -> Read {
+        let mut read = Read::default();
+        for _ in Slice::all() {
+            let left = limits::STEP_ROWS_MAX.saturating_sub(u32::try_from(read.rows).unwrap_or(u32::MAX));
+            if left == 0 || read.corrupt >= limits::HEALS_MAX {
+                break;
+            }
+            if context.has_slice(self.slice) {
+                self.read(context, left, &mut read);
+            } else {
+                self.next_slice();
+            }
+        }
+        read
     }
 }
 
 impl Job for Patrol {
     fn new<S: Storage>(context: &Context<S>) -> Self {
         let slice = Position::MIN.slice();
-        Self { due: context.effects.now, slice, from: rows::bounds(slice).0.to_vec() }
+        let from = rows::bounds(slice).0.to_vec();
+        Self { due: context.effects.now, slice, from, hurried: HURRIED_PAGES, healed: 0 }
     }
 
     fn due<S: Storage>(&self, context: &Context<S>) -> Option<Time> {
@@ -65,17 +104,14 @@ impl Job for Patrol {
         if self.due > now || context.picture.is_none() {
             return;
         }
-        self.due = now + context.start.config.repair.exchange_interval / PAGES_PER_EXCHANGE;
-        let mut left = limits::STEP_ROWS_MAX;
-        for _ in Slice::all() {
-            if left == 0 {
-                return;
-            }
-            if context.has_slice(self.slice) {
-                left = left.saturating_sub(self.read(context, left));
-            } else {
-                self.next_slice();
-            }
+        let healed = context.numbers.objects_healed;
+        if core::mem::replace(&mut self.healed, healed) < healed {
+            self.hurried = HURRIED_PAGES;
         }
+        let read = self.read_page(context);
+        self.hurried = self.hurried.saturating_sub(1);
+        let pages = u32::try_from(read.bytes).unwrap_or(u32::MAX) / limits::PAGE_BYTES_MAX;
+        let usual = context.start.config.repair.scrub_interval();
+        self.due = now + if self.hurried > 0 { usual.min(HURRIED_PAUSE * (pages + 1)) } else { usual };
     }
 }

@@ -18,6 +18,7 @@
 //! owner says that it holds them.
 
 use alloc::collections::BTreeMap;
+use alloc::format;
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -30,6 +31,7 @@ use crate::id::{ActorId, Key, NodeId, RequestId};
 use crate::layout::LayoutId;
 use crate::limits;
 use crate::message::{Refusal, ShardMessage, TransferPage};
+use crate::node::FromShard;
 use crate::planted::PlantedBug;
 use crate::shard::store::marks::{Marks, Whole};
 use crate::shard::store::{Context, rows};
@@ -78,6 +80,8 @@ struct Pull {
     after: Option<(Position, Key)>,
     /// True if that owner has left out an object that it could not read.
     damaged: bool,
+    /// The corrupt keys that were reported, with the owners that could not read them.
+    reported: SortedSet<(NodeId, Key)>,
     /// The time of the next look at this pull; `None` once it only waits for its mark to be durable.
     due: Option<Time>,
     objects: u64,
@@ -97,7 +101,20 @@ impl Pull {
             after: None,
             damaged: false,
             due,
+            reported: SortedSet::new(),
             objects: 0,
+        }
+    }
+
+    /// Names a key that holds up this pull, in the log and to the control plane.
+    fn report_corrupt<S: Storage>(&mut self, context: &mut Context<S>, giver: &NodeId, key: Key) {
+        context.tell(FromShard::WaitsForCorrupt { key: key.clone(), giver: giver.clone() });
+        if self.reported.len() < limits::HEALS_MAX && self.reported.insert((giver.clone(), key.clone())) {
+            let reason = format!(
+                "this node cannot pull the key {:?} from {giver}. If no owner has an intact replica, write or delete the key",
+                key.as_str()
+            );
+            context.note_failure(&StorageError::Corrupt(reason));
         }
     }
 }
@@ -235,13 +252,12 @@ impl Pulls {
             Ok(page) => self.take_page(context, from, slice, page),
             Err(refusal) => {
                 pull.due = Some(now + RETRY_SOON);
-                if refusal == Refusal::NotSynced {
-                    pull.unsynced.insert(from.clone());
-                }
+                let is_news = refusal == Refusal::NotSynced && pull.unsynced.insert(from.clone());
                 match refusal {
                     // The two nodes tell each other their layouts. An owner that has given nothing yet may take long to
-                    // learn the newest one, so others are asked meanwhile.
-                    Refusal::Layout if pull.after.is_none() => {
+                    // learn the newest one, so others are asked meanwhile. The same holds when an owner first turns out
+                    // not to be synced.
+                    _ if pull.after.is_none() && (is_news || refusal == Refusal::Layout) => {
                         pull.asked = None;
                         pull.passed = Some(from.clone());
                     }
@@ -268,8 +284,11 @@ impl Pulls {
         pull.due = Some(due);
     }
 
-    fn take_page<S: Storage>(&mut self, context: &mut Context<S>, from: &NodeId, slice: Slice, page: TransferPage) {
+    fn take_page<S: Storage>(&mut self, context: &mut Context<S>, from: &NodeId, slice: Slice, mut page: TransferPage) {
         let Some(pull) = self.0.get_mut(&slice) else { return };
+        if let Some((key, _)) = page.objects.pop_if(|(_, set)| page.damaged && set.context().is_empty()) {
+            pull.report_corrupt(context, from, key);
+        }
         if pull.asked_for != Share::Whole && page.synced {
             // The program of that owner does not give the objects that it no longer owns.
             pull.unsynced.remove(from);
