@@ -116,6 +116,7 @@ pub enum StrongMessage {
         index: Index,
     },
     /// The receiver of a part does not have those before it, for example because it was restarted. The snapshot begins anew.
+    /// With snapshot 0, the sender's replica is corrupt and it requests a snapshot. Older releases ignore that.
     SnapshotLost {
         /// The group.
         group: GroupId,

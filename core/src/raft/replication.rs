@@ -314,12 +314,17 @@ impl Raft {
 
     /// Lets the voter with the most entries lead. False if there is none, or this seat does not lead.
     pub fn hand_over(&mut self, now: Time) -> bool {
+        self.hand_over_to(now, |_| true)
+    }
+
+    /// As [`Self::hand_over`], among the eligible voters.
+    pub fn hand_over_to(&mut self, now: Time, is_eligible: impl Fn(SeatId) -> bool) -> bool {
         let Role::Leader(leadership) = &mut self.role else { return false };
         if leadership.successor.is_some() {
             return true;
         }
         let seats = self.log.seats();
-        let followers = leadership.followers.iter().filter(|(seat, _)| seats.may_vote(**seat));
+        let followers = leadership.followers.iter().filter(|(seat, _)| seats.may_vote(**seat) && is_eligible(**seat));
         let heard = followers.filter(|(_, follower)| now.since(follower.heard_at) < ELECTION_TIMEOUT);
         let Some((seat, follower)) = heard.max_by_key(|(_, follower)| follower.match_index) else { return false };
         let (seat, is_ready) = (*seat, follower.match_index == self.log.last().index);
@@ -332,12 +337,23 @@ impl Raft {
 
     /// The seats that need a snapshot, because the log no longer has their next entry.
     pub fn waiting_for_snapshot(&self) -> impl Iterator<Item = SeatId> {
+        self.followers().filter(|(_, follower)| matches!(follower.flow, Flow::Snapshot)).map(|(seat, _)| *seat)
+    }
+
+    /// The followers that have responded recently, and need no snapshot.
+    pub fn responsive(&self, now: Time) -> impl Iterator<Item = SeatId> {
+        let responds = move |follower: &Follower| {
+            now.since(follower.heard_at) < ELECTION_TIMEOUT * 2 && !matches!(follower.flow, Flow::Snapshot)
+        };
+        self.followers().filter(move |(_, follower)| responds(follower)).map(|(seat, _)| *seat)
+    }
+
+    fn followers(&self) -> impl Iterator<Item = (&SeatId, &Follower)> {
         let followers = match &self.role {
             Role::Leader(leadership) => Some(leadership.followers.iter()),
             Role::Follower | Role::Candidate(_) => None,
         };
-        let waits = |(_, follower): &(&SeatId, &Follower)| matches!(follower.flow, Flow::Snapshot);
-        followers.into_iter().flatten().filter(waits).map(|(seat, _)| *seat)
+        followers.into_iter().flatten()
     }
 
     /// A follower has a snapshot up to an index.

@@ -56,6 +56,12 @@ impl Seats {
         self.len() == 0
     }
 
+    /// True if there is one voter, and no other member.
+    #[must_use]
+    pub fn is_single(&self) -> bool {
+        self.voters.len() == 1 && self.outgoing.is_none() && self.learners.is_empty()
+    }
+
     /// The node of a seat.
     #[must_use]
     pub fn node(&self, seat: SeatId) -> Option<&NodeId> {

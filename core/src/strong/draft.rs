@@ -7,11 +7,19 @@ use bytes::{Bytes, BytesMut};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::storage::{Batch, Space, Storage, StorageError};
+use crate::storage::{Batch, PageLimit, Space, Storage, StorageError};
+use crate::transaction::Stored;
 use crate::wire;
 
 /// A row and its new content; `None` removes it.
 pub(super) type Change = (Bytes, Option<Bytes>);
+
+/// A key before a change.
+pub(super) enum Before {
+    Known(Option<Stored>),
+    /// It exists, and its row is corrupt.
+    Corrupt,
+}
 
 /// Changes that are not written yet.
 pub(super) struct Draft<'a, S> {
@@ -46,6 +54,20 @@ impl<'a, S: Storage> Draft<'a, S> {
         wire::append(row, &mut self.encoded);
         let (key, row) = (keep(&mut self.room, key), keep(&mut self.room, &self.encoded));
         self.changes.insert(key, Some(row));
+    }
+
+    /// Writes a row whose content was lost to corruption. It reads as corrupt.
+    pub(super) fn put_lost(&mut self, key: &[u8]) {
+        let key = keep(&mut self.room, key);
+        self.changes.insert(key, Some(Bytes::new()));
+    }
+
+    /// Reads the row of a key that is about to be deleted, which is possible without its content.
+    pub(super) fn get_to_delete(&self, key: &[u8]) -> Result<Before, StorageError> {
+        match self.get(key) {
+            Err(StorageError::Corrupt(_)) if is_corrupt_row(self.storage, key) => Ok(Before::Corrupt),
+            read => read.map(Before::Known),
+        }
     }
 
     pub(super) fn remove(&mut self, key: &[u8]) {
@@ -89,4 +111,14 @@ fn keep(room: &mut BytesMut, bytes: &[u8]) -> Bytes {
 pub(super) fn decode<T: DeserializeOwned>(row: &[u8]) -> Result<T, StorageError> {
     postcard::from_bytes(row)
         .map_err(|error| StorageError::Corrupt(alloc::format!("a row of the strong keys: {error}")))
+}
+
+/// True if a row exists and is corrupt. After a failed `get` alone that is unknown: its whole block may be unreadable.
+pub(super) fn is_corrupt_row<S: Storage>(storage: &S, key: &[u8]) -> bool {
+    let page = storage.scan(Space::Strong, key, Some(&[key, &[0]].concat()), PageLimit { rows: 1, bytes: 0 });
+    page.is_ok_and(|page| page.rows.first().is_some_and(|(_, row)| row.is_empty()))
+}
+
+pub(super) fn corrupt_row() -> StorageError {
+    StorageError::Corrupt("a row of the strong keys".into())
 }

@@ -8,7 +8,7 @@ use super::draft::decode;
 use super::map::{ChangesRow, Map, number, rows};
 use super::rows::{Table, read_past, within_table};
 use crate::storage::{PageLimit, Space, Storage, StorageError};
-use crate::transaction::{Changed, KeyPage, KeyRange, Revision, Stored, StrongKey};
+use crate::transaction::{Changed, KeyPage, KeyRange, Moment, Revision, Stored, StrongKey};
 
 /// Most keys that one step looks at for an older revision. Each takes up to four rows.
 const PAST_KEYS_MAX: u32 = 128;
@@ -35,7 +35,7 @@ impl Map {
         Ok(now.filter(|stored| stored.revision <= at))
     }
 
-    /// Reads keys in their order, as of a revision.
+    /// Reads keys in their order, as of a revision. A page ends before a corrupt key, and fails if it begins with one.
     pub(super) fn list<S: Storage>(
         &self,
         storage: &S,
@@ -47,16 +47,21 @@ impl Map {
         if at >= self.state.revision {
             let page = storage.scan(Space::Strong, &self.row_of_now(&range.from), Some(&to), limit)?;
             let read = |(key, row): &(Bytes, Bytes)| Ok((key_of(key)?, decode(row)?));
-            let keys = page.rows.iter().map(read).collect::<Result<Vec<_>, StorageError>>()?;
-            let next = keys.last().filter(|_| page.more).map(|(key, _)| after(key));
+            let intact = page.rows.iter().position(|(_, row)| row.is_empty()).map_or(page.rows.len(), |at| at.max(1));
+            let keys = page.rows[..intact].iter().map(read).collect::<Result<Vec<_>, StorageError>>()?;
+            let next = keys.last().filter(|_| page.more || intact < page.rows.len()).map(|(key, _)| after(key));
             return Ok(KeyPage { keys, next });
         }
         let limit_bytes = usize::try_from(limit.bytes).unwrap_or(usize::MAX);
         let (mut page, mut from, mut bytes) = (KeyPage::default(), range.from.clone(), 0);
         for _ in 0..limit.rows.min(PAST_KEYS_MAX) {
             let Some(key) = self.next_key(storage, &from, range)? else { return Ok(page) };
+            let found = match self.get(storage, &key, at) {
+                Err(StorageError::Corrupt(_)) if from != range.from => break,
+                found => found?,
+            };
             from = after(&key);
-            if let Some(stored) = self.get(storage, &key, at)? {
+            if let Some(stored) = found {
                 bytes += key.as_bytes().len() + stored.value.bytes.len();
                 page.keys.push((key, stored));
             }
@@ -66,6 +71,16 @@ impl Map {
         }
         page.next = Some(from);
         Ok(page)
+    }
+
+    /// The first key that [`Self::list`] reads of a range.
+    pub(super) fn first_key<S: Storage>(&self, storage: &S, range: &KeyRange, at: Moment) -> Option<StrongKey> {
+        if matches!(at, Moment::At(revision) if revision < self.state.revision) {
+            return self.next_key(storage, &range.from, range).ok()?;
+        }
+        let (from, end) = (self.row_of_now(&range.from), self.generation.end(Table::Now));
+        let (row, content) = storage.scan(Space::Strong, &from, Some(&end), rows(1)).ok()?.rows.pop()?;
+        key_of(&row).ok().filter(|_| content.is_empty())
     }
 
     fn row_of_now(&self, key: &[u8]) -> Vec<u8> {
@@ -126,10 +141,11 @@ impl Map {
         let (mut low, mut high) = (self.state.floor.0, self.state.revision.0);
         while low < high {
             let middle = low + (high - low).div_ceil(2);
-            let row = storage.get(Space::Strong, &self.generation.changes(Revision(middle)))?;
-            let is_before = match row {
-                Some(row) => decode::<ChangesRow>(&row)?.clock_ms < clock_ms,
-                None => true,
+            let is_before = match storage.get(Space::Strong, &self.generation.changes(Revision(middle))) {
+                Ok(Some(row)) if !row.is_empty() => decode::<ChangesRow>(&row)?.clock_ms < clock_ms,
+                // A watch cannot pass a corrupt revision, so the history may as well begin after it.
+                Ok(_) | Err(StorageError::Corrupt(_)) => true,
+                Err(error) => return Err(error),
             };
             if is_before { low = middle } else { high = middle - 1 }
         }

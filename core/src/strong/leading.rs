@@ -3,11 +3,13 @@
 use core::time::Duration;
 
 use super::map::{Action, Command, NAMES_MS, rows};
+use super::repair::{Health, OWN_REPLICA};
 use super::rows::Table;
 use super::seat::{Seat, clean};
 use super::snapshot::{Receiving, Sending};
 use super::{Generation, Leader, Strong};
 use crate::id::{GroupId, NodeId, SeatId};
+use crate::level::Level;
 use crate::limits;
 use crate::message::{SnapshotPage, StrongMessage};
 use crate::node::FromShard;
@@ -113,7 +115,8 @@ impl<S: Storage> Strong<S> {
     pub(super) fn look_after(&mut self) -> Result<(), StorageError> {
         let now = self.effects.now;
         let has_waited = self.requests.ask_again(now);
-        if self.is_unclean {
+        self.repair()?;
+        if self.is_unclean && self.unreadable.is_none() {
             let seat = self.seat.as_ref();
             let own = seat.map(|seat| seat.raft.seat());
             let copies: alloc::vec::Vec<Generation> = match seat {
@@ -122,7 +125,11 @@ impl<S: Storage> Strong<S> {
                 }
                 None => alloc::vec::Vec::new(),
             };
-            self.is_unclean = clean(&mut self.storage, own, &copies, limits::STRONG_DROPPED_MAX)?;
+            self.is_unclean = match clean(&mut self.storage, own, &copies, limits::STRONG_DROPPED_MAX) {
+                // Nobody reads these rows. The next start tries again.
+                Err(StorageError::Corrupt(_)) => false,
+                cleaned => cleaned?,
+            };
         }
         if self.start.config.has_bug(PlantedBug::CompactAlone)
             && let Some(Seat { map, .. }) = &mut self.seat
@@ -135,11 +142,14 @@ impl<S: Storage> Strong<S> {
             self.send_snapshots()?;
         }
         if self.leads() {
-            self.let_time_pass()?;
+            self.let_time_pass().or_else(|error| self.note_corruption(error, None))?;
             self.give_seats();
             if self.seating.is_due(now, NAME_INTERVAL) {
                 self.tell_owners();
             }
+        } else if self.is_elected() && self.is_corrupt() {
+            // It may never apply its first entry. An intact learner can still take its place.
+            self.give_seats();
         } else if self.closed().is_some() {
             // There is no leader who serves clients.
         } else if has_waited || self.leader.node.is_none() && !self.requests.waiting.is_empty() {
@@ -203,19 +213,33 @@ impl<S: Storage> Strong<S> {
 
     /// Begins a snapshot that is needed, or sends a page again that has no answer.
     fn send_snapshots(&mut self) -> Result<(), StorageError> {
-        let (now, group) = (self.effects.now, self.row.group);
+        let now = self.effects.now;
         let Some(seat) = &mut self.seat else { return Ok(()) };
-        let waiting: alloc::vec::Vec<SeatId> = seat.raft.waiting_for_snapshot().collect();
+        let waiting = seat.raft.waiting_for_snapshot().chain(seat.health.corrupt_peers());
+        let can_send = |id: &SeatId| !seat.health.is_corrupt() || seat.may_send_corrupt_rows(*id, &self.seating);
+        let waiting: alloc::vec::Vec<SeatId> = waiting.filter(can_send).collect();
         seat.sending.retain(|id, _| waiting.contains(id));
         let is_due =
             |id: &SeatId| seat.sending.get(id).is_none_or(|sending| now.since(sending.sent_at) >= PAGE_AGAIN_AFTER);
         // One at a time, since each reads many rows.
         let Some(id) = waiting.into_iter().find(is_due) else { return Ok(()) };
-        let number = self.rng.u64();
-        let sending = seat.sending.entry(id).or_insert_with(|| Sending::new(number, now));
-        sending.sent_at = now;
-        let page = sending.page(&self.storage, seat.map.generation, (group, id))?;
-        self.send_to_seat(id, StrongMessage::Snapshot(page));
+        let number = self.rng.u64().max(OWN_REPLICA + 1);
+        seat.sending.entry(id).or_insert_with(|| Sending::new(number, now));
+        self.send_page(id)
+    }
+
+    /// Sends the current page of a snapshot. A corrupt row stops the snapshot: its receiver may have the row intact.
+    fn send_page(&mut self, id: SeatId) -> Result<(), StorageError> {
+        let knows_corrupt_rows = self.level() >= Level::RECOVERY;
+        let Some(seat) = &mut self.seat else { return Ok(()) };
+        let may_be_corrupt = knows_corrupt_rows && seat.may_send_corrupt_rows(id, &self.seating);
+        let Some(sending) = seat.sending.get_mut(&id) else { return Ok(()) };
+        sending.sent_at = self.effects.now;
+        let is_corrupt = |row: &_, content: &_| !may_be_corrupt && seat.map.is_corrupt(row, content);
+        match sending.page(&self.storage, seat.map.generation, (seat.group, id), is_corrupt) {
+            Ok(page) => self.send_to_seat(id, StrongMessage::Snapshot(page)),
+            Err(error) => self.note_corruption(error, None)?,
+        }
         Ok(())
     }
 
@@ -264,13 +288,16 @@ impl<S: Storage> Strong<S> {
         if seat.map.generation != copy {
             let map = super::map::Map::read(&self.storage, copy, seat.map.state.seats.clone(), bugs)?;
             let last = map.state.applied;
-            if last.index > seat.map.state.applied.index {
+            // A corrupt replica goes back to an older snapshot if it can apply the entries since then again.
+            let repairs = seat.health.is_corrupt() && seat.raft.log().term(last.index) == Some(last.term);
+            if last.index > seat.map.state.applied.index || repairs {
                 let seq = seat.adopt(&mut self.storage, copy, last)?;
                 seat.saves.clear();
                 seat.raft.restore(last, map.state.seats.clone());
                 seat.saves.push_back((seq, seat.raft.state()));
+                seat.was_named &= last.index >= seat.map.state.applied.index;
                 seat.was_named |= map.state.seats.node(seat.raft.seat()).is_some();
-                seat.map = map;
+                (seat.map, seat.health) = (map, Health::default());
                 self.requests.skipped(last.index);
                 self.note_save(seq);
             }
@@ -292,22 +319,15 @@ impl<S: Storage> Strong<S> {
         id: SeatId,
         (snapshot, number): (u64, u32),
         complete: Option<Index>,
-    ) {
-        let now = self.effects.now;
-        let Some(seat) = self.seat.as_mut().filter(|seat| seat.group == group) else { return };
-        let Some(sending) = seat.sending.get_mut(&id) else { return };
-        if !sending.stored(snapshot, number) {
-            return;
+    ) -> Result<(), StorageError> {
+        let Some(seat) = self.seat.as_mut().filter(|seat| seat.group == group) else { return Ok(()) };
+        if !seat.sending.get_mut(&id).is_some_and(|sending| sending.stored(snapshot, number)) {
+            return Ok(());
         }
-        if let Some(index) = complete {
-            seat.sending.remove(&id);
-            seat.raft.on_snapshot_installed(id, index);
-            return;
-        }
-        sending.sent_at = now;
-        match sending.page(&self.storage, seat.map.generation, (group, id)) {
-            Ok(page) => self.send_to_seat(id, StrongMessage::Snapshot(page)),
-            Err(error) => self.effects.push(super::Output::Failed(error)),
-        }
+        let Some(index) = complete else { return self.send_page(id) };
+        seat.sending.remove(&id);
+        seat.health.note_repaired(id);
+        seat.raft.on_snapshot_installed(id, index);
+        Ok(())
     }
 }

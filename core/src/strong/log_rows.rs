@@ -47,30 +47,96 @@ fn decode_row(row: &[u8]) -> Result<Vec<Entry>, StorageError> {
     }
 }
 
+/// A log while its rows are read, in their order.
+#[derive(Default)]
+struct Reading {
+    applied: Point,
+    start: Point,
+    entries: Vec<Entry>,
+    firsts: VecDeque<Index>,
+    /// The first entry of the corrupt rows since the last intact one.
+    corrupt: Option<Index>,
+}
+
+impl Reading {
+    fn add(&mut self, first: Index, row: &[u8]) -> Result<(), StorageError> {
+        let Ok(found) = decode_row(row) else {
+            self.corrupt.get_or_insert(first);
+            self.firsts.push_back(first);
+            return Ok(());
+        };
+        let mut found = found.into_iter();
+        let follows_corrupt = self.corrupt.take().is_some();
+        if follows_corrupt && first > self.applied.index.next() {
+            return Err(corrupt_log());
+        }
+        if follows_corrupt && first > self.applied.index {
+            self.begin_after(self.applied);
+        } else if first != self.next() {
+            self.begin_after(Point { term: found.next().map_or(Term(0), |entry| entry.term), index: first });
+            // Corrupt rows stay listed, so that compaction removes them.
+            self.firsts.retain(|_| follows_corrupt);
+        }
+        self.entries.extend(found);
+        self.firsts.push_back(first);
+        Ok(())
+    }
+
+    /// The number of entries in a corrupt last row is unknown. Only a single member can do without them: it has promised
+    /// them to no leader, and it acknowledges a write only after applying it.
+    fn end(mut self, seats: &Seats) -> Result<Self, StorageError> {
+        if self.corrupt.is_none() {
+            return Ok(self);
+        }
+        if !seats.is_single() {
+            return Err(corrupt_log());
+        }
+        if self.next() <= self.applied.index {
+            self.begin_after(self.applied);
+        }
+        let next = self.next();
+        self.firsts.retain(|first| *first < next);
+        Ok(self)
+    }
+
+    fn next(&self) -> Index {
+        Index(self.start.index.0 + u64::try_from(self.entries.len()).expect("a length fits 64 bits") + 1)
+    }
+
+    fn begin_after(&mut self, start: Point) {
+        self.start = start;
+        self.entries.clear();
+    }
+}
+
+fn corrupt_log() -> StorageError {
+    StorageError::Corrupt("entries of the Raft log".into())
+}
+
 impl LogRows {
     /// Reads the log of a seat. Its first entry is the last one that was dropped, unless that is the first of all. A crash may
     /// bring back earlier rows that were dropped; a gap parts them from the log.
-    pub(super) fn read<S: Storage>(storage: &S, seat: SeatId, seats: Seats) -> Result<(Self, Log), StorageError> {
+    ///
+    /// # Errors
+    /// [`StorageError::Corrupt`] if a corrupt row may have entries after the `applied` one. Earlier ones are not needed.
+    pub(super) fn read<S: Storage>(
+        storage: &S,
+        seat: SeatId,
+        seats: Seats,
+        applied: Point,
+    ) -> Result<(Self, Log), StorageError> {
         let end = log_key(seat, Index(u64::MAX));
         let mut from = log_key(seat, Index(0));
-        let mut start = Point::default();
-        let (mut firsts, mut entries) = (VecDeque::new(), Vec::new());
+        let mut reading = Reading { applied, ..Reading::default() };
         loop {
             let page = storage.scan(Space::Meta, &from, Some(&end), rows(ROWS_AT_START))?;
             for (key, row) in &page.rows {
                 let first = Index(key.last_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes)));
-                let mut found = decode_row(row)?.into_iter();
-                let length = u64::try_from(entries.len()).expect("a length fits 64 bits");
-                if first.0 != start.index.0 + length + 1 {
-                    start = Point { term: found.next().map_or(Term(0), |entry| entry.term), index: first };
-                    entries.clear();
-                    firsts.clear();
-                }
-                entries.extend(found);
-                firsts.push_back(first);
+                reading.add(first, row)?;
                 from = log_key(seat, first.next());
             }
             if !page.more {
+                let Reading { start, entries, firsts, .. } = reading.end(&seats)?;
                 return Ok((Self { seat, firsts }, Log::new(start, seats, entries)));
             }
         }
@@ -106,7 +172,8 @@ impl LogRows {
     fn cut<S: Storage>(&mut self, storage: &S, batch: &mut Batch, from: Index) -> Result<(), StorageError> {
         let kept = self.firsts.partition_point(|first| *first < from);
         // The last row that stays may have some of these entries, too.
-        if let Some(first) = kept.checked_sub(1).map(|place| self.firsts[place]) {
+        let ends_before = self.firsts.get(kept) == Some(&from);
+        if let Some(first) = kept.checked_sub(1).filter(|_| !ends_before).map(|place| self.firsts[place]) {
             let key = log_key(self.seat, first);
             let row = storage.get(Space::Meta, &key)?.map_or_else(|| Ok(Vec::new()), |row| decode_row(&row))?;
             let left = usize::try_from(from.0 - first.0).unwrap_or(usize::MAX);
@@ -199,7 +266,7 @@ mod tests {
         #[test]
         fn a_store_gives_back_the_log_that_it_got(events in collection::vec(event(), 1..60)) {
             let mut storage = MemoryStore::default();
-            let (mut rows, _) = LogRows::read(&storage, SEAT, Seats::default()).expect("an empty store");
+            let (mut rows, _) = LogRows::read(&storage, SEAT, Seats::default(), Point::default()).expect("an empty store");
             let (mut start, mut entries) = (Point::default(), Vec::<Entry>::new());
             let mut term = Term(0);
             for event in events {
@@ -234,7 +301,7 @@ mod tests {
                         write(&mut storage, batch);
                     }
                     Event::Restart => {
-                        let (read, log) = LogRows::read(&storage, SEAT, Seats::default()).expect("it can be read");
+                        let (read, log) = LogRows::read(&storage, SEAT, Seats::default(), Point::default()).expect("it can be read");
                         prop_assert!(log.start().index <= start.index, "{:?} is missing", log.start());
                         prop_assert_eq!(log.last(), log_of(start, &entries).last());
                         prop_assert_eq!(log.term(start.index), Some(start.term));
@@ -243,6 +310,35 @@ mod tests {
                     }
                 }
             }
+        }
+    }
+
+    /// Three rows have the entries 1 and 2, 3 and 4, 5 and 6.
+    #[test]
+    fn a_corrupt_row_costs_the_log_only_if_it_may_have_entries_that_were_not_applied() {
+        let entry = Entry { term: Term(1), content: Payload::Empty };
+        let node = crate::id::NodeId::new("a").expect("a good name");
+        for (corrupt, applied, members, start_and_last) in [
+            (1, 6, 3, Some((3, 6))),
+            (3, 6, 3, Some((5, 6))),
+            (3, 4, 3, Some((4, 6))),
+            (3, 3, 3, None),
+            (3, 3, 1, None),
+            (5, 6, 3, None),
+            (5, 6, 1, Some((6, 6))),
+            (5, 3, 1, Some((0, 4))),
+        ] {
+            let mut storage = MemoryStore::default();
+            let mut batch = Batch::default();
+            for first in [1, 3, 5] {
+                let row = if first == corrupt { Vec::new() } else { encode_row(&[&entry, &entry]) };
+                batch.put(Space::Meta, log_key(SEAT, Index(first)), row);
+            }
+            write(&mut storage, batch);
+            let seats = Seats::first((0..members).map(|id| (SeatId(id), node.clone())));
+            let read = LogRows::read(&storage, SEAT, seats, Point { term: Term(1), index: Index(applied) });
+            let found = read.ok().map(|(_, log)| (log.start().index.0, log.last().index.0));
+            assert_eq!(found, start_and_last, "row {corrupt} is corrupt, {applied} applied, {members} members");
         }
     }
 
@@ -255,7 +351,8 @@ mod tests {
             batch.put(Space::Meta, log_key(SEAT, Index(index)), encode(&entry(index)));
         }
         write(&mut storage, batch);
-        let (mut rows, log) = LogRows::read(&storage, SEAT, Seats::default()).expect("it can be read");
+        let (mut rows, log) =
+            LogRows::read(&storage, SEAT, Seats::default(), Point::default()).expect("it can be read");
         let point = |index| Point { term: Term(index), index: Index(index) };
         assert_eq!((log.start(), log.last()), (point(4), point(300)));
         let entries: Vec<Entry> = (5..=200).chain([500]).map(entry).collect();
@@ -263,7 +360,7 @@ mod tests {
         let unsaved = Unsaved { from: Index(201), upto: Index(300) };
         rows.save(&storage, &mut batch, &log_of(point(4), &entries), unsaved).expect("it can be read");
         write(&mut storage, batch);
-        let (_, log) = LogRows::read(&storage, SEAT, Seats::default()).expect("it can be read");
+        let (_, log) = LogRows::read(&storage, SEAT, Seats::default(), Point::default()).expect("it can be read");
         assert_eq!(log.last(), Point { term: Term(500), index: Index(201) });
     }
 }

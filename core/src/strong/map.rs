@@ -6,8 +6,8 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::draft::{Change, Draft, decode};
-use super::rows::{Generation, Table, within_table};
+use super::draft::{Before, Change, Draft, decode};
+use super::rows::{Generation, Table, is_in, read_past, within_table};
 use super::tidying::KnownNames;
 use crate::level::Level;
 use crate::limits;
@@ -98,6 +98,8 @@ pub(super) enum Applied {
     Outcome(Result<Outcome, TransactionError>),
     /// A later transaction of the same name was carried out already. Its client waits for this one no more.
     Superseded,
+    /// The entry needs a corrupt row of the only replica, and has changed no key.
+    Corrupt,
 }
 
 /// The strong keys at one voter.
@@ -106,6 +108,8 @@ pub(super) struct Map {
     pub(super) generation: Generation,
     pub(super) state: State,
     pub(super) names: KnownNames,
+    /// True if no other replica applies the log. Only then may an entry fail because of a corrupt row.
+    pub(super) is_only_replica: bool,
     bugs: Planted,
 }
 
@@ -122,7 +126,32 @@ impl Map {
             Some(row) => decode(&row)?,
             None => State { seats: first, ..State::default() },
         };
-        Ok(Self { generation, state, names: KnownNames::default(), bugs })
+        Ok(Self { generation, state, names: KnownNames::default(), is_only_replica: false, bugs })
+    }
+
+    /// Goes back to the state that was written last, after [`Self::apply`] has failed.
+    pub(super) fn reload<S: Storage>(&mut self, storage: &S) -> Result<(), StorageError> {
+        *self = Self::read(storage, self.generation, self.state.seats.clone(), self.bugs)?;
+        Ok(())
+    }
+
+    /// True if a row that a scan has returned is corrupt, and may still be read.
+    pub(super) fn is_corrupt(&self, row: &Bytes, content: &[u8]) -> bool {
+        if !content.is_empty() || is_in(Table::Ends, row) {
+            return false;
+        }
+        if is_in(Table::Past, row) {
+            return read_past(row).is_some_and(|(_, until)| until > self.state.floor);
+        }
+        !is_in(Table::Changes, row) || Revision(number(&within_table(row))) > self.state.floor
+    }
+
+    /// Turns corruption into a result, if no other replica could reach another one.
+    pub(super) fn tolerate<T>(&self, result: Result<T, StorageError>, instead: T) -> Result<T, StorageError> {
+        match result {
+            Err(StorageError::Corrupt(_)) if self.is_only_replica => Ok(instead),
+            result => result,
+        }
     }
 
     /// Applies entries of the log, in their order, as many as one step may. Returns their results, and the rows that have
@@ -152,7 +181,8 @@ impl Map {
                 Payload::Command(command) => {
                     let command: Command = decode(command)?;
                     rows += command.rows();
-                    self.carry_out(&mut draft, &command)?
+                    let result = self.carry_out(&mut draft, &command);
+                    self.tolerate(result, Applied::Corrupt)?
                 }
             };
             self.state.applied = *point;
@@ -175,7 +205,8 @@ impl Map {
             if let Action::Pass { floor } = command.action {
                 self.state.floor = self.state.floor.max(floor.min(self.state.revision));
             }
-            self.tidy(draft)?;
+            let tidied = self.tidy(draft);
+            self.tolerate(tidied, ())?;
         }
         self.state.clock_ms = command.clock_ms;
         match &command.action {
@@ -194,8 +225,12 @@ impl Map {
         transaction: &Transaction,
     ) -> Result<Applied, StorageError> {
         let key = name.map(|name| self.generation.name(name.id.0));
-        if let (Some(name), Some(key)) = (name, &key)
-            && let Some(row) = draft.get::<NameRow>(key)?
+        let last = key.as_ref().map_or(Ok(None), |key| draft.get::<NameRow>(key));
+        if let (Err(StorageError::Corrupt(_)), Some(key), true) = (&last, &key, self.is_only_replica) {
+            // This transaction may be a retry, so it fails. Later ones of the same name must not.
+            draft.remove(key);
+        }
+        if let (Some(name), Some(row)) = (name, last?)
             && row.number >= name.number
             && !self.bugs.has(PlantedBug::RetryTwice)
         {
@@ -255,6 +290,15 @@ impl Map {
         let (generation, revision) = (self.generation, self.state.revision);
         let mut keys = Vec::new();
         for (key, Touched { before, after, has_changed }) in touched {
+            let before = match before {
+                Before::Known(before) => before,
+                // The row of its expiry time stays, because that time is unknown. `end_keys` removes it.
+                Before::Corrupt => {
+                    draft.remove(&generation.now(&key));
+                    draft.put_lost(&generation.past(&key, revision));
+                    None
+                }
+            };
             let deadline = |stored: &Option<Stored>| stored.as_ref().and_then(|stored| stored.deadline_ms);
             let (was_due, is_due) = (deadline(&before), deadline(&after));
             if was_due != is_due {
@@ -278,24 +322,49 @@ impl Map {
 
     /// Removes keys whose deadline has come, in one revision. More of them wait for the next command.
     fn end_keys<S: Storage>(&mut self, draft: &mut Draft<'_, S>) -> Result<(), StorageError> {
-        let (from, to) = (self.generation.row(Table::Ends, &[]), self.generation.ends_after(self.state.clock_ms));
-        let due = draft.storage.scan(Space::Strong, &from, Some(&to), rows(limits::STRONG_ENDED_MAX))?;
-        let mut touched = SortedMap::new();
-        for (row, _) in due.rows {
-            let key = within_table(&row).slice(8..);
-            let key = StrongKey::new(key).map_err(|error| StorageError::Corrupt(alloc::format!("{error}")))?;
-            let before = draft.get(&self.generation.now(&key))?;
-            touched.insert(key, Touched { before, after: None, has_changed: true });
+        let (mut from, to) = (self.generation.row(Table::Ends, &[]), self.generation.ends_after(self.state.clock_ms));
+        let (mut touched, mut left) = (SortedMap::new(), limits::STRONG_ENDED_MAX);
+        let mut due_rows = Vec::new();
+        while left > 0 {
+            let due = draft.storage.scan(Space::Strong, &from, Some(&to), rows(left))?;
+            for (row, _) in due.rows {
+                if let Some((key, before)) = self.expiring(draft, &row)?.filter(|(key, _)| !touched.contains_key(key)) {
+                    touched.insert(key, Touched { before, after: None, has_changed: true });
+                    left -= 1;
+                }
+                from = [&row[..], &[0]].concat();
+                due_rows.push(row);
+            }
+            if !due.more {
+                break;
+            }
         }
+        due_rows.iter().for_each(|row| draft.remove(row));
         let has_changed = !touched.is_empty();
         self.write(draft, touched, has_changed);
         Ok(())
+    }
+
+    /// The key that a row of the table `ends` lets expire; `None` if the row is left from a corrupt version of the key.
+    fn expiring<S: Storage>(
+        &self,
+        draft: &Draft<'_, S>,
+        row: &Bytes,
+    ) -> Result<Option<(StrongKey, Before)>, StorageError> {
+        let (deadline_ms, key) = (number(&within_table(row)), within_table(row).slice(8..));
+        let key = StrongKey::new(key).map_err(|error| StorageError::Corrupt(alloc::format!("{error}")))?;
+        let before = draft.get_to_delete(&self.generation.now(&key))?;
+        let is_due = match &before {
+            Before::Known(stored) => stored.as_ref().is_some_and(|stored| stored.deadline_ms == Some(deadline_ms)),
+            Before::Corrupt => true,
+        };
+        Ok(is_due.then_some((key, before)))
     }
 }
 
 /// A key within a transaction.
 struct Touched {
-    before: Option<Stored>,
+    before: Before,
     after: Option<Stored>,
     has_changed: bool,
 }
@@ -316,6 +385,14 @@ impl Work<'_> {
         let key = deed.key();
         let known = match self.touched.get(key) {
             Some(touched) => touched.after.clone(),
+            None if matches!(deed, Deed::Delete(_)) => match draft.get_to_delete(&self.map.generation.now(key))? {
+                Before::Known(known) => known,
+                before @ Before::Corrupt => {
+                    self.touched.insert(key.clone(), Touched { before, after: None, has_changed: true });
+                    self.has_changed = true;
+                    return Ok(Ok(Done::Deleted(true)));
+                }
+            },
             None => draft.get(&self.map.generation.now(key))?,
         };
         let end = |ttl_ms: &Option<u64>| ttl_ms.map(|ttl| self.map.state.clock_ms.saturating_add(ttl));
@@ -363,7 +440,7 @@ impl Work<'_> {
     fn touch(&mut self, key: &StrongKey, known: Option<Stored>, after: Option<Stored>, changes: bool) {
         self.has_changed |= changes;
         let touched = self.touched.entry(key.clone()).or_insert_with(|| Touched {
-            before: known,
+            before: Before::Known(known),
             after: None,
             has_changed: false,
         });

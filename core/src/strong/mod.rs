@@ -9,6 +9,7 @@
 //! seat                      the rows of this store's seat: vote, log, copy in use
 //! map  draft  history       the keys, their changes, and reads of the past
 //! seating  snapshot         the leader gives nodes seats, and copies of all keys
+//! repair                    finds corrupt rows, and replaces them from an intact replica
 //! closed  again             why clients wait for the founding; an operator founds the group again from what is left
 //! ```
 
@@ -24,6 +25,7 @@ mod map;
 pub(crate) mod model;
 mod names;
 mod reads;
+mod repair;
 mod replies;
 mod requests;
 mod rows;
@@ -40,6 +42,7 @@ mod witness;
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -47,6 +50,7 @@ use core::time::Duration;
 use self::again::Founding;
 use self::closed::Closed;
 pub use self::interface::{Input, Output, Start};
+use self::map::Applied;
 use self::names::Names;
 use self::reads::Reads;
 use self::requests::{Caller, Requests};
@@ -61,7 +65,7 @@ use crate::effects::{Effects, Outputs};
 use crate::event::EventKind;
 use crate::id::{ActorId, GroupId, NodeId, SeatId};
 use crate::layout::Layout;
-use crate::limits;
+use crate::level::Level;
 use crate::message::{Envelope, Message, StrongMessage};
 use crate::node::{FromShard, NodeEvent, Picture, StartError, ToShard};
 use crate::planted::PlantedBug;
@@ -97,6 +101,8 @@ pub struct Strong<S> {
     picture: Option<Arc<Picture>>,
     row: SeatRow,
     seat: Option<Seat>,
+    /// The reason why the rows of the seat cannot be read. The node acts as if it had no seat, and keeps the rows.
+    unreadable: Option<String>,
     leader: Leader,
     requests: Requests,
     reads: Reads,
@@ -126,7 +132,10 @@ impl<S: Storage> Strong<S> {
     pub fn start(now: Time, start: Start, storage: S, mut rng: Rng) -> Result<Self, StartError> {
         let row = seat::read_row(&storage)?;
         let bugs = start.config.planted_bug();
-        let seat = row.seat.map(|id| Seat::read(now, &storage, &row, id, rng.fork(), bugs)).transpose()?;
+        let (seat, unreadable) = match row.seat.map(|id| Seat::read(now, &storage, &row, id, rng.fork(), bugs)) {
+            Some(Err(error @ StorageError::Corrupt(_))) => (None, Some(repair::unreadable(&error))),
+            read => (read.transpose()?, None),
+        };
         let names = Names::new(rng.u128());
         let reads = Reads::new(rng.u64() >> 1);
         Ok(Self {
@@ -140,6 +149,7 @@ impl<S: Storage> Strong<S> {
             picture: None,
             row,
             seat,
+            unreadable,
             leader: Leader::default(),
             reads,
             seating: Seating::default(),
@@ -164,7 +174,14 @@ impl<S: Storage> Strong<S> {
         self.effects.begin(now);
         #[cfg(feature = "sim")]
         self.applied.clear();
-        if let Err(error) = self.take(input).and_then(|()| self.settle()) {
+        let mut result = self.take(input).and_then(|()| self.settle());
+        if let Err(error @ StorageError::Corrupt(_)) = &result
+            && self.seat.as_ref().is_some_and(|seat| !seat.raft.is_torn())
+        {
+            self.abandon_seat(error);
+            result = self.settle();
+        }
+        if let Err(error) = result {
             self.effects.push(Output::Failed(error));
         }
         self.effects.outputs()
@@ -252,7 +269,7 @@ impl<S: Storage> Strong<S> {
         let bugs = self.start.config.planted_bug();
         let (now, rng) = (self.effects.now, self.rng.fork());
         self.seat = Some(Seat::read(now, &self.storage, &row, id, rng, bugs)?);
-        self.row = row;
+        (self.row, self.unreadable) = (row, None);
         self.is_unclean = true;
         self.tell(FromShard::Seated { is_seated: true });
         Ok(())
@@ -261,10 +278,11 @@ impl<S: Storage> Strong<S> {
     /// Gives up the seat: the group does not count on it any more, or it must not, because this store has forgotten something.
     fn lose_seat(&mut self) -> Result<(), StorageError> {
         self.reads.give_up(self.effects.now, false, true);
-        let Some(seat) = self.seat.take() else { return Ok(()) };
+        let unreadable = self.unreadable.take().map(|_| Generation::default());
+        let Some(copy) = self.seat.take().map(|seat| seat.map.generation).or(unreadable) else { return Ok(()) };
         self.requests.skipped(Index(u64::MAX - 1));
         self.row.seat = None;
-        let seq = seat::save_row(&mut self.storage, &self.row, seat.map.generation)?;
+        let seq = seat::save_row(&mut self.storage, &self.row, copy)?;
         self.note_save(seq);
         self.is_unclean = true;
         self.tell(FromShard::Seated { is_seated: false });
@@ -294,7 +312,10 @@ impl<S: Storage> Strong<S> {
             StrongMessage::Seated { group, seat } => _ = self.dismisses(from, group, seat),
             StrongMessage::Snapshot(page) => return self.on_snapshot(from, page),
             StrongMessage::SnapshotStored { group, seat, snapshot, number, complete } => {
-                self.on_snapshot_stored(group, seat, (snapshot, number), complete);
+                return self.on_snapshot_stored(group, seat, (snapshot, number), complete);
+            }
+            StrongMessage::SnapshotLost { group, seat, snapshot: repair::OWN_REPLICA } => {
+                self.on_corrupt_peer(group, seat);
             }
             StrongMessage::SnapshotLost { group, seat, snapshot } => self.on_snapshot_lost(group, seat, snapshot),
             StrongMessage::WhoLeads => self.tell_leader(from.clone()),
@@ -355,7 +376,9 @@ impl<S: Storage> Strong<S> {
         self.seating.found(from);
         if let Some(seat) = &mut self.seat {
             seat.sender = Some((from, node.clone()));
-            seat.raft.set_room(has_room);
+            // A replica that cannot apply its log cannot compact it either.
+            let is_clogged = seat.health.stalled_until.is_some() && seat.raft.log().bytes() > LOG_BYTES_MAX;
+            seat.raft.set_room(has_room && !is_clogged);
             seat.raft.handle(now, from, message);
         }
         Ok(())
@@ -430,7 +453,7 @@ impl<S: Storage> Strong<S> {
         if self.picture.is_none() {
             return now + UPKEEP_INTERVAL;
         }
-        let is_behind = self.seat.iter().any(|seat| {
+        let is_behind = self.seat.iter().filter(|seat| seat.health.stalled_until.is_none()).any(|seat| {
             let next = seat.map.state.applied.index.next();
             next <= seat.raft.commit_index() && seat.raft.log().get(next).is_some()
         });
@@ -469,8 +492,11 @@ impl<S: Storage> Strong<S> {
 
     /// Applies committed entries, and answers their requests.
     fn apply(&mut self) -> Result<(), StorageError> {
-        let Some(seat) = &mut self.seat else { return Ok(()) };
-        let Seat { raft, map, .. } = seat;
+        let now = self.effects.now;
+        let may_try = |seat: &&mut Seat| seat.health.stalled_until.is_none_or(|until| until <= now);
+        let Some(seat) = self.seat.as_mut().filter(may_try) else { return Ok(()) };
+        let Seat { raft, map, health, .. } = seat;
+        health.stalled_until = None;
         let (from, upto) = (map.state.applied.index.next(), raft.commit_index());
         let committed = raft.log().from(from).take_while(|(index, _)| *index <= upto).take(APPLY_MAX);
         let entries: Vec<_> =
@@ -479,15 +505,18 @@ impl<S: Storage> Strong<S> {
             return Ok(());
         }
         let is_followed = !seat.sending.is_empty() && !self.start.config.has_bug(PlantedBug::SnapshotWithoutNews);
-        let (results, changes) = map.apply(&mut self.storage, &entries, is_followed)?;
+        map.is_only_replica = raft.is_leader() && raft.log().seats().is_single();
+        let (results, changes) = match map.apply(&mut self.storage, &entries, is_followed) {
+            Ok(applied) => applied,
+            Err(error) => return self.stall(error),
+        };
         seat.sending.values_mut().for_each(|sending| sending.note(&changes));
         #[cfg(feature = "sim")]
         let last = map.state.applied;
         let (clock_ms, is_named) = (map.state.clock_ms, map.state.seats.node(raft.seat()).is_some());
         let is_dismissed = core::mem::replace(&mut seat.was_named, is_named) && !is_named;
-        let everywhere = Index(seat.raft.everywhere().0.saturating_sub(limits::STRONG_SHOWN_MAX));
-        let is_long = seat.raft.log().bytes() > LOG_BYTES_MAX;
-        let upto = if is_long { seat.map.state.applied.index } else { everywhere };
+        // A replica that joins later must not apply an entry that has failed here.
+        let upto = if results.contains(&Applied::Corrupt) { Index(u64::MAX) } else { seat.compaction_point() };
         seat.shorten_log(&mut self.storage, upto)?;
         for ((point, _), result) in entries.iter().zip(results) {
             if let Some(number) = self.requests.applied(*point) {
@@ -496,7 +525,7 @@ impl<S: Storage> Strong<S> {
         }
         #[cfg(feature = "sim")]
         self.applied.extend(entries.into_iter().take_while(|(point, _)| *point <= last));
-        self.watch();
+        self.watch()?;
         if is_dismissed && !self.leads() {
             return self.lose_seat();
         }
@@ -514,14 +543,22 @@ impl<S: Storage> Strong<S> {
         };
         let needs_group = !matches!(request.query, StrongQuery::FoundAgain { .. });
         let closed = || self.closed().filter(|closed| needs_group && !closed.opens_soon);
+        let is_alone = || self.picture.as_ref().is_some_and(|picture| picture.rings.layout().len() == 1);
+        let is_lost = needs_group && self.unreadable.is_some() && is_alone();
         let refusal = refusal.or_else(|| closed().map(Closed::error));
+        let refusal = refusal.or_else(|| is_lost.then_some(StrongError::Corrupt { key: None }));
         match refusal {
             Some(error) => self.reply(caller, Box::new(Err(error))),
             None => self.requests.add(self.effects.now, caller, request),
         }
     }
 
-    fn reply(&mut self, caller: Caller, reply: Box<StrongReply>) {
+    fn reply(&mut self, caller: Caller, mut reply: Box<StrongReply>) {
+        if let (Caller::Node(..), Err(StrongError::Corrupt { .. })) = (&caller, &*reply)
+            && self.level() < Level::RECOVERY
+        {
+            *reply = Err(StrongError::NoMajority { write: false });
+        }
         match caller {
             Caller::Client(token) => self.effects.push(Output::Reply { token, reply }),
             Caller::Node(node, request) => self.send(node, StrongMessage::Answer { request, reply }),

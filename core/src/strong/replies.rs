@@ -3,10 +3,11 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
+use super::Strong;
 use super::map::{Action, Applied, Command, Map};
+use super::repair::hide_added_deletes;
 use super::requests::{Caller, Number, Open, State};
 use super::seat::Seat;
-use super::{Output, Strong};
 use crate::id::RequestId;
 use crate::limits;
 use crate::message::StrongMessage;
@@ -40,8 +41,8 @@ impl<S: Storage> Strong<S> {
                 Caller::Node(..) | Caller::Client(_) => None,
             };
             if self.leads() && matches!(query, StrongQuery::Transact { .. }) {
-                self.propose(number);
-            } else if self.seat.is_some() && !matches!(query, StrongQuery::Transact { .. }) {
+                self.propose(number)?;
+            } else if self.serves_reads() && !matches!(query, StrongQuery::Transact { .. }) {
                 self.begin_read(number)?;
             } else if let Some(asker) = asker {
                 self.requests.end(number);
@@ -70,6 +71,11 @@ impl<S: Storage> Strong<S> {
         Ok(())
     }
 
+    /// True if this node reads its own replica. A corrupt follower forwards reads to the leader.
+    fn serves_reads(&self) -> bool {
+        self.seat.is_some() && (!self.is_corrupt() || self.is_elected())
+    }
+
     /// True if reads wait for a question that can be asked now.
     pub(super) fn can_ask_for_reads(&self) -> bool {
         let Some(seat) = &self.seat else { return false };
@@ -78,24 +84,31 @@ impl<S: Storage> Strong<S> {
         can_ask && self.reads.wants_to_ask()
     }
 
-    fn propose(&mut self, number: Number) {
+    fn propose(&mut self, number: Number) -> Result<(), StorageError> {
         let (now, clock_ms, level) = (self.effects.now, self.clock_ms(), self.level());
-        let Some(seat) = &mut self.seat else { return };
+        let Some(seat) = &mut self.seat else { return Ok(()) };
         seat.raft.set_room(self.storage.has_room());
         if !seat.raft.has_room() {
-            return self.finish(number, Err(StrongError::Full));
+            self.finish(number, Err(StrongError::Full));
+            return Ok(());
         }
         let Some(Open { query: StrongQuery::Transact { name, transaction }, .. }) = self.requests.open.get(&number)
         else {
-            return;
+            return Ok(());
         };
-        let action = Action::Transact { name: *name, transaction: transaction.clone() };
-        let command = crate::wire::encode(&Command { level, clock_ms, action });
-        match seat.raft.propose(now, Payload::Command(command.into())) {
-            Some(entry) => self.requests.propose(number, entry),
-            // Leadership is being handed over.
-            None => self.requests.waiting.push(number),
+        let (name, mut transaction, is_stalled) = (*name, transaction.clone(), seat.health.stalled_until.is_some());
+        if is_stalled {
+            self.requests.waiting.push(number);
+        } else if self.admit(number, &mut transaction)? {
+            let command = Command { level, clock_ms, action: Action::Transact { name, transaction } };
+            let command = Payload::Command(crate::wire::encode(&command).into());
+            match self.seat.as_mut().and_then(|seat| seat.raft.propose(now, command)) {
+                Some(entry) => self.requests.propose(number, entry),
+                // Leadership is being handed over.
+                None => self.requests.waiting.push(number),
+            }
         }
+        Ok(())
     }
 
     fn begin_read(&mut self, number: Number) -> Result<(), StorageError> {
@@ -134,6 +147,16 @@ impl<S: Storage> Strong<S> {
     }
 
     fn answer_read(&mut self, number: Number) -> Result<(), StorageError> {
+        let Err(error) = self.read(number) else { return Ok(()) };
+        let key = match (self.requests.open.get(&number).map(|open| &open.query), &self.seat) {
+            (Some(StrongQuery::Get { key, .. }), _) => Some(key.clone()),
+            (Some(StrongQuery::List { range, at, .. }), Some(seat)) => seat.map.first_key(&self.storage, range, *at),
+            _ => None,
+        };
+        self.fail_over(number, error, key)
+    }
+
+    fn read(&mut self, number: Number) -> Result<(), StorageError> {
         let Some(Seat { map, .. }) = &self.seat else { return Ok(()) };
         let Some(open) = self.requests.open.get(&number) else { return Ok(()) };
         let last = map.state.revision;
@@ -177,14 +200,15 @@ impl<S: Storage> Strong<S> {
     }
 
     /// Answers clients that wait for changes, if there are any for them.
-    pub(super) fn watch(&mut self) {
+    pub(super) fn watch(&mut self) -> Result<(), StorageError> {
         let waiting = self.requests.open.iter().filter(|(_, open)| matches!(open.state, State::Watching { .. }));
         let waiting: Vec<Number> = waiting.map(|(number, _)| *number).collect();
         for number in waiting {
             if let Err(error) = self.look_for_changes(number) {
-                self.effects.push(Output::Failed(error));
+                self.fail_over(number, error, None)?;
             }
         }
+        Ok(())
     }
 
     fn look_for_changes(&mut self, number: Number) -> Result<(), StorageError> {
@@ -235,7 +259,13 @@ impl<S: Storage> Strong<S> {
             Applied::Nothing => return,
             Applied::Superseded => Err(StrongError::Superseded),
             Applied::Outcome(Err(error)) => Err(StrongError::Transaction(error)),
-            Applied::Outcome(Ok(outcome)) => {
+            Applied::Corrupt => Err(StrongError::Corrupt { key: None }),
+            Applied::Outcome(Ok(mut outcome)) => {
+                if let Some(Open { query: StrongQuery::Transact { transaction, .. }, .. }) =
+                    self.requests.open.get(&number)
+                {
+                    hide_added_deletes(&mut outcome, transaction);
+                }
                 Ok(StrongAnswer { revision: outcome.revision, clock_ms, found: Found::Outcome(outcome) })
             }
         };

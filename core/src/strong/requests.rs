@@ -165,6 +165,26 @@ impl Requests {
         }
     }
 
+    /// Lets a request wait for the next dispatch. A watch resumes at the revision that it has reached.
+    pub(super) fn postpone(&mut self, number: Number) {
+        let Some(open) = self.open.get_mut(&number) else { return };
+        if let (State::Watching { since: seen }, StrongQuery::Watch { since, .. }) = (&open.state, &mut open.query) {
+            *since = Some(*seen);
+        }
+        open.state = State::New;
+        if !self.waiting.contains(&number) && !self.new.contains(&number) {
+            self.waiting.push(number);
+        }
+    }
+
+    /// Postpones all requests that wait for this node's replica.
+    pub(super) fn postpone_local(&mut self) {
+        self.skipped(Index(u64::MAX - 1));
+        let local = self.open.iter().filter(|(_, open)| matches!(open.state, State::Reading | State::Watching { .. }));
+        let local: Vec<Number> = local.map(|(number, _)| *number).collect();
+        local.into_iter().for_each(|number| self.postpone(number));
+    }
+
     /// Another node leads, or is asked: questions that were sent begin anew. Returns false if there are none.
     pub(super) fn ask_anew(&mut self, is_due: impl Fn(Time) -> bool) -> bool {
         let asked = self.open.iter().filter(|(_, open)| matches!(open.state, State::Asked { at } if is_due(at)));

@@ -122,6 +122,16 @@ pub(super) fn within_table(row: &Bytes) -> Bytes {
     row.slice(PREFIX_BYTES..)
 }
 
+/// True if a row belongs to a table.
+pub(super) fn is_in(table: Table, row: &[u8]) -> bool {
+    row.get(PREFIX_BYTES - 1) == Some(&table.number())
+}
+
+/// The key of a row of the table `now`.
+pub(super) fn key_of_now(row: &Bytes) -> Option<StrongKey> {
+    is_in(Table::Now, row).then(|| StrongKey::new(within_table(row)).ok()).flatten()
+}
+
 /// A key with an end mark, in the same order. Without the mark, the rows of `a` and `ab` would mix.
 fn escaped(key: &[u8]) -> Vec<u8> {
     let mut escaped = Vec::with_capacity(key.len() + 2);

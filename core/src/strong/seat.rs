@@ -5,12 +5,15 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+use super::LOG_BYTES_MAX;
 use super::draft::decode;
 use super::log_rows::{LOG, LOG_END, LogRows, log_key};
 use super::map::{Map, rows};
+use super::repair::Health;
 use super::rows::Generation;
 use super::snapshot::{Receiving, Sending};
 use crate::id::{GroupId, NodeId, SeatId};
+use crate::limits;
 use crate::planted::Planted;
 use crate::raft::{Index, Point, Raft, Saved, Seats, Start, Term};
 use crate::rng::Rng;
@@ -53,6 +56,7 @@ pub(super) struct Seat {
     pub(super) receiving: Option<Receiving>,
     /// The sender of the last message. A learner has no log yet that names its leader.
     pub(super) sender: Option<(SeatId, NodeId)>,
+    pub(super) health: Health,
 }
 
 fn vote_key(seat: SeatId) -> Vec<u8> {
@@ -109,7 +113,7 @@ impl Seat {
         let map = Map::read(storage, read_copy(storage)?, row.first.clone(), bugs)?;
         let vote = storage.get(Space::Meta, &vote_key(seat))?;
         let (current_term, voted_for) = vote.map_or_else(|| Ok(Default::default()), |row| decode(&row))?;
-        let (log_rows, log) = LogRows::read(storage, seat, map.state.seats.clone())?;
+        let (log_rows, log) = LogRows::read(storage, seat, map.state.seats.clone(), map.state.applied)?;
         let start = Start { seat, current_term, voted_for, log, applied: map.state.applied.index };
         let was_named = map.state.applied.index > Index(0) && map.state.seats.node(seat).is_some();
         Ok(Self {
@@ -123,6 +127,7 @@ impl Seat {
             sending: SortedMap::new(),
             receiving: None,
             sender: None,
+            health: Health::default(),
         })
     }
 
@@ -142,6 +147,18 @@ impl Seat {
         let seq = storage.apply(batch)?;
         self.saves.push_back((seq, self.raft.state()));
         Ok(Some(seq))
+    }
+
+    /// The entry up to which the log may be compacted.
+    pub(super) fn compaction_point(&self) -> Index {
+        if self.raft.log().bytes() > LOG_BYTES_MAX {
+            self.map.state.applied.index
+        } else if self.health.is_corrupt() && !self.raft.is_leader() {
+            // The snapshot that repairs this replica may be older than it.
+            Index(0)
+        } else {
+            Index(self.raft.everywhere().0.saturating_sub(limits::STRONG_SHOWN_MAX))
+        }
     }
 
     /// Drops entries that every seat has, or that take too much room.

@@ -48,6 +48,11 @@ impl Seating {
         self.untaken_since.remove(&seat);
     }
 
+    /// True if the store of a seat has forgotten it.
+    pub(super) fn is_lost(&self, seat: SeatId) -> bool {
+        self.lost.contains(&seat)
+    }
+
     /// Notes that the store of a new seat does not have it. True if the seat has been offered for long enough.
     fn note_untaken(&mut self, now: Time, seat: SeatId) -> bool {
         now.since(*self.untaken_since.entry(seat).or_insert(now)) >= OFFERED_FOR
@@ -189,6 +194,9 @@ impl<S: Storage> Strong<S> {
         if voters.len().is_multiple_of(2) {
             // One voter more would not make the group safer. A learner stays one.
             let spare = voters.keys().copied().filter(|id| *id != own).max_by_key(|id| !seats.may_vote(*id))?;
+            // A corrupt single voter cannot transfer leadership, so it transfers its vote.
+            let yields = seat.health.is_corrupt() && voters.len() == 2 && seat.intact_peers(now).any(|id| id == spare);
+            let spare = if yields && voters.contains_key(&own) { own } else { spare };
             voters.remove(&spare);
         }
         let is_same = seats.voters().map(|(id, _)| id).eq(voters.keys().copied());

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 
-use super::draft::Change;
+use super::draft::{Change, corrupt_row};
 use super::rows::Generation;
 use crate::id::{GroupId, SeatId};
 use crate::message::SnapshotPage;
@@ -70,6 +70,7 @@ impl Sending {
         storage: &S,
         copy: Generation,
         (group, seat): (GroupId, SeatId),
+        is_corrupt: impl Fn(&Bytes, &[u8]) -> bool,
     ) -> Result<SnapshotPage, StorageError> {
         if let Some(page) = &self.page {
             return Ok(page.clone());
@@ -77,6 +78,9 @@ impl Sending {
         let from = if self.after.is_empty() { copy.first() } else { [&self.after[..], &[0]].concat() };
         let end = copy.after();
         let found = storage.scan(Space::Strong, &from, Some(&end), PAGE)?;
+        if found.rows.iter().any(|(key, row)| is_corrupt(key, row)) {
+            return Err(corrupt_row());
+        }
         self.after = found.rows.last().map_or(from, |(key, _)| key.to_vec());
         let news = core::mem::take(&mut self.news);
         let rows = found.rows.into_iter().map(|(key, row)| (without_generation(&key), Some(row)));

@@ -44,6 +44,9 @@ pub struct StrongStatus {
     pub applied_index: Index,
     /// Requests under way at this node.
     pub requests: u64,
+    /// What is corrupt in this node's replica, and how it is repaired.
+    #[serde(default)]
+    pub corruption: Option<String>,
 }
 
 /// One seat.
@@ -60,6 +63,12 @@ pub struct SeatStatus {
 }
 
 impl<S: Storage> Strong<S> {
+    /// What is corrupt in this node's replica, and how it is repaired; `None` if no corruption is known.
+    #[must_use]
+    pub fn corruption(&self) -> Option<&str> {
+        self.seat.as_ref().map_or(self.unreadable.as_deref(), |seat| seat.health.corruption.as_deref())
+    }
+
     /// The state of the strong keys, as this node sees it.
     #[must_use]
     pub fn status(&self) -> StrongStatus {
@@ -71,6 +80,7 @@ impl<S: Storage> Strong<S> {
             leader: self.leader.node.clone(),
             term: self.leader.term,
             requests: u64::try_from(self.requests.open.len()).unwrap_or(u64::MAX),
+            corruption: self.corruption().map(String::from),
             ..StrongStatus::default()
         };
         let Some(seat) = &self.seat else { return status };

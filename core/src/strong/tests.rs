@@ -154,6 +154,52 @@ fn old_names_are_removed_alike_by_a_voter_that_has_just_started() {
     }
 }
 
+/// The corrupt version has a TTL that the replica cannot know any more. It must not expire the next version.
+#[test]
+fn a_replica_with_a_corrupt_key_deletes_and_expires_it_like_an_intact_one() {
+    let key = StrongKey::new("key").expect("a good key");
+    let put = |ttl_ms| Deed::Put { key: key.clone(), value: Value::json("1"), ttl_ms };
+    let transact = |deeds| Action::Transact { name: None, transaction: Transaction::of(deeds) };
+    let pass = Action::Pass { floor: Revision::default() };
+    for next in [
+        pass.clone(),
+        transact([Deed::Delete(key.clone())].into()),
+        transact([Deed::Delete(key.clone()), put(None)].into()),
+        transact([Deed::Delete(key.clone()), put(Some(500))].into()),
+    ] {
+        let [intact, corrupt] = [false, true].map(|is_corrupt| {
+            let mut storage = MemoryStore::default();
+            let mut map =
+                Map::read(&storage, Generation::default(), Seats::default(), Planted::default()).expect("reads");
+            apply(&mut map, &mut storage, &[entry(1, 0, transact([put(Some(100))].into()))]);
+            if is_corrupt {
+                storage.damage(Space::Strong, &map.generation.now(&key), Bytes::new());
+            }
+            let results = apply(&mut map, &mut storage, &[entry(2, 50, next.clone()), entry(3, 200, pass.clone())]);
+            (results, map.state.revision, map.get(&storage, &key, map.state.revision))
+        });
+        assert_eq!(corrupt, intact, "{next:?}");
+    }
+}
+
+#[test]
+fn only_a_single_replica_may_fail_a_transaction_that_reads_a_corrupt_key() {
+    let key = StrongKey::new("key").expect("a good key");
+    let add = Action::Transact {
+        name: None,
+        transaction: Transaction::of([Deed::Add { key: key.clone(), amount: 1 }].into()),
+    };
+    for (is_only_replica, expected) in [(true, Some(Vec::from([Applied::Corrupt]))), (false, None)] {
+        let mut storage = MemoryStore::default();
+        let mut map = Map::read(&storage, Generation::default(), Seats::default(), Planted::default()).expect("reads");
+        apply(&mut map, &mut storage, &[entry(1, 0, add.clone())]);
+        storage.damage(Space::Strong, &map.generation.now(&key), Bytes::new());
+        map.is_only_replica = is_only_replica;
+        let applied = map.apply(&mut storage, &[entry(2, 0, add.clone())], false);
+        assert_eq!((applied.ok().map(|(results, _)| results), map.state.revision), (expected, Revision(1)));
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(300))]
 

@@ -72,7 +72,8 @@ impl Map {
         let old = draft.storage.scan(Space::Strong, &from, Some(&to), rows(limits::STRONG_DROPPED_MAX))?;
         for (row, content) in old.rows {
             let revision = Revision(number(&within_table(&row)));
-            let ChangesRow { keys, .. } = decode(&content)?;
+            // The old values of a corrupt revision stay. They are below the floor, where nobody reads them.
+            let keys = decode(&content).map_or_else(|_| Vec::new(), |row: ChangesRow| row.keys);
             keys.iter().for_each(|key| draft.remove(&self.generation.past(key, revision)));
             draft.remove(&row);
             self.state.dropped = revision.next();
@@ -107,7 +108,7 @@ impl Map {
         let page = storage.scan(Space::Strong, &from, Some(&end), rows(limits::STRONG_DROPPED_MAX))?;
         let name = |(key, row): &(Bytes, Bytes)| {
             let id = within_table(key).first_chunk().map_or(0, |id| u128::from_be_bytes(*id));
-            decode::<NameRow>(row).map(|row| (id, row.clock_ms))
+            self.tolerate(decode::<NameRow>(row).map(|row| row.clock_ms), 0).map(|clock_ms| (id, clock_ms))
         };
         Ok((page.rows.iter().map(name).collect::<Result<_, _>>()?, page.more))
     }

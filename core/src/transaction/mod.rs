@@ -58,6 +58,12 @@ impl StrongKey {
     pub const fn as_bytes(&self) -> &Bytes {
         &self.0
     }
+
+    /// The key as text; bytes that are not UTF-8 are replaced.
+    #[must_use]
+    pub fn text(&self) -> alloc::borrow::Cow<'_, str> {
+        alloc::string::String::from_utf8_lossy(&self.0)
+    }
 }
 
 impl TryFrom<Bytes> for StrongKey {

@@ -197,6 +197,25 @@ pub enum StrongError {
         /// The reason, for people.
         reason: String,
     },
+    /// The request needs a corrupt row, and no intact replica is reachable. Nothing was changed.
+    #[error("{}", corruption(key.as_ref()))]
+    Corrupt {
+        /// The corrupt key, if it is known.
+        key: Option<StrongKey>,
+    },
+}
+
+fn corruption(key: Option<&StrongKey>) -> String {
+    let Some(key) = key else {
+        return "stored data of the strong keys is corrupt and no intact replica is reachable: the leader's log names the \
+                recovery step. Nothing was changed"
+            .into();
+    };
+    alloc::format!(
+        "the strong key {:?} is corrupt and no intact replica is reachable: write or delete it without a condition. Nothing \
+         was changed",
+        key.text()
+    )
 }
 
 impl StrongError {
@@ -214,6 +233,7 @@ impl StrongError {
             Self::Overloaded => "overloaded",
             Self::Superseded => "superseded",
             Self::NotFoundedAgain { .. } => "conflict",
+            Self::Corrupt { .. } => "storage_failed",
         }
     }
 

@@ -11,7 +11,7 @@ use serde::ser::{
 use crate::level::Level;
 
 /// The enums that are sent or stored and have grown: how many variants they had, and the level that brought the next ones.
-pub(super) const GROWN: [(&str, u32, Level); 7] = [
+pub(super) const GROWN: [(&str, u32, Level); 8] = [
     ("Terms", 2, Level::LAYOUT_TERMS),
     ("Terms", 3, Level::STRONG_KEYS),
     ("Message", 2, Level::STRONG_KEYS),
@@ -19,6 +19,7 @@ pub(super) const GROWN: [(&str, u32, Level); 7] = [
     ("CollectionMessage", 6, Level::DEADLINES),
     ("RequestError", 10, Level::DEADLINES),
     ("ShardMessage", 14, Level::DEADLINES),
+    ("StrongError", 9, Level::RECOVERY),
 ];
 
 /// The least level that reads a value.

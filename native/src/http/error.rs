@@ -288,10 +288,12 @@ impl From<StrongError> for ApiError {
             StrongError::Overloaded => Failure::Overloaded,
             StrongError::Superseded => Failure::Superseded,
             StrongError::NotFoundedAgain { .. } => Failure::Conflict,
+            StrongError::Corrupt { .. } => Failure::StorageFailed,
         };
         let api = Self { retryable: error.is_retryable(), ..Self::new(failure, error.to_string()) };
         match error {
             StrongError::Compacted { floor, .. } => api.with("first_revision", &floor),
+            StrongError::Corrupt { key: Some(key) } => api.with("key", &key.text()),
             StrongError::Future { last, .. } => api.with_revision(last),
             _ => api,
         }
@@ -422,6 +424,7 @@ mod tests {
             (StrongError::Full, 507),
             (StrongError::Overloaded, 429),
             (StrongError::Superseded, 409),
+            (StrongError::Corrupt { key: None }, 500),
         ] {
             let (code, retryable, api) = (error.code(), error.is_retryable(), ApiError::from(error));
             assert_eq!((api.failure.code(), api.failure.status().as_u16(), api.retryable), (code, status, retryable));

@@ -29,6 +29,8 @@ pub(super) struct StrongMachine {
     /// Told once another node may lead.
     stopping: Option<oneshot::Sender<()>>,
     log: trace::Data,
+    /// The corruption that was logged last.
+    corruption: Option<String>,
     witness: Witness,
 }
 
@@ -39,8 +41,8 @@ impl StrongMachine {
         control: mpsc::Sender<ControlInput>,
         witness: Witness,
     ) -> Self {
-        let (callers, next_token, replies, stopping, log) = Default::default();
-        Self { strong, outbox, control, callers, next_token, replies, stopping, log, witness }
+        let (callers, next_token, replies, stopping, log, corruption) = Default::default();
+        Self { strong, outbox, control, callers, next_token, replies, stopping, log, corruption, witness }
     }
 
     fn step(&mut self, now: Time, input: Input) -> Due {
@@ -70,7 +72,19 @@ impl StrongMachine {
                 }
             }
         }
+        self.log_corruption();
         due
+    }
+
+    fn log_corruption(&mut self) {
+        let found = self.strong.corruption();
+        if found != self.corruption.as_deref() {
+            match found {
+                Some(corruption) => tracing::error!("{corruption}"),
+                None => tracing::info!("this node has no corrupt rows of the strong keys any more"),
+            }
+            self.corruption = found.map(String::from);
+        }
     }
 }
 

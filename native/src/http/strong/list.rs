@@ -6,7 +6,7 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use bytes::Bytes;
 use quorate_core::transaction::{
-    Found, KeyPage, KeyRange, Moment, Revision, Stored, StrongAnswer, StrongKey, StrongQuery,
+    Found, KeyPage, KeyRange, Moment, Revision, Stored, StrongAnswer, StrongError, StrongKey, StrongQuery,
 };
 use serde::Serialize;
 
@@ -78,11 +78,19 @@ impl App {
     /// Reads one key more than the answer may have: the next answer begins with it.
     async fn list_strong(&self, query: &Query, limit: usize) -> Result<Listed, ApiError> {
         let (mut range, mut at, timeout) = (range(query), moment(query)?, query.bounded_timeout()?);
-        let (mut keys, mut bytes) = (Vec::new(), 0);
+        let (mut keys, mut bytes, mut last_clock_ms) = (Vec::new(), 0, 0);
         loop {
             let most = u32::try_from(limit + 1 - keys.len()).unwrap_or(u32::MAX);
             let list = StrongQuery::List { range: range.clone(), at, limit: most };
-            let StrongAnswer { revision, clock_ms, found } = self.ask_strong(Asked::List, list, timeout).await?;
+            let StrongAnswer { revision, clock_ms, found } =
+                match (self.strong_reply(Asked::List, list, timeout).await?, at) {
+                    // The keys before a corrupt one are returned. The next request begins with it, and fails.
+                    (Err(StrongError::Corrupt { key: next @ Some(_) }), Moment::At(revision)) if !keys.is_empty() => {
+                        return Ok(Listed { revision, clock_ms: last_clock_ms, keys, next });
+                    }
+                    (reply, _) => reply?,
+                };
+            last_clock_ms = clock_ms;
             let Found::Keys(KeyPage { keys: page, next }) = found else {
                 return Err(ApiError::internal("a list was answered with something else"));
             };

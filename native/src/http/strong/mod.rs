@@ -73,11 +73,21 @@ impl App {
         query: StrongQuery,
         timeout: Option<Duration>,
     ) -> Result<StrongAnswer, ApiError> {
+        Ok(self.strong_reply(kind, query, timeout).await??)
+    }
+
+    /// As [`Self::ask_strong`], with the core's own error.
+    async fn strong_reply(
+        &self,
+        kind: Kind,
+        query: StrongQuery,
+        timeout: Option<Duration>,
+    ) -> Result<Result<StrongAnswer, StrongError>, ApiError> {
         let begun = Instant::now();
         let reply = self.runtime.strong(StrongRequest { query, timeout }).await.ok_or_else(ApiError::shutting_down)?;
         let failure = reply.as_ref().err().map(StrongError::code);
         self.metrics.strong_requested(kind.as_str(), failure, begun.elapsed());
-        Ok(reply?)
+        Ok(reply)
     }
 
     /// Carries out a transaction under the name that the client gives it, if it does.

@@ -33,6 +33,8 @@ struct StatusText<'a> {
     lag: Option<u64>,
     seats: Vec<SeatText<'a>>,
     requests: u64,
+    /// What is corrupt in this node's replica, until it is repaired.
+    corruption: Option<&'a str>,
 }
 
 #[derive(Debug, Serialize)]
@@ -66,6 +68,7 @@ pub(crate) async fn status(State(app): State<Arc<App>>, request: Request) -> Res
         lag: has_copy.then(|| lag(&status)),
         seats: status.seats.iter().map(|seat| SeatText::of(seat, &status)).collect(),
         requests: status.requests,
+        corruption: status.corruption.as_deref(),
     };
     Ok(answer::json(&text))
 }

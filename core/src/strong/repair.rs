@@ -1,0 +1,298 @@
+//! Corruption in this node's replica of the strong keys: how it is found, and how it is repaired.
+//!
+//! - **A corrupt row of the state machine** costs no vote, because the log is intact. The replica forwards its reads and
+//!   requests a snapshot. A leader first transfers leadership to an intact replica.
+//! - **Without an intact replica** the leader serves all other keys. A write or delete replaces the corrupt one.
+//! - **A corrupt log or vote** means that the member may have forgotten a promise. It stops taking part, and the leader
+//!   adds the node again as a new member.
+
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use bytes::Bytes;
+
+use super::Strong;
+use super::draft::{corrupt_row, is_corrupt_row};
+use super::requests::Number;
+use super::rows::key_of_now;
+use super::seat::Seat;
+use super::seating::Seating;
+use crate::id::{GroupId, SeatId};
+use crate::limits;
+use crate::message::StrongMessage;
+use crate::node::FromShard;
+use crate::raft::{Index, Term};
+use crate::sorted::SortedMap;
+use crate::storage::{PageLimit, Space, Storage, StorageError};
+use crate::time::Time;
+use crate::transaction::{Deed, Done, Outcome, StrongError, StrongKey, Transaction};
+
+/// In [`StrongMessage::SnapshotLost`], the snapshot id that stands for the sender's own replica.
+pub(super) const OWN_REPLICA: u64 = 0;
+/// The interval at which a corrupt replica requests a snapshot.
+const REQUEST_INTERVAL: Duration = Duration::from_millis(300);
+/// A replica counts as corrupt for this long after its last request.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+/// The time that a new leader needs to learn which replicas are corrupt.
+const LEARNING_TIME: Duration = Duration::from_secs(1);
+/// The interval at which a corrupt row is read again.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// The rows that the scrub reads at a time.
+const SCRUB_PAGE: PageLimit = PageLimit { rows: limits::PAGE_ROWS_MAX, bytes: limits::PAGE_BYTES_MAX };
+
+/// What a member knows about corruption in its own replica and in the others.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Health {
+    /// The first corrupt row that was found, for the operator.
+    pub(super) corruption: Option<String>,
+    /// Set while the next committed entry cannot be applied: the time of the next attempt.
+    pub(super) stalled_until: Option<Time>,
+    requested_at: Option<Time>,
+    /// The replicas that have requested a snapshot, with the time of their last request.
+    corrupt_peers: SortedMap<SeatId, Time>,
+    /// The last term that this member led, and since when.
+    elected: Option<(Term, Time)>,
+    /// The next row of the scrub; `None` is the first one.
+    scrub_from: Option<Vec<u8>>,
+    scrub_due: Time,
+    /// True once a pass has ended. The first pass after a start does not pause.
+    is_scrubbed: bool,
+}
+
+impl Health {
+    pub(super) const fn is_corrupt(&self) -> bool {
+        self.corruption.is_some()
+    }
+
+    /// The replicas that wait for a snapshot because they are corrupt.
+    pub(super) fn corrupt_peers(&self) -> impl Iterator<Item = SeatId> {
+        self.corrupt_peers.keys().copied()
+    }
+
+    /// Notes that another replica has installed a snapshot.
+    pub(super) fn note_repaired(&mut self, peer: SeatId) {
+        self.corrupt_peers.remove(&peer);
+    }
+}
+
+impl Seat {
+    /// The other members that respond to this leader, and whose replicas are not known to be corrupt.
+    pub(super) fn intact_peers(&self, now: Time) -> impl Iterator<Item = SeatId> {
+        self.raft.responsive(now).filter(|peer| !self.health.corrupt_peers.contains_key(peer))
+    }
+
+    /// True if a snapshot may include corrupt rows: its receiver has no data, and no voter could send it better ones.
+    pub(super) fn may_send_corrupt_rows(&self, to: SeatId, seating: &Seating) -> bool {
+        let is_corrupt = |id: SeatId| self.health.corrupt_peers.contains_key(&id);
+        let mut voters = self.raft.log().seats().voters().map(|(id, _)| id);
+        self.raft.match_index(to) == Some(Index(0))
+            && !is_corrupt(to)
+            && voters.all(|id| id == self.raft.seat() || is_corrupt(id) || seating.is_lost(id))
+    }
+}
+
+impl<S: Storage> Strong<S> {
+    pub(super) fn is_corrupt(&self) -> bool {
+        self.seat.as_ref().is_some_and(|seat| seat.health.is_corrupt())
+    }
+
+    /// Marks the replica as corrupt if that is what the error says.
+    ///
+    /// # Errors
+    /// Any other error is returned.
+    pub(super) fn note_corruption(&mut self, error: StorageError, key: Option<&StrongKey>) -> Result<(), StorageError> {
+        let StorageError::Corrupt(_) = error else { return Err(error) };
+        let Some(Seat { health, .. }) = self.seat.as_mut().filter(|seat| !seat.health.is_corrupt()) else {
+            return Ok(());
+        };
+        health.corruption = Some(describe(key));
+        (health.scrub_from, health.scrub_due) = (None, self.effects.now);
+        Ok(())
+    }
+
+    /// Stops acting as a member whose log, vote or state cannot be read. Its rows stay until another member leads.
+    pub(super) fn abandon_seat(&mut self, error: &StorageError) {
+        self.unreadable = Some(unreadable(error));
+        self.requests.postpone_local();
+        if self.seat.take().is_some() {
+            self.tell(FromShard::Seated { is_seated: false });
+        }
+        if self.leader.node.as_ref() == Some(&self.start.node) {
+            self.forget_leader();
+        }
+    }
+
+    /// A request has met a corrupt row. It waits for an intact replica, or fails if there is none.
+    pub(super) fn fail_over(
+        &mut self,
+        number: Number,
+        error: StorageError,
+        key: Option<StrongKey>,
+    ) -> Result<(), StorageError> {
+        self.note_corruption(error, key.as_ref())?;
+        let now = self.effects.now;
+        if self.is_elected() && self.seat.iter().all(|seat| seat.intact_peers(now).next().is_none()) {
+            self.finish(number, Err(StrongError::Corrupt { key }));
+        } else {
+            self.requests.postpone(number);
+        }
+        Ok(())
+    }
+
+    /// Makes sure that this leader can apply a transaction, before every replica has to. Returns false if it cannot; the
+    /// request then waits or has failed.
+    pub(super) fn admit(&mut self, number: Number, transaction: &mut Transaction) -> Result<bool, StorageError> {
+        let Some(seat) = &self.seat else { return Ok(false) };
+        let unreadable = unreadable_keys(seat, &self.storage, transaction);
+        let is_last_resort = !unreadable.is_empty() && seat.intact_peers(self.effects.now).next().is_none();
+        for (key, error) in unreadable {
+            if !is_last_resort || !self.seat.iter().any(|seat| overwrite(seat, &self.storage, transaction, &key)) {
+                return self.fail_over(number, error, Some(key)).map(|()| false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Another replica requests a snapshot.
+    pub(super) fn on_corrupt_peer(&mut self, group: GroupId, peer: SeatId) {
+        let is_member = |seat: &&mut Seat| seat.group == group && seat.raft.log().seats().node(peer).is_some();
+        if let Some(seat) = self.seat.as_mut().filter(is_member) {
+            seat.health.corrupt_peers.insert(peer, self.effects.now);
+        }
+    }
+
+    /// Looks for corruption, and takes the next step of a repair.
+    pub(super) fn repair(&mut self) -> Result<(), StorageError> {
+        let now = self.effects.now;
+        let leader = self.leader.node.clone().filter(|node| *node != self.start.node);
+        if self.unreadable.is_some() && leader.is_some() {
+            return self.lose_seat();
+        }
+        self.scrub()?;
+        let Some(Seat { group, raft, health, .. }) = &mut self.seat else { return Ok(()) };
+        health.corrupt_peers.retain(|_, at| now.since(*at) < REQUEST_TIMEOUT);
+        if raft.is_leader() {
+            self.transfer_leadership();
+        } else if let Some(leader) = leader.filter(|_| health.is_corrupt())
+            && health.requested_at.is_none_or(|at| now.since(at) >= REQUEST_INTERVAL)
+        {
+            health.requested_at = Some(now);
+            let request = StrongMessage::SnapshotLost { group: *group, seat: raft.seat(), snapshot: OWN_REPLICA };
+            self.send(leader, request);
+        }
+        Ok(())
+    }
+
+    /// A corrupt leader lets an intact voter lead. One that cannot apply entries lets any voter try.
+    fn transfer_leadership(&mut self) {
+        let now = self.effects.now;
+        let Some(seat) = &mut self.seat else { return };
+        let term = seat.raft.current_term();
+        seat.health.elected.take_if(|(led, _)| *led != term);
+        let (_, since) = *seat.health.elected.get_or_insert((term, now));
+        if seat.health.is_corrupt() && now.since(since) >= LEARNING_TIME {
+            let intact: Vec<SeatId> = seat.intact_peers(now).collect();
+            if !seat.raft.hand_over_to(now, |peer| intact.contains(&peer)) && seat.health.stalled_until.is_some() {
+                seat.raft.hand_over(now);
+            }
+        }
+    }
+
+    /// Reads the next page of the replica, to find corruption that no client reads. The scrub stays at a corrupt row, so
+    /// the replica is intact when a pass ends.
+    fn scrub(&mut self) -> Result<(), StorageError> {
+        let now = self.effects.now;
+        let Some(Seat { map, health, .. }) = self.seat.as_mut().filter(|seat| seat.health.scrub_due <= now) else {
+            return Ok(());
+        };
+        health.scrub_due = now + RETRY_INTERVAL;
+        let from = health.scrub_from.clone().unwrap_or_else(|| map.generation.first());
+        let page = match self.storage.scan(Space::Strong, &from, Some(&map.generation.after()), SCRUB_PAGE) {
+            Ok(page) => page,
+            Err(error) => return self.note_corruption(error, None),
+        };
+        if let Some((row, _)) = page.rows.iter().find(|(row, content)| map.is_corrupt(row, content)) {
+            health.scrub_from = Some(row.to_vec());
+            health.corruption = Some(describe(key_of_now(row).as_ref()));
+            return Ok(());
+        }
+        health.scrub_from = page.rows.last().filter(|_| page.more).map(|(row, _)| [&row[..], &[0]].concat());
+        if !page.more && health.stalled_until.is_none() {
+            (health.corruption, health.is_scrubbed) = (None, true);
+        }
+        let pauses = health.is_scrubbed && !health.is_corrupt();
+        health.scrub_due = if pauses { now + self.start.config.repair.scrub_interval() } else { now };
+        Ok(())
+    }
+
+    /// The next committed entry cannot be applied. It is tried again until a snapshot replaces the replica.
+    pub(super) fn stall(&mut self, error: StorageError) -> Result<(), StorageError> {
+        self.note_corruption(error, None)?;
+        if let Some(seat) = &mut self.seat {
+            seat.health.stalled_until = Some(self.effects.now + RETRY_INTERVAL);
+            // They have missed the rows that were written before the failure.
+            seat.sending.clear();
+            seat.map.reload(&self.storage)?;
+        }
+        self.requests.postpone_local();
+        Ok(())
+    }
+}
+
+fn describe(key: Option<&StrongKey>) -> String {
+    let (row, otherwise) = match key {
+        Some(key) => (format!("the strong key {:?}", key.text()), "write or delete the key"),
+        None => ("history or metadata of the strong keys".into(), "requests that need it fail until it is compacted"),
+    };
+    format!(
+        "{row} is corrupt on this node. It fetches a snapshot from an intact replica; if there is none, {otherwise}"
+    )
+}
+
+/// The cause and the recovery step for a member that cannot read its own state.
+pub(super) fn unreadable(error: &StorageError) -> String {
+    format!(
+        "the Raft state of the strong keys is unreadable on this node ({error}). It rejoins with a snapshot if a majority of \
+         the voters is intact. Otherwise run `quorate strong force`; on a single node add `--empty`, then restore a backup"
+    )
+}
+
+/// The keys of a transaction whose rows cannot be read.
+fn unreadable_keys<S: Storage>(seat: &Seat, storage: &S, transaction: &Transaction) -> Vec<(StrongKey, StorageError)> {
+    let deeds = transaction.then.iter().chain(&transaction.otherwise).map(Deed::key);
+    let keys = transaction.conditions.iter().map(|condition| &condition.key).chain(deeds);
+    let read = |key: &StrongKey| match storage.get(Space::Strong, &seat.map.generation.now(key)) {
+        Ok(row) => row.filter(Bytes::is_empty).map(|_| corrupt_row()),
+        Err(error) => Some(error),
+    };
+    keys.filter_map(|key| read(key).map(|error| (key.clone(), error))).collect()
+}
+
+/// Rewrites a transaction so that it overwrites a corrupt key without reading it. A put keeps the key's creation revision,
+/// so a delete precedes it: all replicas then reach the same result. Returns false if the transaction needs the old value.
+fn overwrite<S: Storage>(seat: &Seat, storage: &S, transaction: &mut Transaction, key: &StrongKey) -> bool {
+    let is_tested = transaction.conditions.iter().any(|condition| condition.key == *key);
+    if is_tested || !is_corrupt_row(storage, &seat.map.generation.now(key)) {
+        return false;
+    }
+    let otherwise = (!transaction.conditions.is_empty()).then_some(&mut transaction.otherwise);
+    [&mut transaction.then].into_iter().chain(otherwise).all(|deeds| {
+        match deeds.iter().find(|deed| deed.key() == key) {
+            Some(Deed::Put { .. }) => deeds.insert(0, Deed::Delete(key.clone())),
+            Some(Deed::Delete(_)) | None => {}
+            Some(Deed::Get(_) | Deed::Add { .. } | Deed::Renew { .. }) => return false,
+        }
+        true
+    })
+}
+
+/// Removes the results of the deletes that [`overwrite`] has added to a client's transaction.
+pub(super) fn hide_added_deletes(outcome: &mut Outcome, asked: &Transaction) {
+    let deeds = if outcome.succeeded { &asked.then } else { &asked.otherwise };
+    let added = outcome.results.len().saturating_sub(deeds.len());
+    if outcome.results[..added].iter().all(|done| matches!(done, Done::Deleted(_))) {
+        outcome.results.drain(..added);
+    }
+}
