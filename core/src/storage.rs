@@ -167,7 +167,7 @@ pub enum StorageError {
 /// | what is corrupt | [`get`](Self::get) | [`scan`](Self::scan) |
 /// | --- | --- | --- |
 /// | an object, hint or Merkle leaf, unnoticed by the store | the flipped bytes | the key with the flipped bytes, and the rows after it |
-/// | a row whose key is known | [`StorageError::Corrupt`] | the key with an empty row, and the rows after it |
+/// | a row whose key is known | [`StorageError::Corrupt`], or an empty row | the key with an empty row, and the rows after it |
 /// | a block whose keys are unknown | [`StorageError::Corrupt`] | [`StorageError::Corrupt`], if the page reaches the block |
 ///
 /// The core checksums objects, hints and leaves; the store protects all other rows. A corrupt row can be overwritten and removed.
@@ -366,6 +366,17 @@ impl MemoryStore {
 
     fn space(&self, space: Space) -> &BTreeMap<RowKey, Bytes> {
         &self.spaces[usize::from(space.number())]
+    }
+
+    /// Replaces every row with some content, also where a crash would restore it.
+    #[cfg(feature = "sim")]
+    pub(crate) fn replace_everywhere(&mut self, content: &[u8], by: &Bytes) {
+        for row in self.spaces.iter_mut().flat_map(BTreeMap::values_mut).filter(|row| **row == content) {
+            self.bytes = self.bytes + by.len() - content.len();
+            *row = by.clone();
+        }
+        let undone = self.undo.iter_mut().flat_map(|(_, changes)| changes).filter_map(|change| change.row.as_mut());
+        undone.filter(|row| **row == content).for_each(|row| *row = by.clone());
     }
 
     /// Overwrites a row as a failing device does: without a batch, a number, or an undo.

@@ -349,6 +349,12 @@ fn disk_deed(node: &NodeId, fault: DiskFault) -> Option<String> {
     match fault {
         DiskFault::Copied => Some(format!("you put a copy of {node}’s disk aside")),
         DiskFault::Healthy => Some(format!("you mended {node}’s disk")),
-        DiskFault::Unreadable | DiskFault::Full | DiskFault::Slow { .. } | DiskFault::Rot => None,
+        DiskFault::Unreadable
+        | DiskFault::Full
+        | DiskFault::Slow { .. }
+        | DiskFault::Rot
+        | DiskFault::Fills { .. }
+        | DiskFault::CorruptBlock
+        | DiskFault::CorruptStrong => None,
     }
 }

@@ -168,6 +168,16 @@ pub enum DiskFault {
     Copied,
     /// It works as it should.
     Healthy,
+    /// Its capacity leaves each store so many free bytes, until it is healthy again. Writes use them up, and deletes free some.
+    Fills {
+        /// The free bytes.
+        free_bytes: u32,
+    },
+    /// A block with objects, hints or Merkle leaves is corrupt, so scans fail there. The store repairs it when it is healthy
+    /// again, except for one row.
+    CorruptBlock,
+    /// A row of the strong keys or of their log is corrupt.
+    CorruptStrong,
 }
 
 /// What a client asks for.

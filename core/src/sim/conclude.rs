@@ -56,10 +56,11 @@ impl World {
             let hints = HINTS_WITHIN + self.setting.repair.hint_interval * INTERVALS;
             self.wait_for(Invariant::HintsAreDrained, hints, Self::hints_left);
             let equal = EQUAL_WITHIN + self.setting.repair.exchange_interval * INTERVALS;
-            // Without a read: what differs is found by comparing. What is damaged is found by reading.
-            self.wait_for(Invariant::ReplicasConverge, equal, |world| world.replicas_that_differ(false));
+            // Without a read: anti-entropy finds what differs, and the scrub what is corrupt.
+            self.wait_for(Invariant::CorruptionIsRepaired, equal, Self::corrupt_replica);
+            self.wait_for(Invariant::ReplicasConverge, equal, Self::replicas_that_differ);
             self.read_everything();
-            self.wait_for(Invariant::ReplicasConverge, equal, |world| world.replicas_that_differ(true));
+            self.wait_for(Invariant::ReplicasConverge, equal, Self::replicas_that_differ);
             self.stay_quiet();
             self.check_what_is_left();
             self.outlive_deadlines();
@@ -113,6 +114,8 @@ impl World {
                 return self.checker.breaks(Invariant::StrongKeysAnswer, self.now, detail);
             }
         }
+        let scrubbed = EQUAL_WITHIN + self.setting.repair.exchange_interval * INTERVALS;
+        self.wait_for(Invariant::CorruptionIsRepaired, scrubbed, Self::corrupt_strong_replica);
         // The last entries reach the followers with the next heartbeat.
         self.run_until(self.now + STRIDE * 4);
         if let Some(detail) = self.strong_copies_that_differ() {
@@ -255,8 +258,16 @@ impl World {
         self.owners_of(key).into_iter().filter_map(peek).collect()
     }
 
-    /// The first key of which two owners hold something else. `whole` says whether damaged rows must be healed by now.
-    fn replicas_that_differ(&self, whole: bool) -> Option<String> {
+    /// The first key that an owner cannot read.
+    fn corrupt_replica(&self) -> Option<String> {
+        self.checker.oracle.keys().find_map(|key| {
+            let (host, error) = self.held(key).into_iter().find_map(|(host, set)| Some((host, set.err()?)))?;
+            Some(format!("{} cannot read {key:?}: {error}", self.host_name(host)))
+        })
+    }
+
+    /// The first key of which two owners hold something else.
+    fn replicas_that_differ(&self) -> Option<String> {
         // A process that met damage in what it cannot do without has ended, and starts again after a while.
         if let Some(host) = self.present().find(|host| host.control().is_none()) {
             return Some(format!("{} does not run", host.node));
@@ -268,7 +279,6 @@ impl World {
             for (host, set) in &held {
                 match set {
                     Ok(set) => _ = sets.insert(live(set)),
-                    Err(_) if !whole => {}
                     Err(error) => return Some(format!("{} cannot read {key:?}: {error}", self.host_name(*host))),
                 }
             }

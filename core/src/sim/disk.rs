@@ -88,12 +88,12 @@ pub struct SimStore {
     capacity: Option<u64>,
 }
 
-/// A row whose bytes are about to change.
+/// A row that is about to be corrupted.
 #[derive(Clone, Debug)]
 pub(super) struct Rotting {
     pub(super) space: Space,
     pub(super) key: Bytes,
-    row: Bytes,
+    pub(super) corruption: Corruption,
 }
 
 impl SimStore {
@@ -205,15 +205,35 @@ impl SimStore {
         let space = nth(filled, space_draw)?;
         let (key, row) = nth(self.memory.rows(space), row_draw)?;
         let length = u64::try_from(row.len()).expect("a length fits 64 bits");
-        let at = usize::try_from(byte_draw.checked_rem(length)?).expect("below a length");
-        let mut rotten = row.to_vec();
-        rotten[at] ^= 1 << bit;
-        Some(Rotting { space, key: Bytes::copy_from_slice(key), row: rotten.into() })
+        let at = byte_draw.checked_rem(length)?;
+        let corruption = if rng.chance(500_000) { Corruption::Row } else { Corruption::Bit(at * 8 + bit) };
+        Some(Rotting { space, key: Bytes::copy_from_slice(key), corruption })
     }
 
-    /// Lets it rot.
-    pub(super) fn rot(&mut self, rotting: Rotting) {
-        self.memory.damage(rotting.space, &rotting.key, rotting.row);
+    /// Chooses a row of the strong keys or of their log. The store protects these, so it notices the corruption.
+    pub(super) fn choose_strong_rot(&self, rng: &mut Rng) -> Option<Rotting> {
+        let (space, prefix) = match rng.below(4) {
+            0 => (Space::Meta, &b"strong/log/"[..]),
+            _ => (Space::Strong, &[][..]),
+        };
+        // The keys themselves are few among the rows of their history, and come first.
+        let most = if rng.chance(500_000) { 9 } else { usize::MAX };
+        let rows = self.memory.rows(space).filter(|(key, row)| key.starts_with(prefix) && !row.is_empty());
+        let (key, _) = nth(rows.take(most), rng.u64())?;
+        Some(Rotting { space, key: Bytes::copy_from_slice(key), corruption: Corruption::Row })
+    }
+
+    /// True if a row is corrupt in a way that the store notices, or would be after a crash.
+    pub(super) fn has_corrupt_rows(&self) -> bool {
+        let has_any = |memory: &MemoryStore| {
+            Space::ALL.into_iter().any(|space| memory.rows(space).any(|(_, row)| *row == CORRUPT_ROW))
+        };
+        has_any(&self.memory) || self.memory.pending() > 0 && has_any(&self.durable_copy())
+    }
+
+    /// Repairs corrupt blocks as far as possible: each loses one row, whose key is known from now on.
+    pub(super) fn repair_blocks(&mut self) {
+        self.memory.replace_everywhere(CORRUPT_BLOCK, &Bytes::from_static(CORRUPT_ROW));
     }
 }
 
@@ -281,18 +301,24 @@ mod tests {
     }
 
     #[test]
-    fn a_full_disk_takes_what_frees_room_and_what_a_machine_remembers_of_itself() {
-        let mut store = SimStore::default();
-        store.apply(put(Space::Objects, "old")).expect("there is room");
-        store.set_capacity(Some(0));
-        for (space, result) in [(Space::Objects, Err(StorageError::Full)), (Space::Hints, Err(StorageError::Full))] {
-            assert_eq!(store.apply(put(space, "new")), result);
+    fn a_disk_that_fills_up_rejects_values_then_tombstones_and_never_removals() {
+        let needing = |room| Batch { room, ..put(Space::Objects, "new") };
+        for (free, accepted) in [
+            (SimStore::VALUES_RESERVE_BYTES, [true, true, true]),
+            (SimStore::VALUES_RESERVE_BYTES - 1, [false, true, true]),
+            (SimStore::TOMBSTONES_RESERVE_BYTES - 1, [false, false, true]),
+        ] {
+            let mut store = SimStore::default();
+            store.apply(put(Space::Objects, "old")).expect("there is room");
+            store.set_capacity(Some(store.used_bytes() + free));
+            let found =
+                [Room::Values, Room::Tombstones, Room::None].map(|room| store.clone().apply(needing(room)).is_ok());
+            assert_eq!((found, store.has_room()), (accepted, accepted[0]), "{free} bytes are free");
+            let mut removal = Batch::default();
+            removal.remove(Space::Objects, "old");
+            store.apply(removal).expect("it frees space");
+            assert_eq!(store.used_bytes(), 0);
         }
-        store.apply(put(Space::Meta, "lease")).expect("the reserve");
-        let mut removal = Batch::default();
-        removal.remove(Space::Objects, "old");
-        store.apply(removal).expect("it frees room");
-        assert_eq!(store.memory().len(Space::Objects), 0);
     }
 
     #[test]
@@ -308,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn rot_changes_one_bit_of_one_row_and_never_of_what_a_machine_remembers_of_itself() {
+    fn rot_corrupts_one_row_and_never_what_a_machine_remembers_of_itself() {
         let mut rng = Rng::labelled(1, "rot");
         let mut store = SimStore::default();
         store.apply(put(Space::Meta, "lease")).expect("there is room");
@@ -318,10 +344,11 @@ mod tests {
         for _ in 0..100 {
             let mut rotten = store.clone();
             let rotting = rotten.choose_rot(&mut rng).expect("there are rows");
-            rotten.rot(rotting.clone());
-            let found = rotten.get(rotting.space, &rotting.key).expect("it reads").expect("it is there");
-            let changed: u32 = found.iter().zip(b"row").map(|(one, other)| (one ^ other).count_ones()).sum();
-            assert_eq!(changed, 1);
+            assert!(rotten.corrupt(rotting.space, &rotting.key, rotting.corruption));
+            let changed =
+                |row: Bytes| row.iter().zip(b"row").map(|(one, other)| (one ^ other).count_ones()).sum::<u32>();
+            let expected = if rotting.corruption == Corruption::Row { Err(corrupt()) } else { Ok(Some(1)) };
+            assert_eq!(rotten.get(rotting.space, &rotting.key).map(|row| row.map(changed)), expected);
             assert_eq!(rotten.get(Space::Meta, b"lease").expect("it reads").as_deref(), Some(&b"row"[..]));
         }
     }

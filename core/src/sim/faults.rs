@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::action::{Action, DiskFate, DiskFault, LayoutChange, LeaderFault};
+use super::disk::Corruption;
 use super::host::{Host, Program};
 use super::losses::Scope;
 use super::network::{HostIndex, Link};
@@ -403,14 +404,30 @@ impl World {
                 self.hosts[host].set_sync_max(sync_max);
                 self.note_disk(host, Fault::SlowDisk, format!("it takes up to {sync_max:?} for a batch"));
             }
-            DiskFault::Rot => self.rot(host),
+            DiskFault::Fills { free_bytes } => {
+                self.hosts[host].limit_capacity(free_bytes.into());
+                self.note_disk(host, Fault::DiskFull, format!("it has {free_bytes} free bytes"));
+            }
+            DiskFault::Rot => self.rot(host, None),
+            DiskFault::CorruptBlock => self.rot(host, Some(Corruption::Block)),
+            DiskFault::CorruptStrong => self.rot_strong(host),
             DiskFault::Copied => self.hosts[host].copy_disks(self.now),
             DiskFault::Healthy => self.hosts[host].mend_disks(),
         }
     }
 
-    fn rot(&mut self, host: HostIndex) {
-        let Some((disk, rotting)) = self.hosts[host].choose_rot() else { return };
+    /// Corrupts a row of the strong keys, if the group can do without this replica and all others are intact.
+    fn rot_strong(&mut self, host: HostIndex) {
+        let Some((disk, rotting)) = self.hosts[host].choose_strong_rot() else { return };
+        if self.setting.unsparing || self.strong.seats.voters().count() >= 3 && self.strong_may_lose(host) {
+            self.hosts[host].rot(disk, &rotting);
+            self.note_disk(host, Fault::BitRot, "a row of its strong keys is corrupt".into());
+        }
+    }
+
+    fn rot(&mut self, host: HostIndex, corruption: Option<Corruption>) {
+        let Some((disk, mut rotting)) = self.hosts[host].choose_rot() else { return };
+        rotting.corruption = corruption.unwrap_or(rotting.corruption);
         let key = shard::placed_at(&rotting.key).map(|(_, key)| key);
         let scope = match rotting.space {
             Space::Objects => key.map(Scope::Key),
@@ -420,7 +437,7 @@ impl World {
         };
         if scope.is_none_or(|scope| self.may_lose(host, &scope)) {
             let what = format!("a row of its {:?} changed by itself", rotting.space);
-            self.hosts[host].rot(disk, rotting);
+            self.hosts[host].rot(disk, &rotting);
             self.note_disk(host, Fault::BitRot, what);
         }
     }

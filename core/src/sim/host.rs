@@ -29,7 +29,7 @@ use crate::transaction::{StrongReply, StrongRequest};
 use crate::view::ProcessState;
 
 use super::action::Setting;
-use super::disk::{Rotting, SimStore, StepCost};
+use super::disk::{Corruption, Rotting, SimStore, StepCost};
 
 /// Shards of every simulated process: more than one, so that routing between them is exercised.
 const SHARDS: u32 = 2;
@@ -195,7 +195,9 @@ struct Drive {
     /// The most that it takes to make a batch durable.
     sync_max: Duration,
     unreadable: bool,
+    /// True while its capacity is limited.
     full: bool,
+    has_corrupt_block: bool,
     /// What was put aside, and when; shared by the copies of the world.
     copy: Option<(Time, Arc<Vec<MemoryStore>>)>,
 }
@@ -281,8 +283,14 @@ impl Host {
             ..Config::default()
         };
         let stream = |part: &str| Rng::labelled(setting.seed, &format!("{part} of {node}"));
-        let drive =
-            Drive { rng: stream("disk"), sync_max: setting.sync_max, unreadable: false, full: false, copy: None };
+        let drive = Drive {
+            rng: stream("disk"),
+            sync_max: setting.sync_max,
+            unreadable: false,
+            full: false,
+            has_corrupt_block: false,
+            copy: None,
+        };
         Self {
             state: ProcessState::Crashed,
             life: 0,
@@ -323,7 +331,7 @@ impl Host {
 
     /// True if a process runs and takes what comes without delay, whatever its disk takes; it may stand still.
     pub(super) fn is_quick(&self) -> bool {
-        let has_disk = !self.drive.unreadable && !self.drive.full;
+        let has_disk = !self.drive.unreadable && !self.drive.full && !self.drive.has_corrupt_block;
         self.state == ProcessState::Running && self.slow_by.is_zero() && self.slow_control_by.is_zero() && has_disk
     }
 
@@ -437,6 +445,7 @@ impl Host {
     fn replace_disks(&mut self, memories: Vec<MemoryStore>) {
         self.forgot_votes = true;
         self.disks = memories.into_iter().map(SimStore::of).collect();
+        self.disks.iter_mut().for_each(SimStore::repair_blocks);
         self.set_drive(self.drive.unreadable, self.drive.full);
     }
 
@@ -468,9 +477,27 @@ impl Host {
         Some((shard, self.stores()[shard].choose_rot(&mut rng)?))
     }
 
-    pub(super) fn rot(&mut self, disk: usize, rotting: Rotting) {
+    /// The same among the rows of the strong keys.
+    pub(super) fn choose_strong_rot(&mut self) -> Option<(usize, Rotting)> {
+        let (disk, mut rng) = (usize::try_from(STRONG).expect("few parts"), self.drive.rng.fork());
+        Some((disk, self.stores().get(disk)?.choose_strong_rot(&mut rng)?))
+    }
+
+    /// True if rows of the strong keys or of their log are corrupt.
+    pub(super) fn has_corrupt_strong_rows(&self) -> bool {
+        self.stores().get(usize::try_from(STRONG).expect("few parts")).is_some_and(|store| store.has_corrupt_rows())
+    }
+
+    pub(super) fn rot(&mut self, disk: usize, Rotting { space, key, corruption }: &Rotting) {
         self.forgot_writes = true;
-        self.stores_mut()[disk].rot(rotting);
+        self.drive.has_corrupt_block |= *corruption == Corruption::Block;
+        self.stores_mut()[disk].corrupt(*space, key, *corruption);
+    }
+
+    /// Limits the capacity of each store, so that it has so many free bytes now.
+    pub(super) fn limit_capacity(&mut self, free_bytes: u64) {
+        self.set_drive(false, true);
+        self.stores_mut().into_iter().for_each(|store| store.set_capacity(Some(store.used_bytes() + free_bytes)));
     }
 
     pub(super) fn set_drive(&mut self, unreadable: bool, full: bool) {
@@ -489,11 +516,17 @@ impl Host {
     /// The disks work as they should.
     pub(super) fn mend_disks(&mut self) {
         self.set_drive(false, false);
+        if core::mem::take(&mut self.drive.has_corrupt_block) {
+            self.stores_mut().into_iter().for_each(SimStore::repair_blocks);
+        }
         self.drive.sync_max = self.sync_max;
     }
 
     pub(super) fn disk_is_healthy(&self) -> bool {
-        !self.drive.unreadable && !self.drive.full && self.drive.sync_max == self.sync_max
+        !self.drive.unreadable
+            && !self.drive.full
+            && !self.drive.has_corrupt_block
+            && self.drive.sync_max == self.sync_max
     }
 
     /// How long the disk takes this time.

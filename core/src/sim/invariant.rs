@@ -68,11 +68,13 @@ pub enum Invariant {
     StrongKeysAnswer,
     /// No node leaves while the strong keys count on its vote.
     StrongVotersStay,
+    /// After healing no replica is corrupt.
+    CorruptionIsRepaired,
 }
 
 impl Invariant {
     /// All of them.
-    pub const ALL: [Self; 31] = [
+    pub const ALL: [Self; 32] = [
         Self::AcknowledgedIsKept,
         Self::DotsAreUnique,
         Self::SiblingsFollowHistory,
@@ -104,6 +106,7 @@ impl Invariant {
         Self::StrongAnswersFit,
         Self::StrongKeysAnswer,
         Self::StrongVotersStay,
+        Self::CorruptionIsRepaired,
     ];
 
     /// The promise as a sentence.
@@ -161,6 +164,9 @@ impl Invariant {
             }
             Self::StrongKeysAnswer => "Once everything is healed, every node answers for the strong keys.",
             Self::StrongVotersStay => "No node leaves the cluster while the strong keys count on its vote.",
+            Self::CorruptionIsRepaired => {
+                "A corrupt replica is repaired from the others, without an operator or a read."
+            }
         }
     }
 }

@@ -4,6 +4,8 @@
 //! serializability, which `tests` compares with trying every order.
 
 mod appending;
+#[cfg(test)]
+mod corruption;
 mod shown;
 #[cfg(test)]
 mod tests;
@@ -24,8 +26,8 @@ use super::network::HostIndex;
 use super::world::{Item, World};
 use crate::id::{GroupId, NodeId, RequestKey, Token};
 use crate::raft::{Entry, Index, Payload, Seats};
-use crate::strong::StrongStatus;
 use crate::strong::model::{Keys, Model};
+use crate::strong::{Strong, StrongStatus};
 use crate::time::Time;
 use crate::transaction::{
     Changed, Condition, Deed, Found, KeyRange, Moment, Outcome, Revision, Stored, StrongAnswer, StrongError, StrongKey,
@@ -320,8 +322,11 @@ impl World {
         }
     }
 
-    /// True if the group keeps a majority without what this node knows.
+    /// True if the group keeps a majority without what this node knows, and no other replica is corrupt.
     pub(super) fn strong_may_lose(&self, host: HostIndex) -> bool {
+        if self.hosts.iter().enumerate().any(|(other, machine)| other != host && machine.has_corrupt_strong_rows()) {
+            return false;
+        }
         let has_seat = |id| {
             let holds = |(other, machine): (usize, &super::host::Host)| other != host && machine.seat() == Some(id);
             self.hosts.iter().enumerate().any(holds)
@@ -343,6 +348,12 @@ impl World {
             (expected.map(plain) != Some(plain(&keys)))
                 .then(|| format!("{} holds {keys:?} at {revision}, and {expected:?} was decided", host.node))
         })
+    }
+
+    /// The first replica of the strong keys that has a corrupt row which it may still read.
+    pub(super) fn corrupt_strong_replica(&self) -> Option<String> {
+        let host = self.hosts.iter().find(|host| host.strong().is_some_and(Strong::has_corrupt_rows))?;
+        Some(format!("{} keeps a corrupt row of the strong keys", host.node))
     }
 
     /// The state of the strong keys, as each running node sees it.
@@ -439,7 +450,10 @@ impl StrongClients {
             }
             (StrongQuery::List { .. }, Found::Keys(page)) => {
                 let all: Keys = page.keys.iter().cloned().collect();
-                (plain(&all) != plain(keys)).then(|| format!("{keys:?}"))
+                // A page ends before a corrupt key.
+                let mut listed = plain(keys);
+                listed.retain(|(key, ..)| page.next.as_ref().is_none_or(|next| key.as_bytes() < next));
+                (plain(&all) != listed).then(|| format!("{keys:?}"))
             }
             (StrongQuery::Transact { name: Some(name), .. }, Found::Outcome(outcome)) => {
                 let expected = self.model.names.get(&name.id.0).map(|(_, outcome)| outcome);

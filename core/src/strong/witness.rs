@@ -8,7 +8,7 @@ use super::map::{Applied, Command};
 use super::model::{Keys, Model};
 use crate::id::{GroupId, SeatId};
 use crate::raft::{Entry, Index, Payload, Seats};
-use crate::storage::{PageLimit, Storage};
+use crate::storage::{PageLimit, Space, Storage};
 use crate::transaction::{KeyRange, Revision};
 
 impl Model {
@@ -36,6 +36,14 @@ impl<S: Storage> Strong<S> {
     /// True if the leader lacks an entry that is committed here.
     pub(crate) fn has_torn_log(&self) -> bool {
         self.seat.as_ref().is_some_and(|seat| seat.raft.is_torn())
+    }
+
+    /// True if the replica has a corrupt row that it may still read, whether it has noticed or not.
+    pub(crate) fn has_corrupt_rows(&self) -> bool {
+        let Some(map) = self.seat.as_ref().map(|seat| &seat.map) else { return self.unreadable.is_some() };
+        let all = PageLimit { rows: u32::MAX, bytes: u32::MAX };
+        let page = self.storage.scan(Space::Strong, &map.generation.first(), Some(&map.generation.after()), all);
+        !page.is_ok_and(|page| !page.rows.iter().any(|(row, content)| map.is_corrupt(row, content)))
     }
 
     /// The own seat, and the seats that the own log names.

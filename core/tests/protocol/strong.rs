@@ -181,3 +181,33 @@ fn two_new_voters_go_on_without_the_founder_once_they_say_that_they_vote() {
     }
     assert!(stalls_with_three_votes > 0, "the votes of the seats do not tell that the founder may go");
 }
+
+/// Each round corrupts a random row of the keys, their history or the log: at the leader, or at a follower that restarts.
+#[test]
+fn a_corrupt_replica_is_repaired_while_clients_go_on() {
+    let mut world = World::new(&Setting { nodes: 3, strong: true, ..Setting::default() });
+    ["A", "B", "C"].iter().for_each(|name| wait_for_seat(&mut world, name, has_vote));
+    let mut noticed = 0;
+    for (round, name) in ["A", "B", "C"].into_iter().cycle().take(24).enumerate() {
+        let (key, value) = (format!("key-{}", round % 4), round.to_string());
+        world.apply(&Action::Disk { node: node(name), fault: DiskFault::CorruptStrong });
+        if round % 2 == 0 {
+            world.apply(&Action::Crash { node: node(name), disk: DiskFate::Kept });
+            world.apply(&Action::Restart { node: node(name) });
+        }
+        let end = world.now() + Duration::from_secs(10);
+        let put = StrongOperation::Put { key: key.clone(), value: value.clone(), informed: false, ttl_ms: None };
+        world.apply(&Action::Strong { client: "bob".into(), node: node(name), operation: put.clone(), retry: Vec::new() });
+        let mut is_noticed = false;
+        while world.now() < end {
+            world.run_until(world.now() + Duration::from_millis(20));
+            assert_eq!(world.strong_states().count(), 3, "corruption ends no process");
+            is_noticed |= world.strong_states().any(|(_, status)| status.corruption.is_some());
+        }
+        noticed += usize::from(is_noticed);
+        assert_eq!(insist(&mut world, name, &put), OutcomeView::Written);
+        assert_eq!(insist(&mut world, name, &StrongOperation::Get { key }), OutcomeView::Found(vec![value]));
+    }
+    assert!(noticed >= 8, "only {noticed} rounds had corruption");
+    assert_eq!(world.conclude().violations, []);
+}

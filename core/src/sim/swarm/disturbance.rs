@@ -7,6 +7,7 @@ use super::{SETTLING, small};
 use crate::id::NodeId;
 use crate::rng::Rng;
 use crate::sim::action::{Action, DiskFate, DiskFault};
+use crate::sim::disk::SimStore;
 use crate::sim::schedule::Step;
 use crate::time::Time;
 
@@ -88,6 +89,7 @@ impl Disturbance<'_> {
         let restart = Action::Restart { node: node.clone() };
         let disk = |fault| Action::Disk { node: node.clone(), fault };
         let ms = |rng: &mut Rng, low, high| Duration::from_millis(rng.between(low, high));
+        // The times are random, so they choose among the variants of a kind.
         let (begins, ends) = match kind {
             Kind::Partition => {
                 let side = nodes.iter().filter(|_| rng.chance(400_000)).cloned().collect();
@@ -125,8 +127,13 @@ impl Disturbance<'_> {
                 steps.push(Step { at: copied, action: disk(DiskFault::Copied) });
                 (Action::Crash { node, disk: DiskFate::RolledBack }, restart)
             }
+            Kind::BitRot if begin.0.is_multiple_of(3) => (disk(DiskFault::CorruptBlock), disk(DiskFault::Healthy)),
             Kind::BitRot => (disk(DiskFault::Rot), disk(DiskFault::Rot)),
             Kind::Unreadable => (disk(DiskFault::Unreadable), disk(DiskFault::Healthy)),
+            Kind::Full if begin.0.is_multiple_of(2) => {
+                let free_bytes = small(end.0 % (2 * SimStore::VALUES_RESERVE_BYTES));
+                (disk(DiskFault::Fills { free_bytes }), disk(DiskFault::Healthy))
+            }
             Kind::Full => (disk(DiskFault::Full), disk(DiskFault::Healthy)),
             Kind::SlowDisk => (disk(DiskFault::Slow { sync_max: ms(rng, 50, 3_000) }), disk(DiskFault::Healthy)),
             Kind::Clock => {

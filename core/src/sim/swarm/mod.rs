@@ -166,6 +166,7 @@ impl Draw {
             self.use_strong_keys();
             self.storms();
             self.lose_strong_keys();
+            self.corrupt_strong_keys();
         }
         self.steps.sort_by_key(|step| step.at);
         Schedule { setting: self.setting, steps: self.steps }

@@ -8,7 +8,8 @@ use core::time::Duration;
 use super::{CLIENTS, Draw, SETTLING, ns};
 use crate::id::NodeId;
 use crate::rng::Rng;
-use crate::sim::action::Action;
+use crate::sim::action::{Action, DiskFate, DiskFault, LayoutChange};
+use crate::sim::schedule::Step;
 use crate::sim::strong::StrongOperation;
 use crate::time::Time;
 
@@ -40,6 +41,25 @@ impl Draw {
         for _ in 0..WATCHERS {
             let at = Time(begin.0 + rng.below(ns(self.scale.span / 2)));
             self.ask_strong(at, StrongOperation::Watch, &mut rng);
+        }
+    }
+
+    /// Corrupts rows of the strong keys in half of the runs, and restarts some of the nodes on them.
+    pub(super) fn corrupt_strong_keys(&mut self) {
+        let mut rng = Rng::labelled(self.setting.seed, "corrupt strong keys");
+        // An operator who forces a layout may give up the last intact replica.
+        let forces = |step: &Step| matches!(step.action, Action::Layout { change: LayoutChange::Force { .. }, .. });
+        if rng.chance(500_000) || self.steps.iter().any(forces) {
+            return;
+        }
+        for _ in 0..rng.between(2, 12) {
+            let at = Time::ZERO + SETTLING + Duration::from_nanos(rng.below(ns(self.scale.span - SETTLING)));
+            let node = rng.pick(&self.nodes).expect("a world has nodes").clone();
+            self.at(at, Action::Disk { node: node.clone(), fault: DiskFault::CorruptStrong });
+            if rng.chance(500_000) {
+                self.at(at, Action::Crash { node: node.clone(), disk: DiskFate::Kept });
+                self.at(at + Duration::from_millis(rng.below(1_000)), Action::Restart { node });
+            }
         }
     }
 
