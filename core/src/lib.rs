@@ -37,6 +37,7 @@ pub mod raft;
 pub mod request;
 pub mod ring;
 pub mod rng;
+pub mod salvage;
 pub mod shard;
 #[cfg(feature = "sim")]
 pub mod sim;

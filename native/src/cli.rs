@@ -17,12 +17,15 @@ use crate::demo::{self, DemoArguments};
 use crate::logging::Log;
 use crate::page;
 use crate::reload::Reloads;
-use crate::serve;
+use crate::serve::{self, ServeError};
 use crate::signals::{self, ReloadSignals};
 use crate::simulate::{self, SimArguments, SimError};
+use crate::storage::{self, OpenError};
 
 /// Asked wrongly.
 const USAGE: u8 = 2;
+/// The store is corrupt and needs an operator: a data error, as sysexits.h has it.
+const CORRUPT: u8 = 65;
 
 /// A replicated key-value store that keeps answering while nodes fail.
 #[derive(Debug, Parser)]
@@ -73,6 +76,15 @@ enum Command {
         #[arg(long, value_name = "DIR")]
         out: PathBuf,
     },
+    /// Rebuild a corrupt store from its readable rows, and report what is lost.
+    ///
+    /// Run it when a node has stopped with exit code 65 and asks for it. The node must be stopped. It needs as much free
+    /// space as the store takes. If anything is lost, the corrupt files are kept in the data directory.
+    Repair {
+        /// The data directory of the node
+        #[arg(long, env = "QUORATE_DATA_DIR", value_name = "DIR")]
+        data_dir: PathBuf,
+    },
     #[command(flatten)]
     Client(ClientCommand),
 }
@@ -108,6 +120,7 @@ pub fn run() -> ExitCode {
         Command::Bench(arguments) => measure(&arguments),
         Command::Completions { shell } => complete(shell),
         Command::Page { out } => write_page(&out),
+        Command::Repair { data_dir } => repair(&data_dir),
         Command::Client(command) => ask_cluster(command),
     }
 }
@@ -125,6 +138,16 @@ fn write_page(out: &Path) -> ExitCode {
     match page::export(out) {
         Ok(files) => {
             println!("{files} files are in {}: serve that directory, and open index.html there", out.display());
+            ExitCode::SUCCESS
+        }
+        Err(error) => fail(&error, 1),
+    }
+}
+
+fn repair(data_dir: &Path) -> ExitCode {
+    match storage::repair(data_dir) {
+        Ok(salvaged) => {
+            println!("{salvaged}");
             ExitCode::SUCCESS
         }
         Err(error) => fail(&error, 1),
@@ -170,8 +193,10 @@ async fn run_node(arguments: ServeArguments) -> ExitCode {
     match serve::serve(settings, &reloads).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
+            let is_corrupt =
+                matches!(error, ServeError::Open(OpenError::Corrupt { .. } | OpenError::NotSalvaged { .. }));
             log.complain(error);
-            ExitCode::FAILURE
+            if is_corrupt { ExitCode::from(CORRUPT) } else { ExitCode::FAILURE }
         }
     }
 }

@@ -24,6 +24,7 @@ pub mod page;
 pub mod peer;
 mod readiness;
 pub mod reload;
+mod restart;
 pub mod runtime;
 pub mod serve;
 pub mod signals;

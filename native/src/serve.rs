@@ -20,6 +20,7 @@ use crate::operations::OperationLog;
 use crate::peer::{Secret, SecretError};
 use crate::readiness;
 use crate::reload::Reloads;
+use crate::restart;
 use crate::runtime::{Runtime, RuntimeError};
 use crate::storage::{OpenError, Store};
 use crate::supervisor::Supervisor;
@@ -103,10 +104,14 @@ pub async fn serve(settings: Settings, reloads: &Reloads) -> Result<(), ServeErr
     let (path, kind, durability) = (settings.data_dir.clone(), settings.storage, settings.durability);
     let open = move || Store::open(&path, kind, durability);
     let store = tokio::task::spawn_blocking(open).await.map_err(io::Error::other)??;
+    if store.durability().is_some() {
+        restart::watch(&settings.data_dir);
+    }
     let operations = OperationLog::open(settings.node_id.clone(), store.clone())?;
     let metrics = Arc::new(Metrics::new(store.meters()));
     let (watch, watched) = Watch::new();
-    let runtime = Runtime::start(&settings, secret, peer_tls.clone(), store, &metrics, watch.clone())?;
+    let runtime = Runtime::start(&settings, secret, peer_tls.clone(), store, &metrics, watch.clone());
+    let runtime = runtime.inspect_err(|_| restart::if_corrupt())?;
     Gatherer::start(&runtime, &metrics, &settings, watch, watched);
     let scheme = if settings.tls.is_some() { "https" } else { "http" };
     tracing::info!("{} listens on {scheme}://{listen}, known to others as {}", settings.node_id, settings.advertise);
@@ -146,6 +151,7 @@ pub async fn serve(settings: Settings, reloads: &Reloads) -> Result<(), ServeErr
     let _ = stop.send(true);
     let _ = timeout_at(end, serving).await;
     ended?;
+    runtime.store().checkpoint()?;
     tracing::info!("stopped");
     Ok(())
 }

@@ -216,6 +216,18 @@ pub(super) fn encode(row: &impl Serialize) -> Vec<u8> {
 }
 
 impl<S: Storage> Node<S> {
+    /// Returns the number of other owners and of replicas, and a batch that takes the store back to before its first boot.
+    /// Members that remember it then take it for an old copy. `None` if the store does not say which cluster it is in.
+    pub(crate) fn rewound(storage: &S) -> Option<(usize, usize, Batch)> {
+        let store: StoreRow = read(storage, STORE, "node/store").ok()??;
+        let IdentityRow { config, .. } = read(storage, IDENTITY, "node/identity").ok()??;
+        let history = History::from_row(read(storage, LAYOUT, "node/layout").ok()??, &store.node, &config)?;
+        let other_owners = history.layout().owners().filter(|owner| **owner != store.node).count();
+        let mut batch = Batch::default();
+        batch.put(Space::Meta, STORE, encode(&StoreRow { boot: 0, ticks: 0, ..store }));
+        Some((other_owners, usize::from(config.replication.n.get()), batch))
+    }
+
     pub(super) fn save_store(&mut self) {
         let mut batch = self.store_row();
         match &self.former {

@@ -31,6 +31,10 @@ const VALUES: &str = "values";
 const STORE: &str = "store";
 /// The same while it is being made: a crash leaves it behind, and nothing in it was ever promised.
 const STORE_UNFINISHED: &str = "store.new";
+/// A complete store with the salvaged rows, until it has replaced the corrupt one.
+const STORE_SALVAGED: &str = "store.salvaged";
+/// An empty file that is there while the store is known to be corrupt.
+const CORRUPT_MARK: &str = "corrupt";
 /// The format file while it is being written.
 const FORMAT_UNFINISHED: &str = "format.new";
 
@@ -143,7 +147,8 @@ impl DataDirectory {
     ) -> Result<Self, DirectoryError> {
         let failed = |source| DirectoryError::from_io(path, source);
         make_directory(path).map_err(failed)?;
-        let found = read_format(path)?;
+        let rewritten = inferred_format(path);
+        let found = if rewritten.is_some() { rewritten } else { read_format(path)? };
         if found.is_none()
             && let Some(found) = foreign_file(path).map_err(failed)?
         {
@@ -156,8 +161,61 @@ impl DataDirectory {
         if found.is_none() {
             make(path, engine, make_store).map_err(failed)?;
         }
+        if let Some((format, _)) = rewritten {
+            tracing::warn!("rewriting the corrupt file {}; check this disk", path.join(FORMAT_FILE).display());
+            write_format(path, engine, format).map_err(failed)?;
+        }
         let format = AtomicU32::new(found.map_or(FORMAT, |(format, _)| format));
-        Ok(Self { path: path.into(), engine, format, _lock: lock })
+        let directory = Self { path: path.into(), engine, format, _lock: lock };
+        if path.join(STORE_SALVAGED).exists() {
+            directory.finish_replacing().map_err(failed)?;
+        }
+        Ok(directory)
+    }
+
+    /// The engine of an existing data directory; `None` if there is none.
+    pub(super) fn engine_of(path: &Path) -> Result<Option<DiskEngine>, DirectoryError> {
+        let found = inferred_format(path).map_or_else(|| read_format(path), |found| Ok(Some(found)))?;
+        Ok(found.map(|(_, engine)| engine))
+    }
+
+    pub(super) const fn engine(&self) -> DiskEngine {
+        self.engine
+    }
+
+    /// The file that marks the store of a data directory as corrupt.
+    pub(crate) fn corrupt_mark(path: &Path) -> PathBuf {
+        path.join(CORRUPT_MARK)
+    }
+
+    /// Removes the unfinished store, if there is one, and returns its path.
+    pub(super) fn clear_new_store(&self) -> io::Result<PathBuf> {
+        let new = self.path.join(STORE_UNFINISHED);
+        unless_missing(fs::remove_dir_all(&new)).map(|()| new)
+    }
+
+    /// Puts the new store in the place of the store and its journal. Returns the place of those if they are kept.
+    pub(super) fn replace_store(&self, keeps_old: bool) -> io::Result<Option<PathBuf>> {
+        fs::rename(self.path.join(STORE_UNFINISHED), self.path.join(STORE_SALVAGED))?;
+        let old = self.finish_replacing()?;
+        if keeps_old { Ok(Some(old)) } else { fs::remove_dir_all(old).map(|()| None) }
+    }
+
+    /// Moves the store and its journal into a directory of their own, which it returns. A start repeats this after a
+    /// crash.
+    fn finish_replacing(&self) -> io::Result<PathBuf> {
+        let mut places = (1_u32..).map(|number| self.path.join(format!("{CORRUPT_MARK}.{number}")));
+        let old = places.find(|place| !place.join(STORE).exists()).expect("there are enough numbers");
+        fs::create_dir_all(&old)?;
+        File::open(&self.path)?.sync_all()?;
+        for name in JOURNAL.into_iter().chain([STORE]) {
+            unless_missing(fs::rename(self.path.join(name), old.join(name)))?;
+        }
+        unless_missing(fs::remove_file(Self::corrupt_mark(&self.path)))?;
+        File::open(&old)?.sync_all()?;
+        File::open(&self.path)?.sync_all()?;
+        fs::rename(self.path.join(STORE_SALVAGED), self.store())?;
+        File::open(&self.path)?.sync_all().map(|()| old)
     }
 
     /// Raises the format, if binaries that understand less than this level could not read what is stored from now on.
@@ -197,7 +255,7 @@ impl DataDirectory {
     /// True if every binary that understands the format finds large rows in files of their own.
     #[must_use]
     pub fn has_values(&self) -> bool {
-        self.format.load(Ordering::Relaxed) >= format_of(Level::VALUES_APART)
+        self.format.load(Ordering::Relaxed) >= format_of(Level::VALUES_APART) || self.values().exists()
     }
 
     /// Where the engine's files are.
@@ -250,6 +308,21 @@ fn read_format(path: &Path) -> Result<Option<(u32, DiskEngine)>, DirectoryError>
         }
         None => Err(foreign()),
     }
+}
+
+/// The format and the engine of a used directory whose format file is corrupt. It is the lowest format that fits its
+/// files: the node raises it to that of its cluster.
+fn inferred_format(path: &Path) -> Option<(u32, DiskEngine)> {
+    // One flipped bit turns the digit of a valid format into that of one that no release has written.
+    let is_corrupt = matches!(read_format(path), Err(DirectoryError::Foreign { .. } | DirectoryError::Older { .. }));
+    let engines = [("keyspaces", DiskEngine::Lsm), ("rows.redb", DiskEngine::Btree)];
+    let (_, engine) = engines.into_iter().find(|(name, _)| path.join(STORE).join(name).exists())?;
+    let format = if path.join(VALUES).exists() { format_of(Level::VALUES_APART) } else { FORMAT };
+    (is_corrupt && JOURNAL.iter().all(|name| path.join(name).exists())).then_some((format, engine))
+}
+
+fn unless_missing(result: io::Result<()>) -> io::Result<()> {
+    result.or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(error) })
 }
 
 /// A file that is neither the system's nor one that an interrupted first start leaves behind.
@@ -337,15 +410,15 @@ mod tests {
             (Level::FIRST, "format 4"),
             (Level::LAYOUT_TERMS, "format 5"),
             (Level::DEADLINES, "format 6"),
-            (Level::NEWEST, "format 8"),
-            (Level::FIRST, "format 8"),
+            (Level::NEWEST, "format 9"),
+            (Level::FIRST, "format 9"),
         ] {
             directory.need(level).expect("written");
             assert!(format().contains(part), "{}", format());
         }
         drop(directory);
         open(root.path()).expect("this binary reads it").need(Level::FIRST).expect("nothing to do");
-        assert!(format().contains("format 8"));
+        assert!(format().contains("format 9"));
     }
 
     #[test]
@@ -364,7 +437,7 @@ mod tests {
             ("a", "photo.jpg", "", "not a data directory"),
             ("b", FORMAT_FILE, "something else\n", "not a data directory"),
             ("c", FORMAT_FILE, "quorate data directory, format 4\nengine steam\n", "not a data directory"),
-            ("d", FORMAT_FILE, "quorate data directory, format 9\nengine lsm\n", "has format 9"),
+            ("d", FORMAT_FILE, "quorate data directory, format 99\nengine lsm\n", "has format 99"),
             ("e", FORMAT_FILE, "quorate data directory, format 3\nengine lsm\n", "has format 3"),
         ] {
             let path = root.path().join(place);

@@ -16,7 +16,8 @@ pub(super) type Count = Box<dyn FnOnce() -> Result<u64, StorageError> + Send>;
 /// Rows in order, with their keys.
 pub(super) type Stored<'a> = Box<dyn Iterator<Item = Result<(Bytes, Bytes), StorageError>> + 'a>;
 
-/// An open database, used by many threads at once.
+/// An open database, used by many threads at once. It corrects a flipped bit in its files itself, and reports worse
+/// corruption to its volume.
 pub(super) trait Engine: Send + Sync {
     /// Reads the row under a key. The row is a copy, so it keeps no larger buffer alive.
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StorageError>;
@@ -36,8 +37,7 @@ pub(super) trait Engine: Send + Sync {
     /// The size of all files in bytes.
     fn disk_bytes(&self) -> u64;
 
-    /// The bytes that the engine may need for a while besides its files, for a compaction. If it does not get them, it
-    /// fails for good.
+    /// The bytes that the engine may need for a while besides its files, for a compaction.
     fn spare_bytes(&self) -> u64;
 
     /// The bytes inside its files that new rows use before the files grow, as of the last look.
@@ -46,10 +46,11 @@ pub(super) trait Engine: Send + Sync {
     }
 
     /// Frees the space of removed rows, or finds out how much of it new rows can use. It may read all rows.
+    /// Returns `Full` if it has left out work for lack of free space.
     fn reclaim(&self) -> Result<(), StorageError>;
 
-    /// True if the engine reports that it can no longer be used.
-    fn is_spent(&self) -> bool {
+    /// True if the engine is so far behind with compactions that it should get no merge that can wait.
+    fn is_behind(&self) -> bool {
         false
     }
 }
@@ -59,4 +60,23 @@ pub(super) fn is_damage(error: &io::Error) -> bool {
     // Most file systems report a medium error as EIO; others pass on the code of the block layer.
     let codes = [Errno::IO, Errno::NODATA, Errno::ILSEQ, Errno::BADMSG, Errno::UCLEAN];
     error.raw_os_error().is_some_and(|code| codes.iter().any(|known| known.raw_os_error() == code))
+}
+
+/// Converts an error of a file that the store has written. A file that is missing or too short is corrupt.
+pub(super) fn from_io(error: &io::Error) -> StorageError {
+    use io::ErrorKind::{InvalidData, InvalidInput, NotFound, QuotaExceeded, StorageFull, UnexpectedEof};
+    match error.kind() {
+        StorageFull | QuotaExceeded => StorageError::Full,
+        InvalidData | InvalidInput | NotFound | UnexpectedEof => StorageError::Corrupt(error.to_string()),
+        _ if is_damage(error) => StorageError::Corrupt(format!("the disk cannot read it: {error}")),
+        _ => StorageError::Io(error.to_string()),
+    }
+}
+
+/// Converts an error of a write or an fsync, which says nothing about the data that is stored.
+pub(super) fn from_writing(error: &io::Error) -> StorageError {
+    match from_io(error) {
+        StorageError::Corrupt(_) => StorageError::Io(error.to_string()),
+        other => other,
+    }
 }

@@ -9,14 +9,16 @@ use std::thread::{self, JoinHandle};
 use bytes::Bytes;
 use quorate_core::storage::{Page, PageLimit, StorageError};
 
+use super::bits::wide;
 use super::change::Change;
 use super::engine::Engine;
-use super::journal::{Journal, Medium, Record, Unsynced};
+use super::journal::{Journal, Medium, Record, TurnBefore, Unsynced};
 use super::locked;
 use super::recent::Recent;
 use super::rows::{self, Rows};
 use super::table::{Table, Write};
-use super::values::{Folder, Percent, Values};
+use super::values::{Folder, Values};
+use super::volume::Volume;
 
 /// The size above which a record is written to the journal before a caller asks for it.
 const RECORD_BYTES_MAX: usize = 1_024 * 1_024;
@@ -35,6 +37,7 @@ pub(super) struct Journaled<F: Folder> {
     journal: Mutex<Filling<F::File>>,
     sizes: Arc<Sizes>,
     pub(super) values: Values<F>,
+    pub(super) volume: Arc<Volume>,
 }
 
 /// Disk space of the files, as of the last merge. It is cached so that callers never wait for a disk.
@@ -46,6 +49,8 @@ struct Sizes {
     spare: AtomicU64,
     /// See [`Engine::reusable_bytes`].
     reusable: AtomicU64,
+    /// The bytes of the journal's records that the engine does not have yet.
+    unmerged: AtomicU64,
 }
 
 impl Sizes {
@@ -96,6 +101,8 @@ struct Filling<M> {
     /// The record that is written; empty between two writes. It takes turns with the pending one, so that both keep their memory.
     record: Record,
     merging: Option<JoinHandle<()>>,
+    /// The bytes of the records of this turn.
+    turn_bytes: u64,
 }
 
 impl<F: Folder> Journaled<F> {
@@ -106,15 +113,13 @@ impl<F: Folder> Journaled<F> {
         files: [F::File; 2],
         file_bytes: usize,
         values: Values<F>,
+        volume: Arc<Volume>,
     ) -> Result<Self, StorageError> {
-        let journal = Journal::open(files, file_bytes, |records| {
+        let journal = Journal::open(files, file_bytes, &volume, |records| {
             let mut rows = Rows::default();
-            for mut record in records {
-                while !record.is_empty() {
-                    let (Write { table, key, row }, rest) = postcard::take_from_bytes(record)
-                        .map_err(|error| StorageError::Corrupt(format!("a record of the journal: {error}")))?;
+            for record in records {
+                for Write { table, key, row } in Write::all_in(record)? {
                     rows.set(table, Change::new(&key, row.as_deref()));
-                    record = rest;
                 }
             }
             engine.merge(&rows)
@@ -122,8 +127,8 @@ impl<F: Folder> Journaled<F> {
         let sizes = Arc::<Sizes>::default();
         sizes.measure(&*engine);
         sizes.journal.store(length(&journal), Ordering::Relaxed);
-        let journal = Mutex::new(Filling { journal, record: Record::default(), merging: None });
-        Ok(Self { engine, ahead: Arc::default(), journal, sizes, values })
+        let journal = Mutex::new(Filling { journal, record: Record::default(), merging: None, turn_bytes: 0 });
+        Ok(Self { engine, ahead: Arc::default(), journal, sizes, values, volume })
     }
 
     /// Reads the row under a key, as of the last batch.
@@ -205,9 +210,9 @@ impl<F: Folder> Journaled<F> {
     /// batches, whole ones, and none that was synced.
     ///
     /// # Errors
-    /// `Full` if there is no room for its large rows: then nothing has changed. See also [`Self::failure`].
+    /// `Full` if there is no room for its large rows: then nothing has changed. See also [`Volume::failure`].
     pub(super) fn write(&self, mut batch: Vec<Write>) -> Result<(), StorageError> {
-        let _unnamed = self.values.put_apart(&mut batch)?;
+        let _unnamed = self.values.put_apart(&mut batch).inspect_err(|_| self.check_values())?;
         let mut ahead = locked(&self.ahead);
         if let Some(error) = &ahead.failure {
             return Err(error.clone());
@@ -231,9 +236,11 @@ impl<F: Folder> Journaled<F> {
         Ok(())
     }
 
-    /// The error after which no write is accepted, if there was one.
-    pub(super) fn failure(&self) -> Option<StorageError> {
-        locked(&self.ahead).failure.clone()
+    /// Fails the store if the disk has failed a write or an fsync of large rows.
+    pub(super) fn check_values(&self) {
+        if let Some(error) = self.values.failure() {
+            self.fail(error);
+        }
     }
 
     /// Returns once the operating system has everything that was written before the call. That survives a crash of the
@@ -252,33 +259,48 @@ impl<F: Folder> Journaled<F> {
     /// Records a failure: no later write is accepted.
     fn fail(&self, error: &StorageError) {
         locked(&self.ahead).failure.get_or_insert_with(|| error.clone());
+        self.volume.fail(error);
     }
 
-    /// Writes the pending record to the journal. If its file is full, the engine gets the rows.
+    /// Writes the pending record to the journal. If its file is full, the engine gets the rows, once there
+    /// is free space for them.
     fn commit(&self) -> Result<Unsynced<F::File>, StorageError> {
         let filling = &mut *locked(&self.journal);
         // The failure is recorded while the journal is locked, so that no record is written after an incomplete one.
-        let is_full = filling.journal.is_full();
+        let is_full = filling.journal.is_full() && self.can_merge();
         self.fill(filling, is_full).inspect_err(|error| self.fail(error))
     }
 
-    /// Gives all rows to the engine and lets it reclaim space in its files. May take long.
-    pub(super) fn reclaim(&self) -> Result<(), StorageError> {
-        self.sweep(Percent::FULL_DISK)?;
-        self.give_all()?;
-        self.engine.reclaim()?;
+    fn can_merge(&self) -> bool {
+        self.owed_bytes() < self.volume.usable_bytes()
+    }
+
+    /// Frees the space of removed rows; it works harder while fewer than `free_wanted` bytes are free. May take long.
+    ///
+    /// # Errors
+    /// `Full` if it has left out work for lack of free space.
+    pub(super) fn reclaim(&self, free_wanted: u64) -> Result<(), StorageError> {
+        let swept = self.sweep_for(free_wanted);
+        let merged = self.give_all();
+        let compacted = self.engine.reclaim();
         self.sizes.measure(&*self.engine);
-        Ok(())
+        swept.and(merged).and(compacted)
     }
 
     /// Returns once the engine has every row that was written before the call.
+    ///
+    /// # Errors
+    /// `Full` if there is no free space for that; the journal keeps the rows then.
     pub(super) fn give_all(&self) -> Result<(), StorageError> {
         let filling = &mut *locked(&self.journal);
+        if !self.can_merge() || self.engine.is_behind() {
+            return Err(StorageError::Full);
+        }
         self.fill(filling, true).inspect_err(|error| self.fail(error))?;
         // The journal stays locked until the merge ends, because its next turn relies on the engine having these rows.
         match filling.merging.take().map(JoinHandle::join) {
             Some(Err(_)) => Err(StorageError::Io(MERGE_PANICKED.into())),
-            _ => Ok(()),
+            _ => locked(&self.ahead).failure.clone().map_or(Ok(()), Err),
         }
     }
 
@@ -303,6 +325,8 @@ impl<F: Folder> Journaled<F> {
         if filling.record.len() > 0 {
             // A record names large rows only once the disk has them.
             self.values.sync()?;
+            filling.turn_bytes += wide(filling.record.len());
+            self.sizes.unmerged.fetch_add(wide(filling.record.len()), Ordering::Relaxed);
             filling.journal.append(&mut filling.record)?;
             filling.record.clear();
         }
@@ -310,18 +334,26 @@ impl<F: Folder> Journaled<F> {
             // A turn makes the records durable. So the engine never has rows that a power cut could take from the
             // journal.
             filling.journal.turn()?;
-            filling.merging = Some(self.merge(rows)?);
+            filling.merging =
+                Some(self.merge(rows, filling.journal.turn_before(), std::mem::take(&mut filling.turn_bytes))?);
         }
         self.sizes.journal.store(length(&filling.journal), Ordering::Relaxed);
         Ok(filling.journal.unsynced())
     }
 
-    /// Merges rows into the engine, on a separate thread.
-    fn merge(&self, rows: Arc<Rows>) -> Result<JoinHandle<()>, StorageError> {
+    /// Merges the rows of a turn into the engine, on a separate thread.
+    fn merge(
+        &self,
+        rows: Arc<Rows>,
+        turn: TurnBefore<F::File>,
+        turn_bytes: u64,
+    ) -> Result<JoinHandle<()>, StorageError> {
         let (engine, ahead, sizes) = (Arc::clone(&self.engine), Arc::clone(&self.ahead), Arc::clone(&self.sizes));
+        let volume = Arc::clone(&self.volume);
         let merge = move || {
-            let merged = engine.merge(&rows);
+            let merged = engine.merge(&rows).and_then(|()| turn.release()).inspect_err(|error| volume.fail(error));
             sizes.measure(&*engine);
+            sizes.unmerged.fetch_sub(turn_bytes, Ordering::Relaxed);
             let mut ahead = locked(&ahead);
             match merged {
                 Ok(()) => ahead.merging = Arc::default(),
@@ -340,19 +372,20 @@ impl<F: Folder> Journaled<F> {
         sizes + self.values.disk_bytes()
     }
 
+    /// The bytes that the engine will take for the rows that it does not have yet. A B-tree may take twice their size,
+    /// and an LSM tree needs as much again to compact them.
+    fn owed_bytes(&self) -> u64 {
+        2 * self.sizes.unmerged.load(Ordering::Relaxed)
+    }
+
     /// The bytes that must stay free for the engine.
     pub(super) fn spare_bytes(&self) -> u64 {
-        self.sizes.spare.load(Ordering::Relaxed)
+        self.sizes.spare.load(Ordering::Relaxed) + self.owed_bytes()
     }
 
     /// The bytes inside the engine's files that new rows can use.
     pub(super) fn reusable_bytes(&self) -> u64 {
         self.sizes.reusable.load(Ordering::Relaxed)
-    }
-
-    /// True if the engine can no longer be used.
-    pub(super) fn is_spent(&self) -> bool {
-        self.engine.is_spent()
     }
 }
 

@@ -2,6 +2,7 @@
 //! numbers its own batches. One fsync makes the batches of all machines durable. It never decides what is written.
 
 mod barrier;
+mod bits;
 mod btree;
 mod change;
 mod changes;
@@ -11,15 +12,20 @@ mod engine;
 mod journal;
 mod journaled;
 mod lsm;
+mod open;
 mod recent;
 mod reclaiming;
 mod rows;
+mod salvage;
 #[cfg(feature = "planted")]
 mod stuck;
 mod sweep;
 mod table;
+mod target;
 mod values;
+mod volume;
 
+use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -29,6 +35,10 @@ use quorate_core::storage::{Batch, MemoryStore, Page, PageLimit, Room, Seq, Spac
 
 pub use directory::{DataDirectory, DirectoryError};
 use disk::Disk;
+use engine::Engine;
+pub use open::{OpenError, repair};
+pub use salvage::Salvaged;
+use volume::Volume;
 
 use crate::config::{Durability, StorageKind};
 use crate::metrics::StoreMeters;
@@ -54,25 +64,21 @@ impl DiskEngine {
             Self::Btree => StorageKind::Btree.as_str(),
         }
     }
-}
 
-/// The reason why a store cannot be opened. Nothing was changed.
-#[derive(Debug, thiserror::Error)]
-pub enum OpenError {
-    /// The directory cannot be used.
-    #[error(transparent)]
-    Directory(#[from] DirectoryError),
-    /// The database inside the directory cannot be opened.
-    #[error(
-        "the database in {path} cannot be opened: {source}; if that does not go away, start this node with an empty --data-dir: \
-         it pulls what the others have"
-    )]
-    Database {
-        /// The path of the directory.
-        path: String,
-        /// The error of the engine.
-        source: StorageError,
-    },
+    /// Creates an empty database in a new directory.
+    fn make(self, store: &Path) -> io::Result<()> {
+        match self {
+            Self::Lsm => lsm::Lsm::make(store),
+            Self::Btree => btree::Btree::make(store),
+        }
+    }
+
+    fn open(self, store: &Path, volume: &Arc<Volume>) -> Result<Arc<dyn Engine>, StorageError> {
+        Ok(match self {
+            Self::Lsm => Arc::new(lsm::Lsm::open(store, volume)?),
+            Self::Btree => Arc::new(btree::Btree::open(store, volume)?),
+        })
+    }
 }
 
 /// A machine's handle on the rows of its node. A clone is a handle for another machine, and numbers its own batches.
@@ -96,8 +102,8 @@ impl std::fmt::Debug for Store {
 }
 
 impl Store {
-    /// Opens the rows of a directory, and creates them if there are none. A store in memory does not touch the
-    /// directory.
+    /// Opens the rows of a directory, and creates them if there are none. A corrupt store is salvaged if that loses
+    /// nothing for good. A store in memory does not touch the directory.
     ///
     /// # Errors
     /// [`OpenError`].
@@ -107,7 +113,7 @@ impl Store {
             StorageKind::Btree => DiskEngine::Btree,
             StorageKind::Memory => return Ok(Self::in_memory()),
         };
-        Ok(Self::on_disk(Disk::open(path, engine, durability)?))
+        Ok(Self::on_disk(open::open(path, engine, durability)?))
     }
 
     fn on_disk(disk: Disk) -> Self {
@@ -141,6 +147,17 @@ impl Store {
     pub fn sync(&self) -> Result<(), StorageError> {
         match &self.rows {
             Rows::Disk(disk) => disk.sync(),
+            Rows::Memory(_) => Ok(()),
+        }
+    }
+
+    /// As [`Self::sync`], and empties the journal, so that the next start does not depend on it.
+    ///
+    /// # Errors
+    /// [`StorageError`]. The process must stop.
+    pub fn checkpoint(&self) -> Result<(), StorageError> {
+        match &self.rows {
+            Rows::Disk(disk) => disk.checkpoint(),
             Rows::Memory(_) => Ok(()),
         }
     }

@@ -1,20 +1,26 @@
 //! Reclaims the space of removed rows. An engine frees it only during compactions, which new rows trigger. So a compaction is
-//! started once most rows are gone, and on a full disk, which accepts no new rows, once a write was refused.
+//! started once most rows are gone, and on a full disk, which accepts no new rows, after a rejected write or a deletion.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 use std::thread;
 use std::time::{Duration, Instant};
+
+use quorate_core::storage::StorageError;
 
 use super::directory::DataDirectory;
 use super::journaled::Journaled;
 use super::locked;
-use super::values::{Directory, Percent};
+use super::values::Directory;
 
-/// The shortest pause between two runs.
-const PAUSE_MIN: Duration = Duration::from_secs(1);
-/// The pause is this many times as long as the run before it, because a run may read all rows.
+/// The pause after a run is this many times as long as the run, because it may read all rows.
 const PAUSE_FACTOR: u32 = 10;
+/// The longest pause, and the one after a run that has failed.
+const PAUSE_MAX: Duration = Duration::from_secs(30);
+/// A run waits until nothing was deleted for this long, so that it rewrites no rows that are about to be deleted.
+const QUIET: Duration = Duration::from_secs(1);
+/// It waits at most so many times.
+const WAITS_MAX: u32 = 15;
 
 /// The number of objects that are worth a run at least.
 const REMOVED_MIN: u64 = 100_000;
@@ -22,30 +28,89 @@ const REMOVED_MIN: u64 = 100_000;
 /// The state of the runs.
 #[derive(Default)]
 pub(super) struct Reclaiming {
-    /// True if rows have changed since the last run began, so that another one may free more.
-    has_changed: AtomicBool,
-    /// The number of objects that were removed since the last run began.
+    /// The number of objects that were removed since the last run was requested.
     removed: AtomicU64,
-    next: Arc<Mutex<Next>>,
+    runs: Arc<Runs>,
     /// True while a thread removes files of large rows.
     is_sweeping: Arc<AtomicBool>,
 }
 
-/// The time of the next run.
-#[derive(Clone, Copy, Default)]
-enum Next {
-    #[default]
-    Now,
-    /// A run is under way, and no other may begin.
-    Running,
-    NotBefore(Instant),
+/// The state that is shared with the thread of the runs.
+#[derive(Default)]
+struct Runs {
+    /// True if no rows have changed since the last run began, so that another one would free nothing.
+    is_current: AtomicBool,
+    /// True if rows were deleted since the thread last looked.
+    is_deleting: AtomicBool,
+    is_running: AtomicBool,
+    request: Mutex<Request>,
+}
+
+#[derive(Default)]
+struct Request {
+    /// The free bytes that the next run aims at; `None` if no run is requested.
+    free_wanted: Option<u64>,
+    has_thread: bool,
+}
+
+impl Runs {
+    /// Carries out runs as long as they are requested. Between them it does not keep the store open.
+    fn serve(&self, engine: &Weak<Journaled<Directory>>, directory: &Weak<DataDirectory>) {
+        loop {
+            for _ in 0..WAITS_MAX {
+                self.is_deleting.store(false, Ordering::Relaxed);
+                thread::sleep(QUIET);
+                if !self.is_deleting.load(Ordering::Relaxed) {
+                    break;
+                }
+            }
+            // In this order, the engine's files are closed before another process may open them.
+            let Some(directory) = directory.upgrade() else { return };
+            let Some(engine) = engine.upgrade() else { return };
+            self.is_current.store(true, Ordering::Relaxed);
+            let free_wanted = locked(&self.request).free_wanted.take();
+            let pause = self.run(&engine, free_wanted.unwrap_or(0));
+            drop((engine, directory));
+            thread::sleep(pause);
+            let mut request = locked(&self.request);
+            request.has_thread = request.free_wanted.is_some();
+            if !request.has_thread {
+                return;
+            }
+        }
+    }
+
+    /// Returns the pause before the next run.
+    fn run(&self, engine: &Journaled<Directory>, free_wanted: u64) -> Duration {
+        let (begun, before) = (Instant::now(), engine.disk_bytes());
+        self.is_running.store(true, Ordering::Relaxed);
+        let reclaimed = engine.reclaim(free_wanted);
+        self.is_running.store(false, Ordering::Relaxed);
+        let (after, reusable) = (engine.disk_bytes(), engine.reusable_bytes());
+        let sizes = format!("the store takes {after} bytes instead of {before}, and can reuse {reusable} of them");
+        match &reclaimed {
+            Ok(()) => tracing::info!("reclaimed the space of deleted rows: {sizes}"),
+            Err(StorageError::Full) => {
+                tracing::warn!("too little free space to reclaim that of all deleted rows: {sizes}")
+            }
+            Err(error) => tracing::warn!("cannot reclaim the space of deleted rows: {error}"),
+        }
+        if reclaimed.is_ok() {
+            return PAUSE_MAX.min(begun.elapsed() * PAUSE_FACTOR);
+        }
+        self.is_current.store(false, Ordering::Relaxed);
+        PAUSE_MAX
+    }
 }
 
 impl Reclaiming {
-    /// Notes that rows were written or removed.
-    pub(super) fn changed(&self) {
-        if !self.has_changed.load(Ordering::Relaxed) {
-            self.has_changed.store(true, Ordering::Relaxed);
+    /// Notes that rows were written, or deleted.
+    pub(super) fn changed(&self, is_deletion: bool) {
+        if self.runs.is_current.load(Ordering::Relaxed) {
+            self.runs.is_current.store(false, Ordering::Relaxed);
+        }
+        if is_deletion {
+            self.runs.is_deleting.store(true, Ordering::Relaxed);
         }
     }
 
@@ -54,9 +119,9 @@ impl Reclaiming {
         self.removed.fetch_add(count, Ordering::Relaxed) + count >= left.max(REMOVED_MIN)
     }
 
-    /// True if a run is under way.
+    /// True if a run is in progress.
     pub(super) fn is_running(&self) -> bool {
-        matches!(*locked(&self.next), Next::Running)
+        self.runs.is_running.load(Ordering::Relaxed)
     }
 
     /// Removes files of large rows on a separate thread, which does nothing if another one does. The directory stays
@@ -67,7 +132,7 @@ impl Reclaiming {
         }
         let (engine, directory, is_sweeping) = (engine.clone(), directory.clone(), self.is_sweeping.clone());
         let sweep = move || {
-            if let Err(error) = engine.sweep(Percent::USUAL) {
+            if let Err(error) = engine.sweep() {
                 tracing::warn!("files of large values cannot be removed: {error}");
             }
             // Close the engine's files before another process may open them.
@@ -81,43 +146,22 @@ impl Reclaiming {
         }
     }
 
-    /// Starts a run on a separate thread, unless the last one was a short time ago or nothing has changed since. The
-    /// directory stays locked until the run ends.
-    pub(super) fn begin(&self, engine: &Arc<Journaled<Directory>>, directory: &Arc<DataDirectory>) {
-        let mut next = locked(&self.next);
-        let may_begin = match *next {
-            Next::Now => true,
-            Next::Running => false,
-            Next::NotBefore(at) => Instant::now() >= at,
-        };
-        if !may_begin || !self.has_changed.swap(false, Ordering::Relaxed) {
+    /// Requests a run on a separate thread, unless nothing has changed since the last one. It aims at `free_wanted` free
+    /// bytes. The directory stays locked while it is in progress.
+    pub(super) fn request(&self, engine: &Arc<Journaled<Directory>>, directory: &Arc<DataDirectory>, free_wanted: u64) {
+        if self.runs.is_current.load(Ordering::Relaxed) {
             return;
         }
-        *next = Next::Running;
-        drop(next);
         self.removed.store(0, Ordering::Relaxed);
-        let (engine, directory, next) = (engine.clone(), directory.clone(), self.next.clone());
-        let reclaim = move || {
-            let (begun, before) = (Instant::now(), engine.disk_bytes());
-            match engine.reclaim() {
-                Ok(()) => tracing::info!(
-                    "the store has given back the room of removed rows: it takes {} bytes now instead of {before}, of which the next \
-                     rows can use {}",
-                    engine.disk_bytes(),
-                    engine.reusable_bytes()
-                ),
-                Err(error) => {
-                    tracing::warn!("the room of removed rows cannot be given back: {error}");
-                }
-            }
-            *locked(&next) = Next::NotBefore(Instant::now() + PAUSE_MIN.max(begun.elapsed() * PAUSE_FACTOR));
-            // Close the engine's files before another process may open them.
-            drop(engine);
-            drop(directory);
-        };
-        if let Err(error) = thread::Builder::new().name("reclaim".into()).spawn(reclaim) {
-            tracing::warn!("no thread gives back the room of removed rows: {error}");
-            *locked(&self.next) = Next::Now;
+        let mut request = locked(&self.runs.request);
+        request.free_wanted = Some(free_wanted);
+        if request.has_thread {
+            return;
+        }
+        let (runs, engine, directory) = (self.runs.clone(), Arc::downgrade(engine), Arc::downgrade(directory));
+        match thread::Builder::new().name("reclaim".into()).spawn(move || runs.serve(&engine, &directory)) {
+            Ok(_) => request.has_thread = true,
+            Err(error) => tracing::warn!("cannot start a thread to reclaim the space of deleted rows: {error}"),
         }
     }
 }

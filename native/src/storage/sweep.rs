@@ -23,32 +23,49 @@ struct Needed {
 }
 
 impl<F: Folder> Journaled<F> {
-    /// Removes files of large rows of which at most so much is needed. May take long. Does nothing during another run.
-    pub(super) fn sweep(&self, needed_max: Percent) -> Result<(), StorageError> {
-        let Some(mut last) = self.values.schedule.begin() else { return Ok(()) };
-        let begun = Instant::now();
-        let files = self.values.close();
-        let needed = if files.is_empty() {
-            Vec::new()
-        } else {
-            // With all rows in the engine, no merge changes it during the first look.
-            self.give_all()?;
-            self.needed()?
-        };
-        let mut in_use: BTreeMap<u32, u64> = BTreeMap::new();
-        for Needed { place, .. } in &needed {
-            *in_use.entry(place.number).or_default() += place.length_about();
-        }
-        let is_mostly_old =
-            |(number, size): &(u32, u64)| in_use.get(number).is_none_or(|bytes| bytes * 100 <= size * needed_max.0);
-        for (number, _) in files.into_iter().filter(is_mostly_old) {
-            self.empty(number, needed.iter().filter(|row| row.place.number == number))?;
-        }
-        last.end(begun, needed.len(), in_use.values().sum());
-        Ok(())
+    /// Removes files of large rows that are mostly out of date. May take long.
+    pub(super) fn sweep(&self) -> Result<(), StorageError> {
+        self.sweep_by(Place::length_about, || Percent::USUAL)
     }
 
-    /// All large rows that the tables name.
+    /// As [`Self::sweep`], but also rewrites fuller files, and nearly full ones until so many bytes are free.
+    pub(super) fn sweep_for(&self, free_wanted: u64) -> Result<(), StorageError> {
+        let is_short = || self.volume.free_bytes().is_ok_and(|free| free < free_wanted);
+        self.sweep_by(
+            |place| self.values.stored_bytes(place).unwrap_or_else(|| place.length_about()),
+            || if is_short() { Percent::FULL_DISK } else { Percent::RECLAIM },
+        )
+    }
+
+    /// Removes files, the emptiest first, of which at most `needed_max` is needed.
+    ///
+    /// # Errors
+    /// `Full` if a file stays because there is no free space for its rows.
+    fn sweep_by(&self, bytes_of: impl Fn(Place) -> u64, needed_max: impl Fn() -> Percent) -> Result<(), StorageError> {
+        let mut last = self.values.schedule.begin();
+        let begun = Instant::now();
+        let mut files = self.values.close();
+        let needed = if files.is_empty() { Vec::new() } else { self.needed()? };
+        let mut in_use: BTreeMap<u32, u64> = BTreeMap::new();
+        for Needed { place, .. } in &needed {
+            *in_use.entry(place.number).or_default() += bytes_of(*place);
+        }
+        let used = |number: u32| in_use.get(&number).copied().unwrap_or(0);
+        files.sort_by_key(|(number, size)| used(*number) * 1_000 / size.max(&1));
+        let mut swept = Ok(());
+        for (number, _) in files.into_iter().filter(|(number, size)| used(*number) * 100 <= size * needed_max().0) {
+            if used(number) > self.volume.usable_bytes() {
+                swept = Err(StorageError::Full);
+            } else {
+                self.empty(number, needed.iter().filter(|row| row.place.number == number))?;
+            }
+        }
+        last.end(begun, needed.len(), in_use.values().sum());
+        swept
+    }
+
+    /// All large rows that the tables name. A merge meanwhile does no harm: it only shows newer rows, whose places are in
+    /// files that were not closed.
     fn needed(&self) -> Result<Vec<Needed>, StorageError> {
         let mut needed = Vec::new();
         for table in [Table::Objects, Table::Hints] {
@@ -71,7 +88,7 @@ impl<F: Folder> Journaled<F> {
         for row in rows {
             match self.values.get(row.place) {
                 Ok(Some(content)) => {
-                    let place = self.values.put(&content)?;
+                    let place = self.values.put(&content).inspect_err(|_| self.check_values())?;
                     self.replace(row.table, &row.key, &row.place.to_row(), place.to_row())?;
                 }
                 Ok(None) => {}

@@ -1,7 +1,7 @@
 //! Tables of an engine, and a write to one of them.
 
 use bytes::Bytes;
-use quorate_core::storage::Space;
+use quorate_core::storage::{Space, StorageError};
 use serde::{Deserialize, Serialize};
 
 /// A table of an engine. The journal stores the order of the variants, so it must not change.
@@ -63,4 +63,18 @@ pub(super) struct Write {
     pub(super) table: Table,
     pub(super) key: Bytes,
     pub(super) row: Option<Bytes>,
+}
+
+impl Write {
+    /// Decodes the writes of a journal record.
+    pub(super) fn all_in(mut record: &[u8]) -> Result<Vec<Self>, StorageError> {
+        let mut writes = Vec::new();
+        while !record.is_empty() {
+            let (write, rest) = postcard::take_from_bytes(record)
+                .map_err(|error| StorageError::Corrupt(format!("a record of the journal: {error}")))?;
+            writes.push(write);
+            record = rest;
+        }
+        Ok(writes)
+    }
 }

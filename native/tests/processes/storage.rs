@@ -188,3 +188,83 @@ fn a_damaged_object_is_healed_from_the_others_and_counted() {
     let alone = cluster.nodes[1].request("GET", "/api/v1/data/key?r=3", &[("Accept", "application/octet-stream")], b"");
     assert_eq!((alone.status, alone.body), (200, value.into_bytes()));
 }
+
+/// Overwrites a text in the engine's files of a stopped node: more than a checksum can correct.
+fn overwrite(directory: &Path, text: &str) -> usize {
+    let in_file = |path: PathBuf| {
+        let mut content = fs::read(&path).expect("reads");
+        let places: Vec<_> = (0..content.len()).filter(|at| content[*at..].starts_with(text.as_bytes())).collect();
+        places.iter().for_each(|at| content[*at..at + text.len()].fill(0));
+        fs::write(path, content).expect("writes");
+        places.len()
+    };
+    let entries = fs::read_dir(directory).expect("lists").map(|entry| entry.expect("reads").path());
+    entries.map(|path| if path.is_dir() { overwrite(&path, text) } else { in_file(path) }).sum()
+}
+
+const VICTIM: &str = "the-key-that-is-overwritten";
+
+/// Writes enough keys for several blocks, and returns them.
+fn write_keys(node: &Node, query: &str) -> Vec<String> {
+    let keys: Vec<_> = (0..100).map(|number| format!("key-{number}")).chain([VICTIM.into()]).collect();
+    let puts: Vec<_> = keys.iter().map(|key| json!({"put": key, "value": "value ".repeat(50)})).collect();
+    assert_eq!(count_ok(node, query, puts), keys.len());
+    keys
+}
+
+fn count_ok(node: &Node, query: &str, operations: Vec<serde_json::Value>) -> usize {
+    let response = node.post(&format!("/api/v1/batch{query}"), &json!({"operations": operations})).json();
+    response["results"].as_array().map_or(0, |results| results.iter().filter(|result| result["status"] == 200).count())
+}
+
+fn count_readable(node: &Node, query: &str, keys: &[String]) -> usize {
+    count_ok(node, query, keys.iter().map(|key| json!({"get": key})).collect())
+}
+
+#[test]
+fn a_node_that_has_lost_rows_pulls_them_from_its_peers_without_an_operator() {
+    for storage in ["lsm", "btree"] {
+        let mut cluster = Cluster::start(3, &["--storage", storage]);
+        let keys = write_keys(&cluster.nodes[0], "?w=3&pw=3");
+        let node = &mut cluster.nodes[0];
+        assert_eq!(node.terminate().code(), Some(0));
+        assert!(overwrite(&node.directory.join("store"), VICTIM) > 0);
+        node.start(&[]);
+        eventually("the store is salvaged", PATIENCE, || node.log().contains("pulls its data").then_some(()));
+        node.wait_ready();
+        eventually("it has every key again", PATIENCE, || {
+            (node.get("/status").json()["storage"]["keys"] == keys.len()).then_some(())
+        });
+        eventually("all replicas respond", PATIENCE, || {
+            (count_readable(node, "?r=3&pr=3", &keys) == keys.len()).then_some(())
+        });
+        assert!(node.is_running() && node.directory.join("corrupt.1").exists());
+    }
+}
+
+#[test]
+fn a_single_node_that_has_lost_rows_stops_with_a_command_that_brings_back_the_rest() {
+    let root = tempfile::tempdir().expect("a directory");
+    for storage in ["lsm", "btree"] {
+        let mut node = Node::new(root.path(), storage, &["--storage", storage]);
+        node.start(&[]);
+        node.wait_ready();
+        let keys = write_keys(&node, "");
+        assert_eq!(node.terminate().code(), Some(0));
+        assert!(overwrite(&node.directory.join("store"), VICTIM) > 0);
+        node.start(&[]);
+        assert_eq!(node.wait_end().code(), Some(65), "{}", node.log());
+        let log = node.log();
+        let command = log.split('`').find_map(|part| part.strip_prefix("quorate ")).expect("a command");
+        let repaired = run(&mut quorate(&command.split(' ').collect::<Vec<_>>()));
+        assert!(
+            repaired.status.success() && String::from_utf8_lossy(&repaired.stdout).contains("Keys may be missing"),
+            "{repaired:?}"
+        );
+        node.start(&[]);
+        node.wait_ready();
+        assert!((80..keys.len()).contains(&count_readable(&node, "", &keys)));
+        assert_eq!(node.write(VICTIM, &json!(1)).status, 200);
+        assert_eq!(node.terminate().code(), Some(0));
+    }
+}

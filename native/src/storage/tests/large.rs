@@ -3,6 +3,9 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
+use super::super::journaled::Journaled;
+use super::super::table::{Table, Write};
+use super::super::values::{Directory, Folder, Values};
 use super::*;
 
 const ROW_BYTES: usize = 1_000_000;
@@ -80,22 +83,38 @@ fn the_room_of_replaced_rows_is_given_back_while_others_read() {
 }
 
 #[test]
-fn a_damaged_large_row_is_noticed_and_can_be_overwritten() {
-    let root = tempfile::tempdir().expect("a directory");
-    let mut store = open(root.path(), StorageKind::Lsm);
-    store.apply(put(1, 1)).expect("applies");
-    store.sync().expect("syncs");
-    let file = fs::read_dir(root.path().join("values")).expect("lists").next().expect("a file").expect("reads").path();
-    let mut content = fs::read(&file).expect("reads");
-    content[ROW_BYTES / 2] ^= 1;
-    fs::write(&file, content).expect("writes");
-    let get = |store: &Store| store.get(Space::Objects, &1_u64.to_be_bytes());
-    assert!(
-        matches!(get(&store), Err(StorageError::Corrupt(_))),
-        "{:?}",
-        get(&store).map(|row| row.map(|row| row.len()))
-    );
-    store.apply(put(1, 2)).expect("what heals it is taken");
-    assert!(get(&store).is_ok_and(|row| row.is_some_and(|row| row[..] == large_row(2))));
-    assert_eq!(store.failure(), None);
+fn a_failed_fsync_of_the_directory_fails_the_store() {
+    struct Failing(Directory);
+
+    impl Folder for Failing {
+        type File = fs::File;
+
+        fn files(&self) -> io::Result<Vec<(u32, u64)>> {
+            self.0.files()
+        }
+
+        fn create(&self, _: u32) -> io::Result<fs::File> {
+            Err(rustix::io::Errno::IO.into())
+        }
+
+        fn open(&self, number: u32) -> io::Result<fs::File> {
+            self.0.open(number)
+        }
+
+        fn remove(&self, number: u32) -> io::Result<()> {
+            self.0.remove(number)
+        }
+    }
+
+    let (root, volume) = (tempfile::tempdir().expect("a directory"), Volume::unbounded());
+    let directory =
+        DataDirectory::open(root.path(), DiskEngine::Lsm, |store| DiskEngine::Lsm.make(store)).expect("opens");
+    let engine = DiskEngine::Lsm.open(&directory.store(), &volume).expect("opens");
+    let values = Values::open(Failing(Directory(directory.values()))).expect("opens");
+    values.turn_on();
+    let store =
+        Journaled::open(engine, directory.journal().expect("opens"), 1 << 20, values, volume.clone()).expect("opens");
+    let write = Write { table: Table::Objects, key: "key".into(), row: Some(large_row(1).into()) };
+    assert!(matches!(store.write(vec![write]), Err(StorageError::Io(_))));
+    assert!(matches!(volume.failure(), Some(StorageError::Io(_))));
 }

@@ -1,16 +1,20 @@
 //! What every store promises, whatever keeps its rows: the same tests for all of them, against the core's exact one.
 
+mod contract;
+mod corruption;
 mod crash;
-mod damage;
 mod large;
 mod model;
 mod power;
 mod room;
 
-use std::path::Path;
+use std::fs;
+use std::path::{Path, PathBuf};
 
 use proptest::collection::vec;
 use proptest::prelude::*;
+use quorate_core::hash::Position;
+use quorate_core::shard::seal;
 
 use super::*;
 
@@ -44,8 +48,7 @@ fn batch(rows: &[Row]) -> Batch {
 }
 
 fn everything(store: &impl Storage) -> Vec<Vec<(Bytes, Bytes)>> {
-    let all = PageLimit { rows: u32::MAX, bytes: u32::MAX };
-    Space::ALL.map(|space| store.scan(space, &[], None, all).expect("scans").rows).into()
+    Space::ALL.map(|space| store.scan(space, &[], None, ALL).expect("scans").rows).into()
 }
 
 /// Bytes that cannot be packed, the same for the same seed.
@@ -64,4 +67,56 @@ fn open(path: &Path, kind: StorageKind) -> Store {
     store
 }
 
+/// Opens a store that is told how much space is free.
+fn open_with_free(
+    path: &Path,
+    engine: DiskEngine,
+    free: impl Fn() -> Result<u64, StorageError> + Send + Sync + 'static,
+) -> Store {
+    let directory = DataDirectory::open(path, engine, |store| engine.make(store)).expect("opens");
+    directory.need(Level::NEWEST).expect("the directory is there");
+    Store::on_disk(
+        Disk::open(&directory.into(), Volume::new(Box::new(free), None).into(), Durability::Os).expect("opens"),
+    )
+}
+
+/// The key and the row of an object, as the core stores it.
+fn object(number: u64, version: u64, bytes: usize) -> (Bytes, Bytes) {
+    let name = format!("key-{number}");
+    let key = [&Position::of_bytes(name.as_bytes()).0.to_be_bytes(), name.as_bytes()].concat();
+    let row = seal(&key, noise(number << 8 | version, bytes));
+    (key.into(), row)
+}
+
+/// True if the core accepts a row.
+fn is_sealed(key: &[u8], row: &[u8]) -> bool {
+    row.split_last_chunk::<8>().is_some_and(|(content, _)| seal(key, content.into()) == row)
+}
+
+fn files_below(directory: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
+    let mut files: Vec<_> =
+        entries.flat_map(|path| if path.is_dir() { files_below(&path) } else { vec![path] }).collect();
+    files.sort();
+    files
+}
+
+/// Changes the first place with a marker in each file below a directory. Returns the number of these files.
+fn change_bytes(directory: &Path, marker: &[u8], change: impl Fn(&mut [u8])) -> usize {
+    let changed = |file: &PathBuf| {
+        let mut content = fs::read(file).ok()?;
+        let at = content[..content.len().min(1 << 20)].windows(marker.len()).position(|window| window == marker)?;
+        change(&mut content[at..at + marker.len()]);
+        fs::write(file, content).ok()
+    };
+    files_below(directory).iter().filter_map(changed).count()
+}
+
+/// Changes every place with a marker, of which there must be one. A B-tree keeps replaced pages for a while.
+fn change_everywhere(directory: &Path, marker: &[u8], change: impl Fn(&mut [u8])) {
+    assert!(change_bytes(directory, marker, &change) > 0);
+    while change_bytes(directory, marker, &change) > 0 {}
+}
+
+const ALL: PageLimit = PageLimit { rows: u32::MAX, bytes: u32::MAX };
 const KINDS: [StorageKind; 3] = [StorageKind::Lsm, StorageKind::Btree, StorageKind::Memory];

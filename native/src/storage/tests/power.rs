@@ -11,7 +11,7 @@ use super::super::btree::Btree;
 use super::super::journal::Medium;
 use super::super::journaled::Journaled;
 use super::super::table::{Table, Write};
-use super::super::values::{Folder, Percent, Values};
+use super::super::values::{Folder, Values};
 use super::*;
 
 /// What a disk writes whole or not at all, in bytes.
@@ -207,10 +207,11 @@ impl Folder for LargeFiles {
 fn start(disk: &Arc<Mutex<Disk>>) -> Journaled<LargeFiles> {
     const JOURNAL_BYTES: usize = 700;
     let [one, other, rows] = files(disk);
-    let engine = Btree::in_file(rows).expect("the engine opens");
+    let engine = Btree::in_file(rows, &Volume::unbounded()).expect("the engine opens");
     let values = Values::open(LargeFiles(disk.clone())).expect("the files open");
     values.turn_on();
-    Journaled::open(Arc::new(engine), [one, other], JOURNAL_BYTES, values).expect("the journal opens")
+    Journaled::open(Arc::new(engine), [one, other], JOURNAL_BYTES, values, Volume::unbounded())
+        .expect("the journal opens")
 }
 
 fn rows_of(store: &Journaled<LargeFiles>) -> Vec<Vec<(Bytes, Bytes)>> {
@@ -250,7 +251,7 @@ proptest! {
             }
             match then {
                 0 | 1 => store.sync().expect("syncs"),
-                2 => store.sweep(Percent::FULL_DISK).expect("sweeps"),
+                2 => store.sweep_for(0).expect("sweeps"),
                 _ => store.flush().expect("flushes"),
             }
             if then < 2 {

@@ -1,10 +1,15 @@
 //! When room runs out: what is refused, and what goes on. Nobody fills a disk here: the store is told how full it is.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use super::super::change::Change;
+use super::super::lsm::Lsm;
+use super::super::rows::Rows;
+use super::super::table::Table;
 use super::*;
 
 fn put(space: Space, key: &'static str) -> Batch {
@@ -14,72 +19,88 @@ fn put(space: Space, key: &'static str) -> Batch {
 }
 
 #[test]
-fn a_full_disk_takes_what_frees_room_and_what_a_machine_remembers_of_itself() {
-    let root = tempfile::tempdir().expect("a directory");
-    for engine in DiskEngine::ALL {
-        let free = Arc::new(AtomicU64::new(u64::MAX));
-        let disk = Disk::open(&root.path().join(engine.as_str()), engine, Durability::Sync).expect("opens");
-        let told = free.clone();
-        let mut store = Store::on_disk(disk.with_free_bytes(Box::new(move || Ok(told.load(Ordering::SeqCst)))));
-        store.apply(put(Space::Objects, "old")).expect("there is room");
-        free.store(1_024, Ordering::SeqCst);
-        for space in [Space::Objects, Space::Hints] {
-            assert_eq!(store.apply(put(space, "new")), Err(StorageError::Full));
-            assert_eq!(store.get(space, b"new"), Ok(None), "nothing of it is there");
-        }
-        store.apply(put(Space::Meta, "lease")).expect("the reserve");
-        assert_eq!(store.get(Space::Objects, b"old"), Ok(Some("row".into())));
-        let mut removal = Batch::default();
-        removal.remove(Space::Objects, "old");
-        store.apply(removal).expect("it frees room");
-        assert_eq!((store.settle(), store.failure()), (Ok(()), None), "nothing has failed");
-        free.store(u64::MAX, Ordering::SeqCst);
-        store.apply(put(Space::Objects, "new")).expect("there is room again");
-    }
-}
-
-#[test]
 fn a_disk_that_cannot_say_how_full_it_is_takes_no_objects() {
     let root = tempfile::tempdir().expect("a directory");
-    let disk = Disk::open(root.path(), DiskEngine::Lsm, Durability::Sync).expect("opens");
     let failing = || StorageError::Io("no answer".into());
-    let mut store = Store::on_disk(disk.with_free_bytes(Box::new(move || Err(failing()))));
+    let mut store = open_with_free(root.path(), DiskEngine::Lsm, move || Err(failing()));
     assert_eq!(store.apply(put(Space::Objects, "new")), Err(failing()));
     assert_eq!(store.free_bytes(), None);
 }
 
-/// On a full disk nothing comes that would make an engine put its files together.
+fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
+    let begun = Instant::now();
+    while !is_so() {
+        assert!(begun.elapsed() < Duration::from_secs(60), "{what}");
+        std::thread::park_timeout(Duration::from_millis(10));
+    }
+}
+
+fn value(number: u64, row: &Bytes) -> Batch {
+    let mut batch = Batch::default();
+    batch.put(Space::Objects, number.to_be_bytes().to_vec(), row.clone());
+    batch
+}
+
+fn tombstone(number: u64) -> Batch {
+    let mut batch = Batch::default();
+    batch.put_tombstone(number.to_be_bytes().to_vec(), "tombstone");
+    batch
+}
+
+/// The disk holds nothing but the store. Once it is full, no new rows come that would make an engine compact.
 #[test]
-fn a_full_disk_takes_writes_again_once_enough_was_removed() {
-    const ROW_BYTES: usize = 1_000_000;
-    const DISK_BYTES: u64 = 280 * 1_024 * 1_024;
-    let root = tempfile::tempdir().expect("a directory");
-    for engine in DiskEngine::ALL {
-        let path = root.path().join(engine.as_str());
-        // A small disk with nothing but this store. Its journal keeps some 32 MiB, whatever is removed.
-        let used = path.clone();
-        let free = move || Ok(DISK_BYTES.saturating_sub(files(&used)));
-        let disk = Disk::open(&path, engine, Durability::Os).expect("opens").with_free_bytes(Box::new(free));
-        let mut store = Store::on_disk(disk);
-        let row = |number: u64| {
-            let mut batch = Batch::default();
-            batch.put(Space::Objects, number.to_be_bytes().to_vec(), noise(number, ROW_BYTES));
-            batch
+fn a_disk_that_writes_have_filled_takes_deletions_and_then_writes_again() {
+    const DISK_BYTES: u64 = 290 << 20;
+    for (engine, row_bytes, deleted_of_6) in [
+        (DiskEngine::Lsm, 30_000, 4),
+        (DiskEngine::Btree, 30_000, 4),
+        (DiskEngine::Lsm, 1 << 20, 1),
+        (DiskEngine::Btree, 1 << 20, 1),
+    ] {
+        println!("{engine:?} with rows of {row_bytes} bytes");
+        let root = tempfile::tempdir().expect("a directory");
+        let (path, least) = (root.path().to_owned(), Arc::new(AtomicU64::new(u64::MAX)));
+        let seen = least.clone();
+        let free = move || {
+            Ok(DISK_BYTES.saturating_sub(files(&path))).inspect(|free| _ = seen.fetch_min(*free, Ordering::SeqCst))
         };
-        let taken = (0..200).take_while(|number| store.apply(row(*number)).is_ok()).count();
-        assert!((1..100).contains(&taken), "{taken} by {engine:?}");
-        for number in 0..u64::try_from(taken).expect("fits") {
-            let mut batch = Batch::default();
-            batch.remove(Space::Objects, number.to_be_bytes().to_vec());
-            store.apply(batch).expect("it frees room");
+        let mut store = open_with_free(root.path(), engine, free);
+        let (row, mut taken) = (noise(1, row_bytes).into(), 0);
+        // The rows in the journal are estimated generously, so there may be space again once the engine has them.
+        for _ in 0..3 {
+            while store.apply(value(taken, &row)).is_ok() {
+                taken += 1;
+            }
+            store.checkpoint().expect("writes");
         }
-        let begun = Instant::now();
-        while store.apply(row(1_000)) == Err(StorageError::Full) {
-            assert!(begun.elapsed() < Duration::from_secs(60), "{engine:?} gives nothing back");
-            std::thread::yield_now();
+        for number in (0..taken).filter(|number| number % 6 < deleted_of_6) {
+            store.apply(tombstone(number)).expect("deletions continue");
         }
+        for number in taken..taken + taken * deleted_of_6 / 12 {
+            wait_until("half of the deleted space comes back", || store.apply(value(number, &row)).is_ok());
+        }
+        assert!(least.load(Ordering::SeqCst) >= 96 << 20, "{least:?} bytes were left");
         assert_eq!(store.failure(), None);
     }
+}
+
+#[test]
+fn a_compaction_waits_until_its_live_rows_fit() {
+    let root = tempfile::tempdir().expect("a directory");
+    Lsm::make(root.path()).expect("made");
+    // One megabyte may be used.
+    let volume = Arc::new(Volume::new(Box::new(|| Ok(33 << 20)), None));
+    let engine = Lsm::open(root.path(), &volume).expect("opens");
+    let merge = |keys: std::ops::Range<u8>, row: Option<&[u8]>| {
+        let mut rows = Rows::default();
+        keys.for_each(|key| rows.set(Table::Objects, Change::new(&[key], row)));
+        engine.merge(&rows).expect("merges");
+    };
+    merge(0..200, Some(&noise(1, 10_000)));
+    assert_eq!((engine.reclaim(), volume.failure()), (Err(StorageError::Full), None));
+    merge(0..150, None);
+    assert_eq!(engine.reclaim(), Ok(()));
+    assert!(files(root.path()) < 1 << 20, "{} bytes", files(root.path()));
 }
 
 #[test]
@@ -111,12 +132,7 @@ fn the_room_of_most_objects_is_given_back_once_they_are_removed() {
     }
 }
 
-/// Bytes of all files below a directory.
+/// The allocated bytes of all files below a directory.
 fn files(directory: &Path) -> u64 {
-    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
-    let size = |entry: fs::DirEntry| match entry.metadata() {
-        Ok(found) if found.is_dir() => files(&entry.path()),
-        found => found.map_or(0, |found| found.len()),
-    };
-    entries.map(size).sum()
+    files_below(directory).iter().filter_map(|file| fs::metadata(file).ok()).map(|file| file.blocks() * 512).sum()
 }

@@ -56,10 +56,11 @@ impl Folder for Directory {
     fn create(&self, number: u32) -> io::Result<File> {
         if !self.0.exists() {
             fs::create_dir(&self.0)?;
-            self.0.parent().map_or(Ok(()), |parent| File::open(parent)?.sync_all())?;
         }
+        // Opened first: if descriptors run out, no file is left behind that is in the way of the next try.
+        let directories = [File::open(&self.0)?, File::open(self.0.join(".."))?];
         let file = File::create_new(self.file(number))?;
-        File::open(&self.0)?.sync_all()?;
+        directories.iter().try_for_each(File::sync_all).inspect_err(|_| drop(self.remove(number)))?;
         Ok(file)
     }
 

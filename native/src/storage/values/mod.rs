@@ -9,13 +9,14 @@ mod schedule;
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, RwLockReadGuard};
 
 use bytes::Bytes;
 use quorate_core::storage::StorageError;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::engine::is_damage;
+use super::bits::wide;
+use super::engine::{from_writing, is_damage};
 use super::journal::Medium as _;
 use super::locked;
 use super::table::{Table, Write};
@@ -42,6 +43,8 @@ pub(super) struct Values<F: Folder> {
     /// Locked by each batch with large rows, until the tables name them.
     unnamed: RwLock<()>,
     pub(super) schedule: Schedule,
+    /// The first write or fsync that the disk has failed.
+    failure: OnceLock<StorageError>,
 }
 
 /// Large rows that no table names yet. Their files stay as long as this does.
@@ -62,8 +65,8 @@ impl<F: Folder> Values<F> {
         let sizes = folder.files().map_err(failed)?;
         let has_files = AtomicBool::new(!sizes.is_empty());
         let filling = Mutex::new(Filling { current: None, unsynced: Vec::new(), sizes });
-        let (is_on, unnamed, schedule) = Default::default();
-        Ok(Self { folder, is_on, filling, has_files, unnamed, schedule })
+        let (is_on, unnamed, schedule, failure) = Default::default();
+        Ok(Self { folder, is_on, filling, has_files, unnamed, schedule, failure })
     }
 
     /// Begins to use places. From then on, no program that does not know of them may open the directory.
@@ -104,12 +107,12 @@ impl<F: Folder> Values<F> {
     /// Writes a row.
     pub(super) fn put(&self, row: &[u8]) -> Result<Place, StorageError> {
         let length = u32::try_from(row.len()).map_err(|_| StorageError::Io("a row of more than 4 GiB".into()))?;
-        let (number, file, at) = self.reserve(row.len()).map_err(failed)?;
+        let (number, file, at) = self.reserve(row.len()).map_err(|error| self.not_written(&error))?;
         let place = Place::new(number, at, length);
         let prefix = [&checksum(place, row).to_le_bytes()[..], &length.to_le_bytes()].concat();
         self.schedule.wrote(row.len());
         let written = file.write(at, &prefix).and_then(|()| file.write(at + PREFIX_BYTES, row));
-        written.map_err(failed)?;
+        written.map_err(|error| self.not_written(&error))?;
         let unsynced = &mut locked(&self.filling).unsynced;
         if !unsynced.iter().any(|other| Arc::ptr_eq(other, &file)) {
             unsynced.push(file);
@@ -141,7 +144,24 @@ impl<F: Folder> Values<F> {
     /// Returns once the disk has all rows that were put here before the call.
     pub(super) fn sync(&self) -> Result<(), StorageError> {
         let unsynced = std::mem::take(&mut locked(&self.filling).unsynced);
-        unsynced.iter().try_for_each(|file| file.sync()).map_err(failed)
+        unsynced.iter().try_for_each(|file| file.sync()).map_err(|error| self.not_written(&error))
+    }
+
+    fn not_written(&self, error: &io::Error) -> StorageError {
+        if is_damage(error) { self.failure.get_or_init(|| from_writing(error)).clone() } else { from_writing(error) }
+    }
+
+    /// The error of a write or an fsync after which the content of the files is unknown, if there was one.
+    pub(super) fn failure(&self) -> Option<&StorageError> {
+        self.failure.get()
+    }
+
+    /// The bytes that a row takes in its file; `None` if that cannot be read.
+    pub(super) fn stored_bytes(&self, place: Place) -> Option<u64> {
+        let mut prefix = [0; PREFIX_BYTES];
+        self.folder.open(place.number).ok()?.read(place.at, &mut prefix).ok()?;
+        let length = u32::from_le_bytes(*prefix.last_chunk()?);
+        (Place::new(place.number, place.at, length) == place).then(|| u64::from(length) + wide(PREFIX_BYTES))
     }
 
     /// Reads a row; `None` if its file is gone, because the row was moved or replaced.

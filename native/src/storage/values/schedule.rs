@@ -1,8 +1,10 @@
 //! The time of the next run through the tables, and how much a file may still hold that is removed then.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, TryLockError};
+use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
+
+use super::super::locked;
 
 /// The number of new bytes that are worth a run, besides as many as there were after the last one.
 const NEW_BYTES_MIN: u64 = 256 * 1_024 * 1_024;
@@ -18,8 +20,10 @@ pub(in crate::storage) struct Percent(pub(in crate::storage) u64);
 impl Percent {
     /// The usual limit: moving more would cost as much as the rows themselves.
     pub(in crate::storage) const USUAL: Self = Self(25);
-    /// The limit on a full disk.
-    pub(in crate::storage) const FULL_DISK: Self = Self(75);
+    /// The limit after many removals.
+    pub(in crate::storage) const RECLAIM: Self = Self(75);
+    /// The limit while the disk is short of free space.
+    pub(in crate::storage) const FULL_DISK: Self = Self(99);
 }
 
 /// The time of the next run.
@@ -70,15 +74,11 @@ impl Schedule {
         has_grown || changes > last.rows / 2 && last.ended_at.elapsed() >= PAUSE_MIN.max(last.took * PAUSE_FACTOR)
     }
 
-    /// Begins a run, unless one is under way.
-    pub(in crate::storage) fn begin(&self) -> Option<MutexGuard<'_, Last>> {
-        let last = match self.last.try_lock() {
-            Err(TryLockError::WouldBlock) => return None,
-            Err(TryLockError::Poisoned(last)) => last.into_inner(),
-            Ok(last) => last,
-        };
+    /// Begins a run, once no other is in progress.
+    pub(in crate::storage) fn begin(&self) -> MutexGuard<'_, Last> {
+        let last = locked(&self.last);
         self.new_bytes.store(0, Ordering::Relaxed);
         self.changes.store(0, Ordering::Relaxed);
-        Some(last)
+        last
     }
 }

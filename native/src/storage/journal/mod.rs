@@ -3,28 +3,30 @@
 //! looks into a record, and never decides when one can be dropped.
 //!
 //! A file begins with a head: the number of its turn, the salt of its checksums, and the end of the file before it.
-//! Records follow without a gap. The first incomplete one is where a crash ended them. Checksums depend on the salt and
-//! on the offset. So neither the remains of an earlier turn nor data chosen by a client can pass for a record.
+//! Records follow without a gap. Checksums depend on the salt and on the offset. So neither the remains of an earlier
+//! turn nor data chosen by a client can pass for a record.
+
+mod head;
+mod record;
+mod replay;
 
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 use quorate_core::storage::StorageError;
-use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::locked;
+use super::volume::{Volume, readable_content};
+use head::{HEAD_BYTES, Head};
+pub(super) use record::Record;
+pub(super) use replay::Replay;
 
-/// The size of the head, which is one sector: a disk writes it completely or not at all.
-const HEAD_BYTES: usize = 512;
-/// The size of the checksum and the length before each record.
-const PREFIX_BYTES: usize = 12;
 /// A file grows by this many bytes at once, filled with zeros, because an fsync of new blocks costs more than one of
 /// old blocks.
 const STEP_BYTES: usize = 256 * 1_024;
-/// The size that few records exceed.
-const USUAL_RECORD_BYTES: usize = 128 * 1_024;
 
 /// The operations of a file that a journal needs.
 pub(super) trait Medium {
@@ -43,9 +45,7 @@ pub(super) trait Medium {
 
 impl Medium for File {
     fn content(&self) -> io::Result<Vec<u8>> {
-        let mut content = vec![0; usize::try_from(self.metadata()?.len()).map_err(io::Error::other)?];
-        self.read_exact_at(&mut content, 0)?;
-        Ok(content)
+        readable_content(self)
     }
 
     fn read(&self, at: usize, into: &mut [u8]) -> io::Result<()> {
@@ -60,46 +60,6 @@ impl Medium for File {
         #[cfg(feature = "planted")]
         super::stuck::wait();
         self.sync_data()
-    }
-}
-
-/// A record that is being built, with room for its checksum and length.
-pub(super) struct Record(Vec<u8>);
-
-impl Default for Record {
-    fn default() -> Self {
-        Self(vec![0; PREFIX_BYTES])
-    }
-}
-
-impl Record {
-    /// Lets `add` append to its bytes.
-    pub(super) fn add(&mut self, add: impl FnOnce(Vec<u8>) -> Vec<u8>) {
-        self.0 = add(std::mem::take(&mut self.0));
-    }
-
-    /// The number of bytes so far.
-    pub(super) fn len(&self) -> usize {
-        self.0.len() - PREFIX_BYTES
-    }
-
-    /// Empties the record. It keeps the memory of a usual one.
-    ///
-    /// A larger one is dropped, not shrunk. Shrinking allocates on the thread that syncs, and a writer frees that later.
-    /// mimalloc takes such memory back only as its first thread allocates more, which that one hardly does.
-    pub(super) fn clear(&mut self) {
-        if self.0.capacity() > USUAL_RECORD_BYTES {
-            *self = Self::default();
-        }
-        self.0.truncate(PREFIX_BYTES);
-    }
-
-    fn seal(&mut self, salt: u64, at: usize) -> io::Result<&[u8]> {
-        let length = u32::try_from(self.len()).map_err(|_| io::Error::other("a record of more than 4 GiB"))?;
-        self.0[8..PREFIX_BYTES].copy_from_slice(&length.to_le_bytes());
-        let sum = checksum(&self.0[8..], salt, at);
-        self.0[..8].copy_from_slice(&sum.to_le_bytes());
-        Ok(&self.0)
     }
 }
 
@@ -134,18 +94,10 @@ pub(super) struct Journal<M> {
     head: Head,
     /// The offset of the next record.
     end: usize,
+    /// The offset up to which the file of this turn is durable.
+    durable: Arc<AtomicUsize>,
     /// The size at which a file is full. The limit of each turn is drawn between half of it and all of it.
     file_bytes: usize,
-}
-
-/// The head of a file.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Head {
-    /// The number of the turn. Its lowest bit is the index of the file.
-    turn: u64,
-    salt: u64,
-    /// The end of the last record of the turn before; 0 if none of its records is needed.
-    end_before: usize,
 }
 
 impl<M: Medium> Journal<M> {
@@ -153,31 +105,27 @@ impl<M: Medium> Journal<M> {
     /// elsewhere. Then the files are overwritten.
     ///
     /// # Errors
-    /// The error of `keep`. `Corrupt` if records are missing although an fsync had covered them; that shows only if the
-    /// other file had its turn after them.
+    /// The error of `keep`. `Corrupt` if records are lost that an fsync had covered; the files are unchanged then.
     pub(super) fn open(
         files: [M; 2],
         file_bytes: usize,
-        keep: impl FnOnce(&mut dyn Iterator<Item = &[u8]>) -> Result<(), StorageError>,
+        volume: &Volume,
+        keep: impl FnOnce(&[&[u8]]) -> Result<(), StorageError>,
     ) -> Result<Self, StorageError> {
-        let contents = [files[0].content().map_err(failed)?, files[1].content().map_err(failed)?];
-        let heads = contents.each_ref().map(|content| Head::read(content));
-        let head = heads.into_iter().flatten().max_by_key(|head| head.turn).unwrap_or_default();
-        let last = Records::of(&contents[head.file()], head);
-        let before = heads[1 - head.file()].filter(|before| before.turn + 1 == head.turn && head.end_before > 0);
-        let before = before.map(|before| Records::of(&contents[before.file()], before));
-        if before.as_ref().is_some_and(|records| records.clone().end() != head.end_before) {
-            return Err(StorageError::Corrupt("the journal has lost records that were on the disk".into()));
-        }
+        let mut contents = [files[0].content().map_err(failed)?, files[1].content().map_err(failed)?];
+        let stored = contents.clone();
+        let Replay { head, records, after_loss: None } = Replay::read(&mut contents, volume) else {
+            return Err(StorageError::Corrupt("the journal has lost records that were durable".into()));
+        };
         // The records may exist only in the system's page cache. After a power cut, the engine would then have rows
         // that the journal has lost, and the next start would overwrite them with older ones. An fsync alone does not
         // help: after a failed one, the pages count as written.
-        for (file, content) in files.iter().zip(&contents) {
+        for (file, content) in files.iter().zip(&stored) {
             file.write(0, content).and_then(|()| file.sync()).map_err(failed)?;
         }
-        keep(&mut before.into_iter().flatten().chain(last))?;
+        keep(&records)?;
         let (lengths, files) = (contents.each_ref().map(Vec::len), files.map(|file| Arc::new(Synced::new(file))));
-        let mut journal = Self { files, lengths, head, end: 0, file_bytes };
+        let mut journal = Self { files, lengths, head, end: 0, durable: Arc::default(), file_bytes };
         journal.turn()?;
         Ok(journal)
     }
@@ -185,20 +133,28 @@ impl<M: Medium> Journal<M> {
     /// Appends a record.
     pub(super) fn append(&mut self, record: &mut Record) -> Result<(), StorageError> {
         let file = self.head.file();
-        let bytes = record.seal(self.head.salt, self.end).map_err(failed)?;
+        let bytes = record.seal(self.head.salt, self.end, self.durable.load(Ordering::Acquire)).map_err(failed)?;
         self.files[file].file.write(self.end, bytes).map_err(failed)?;
         self.end += bytes.len();
         if self.end > self.lengths[file] {
             let length = self.end.next_multiple_of(STEP_BYTES);
-            self.files[file].file.write(self.end, &vec![0; length - self.end]).map_err(failed)?;
-            self.lengths[file] = length;
+            self.lengths[file] =
+                match self.files[file].file.write(self.end, &vec![0; length - self.end]).map_err(failed) {
+                    Err(StorageError::Full) => self.end,
+                    padded => padded.map(|()| length)?,
+                };
         }
         Ok(())
     }
 
     /// The file that must be synced to make all records so far durable. More records may be written meanwhile.
     pub(super) fn unsynced(&self) -> Unsynced<M> {
-        Unsynced(Arc::clone(&self.files[self.head.file()]))
+        Unsynced { file: Arc::clone(&self.files[self.head.file()]), end: self.end, durable: Arc::clone(&self.durable) }
+    }
+
+    /// The means to drop the records of the turn before this one. It must be used before the next turn.
+    pub(super) fn turn_before(&self) -> TurnBefore<M> {
+        TurnBefore { file: Arc::clone(&self.files[self.head.file()]), head: self.head }
     }
 
     /// Continues in the other file. The records in that file, from before the last turn, must be durable elsewhere.
@@ -207,7 +163,7 @@ impl<M: Medium> Journal<M> {
         let salt = getrandom::u64().map_err(|error| StorageError::Io(error.to_string()))?;
         self.head = Head { turn: self.head.turn + 1, salt, end_before: self.end };
         self.files[self.head.file()].file.write(0, &self.head.to_bytes()).map_err(failed)?;
-        self.end = HEAD_BYTES;
+        (self.end, self.durable) = (HEAD_BYTES, Arc::default());
         self.unsynced().sync()
     }
 
@@ -225,72 +181,33 @@ impl<M: Medium> Journal<M> {
 }
 
 /// The file with the last records.
-pub(super) struct Unsynced<M>(Arc<Synced<M>>);
+pub(super) struct Unsynced<M> {
+    file: Arc<Synced<M>>,
+    end: usize,
+    durable: Arc<AtomicUsize>,
+}
 
 impl<M: Medium> Unsynced<M> {
     /// Returns once the disk has them.
     pub(super) fn sync(&self) -> Result<(), StorageError> {
-        self.0.sync()
+        self.file.sync()?;
+        self.durable.fetch_max(self.end, Ordering::AcqRel);
+        Ok(())
     }
 }
 
-impl Head {
-    const fn file(self) -> usize {
-        if self.turn.is_multiple_of(2) { 0 } else { 1 }
-    }
-
-    fn to_bytes(self) -> Vec<u8> {
-        let end_before = u64::try_from(self.end_before).expect("an offset fits 64 bits");
-        let fields = [self.turn, self.salt, end_before].map(u64::to_le_bytes).concat();
-        [&checksum(&fields, 0, 0).to_le_bytes(), &fields[..]].concat()
-    }
-
-    /// Reads the head of a file; `None` if it has none.
-    fn read(content: &[u8]) -> Option<Self> {
-        let field = |number: usize| Some(u64::from_le_bytes(*content.get(8 * number..)?.first_chunk()?));
-        let head = Self { turn: field(1)?, salt: field(2)?, end_before: usize::try_from(field(3)?).ok()? };
-        (field(0)? == checksum(content.get(8..32)?, 0, 0)).then_some(head)
-    }
+/// The records of the turn before the current one.
+pub(super) struct TurnBefore<M> {
+    /// The file of the current turn.
+    file: Arc<Synced<M>>,
+    head: Head,
 }
 
-/// The records of a file, up to the first incomplete one.
-#[derive(Clone)]
-struct Records<'a> {
-    content: &'a [u8],
-    salt: u64,
-    at: usize,
-}
-
-impl<'a> Records<'a> {
-    const fn of(content: &'a [u8], head: Head) -> Self {
-        Self { content, salt: head.salt, at: HEAD_BYTES }
+impl<M: Medium> TurnBefore<M> {
+    /// Notes that they are durable elsewhere, so that a start does not read them. The next fsync covers the note.
+    pub(super) fn release(self) -> Result<(), StorageError> {
+        self.file.file.write(0, &Head { end_before: 0, ..self.head }.to_bytes()).map_err(failed)
     }
-
-    /// The end of the last record.
-    fn end(mut self) -> usize {
-        self.by_ref().for_each(drop);
-        self.at
-    }
-}
-
-impl<'a> Iterator for Records<'a> {
-    type Item = &'a [u8];
-
-    fn next(&mut self) -> Option<Self::Item> {
-        let rest = self.content.get(self.at..)?;
-        let sum = u64::from_le_bytes(*rest.first_chunk()?);
-        let length = u32::from_le_bytes(*rest.get(8..)?.first_chunk()?);
-        let end = PREFIX_BYTES.checked_add(usize::try_from(length).ok()?)?;
-        if checksum(rest.get(8..end)?, self.salt, self.at) != sum {
-            return None;
-        }
-        self.at += end;
-        Some(&rest[PREFIX_BYTES..end])
-    }
-}
-
-fn checksum(bytes: &[u8], salt: u64, at: usize) -> u64 {
-    xxh3_64_with_seed(bytes, salt.wrapping_add(u64::try_from(at).expect("an offset fits 64 bits")))
 }
 
 fn failed(error: io::Error) -> StorageError {
@@ -299,6 +216,7 @@ fn failed(error: io::Error) -> StorageError {
 
 #[cfg(test)]
 mod tests {
+    use super::record::{PREFIX_BYTES, TRAILER_BYTES};
     use super::*;
 
     /// Two files in a directory.
@@ -313,8 +231,8 @@ mod tests {
         /// Opens the journal in the files. Also returns the records that it had.
         fn journal(&self) -> (Result<Journal<File>, StorageError>, Vec<String>) {
             let mut found = Vec::new();
-            let journal = Journal::open([self.open("0"), self.open("1")], 0, |records| {
-                found.extend(records.map(|record| String::from_utf8(record.into()).expect("a text")));
+            let journal = Journal::open([self.open("0"), self.open("1")], 0, &Volume::unbounded(), |records| {
+                found.extend(records.iter().map(|record| String::from_utf8(record.to_vec()).expect("a text")));
                 Ok(())
             });
             (journal, found)
@@ -357,19 +275,50 @@ mod tests {
         assert_eq!(files.journal().1, ["middle", "new"]);
     }
 
+    /// Each script appends the records `a`, `b` and `c`, syncs at `.`, turns at `|`, and releases the turn before at `-`.
+    /// Then `b` is overwritten.
     #[test]
-    fn a_lost_record_is_noticed_after_the_next_turn() {
-        let files = Files(tempfile::tempdir().expect("a directory"));
-        let mut journal = files.journal().0.expect("opens");
-        append(&mut journal, "a");
-        append(&mut journal, "b");
-        journal.turn().expect("turns");
-        append(&mut journal, "c");
-        let last = HEAD_BYTES + PREFIX_BYTES + 1;
-        // The first turn writes to the second file.
-        files.open("1").write(last, &[0; 8]).expect("writes");
-        let (refused, found) = files.journal();
-        assert!(matches!(refused, Err(StorageError::Corrupt(_))), "{refused:?}");
-        assert!(found.is_empty());
+    fn a_bad_record_is_a_torn_tail_unless_it_was_durable_and_is_needed() {
+        for (script, replayed) in [
+            ("a.b", Some("a")),
+            ("a.bc", Some("a")),
+            ("ab.c", None),
+            ("a.b.c.", None),
+            ("ab|c", None),
+            ("ab|-c", Some("c")),
+        ] {
+            let files = Files(tempfile::tempdir().expect("a directory"));
+            let mut journal = files.journal().0.expect("opens");
+            for step in script.chars() {
+                match step {
+                    '.' => journal.unsynced().sync().expect("syncs"),
+                    '|' => journal.turn().expect("turns"),
+                    '-' => journal.turn_before().release().expect("writes"),
+                    record => append(&mut journal, &record.to_string()),
+                }
+            }
+            // The first turn writes to the second file.
+            files.open("1").write(HEAD_BYTES + PREFIX_BYTES + 1 + TRAILER_BYTES, &[0; 13]).expect("writes");
+            let (opened, found) = files.journal();
+            assert_eq!(opened.as_ref().ok().map(|_| found.concat()).as_deref(), replayed, "{script}");
+            assert!(matches!(opened, Ok(_) | Err(StorageError::Corrupt(_))), "{opened:?}");
+        }
+    }
+
+    #[test]
+    fn a_flipped_bit_in_a_head_is_corrected_and_a_lost_head_is_corruption() {
+        for file in ["0", "1"] {
+            for (mask, replayed) in [(0x10, Some("ab")), (0xff, None)] {
+                let files = Files(tempfile::tempdir().expect("a directory"));
+                let mut journal = files.journal().0.expect("opens");
+                append(&mut journal, "a");
+                journal.turn().expect("turns");
+                append(&mut journal, "b");
+                let file = files.open(file);
+                file.write(9, &[file.content().expect("reads")[9] ^ mask]).expect("writes");
+                let (opened, found) = files.journal();
+                assert_eq!(opened.ok().map(|_| found.concat()).as_deref(), replayed);
+            }
+        }
     }
 }

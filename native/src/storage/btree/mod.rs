@@ -4,28 +4,42 @@
 //! A few thousand changes form one transaction. It fsyncs twice, because it also saves the map of free pages. Without
 //! that map, a start after a crash reads the whole file.
 //!
-//! Pages carry checksums, but reads do not compare them. The core finds damage itself in the rows that it seals.
+//! redb does not compare the checksums of the pages that it reads; `verified` does.
+
+mod page;
+mod salvage;
+mod verified;
+mod walk;
 
 use std::fs::{self, File};
 use std::io;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use quorate_core::storage::StorageError;
-use redb::{Database, ReadOnlyTable, ReadableDatabase as _, ReadableTableMetadata as _, TableDefinition};
+use redb::backends::FileBackend;
+use redb::{
+    Database, ReadOnlyTable, ReadableDatabase as _, ReadableTableMetadata as _, StorageBackend, TableDefinition,
+};
 
-use super::engine::{Count, Engine, Stored};
+use super::engine::{Count, Engine, Stored, from_io, from_writing};
 use super::rows::Rows;
 use super::table::Table;
+use super::volume::Volume;
+use salvage::FILE;
+pub(super) use salvage::salvage;
+use verified::Verified;
 
 /// Size of the page cache, in bytes.
 const CACHE_BYTES: usize = 256 * 1_024 * 1_024;
 /// Most rows of one transaction. Each may copy a page, and old pages are free again only after the next transaction.
 /// This many fit into the part of the disk that is kept free.
 const TRANSACTION_ROWS_MAX: usize = 4_096;
-/// The name of the database file.
-const FILE: &str = "rows.redb";
+/// The unit in which the system counts the allocated part of a file.
+const BLOCK_BYTES: u64 = 512;
 
 type Definition = TableDefinition<'static, &'static [u8], &'static [u8]>;
 
@@ -39,24 +53,29 @@ pub(super) struct Btree {
     file: PathBuf,
     /// See [`Engine::reusable_bytes`].
     reusable_bytes: AtomicU64,
-    /// True after a failed read or write: the database must be opened again before it can be used.
-    spent: AtomicBool,
+    volume: Arc<Volume>,
 }
 
 impl Btree {
     /// Opens the database in a directory.
-    pub(super) fn open(store: &Path) -> Result<Self, StorageError> {
-        let file = store.join(FILE);
-        let opened = Database::builder().set_cache_size(CACHE_BYTES).open(&file);
-        let database = opened.map_err(from_redb)?;
+    pub(super) fn open(store: &Path, volume: &Arc<Volume>) -> Result<Self, StorageError> {
+        let path = store.join(FILE);
+        let file = File::options().read(true).write(true).open(&path).map_err(|error| from_io(&error))?;
+        let file = FileBackend::new(file).map_err(from_redb)?;
+        if file.len().map_err(|error| from_io(&error))? == 0 {
+            return Err(StorageError::Corrupt(format!("{FILE} is empty")));
+        }
+        Ok(Self { file: path, ..Self::in_file(file, volume)? })
+    }
+
+    /// Opens the database in a file, and creates it if that is empty.
+    pub(super) fn in_file(file: impl StorageBackend, volume: &Arc<Volume>) -> Result<Self, StorageError> {
+        let file = Verified::open(file, volume.clone()).map_err(|error| from_io(&error))?;
+        let database = Database::builder().set_cache_size(CACHE_BYTES).create_with_backend(file).map_err(from_redb)?;
         if lacks_tables(&database).map_err(from_redb)? {
             make_tables(&database).map_err(from_redb)?;
         }
-        Ok(Self::of(database, file))
-    }
-
-    const fn of(database: Database, file: PathBuf) -> Self {
-        Self { database, file, reusable_bytes: AtomicU64::new(0), spent: AtomicBool::new(false) }
+        Ok(Self { database, file: PathBuf::new(), reusable_bytes: AtomicU64::new(0), volume: volume.clone() })
     }
 
     /// Creates an empty database.
@@ -70,14 +89,6 @@ impl Btree {
         File::open(store)?.sync_all()
     }
 
-    /// Opens a database in a mock of a file, and creates it if that is empty.
-    #[cfg(test)]
-    pub(super) fn in_file(file: impl redb::StorageBackend) -> Result<Self, redb::Error> {
-        let database = Database::builder().create_with_backend(file)?;
-        make_tables(&database)?;
-        Ok(Self::of(database, PathBuf::new()))
-    }
-
     fn table(&self, table: Table) -> Result<ReadOnlyTable<&'static [u8], &'static [u8]>, StorageError> {
         let transaction = self.database.begin_read().map_err(|error| self.failed(error))?;
         transaction.open_table(definition(table)).map_err(|error| self.failed(error))
@@ -86,10 +97,15 @@ impl Btree {
     /// Converts an error of a read. After an error of the disk, the database only reports that there was one.
     fn failed(&self, error: impl Into<redb::Error>) -> StorageError {
         let error = error.into();
-        if matches!(error, redb::Error::Io(_) | redb::Error::PreviousIo) {
-            self.spent.store(true, Ordering::Relaxed);
+        match error {
+            redb::Error::Corrupted(reason) => self.volume.corrupt(reason),
+            redb::Error::Io(_) | redb::Error::PreviousIo => {
+                let error = from_redb(error);
+                self.volume.fail(&error);
+                error
+            }
+            error => from_redb(error),
         }
-        from_redb(error)
     }
 
     fn commit<'a>(
@@ -142,7 +158,8 @@ impl Engine for Btree {
                 self.commit(table, left.by_ref().take(TRANSACTION_ROWS_MAX))?;
             }
         }
-        Ok(())
+        // One unchecked bit says which of two commits is the current one. After an empty commit, both have these rows.
+        self.commit(Table::Meta, std::iter::empty())
     }
 
     fn count(&self, table: Table) -> Result<Count, StorageError> {
@@ -150,8 +167,9 @@ impl Engine for Btree {
         Ok(Box::new(move || Ok(count)))
     }
 
+    /// The file is sparse. Its holes take no space, and new rows can only use them by taking some.
     fn disk_bytes(&self) -> u64 {
-        fs::metadata(&self.file).map_or(0, |file| file.len())
+        fs::metadata(&self.file).map_or(0, |file| file.len().min(file.blocks() * BLOCK_BYTES))
     }
 
     fn spare_bytes(&self) -> u64 {
@@ -172,10 +190,6 @@ impl Engine for Btree {
         self.reusable_bytes.store(self.disk_bytes().saturating_sub(used), Ordering::Relaxed);
         Ok(())
     }
-
-    fn is_spent(&self) -> bool {
-        self.spent.load(Ordering::Relaxed)
-    }
 }
 
 /// True if an older program made the database, with fewer tables.
@@ -195,7 +209,8 @@ fn make_tables(database: &Database) -> Result<(), redb::Error> {
 
 fn from_redb(error: impl Into<redb::Error>) -> StorageError {
     match error.into() {
-        redb::Error::Io(error) if error.kind() == io::ErrorKind::StorageFull => StorageError::Full,
+        redb::Error::Io(error) if error.kind() == io::ErrorKind::InvalidData => from_io(&error),
+        redb::Error::Io(error) => from_writing(&error),
         redb::Error::Corrupted(reason) => StorageError::Corrupt(reason),
         redb::Error::PreviousIo => {
             StorageError::Io("an earlier read or write of the file failed, so nothing more is accepted".into())
@@ -218,7 +233,7 @@ mod tests {
         }
         transaction.commit().expect("written");
         drop(database);
-        let opened = Btree::open(directory.path()).expect("opened");
+        let opened = Btree::open(directory.path(), &Volume::unbounded()).expect("opened");
         assert_eq!(opened.get(Table::Strong, b"key"), Ok(None));
     }
 }

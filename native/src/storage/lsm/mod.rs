@@ -2,27 +2,35 @@
 //! memory tables and journal stay empty. A read may look into several files. Blocks carry checksums, which every read
 //! compares.
 //!
-//! A block is damaged if its checksum differs, or if the disk cannot read it. Reads and scans of a damaged block return
-//! errors, and new rows replace those in it. A compaction that meets one stops the engine, and with it the node, which
-//! must then be started with an empty directory.
+//! A flipped bit in a block or a manifest is corrected in place. Compactions run on a thread of this module, not on
+//! fjall's: after one failed compaction, fjall accepts nothing more.
+
+mod blocks;
+mod manifest;
+mod salvage;
+mod tree;
 
 use std::fs::File;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::thread;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{Sender, channel};
+use std::thread::{self, JoinHandle};
 
 use bytes::Bytes;
 use fjall::compaction::Leveled;
 use fjall::config::PartitioningPolicy;
-use fjall::{Database, Keyspace, KeyspaceCreateOptions, LsmError, PersistMode, Readable as _};
+use fjall::{AbstractTree as _, Database, KeyspaceCreateOptions, LsmError};
 use quorate_core::storage::StorageError;
 
-use super::engine::{Count, Engine, Stored, is_damage};
+use super::engine::{Count, Engine, Stored, from_io, from_writing};
 use super::rows::Rows;
 use super::table::Table;
+use super::volume::Volume;
 use crate::descriptors::TABLES_MAX;
+pub(super) use salvage::salvage;
+use tree::{SPARE_BYTES_MAX, Tree, from_tree};
 
 /// Size of the block cache for each processor, in bytes: fjall divides the cache by their number. The operating system
 /// caches the files too.
@@ -31,44 +39,71 @@ const CACHE_BYTES_PER_PROCESSOR: u64 = 1_024 * 1_024;
 const UNPARTITIONED_CACHE_BYTES: u64 = 48 * 1_024 * 1_024;
 /// An empty file in each database that was made with partitioned indexes and filters.
 const PARTITIONED: &str = "partitioned";
-/// Worker threads for compactions. Use one: with more, fjall reserves a thread for work that it never gets here. That
-/// thread busy-loops on a core during each compaction.
-const WORKERS: usize = 1;
-
-/// The most bytes that a compaction needs at a time: the old files are removed only when the new ones are complete.
-const SPARE_BYTES_MAX: u64 = 1_024 * 1_024 * 1_024;
-
-/// A key that no operation has: their keys are numbers of 8 bytes.
-const NO_OPERATION: &[u8] = b"none";
+/// The number of uncompacted merges from which a table is behind. With twice as many, a merge waits for a compaction.
+const RUNS_BEHIND: usize = 64;
+/// The most uncompacted merges that a manifest can list.
+const RUNS_MAX: usize = 255;
 
 /// One open database.
 pub(super) struct Lsm {
+    /// Declared first: its thread ends before the files are closed.
+    compactor: Compactor,
+    /// In the order of [`Table::ALL`].
+    trees: Vec<Arc<Tree>>,
     database: Database,
-    meta: Keyspace,
-    objects: Keyspace,
-    hints: Keyspace,
-    tree: Keyspace,
-    operations: Keyspace,
-    strong: Keyspace,
-    /// The number of files that the last merge has left in the first levels, if no compaction has ended since it began.
-    overlapping: AtomicUsize,
+}
+
+/// The thread that compacts.
+struct Compactor {
+    thread: Option<(Sender<Arc<Tree>>, JoinHandle<()>)>,
+    is_closing: Arc<AtomicBool>,
+}
+
+impl Compactor {
+    fn start() -> io::Result<Self> {
+        let ((requests, requested), is_closing) = (channel::<Arc<Tree>>(), Arc::<AtomicBool>::default());
+        let closing = is_closing.clone();
+        let compact = move || {
+            for tree in requested.iter().take_while(|_| !closing.load(Ordering::Relaxed)) {
+                // After `Full` the next merge asks again. Other errors have failed the volume.
+                let _ = tree.compact();
+            }
+        };
+        let thread = thread::Builder::new().name("compact".into()).spawn(compact)?;
+        Ok(Self { thread: Some((requests, thread)), is_closing })
+    }
+
+    fn request(&self, tree: &Arc<Tree>) {
+        if let Some((requests, _)) = &self.thread {
+            // It only fails after a panic, which ends the process.
+            let _ = requests.send(tree.clone());
+        }
+    }
+}
+
+impl Drop for Compactor {
+    fn drop(&mut self) {
+        self.is_closing.store(true, Ordering::Relaxed);
+        if let Some((requests, thread)) = self.thread.take() {
+            drop(requests);
+            let _ = thread.join();
+        }
+    }
 }
 
 impl Lsm {
     /// Opens the database in a directory.
-    pub(super) fn open(store: &Path) -> Result<Self, StorageError> {
-        let database = open_database(store).map_err(from_fjall)?;
-        let keyspace = |table: Table| database.keyspace(table.name(), || options(table)).map_err(from_fjall);
-        Ok(Self {
-            meta: keyspace(Table::Meta)?,
-            objects: keyspace(Table::Objects)?,
-            hints: keyspace(Table::Hints)?,
-            tree: keyspace(Table::Tree)?,
-            operations: keyspace(Table::Operations)?,
-            strong: keyspace(Table::Strong)?,
-            overlapping: AtomicUsize::new(0),
-            database,
-        })
+    pub(super) fn open(store: &Path, volume: &Arc<Volume>) -> Result<Self, StorageError> {
+        manifest::check(store, volume).map_err(|error| from_io(&error))?;
+        let database = open_database(store).map_err(from_opening)?;
+        let tree = |table: Table| {
+            let keyspace = database.keyspace(table.name(), || options(table)).map_err(from_opening)?;
+            Ok(Arc::new(Tree::new(keyspace, volume.clone())))
+        };
+        let trees = Table::ALL.into_iter().map(tree).collect::<Result<Vec<_>, StorageError>>()?;
+        let compactor = Compactor::start().map_err(|error| from_writing(&error))?;
+        trees.iter().for_each(|tree| compactor.request(tree));
+        Ok(Self { compactor, trees, database })
     }
 
     /// Creates an empty database.
@@ -80,74 +115,46 @@ impl Lsm {
         File::create(store.join(PARTITIONED)).map(drop)
     }
 
-    /// The number of files in the first levels. Only a compaction lowers it.
-    fn overlapping_files(&self) -> usize {
-        Table::ALL.map(|table| self.keyspace(table).l0_table_count()).iter().sum()
+    fn tree(&self, table: Table) -> &Arc<Tree> {
+        &self.trees[table.number()]
     }
 
-    /// Removes the files that compactions have replaced. By itself fjall does that at a table's next compaction, or when a
-    /// memory table is rotated. Those are otherwise never used here.
-    fn remove_old_files(&self) -> Result<(), StorageError> {
-        self.operations.remove(NO_OPERATION).map_err(from_fjall)?;
-        self.operations.rotate_memtable().map(drop).map_err(from_fjall)
-    }
-
-    const fn keyspace(&self, table: Table) -> &Keyspace {
-        match table {
-            Table::Meta => &self.meta,
-            Table::Objects => &self.objects,
-            Table::Hints => &self.hints,
-            Table::Tree => &self.tree,
-            Table::Operations => &self.operations,
-            Table::Strong => &self.strong,
-        }
+    /// The number of a table's merges that are not compacted yet.
+    fn runs(&self, table: Table) -> usize {
+        self.tree(table).keyspace.tree.l0_run_count()
     }
 }
 
 impl Engine for Lsm {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
-        let row = self.keyspace(table).get(key).map_err(from_reading)?;
-        Ok(row.as_deref().map(Bytes::copy_from_slice))
+        self.tree(table).get(key)
     }
 
     fn range(&self, table: Table, from: &[u8], to: Option<&[u8]>) -> Result<Stored<'_>, StorageError> {
-        let rows = match to {
-            Some(to) => self.keyspace(table).range(from..to),
-            None => self.keyspace(table).range(from..),
-        };
-        let copy = Bytes::copy_from_slice;
-        let plain = move |row: fjall::Guard| row.into_inner().map(|(key, row)| (copy(&key), copy(&row)));
-        Ok(Box::new(rows.map(move |row| plain(row).map_err(from_reading))))
+        Ok(Box::new(self.tree(table).range(from, to)))
     }
 
     fn merge(&self, changes: &Rows) -> Result<(), StorageError> {
-        let mut overlapping = self.overlapping_files();
-        if overlapping < self.overlapping.load(Ordering::Relaxed) {
-            self.remove_old_files()?;
-        }
         for table in Table::ALL.into_iter().filter(|table| changes.count(*table) > 0) {
-            let mut file = self.keyspace(table).start_ingestion().map_err(from_fjall)?;
-            for (key, row) in changes.of(table) {
-                match row {
-                    Some(row) => file.write(key, row),
-                    None => file.write_tombstone(key),
-                }
-                .map_err(from_fjall)?;
+            let tree = self.tree(table);
+            if self.runs(table) >= 2 * RUNS_BEHIND
+                && let Err(error) = tree.compact()
+                && self.runs(table) >= RUNS_MAX
+            {
+                return Err(error);
             }
-            file.finish().map_err(from_fjall)?;
-            overlapping += 1;
+            tree.ingest(changes.of(table)).map_err(|error| match error {
+                fjall::Error::Io(error) | fjall::Error::Storage(LsmError::Io(error)) => from_writing(&error),
+                error => StorageError::Io(error.to_string()),
+            })?;
+            self.compactor.request(tree);
         }
-        self.overlapping.store(overlapping, Ordering::Relaxed);
-        // Nothing is left to be synced. The call returns an error if compactions have failed.
-        self.database.persist(PersistMode::Buffer).map_err(from_fjall)
+        Ok(())
     }
 
     fn count(&self, table: Table) -> Result<Count, StorageError> {
-        let (snapshot, keyspace) = (self.database.snapshot(), self.keyspace(table).clone());
-        Ok(Box::new(move || {
-            let count = snapshot.len(&keyspace).map_err(from_fjall)?;
-            Ok(u64::try_from(count).expect("a count fits 64 bits"))
-        }))
+        let mut rows = self.tree(table).range(&[], None);
+        Ok(Box::new(move || rows.try_fold(0, |count, row| row.map(|_| count + 1))))
     }
 
     fn disk_bytes(&self) -> u64 {
@@ -155,17 +162,19 @@ impl Engine for Lsm {
     }
 
     fn spare_bytes(&self) -> u64 {
-        Table::ALL.map(|table| self.keyspace(table).disk_space()).iter().sum::<u64>().min(SPARE_BYTES_MAX)
+        self.trees.iter().map(|tree| tree.keyspace.disk_space()).sum::<u64>().min(SPARE_BYTES_MAX)
     }
 
-    /// Compacts each table that fits into the bytes that are kept free for the engine.
+    /// Compacts each table that fits, the smallest first.
     fn reclaim(&self) -> Result<(), StorageError> {
-        let mut tables = Table::ALL.map(|table| self.keyspace(table));
-        tables.sort_by_key(|table| table.disk_space());
-        for table in tables.into_iter().take_while(|table| table.disk_space() <= SPARE_BYTES_MAX) {
-            table.major_compact().map_err(from_fjall)?;
-        }
-        self.remove_old_files()
+        let mut trees = self.trees.clone();
+        trees.sort_by_cached_key(|tree| tree.keyspace.disk_space());
+        let results: Vec<_> = trees.iter().map(Tree::compact_fully).collect();
+        results.into_iter().collect()
+    }
+
+    fn is_behind(&self) -> bool {
+        Table::ALL.into_iter().any(|table| self.runs(table) >= RUNS_BEHIND)
     }
 }
 
@@ -211,37 +220,16 @@ fn cache_bytes(store: &Path) -> u64 {
 
 fn open_database(store: &Path) -> fjall::Result<Database> {
     let settings = Database::builder(store).max_cached_files(Some(TABLES_MAX)).cache_size(cache_bytes(store));
-    settings.worker_threads(WORKERS).open()
+    settings.worker_threads_unchecked(0).open()
 }
 
-/// Converts an error of a read. Data that the disk cannot read counts as damaged, like data with a wrong checksum.
-fn from_reading(error: fjall::Error) -> StorageError {
+/// Converts an error of a start. Every error but one of the system means that a file cannot be decoded.
+fn from_opening(error: fjall::Error) -> StorageError {
     match error {
-        fjall::Error::Io(error) | fjall::Error::Storage(LsmError::Io(error)) if is_damage(&error) => {
-            StorageError::Corrupt(format!("the disk cannot read it: {error}"))
-        }
-        error => from_fjall(error),
-    }
-}
-
-fn from_fjall(error: fjall::Error) -> StorageError {
-    match error {
-        fjall::Error::Io(error) | fjall::Error::Storage(LsmError::Io(error))
-            if error.kind() == io::ErrorKind::StorageFull =>
-        {
-            StorageError::Full
-        }
-        fjall::Error::Storage(
-            error @ (LsmError::ChecksumMismatch { .. }
-            | LsmError::InvalidTag(_)
-            | LsmError::InvalidTrailer
-            | LsmError::InvalidHeader(_)),
-        ) => StorageError::Corrupt(error.to_string()),
-        error @ fjall::Error::JournalRecovery(_) => StorageError::Corrupt(error.to_string()),
-        fjall::Error::Poisoned => StorageError::Io(
-            "an earlier write failed, or a damaged file could not be compacted: nothing is accepted any more".into(),
-        ),
-        error => StorageError::Io(error.to_string()),
+        fjall::Error::Io(error) => from_io(&error),
+        fjall::Error::Storage(error) => from_tree(&error),
+        fjall::Error::Locked => StorageError::Io(error.to_string()),
+        error => StorageError::Corrupt(error.to_string()),
     }
 }
 
@@ -264,7 +252,7 @@ mod tests {
     fn a_read_loads_small_parts_of_a_file_and_finds_each_row() {
         let root = tempfile::tempdir().expect("a directory");
         Lsm::make(root.path()).expect("made");
-        let lsm = Lsm::open(root.path()).expect("opens");
+        let lsm = Lsm::open(root.path(), &Volume::unbounded()).expect("opens");
         let (numbers, row) = (0..60_000_u32, [7; 200]);
         let mut rows = Rows::default();
         numbers
@@ -293,15 +281,17 @@ mod tests {
     }
 
     #[test]
-    fn files_that_a_compaction_has_replaced_go_with_the_next_merge() {
+    fn files_that_a_compaction_has_replaced_are_removed() {
         let root = tempfile::tempdir().expect("a directory");
-        let lsm = Lsm::open(root.path()).expect("opens");
+        Lsm::make(root.path()).expect("made");
+        let lsm = Lsm::open(root.path(), &Volume::unbounded()).expect("opens");
+        let objects = &lsm.tree(Table::Objects).keyspace;
         let merge = |table| {
             let mut rows = Rows::default();
             rows.set(table, Change::new(b"key", Some(b"row")));
             lsm.merge(&rows).expect("merges");
         };
-        let files = || std::fs::read_dir(lsm.objects.path().join("tables")).expect("lists").count();
+        let files = || std::fs::read_dir(objects.path().join("tables")).expect("lists").count();
         let begun = Instant::now();
         let wait = |is_done: &dyn Fn() -> bool| {
             while !is_done() {
@@ -311,10 +301,9 @@ mod tests {
         };
         // The first file has nothing to overlap with, and leaves the first level at once.
         merge(Table::Objects);
-        wait(&|| lsm.objects.l0_table_count() == 0);
+        wait(&|| objects.l0_table_count() == 0);
         (0..overlapping_files_max(Table::Objects)).for_each(|_| merge(Table::Objects));
-        wait(&|| lsm.objects.l0_table_count() == 0);
-        merge(Table::Tree);
+        wait(&|| objects.l0_table_count() == 0);
         wait(&|| files() == 1);
         assert_eq!(lsm.get(Table::Objects, b"key"), Ok(Some("row".into())));
     }

@@ -1,0 +1,90 @@
+//! The blocks of a table file, read without its index. Data blocks come first, in the order of their keys. Each block has
+//! a header with a checksum of its own and one of the content.
+
+use std::fs::OpenOptions;
+use std::io;
+use std::ops::Range;
+use std::os::unix::fs::FileExt as _;
+use std::path::Path;
+
+use lsm_tree::coding::Decode as _;
+use lsm_tree::file::MAGIC_BYTES;
+use lsm_tree::table::block::{BlockType, Header};
+use xxhash_rust::xxh3::xxh3_128;
+
+use super::super::bits::{correct_one, wide};
+use super::super::volume::{Volume, readable_content};
+
+const HEADER_BYTES: usize = Header::serialized_len();
+
+/// A part of a table file.
+#[derive(Debug)]
+pub(super) enum Part {
+    /// An intact block, with its header.
+    Block(BlockType, Range<usize>),
+    /// A block that cannot be corrected, of unknown type if its header is corrupt.
+    Corrupt(Option<BlockType>),
+}
+
+/// Splits a file into its parts, and corrects flipped bits in `content`. Also returns the offsets of the corrected bytes.
+pub(super) fn split(content: &mut [u8]) -> (Vec<Part>, Vec<usize>) {
+    let (mut parts, mut corrected, mut at) = (Vec::new(), Vec::new(), 0);
+    while let Some(bytes) = content.get_mut(at..at + HEADER_BYTES) {
+        if header(bytes).is_none() {
+            corrected.extend(correct_one(bytes, |bytes| header(bytes).is_some()).map(|byte| at + byte));
+        }
+        let Some(Header { block_type, checksum, data_length, .. }) = header(bytes) else {
+            // Between the blocks that follow the data, the format has a few bytes of its own.
+            if !parts.iter().any(|part| matches!(part, Part::Block(found, _) if *found != BlockType::Data)) {
+                parts.push(Part::Corrupt(None));
+            }
+            let is_block = |bytes: &[u8]| bytes.starts_with(&MAGIC_BYTES) && header(bytes).is_some();
+            let Some(skipped) = content[at + 1..].windows(HEADER_BYTES).position(is_block) else { break };
+            at += 1 + skipped;
+            continue;
+        };
+        let start = at + HEADER_BYTES;
+        let end = start.saturating_add(usize::try_from(data_length).unwrap_or(usize::MAX));
+        let is_intact = |data: &[u8]| xxh3_128(data) == checksum.into_u128();
+        let is_read = content.get_mut(start..end).is_some_and(|data| {
+            is_intact(data) || correct_one(data, is_intact).inspect(|byte| corrected.push(start + byte)).is_some()
+        });
+        parts.push(if is_read { Part::Block(block_type, at..end) } else { Part::Corrupt(Some(block_type)) });
+        at = end.min(content.len());
+    }
+    if parts.last().is_none_or(|part| matches!(part, Part::Block(BlockType::Data, _))) {
+        // The file is truncated.
+        parts.push(Part::Corrupt(None));
+    }
+    (parts, corrected)
+}
+
+fn header(mut bytes: &[u8]) -> Option<Header> {
+    Header::decode_from(&mut bytes).ok()
+}
+
+/// The state in which a file was found.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Scrubbed {
+    Intact,
+    Corrected,
+    Corrupt,
+}
+
+/// Checks all blocks of a file, and corrects flipped bits in it.
+pub(super) fn scrub(path: &Path, volume: &Volume) -> io::Result<Scrubbed> {
+    let file = OpenOptions::new().read(true).write(true).open(path)?;
+    let mut content = readable_content(&file)?;
+    let (parts, corrected) = split(&mut content);
+    for &at in &corrected {
+        file.write_all_at(&content[at..=at], wide(at))?;
+        volume.corrected(format_args!("{} at offset {at}", path.display()));
+    }
+    Ok(if parts.iter().any(|part| matches!(part, Part::Corrupt(_))) {
+        Scrubbed::Corrupt
+    } else if corrected.is_empty() {
+        Scrubbed::Intact
+    } else {
+        Scrubbed::Corrected
+    })
+}

@@ -1,0 +1,209 @@
+//! One table of the database: reads that correct flipped bits, and compactions that never fill the disk.
+//!
+//! Reads take the newest version of the tree instead of a snapshot, and keep its files alive themselves. So a compaction
+//! may drop every replaced row and file at once.
+
+use std::fs;
+use std::ops::Bound;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+
+use bytes::Bytes;
+use fjall::{AbstractTree as _, Keyspace, LsmError, SeqNo};
+use lsm_tree::Guard as _;
+use quorate_core::storage::StorageError;
+
+use super::super::bits::wide;
+use super::super::engine::{from_io, from_writing};
+use super::super::locked;
+use super::super::volume::Volume;
+use super::blocks::{self, Scrubbed};
+use super::manifest::{self, TABLES};
+
+/// The most bytes that a compaction needs at a time: the old files are removed only when the new ones are complete.
+pub(super) const SPARE_BYTES_MAX: u64 = 1_024 * 1_024 * 1_024;
+/// The size of the files of a full compaction.
+const FULL_FILE_BYTES: u64 = 64_000_000;
+/// More bytes than a row takes in a file besides its key and value.
+const AROUND_ROW_BYTES: usize = 32;
+
+/// A table.
+pub(super) struct Tree {
+    pub(super) keyspace: Keyspace,
+    volume: Arc<Volume>,
+    /// Held while files are corrected, so that other readers of the same block wait instead of searching too.
+    correcting: Mutex<()>,
+    compacting: Mutex<()>,
+    /// Held while files are written that the manifest does not list yet.
+    ingesting: Mutex<()>,
+    /// True if nothing was ingested since the last full compaction.
+    is_compact: AtomicBool,
+}
+
+impl Tree {
+    pub(super) fn new(keyspace: Keyspace, volume: Arc<Volume>) -> Self {
+        let (correcting, compacting, ingesting, is_compact) = Default::default();
+        Self { keyspace, volume, correcting, compacting, ingesting, is_compact }
+    }
+
+    pub(super) fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
+        let row = self.corrected(key, || self.keyspace.tree.get(key, SeqNo::MAX))?;
+        Ok(row.as_deref().map(Bytes::copy_from_slice))
+    }
+
+    /// The rows from `from` (included) to `to` (excluded) as of this call. After a correction they are newer.
+    pub(super) fn range(
+        self: &Arc<Self>,
+        from: &[u8],
+        to: Option<&[u8]>,
+    ) -> impl Iterator<Item = Result<(Bytes, Bytes), StorageError>> + Send + use<> {
+        let (tree, end) =
+            (Arc::clone(self), to.map_or(Bound::Unbounded, |to| Bound::Excluded(Bytes::copy_from_slice(to))));
+        let open = move |tree: &Self, start: &Bound<Bytes>| {
+            tree.keyspace.tree.range::<&Bytes, _>((start.as_ref(), end.as_ref()), SeqNo::MAX, None)
+        };
+        let mut start = Bound::Included(Bytes::copy_from_slice(from));
+        let mut rows = Some(open(&tree, &start));
+        std::iter::from_fn(move || {
+            let near: &[u8] = if let Bound::Included(key) | Bound::Excluded(key) = &start { key } else { &[] };
+            let next = tree.corrected(near, || {
+                let next = rows.get_or_insert_with(|| open(&tree, &start)).next();
+                // After an error the iterator would skip rows.
+                next.map(|row| row.into_inner().inspect_err(|_| rows = None)).transpose()
+            });
+            let next = next.transpose()?.map(|(key, row)| (Bytes::copy_from_slice(&key), Bytes::copy_from_slice(&row)));
+            Some(next.inspect(|(key, _)| start = Bound::Excluded(key.clone())))
+        })
+    }
+
+    /// Writes sorted changes into new files.
+    pub(super) fn ingest<'a>(&self, changes: impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)>) -> fjall::Result<()> {
+        let _ingesting = locked(&self.ingesting);
+        let mut file = self.keyspace.start_ingestion()?;
+        for (key, row) in changes {
+            match row {
+                Some(row) => file.write(key, row)?,
+                None => file.write_tombstone(key)?,
+            }
+        }
+        file.finish()?;
+        self.is_compact.store(false, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Runs the compaction that is due, if there is one. Returns `Full` if it might not fit.
+    pub(super) fn compact(&self) -> Result<(), StorageError> {
+        let _compacting = locked(&self.compacting);
+        if self.keyspace.disk_space().min(SPARE_BYTES_MAX) > self.volume.usable_bytes() {
+            return Err(StorageError::Full);
+        }
+        self.rewrite(|| self.keyspace.tree.compact(self.keyspace.config.compaction_strategy.clone(), SeqNo::MAX))
+    }
+
+    /// Rewrites the table with its live rows alone, unless these take more than [`SPARE_BYTES_MAX`]. Returns `Full` if
+    /// they do not fit.
+    pub(super) fn compact_fully(self: &Arc<Self>) -> Result<(), StorageError> {
+        let _compacting = locked(&self.compacting);
+        if self.is_compact.swap(true, Ordering::Relaxed) {
+            return Ok(());
+        }
+        let compact = || {
+            let mut bytes = self.keyspace.disk_space();
+            if bytes > self.volume.usable_bytes().min(SPARE_BYTES_MAX) {
+                bytes = self.live_bytes()?;
+            }
+            match bytes {
+                _ if bytes > SPARE_BYTES_MAX => Ok(()),
+                _ if bytes > self.volume.usable_bytes() => Err(StorageError::Full),
+                _ => self.rewrite(|| self.keyspace.tree.major_compact(FULL_FILE_BYTES, SeqNo::MAX)),
+            }
+        };
+        compact().inspect_err(|_| self.is_compact.store(false, Ordering::Relaxed))
+    }
+
+    /// An upper bound of the space of the live rows. They are counted until it exceeds [`SPARE_BYTES_MAX`].
+    fn live_bytes(self: &Arc<Self>) -> Result<u64, StorageError> {
+        let (mut rows, mut bytes) = (self.range(&[], None), 0);
+        while bytes <= SPARE_BYTES_MAX
+            && let Some((key, row)) = rows.next().transpose()?
+        {
+            // The index repeats keys, and compression may enlarge a row a little.
+            bytes += wide(2 * key.len() + row.len() + row.len() / 64 + AROUND_ROW_BYTES);
+        }
+        Ok(bytes)
+    }
+
+    /// Runs a compaction. If it meets a full disk or a flipped bit, its unfinished files are removed.
+    fn rewrite(&self, compact: impl Fn() -> lsm_tree::Result<()>) -> Result<(), StorageError> {
+        let tree = &self.keyspace.tree;
+        let compacted = self.corrected(&[], || {
+            let first = tree.get_next_table_id();
+            compact().or_else(|error| {
+                if !matches!(from_tree(&error), StorageError::Io(_)) {
+                    self.remove_unlisted(first)?;
+                }
+                Err(error)
+            })
+        });
+        let removed = || tree.get_version_history_lock().maintenance(self.keyspace.path(), SeqNo::MAX);
+        compacted.and_then(|()| removed().map_err(|error| from_tree(&error))).inspect_err(|error| {
+            if *error != StorageError::Full {
+                self.volume.fail(error);
+            }
+        })
+    }
+
+    /// Removes the files from a number on that the manifest does not list.
+    fn remove_unlisted(&self, first: u64) -> std::io::Result<()> {
+        let _ingesting = locked(&self.ingesting);
+        let version = self.keyspace.tree.current_version();
+        for (id, path) in manifest::numbered(&self.keyspace.path().join(TABLES))? {
+            if id >= first && version.iter_tables().all(|file| file.id() != id) {
+                fs::remove_file(path)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs an operation, and again after each correction of a flipped bit. The search begins at the files that may have
+    /// the key `near`.
+    fn corrected<T>(&self, near: &[u8], mut operation: impl FnMut() -> lsm_tree::Result<T>) -> Result<T, StorageError> {
+        let mut correcting = None;
+        loop {
+            let reason = match operation().map_err(|error| from_tree(&error)) {
+                Err(StorageError::Corrupt(reason)) if self.volume.failure().is_none() => reason,
+                result => return result,
+            };
+            if correcting.is_none() {
+                // Another thread may have corrected the block by now.
+                correcting = Some(locked(&self.correcting));
+            } else if !self.correct(near)? {
+                return Err(self.volume.corrupt(format_args!("{}: {reason}", self.keyspace.path().display())));
+            }
+        }
+    }
+
+    /// Checks files until one is not intact. True if it could be corrected.
+    fn correct(&self, near: &[u8]) -> Result<bool, StorageError> {
+        let version = self.keyspace.tree.current_version();
+        let mut files: Vec<_> = version.iter_tables().collect();
+        files.sort_by_key(|file| (&file.metadata.key_range.max()[..] < near, file.metadata.key_range.min().clone()));
+        for file in files {
+            match blocks::scrub(&file.path, &self.volume) {
+                Ok(Scrubbed::Intact) => {}
+                Ok(found) => return Ok(found == Scrubbed::Corrected),
+                Err(error) if matches!(from_io(&error), StorageError::Corrupt(_)) => break,
+                Err(error) => return Err(from_writing(&error)),
+            }
+        }
+        Ok(false)
+    }
+}
+
+/// Converts an error of a read. Every error but one of the system means that a file cannot be decoded.
+pub(super) fn from_tree(error: &LsmError) -> StorageError {
+    match error {
+        LsmError::Io(error) => from_io(error),
+        error => StorageError::Corrupt(error.to_string()),
+    }
+}

@@ -1,0 +1,174 @@
+//! Salvage of a store that cannot be corrected in place: its readable rows are copied into a new store, which replaces
+//! it. The core says which rows stay valid after a loss (`quorate_core::salvage`).
+
+use std::fmt;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use quorate_core::salvage::{NODE_ROWS, Recovery, STRONG_ROWS};
+use quorate_core::storage::{Batch, MemoryStore, Space, Storage as _, StorageError};
+
+use super::directory::DataDirectory;
+use super::engine::{from_io, from_writing};
+use super::journal::{Medium as _, Replay};
+use super::table::{Table, Write};
+use super::target::{Gap, Target};
+use super::volume::Volume;
+use super::{DiskEngine, btree, lsm};
+
+/// The one who asks for a salvage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Caller {
+    /// A node that starts. It accepts only a loss that other nodes make up for.
+    Node,
+    /// An operator, who accepts any loss.
+    Operator,
+}
+
+/// The result of a salvage. Its text says what is lost and what happens next.
+#[derive(Debug)]
+pub struct Salvaged {
+    gaps: Vec<Gap>,
+    has_lost_journal_records: bool,
+    /// `None` if nothing is lost that the node needs.
+    recovery: Option<Recovery>,
+    /// The place of the corrupt store, if it was replaced and is kept.
+    set_aside: Option<PathBuf>,
+}
+
+impl Salvaged {
+    /// True if the loss does not need an operator.
+    pub(super) fn heals_itself(&self) -> bool {
+        self.recovery.is_none_or(Recovery::is_lossless)
+    }
+
+    /// Says what is lost.
+    pub(super) fn losses(&self) -> String {
+        let in_table = |table: Table| {
+            let count = self.gaps.iter().filter(|gap| gap.table == table).count();
+            let noun = if count == 1 { "range" } else { "ranges" };
+            (count > 0).then(|| format!("{count} key {noun} of the table {:?}", table.name()))
+        };
+        let journal = self.has_lost_journal_records.then(|| "recent writes in the journal".into());
+        Table::ALL.into_iter().filter_map(in_table).chain(journal).collect::<Vec<_>>().join(", ")
+    }
+}
+
+impl fmt::Display for Salvaged {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.losses().as_str() {
+            "" => write!(f, "rebuilt the store; nothing was lost.")?,
+            losses => write!(f, "rebuilt the store from its readable rows. Unreadable: {losses}.")?,
+        }
+        let restore = "Keys may be missing or have older values: use `quorate restore` if you have a backup.";
+        match self.recovery {
+            None => {}
+            Some(recovery) if recovery.is_lossless() => write!(f, " The node pulls its data from the other replicas.")?,
+            Some(Recovery::FromPeers { .. }) => write!(
+                f,
+                " The node pulls what the other replicas have, and drops its copy of the strong keys. If they stay \
+                 unavailable, see `quorate strong --help`. Keys without another replica may be missing or have older values."
+            )?,
+            Some(Recovery::Alone) => write!(f, " {restore}")?,
+            Some(Recovery::AsNewNode) => write!(
+                f,
+                " The node keeps its eventual keys, but has lost its strong keys and its cluster state. If it belongs to \
+                 a cluster, start it with --seed-nodes. Otherwise: {restore}"
+            )?,
+        }
+        match &self.set_aside {
+            Some(path) => {
+                write!(f, " The corrupt files are in {}: delete them when you no longer need them.", path.display())
+            }
+            None => Ok(()),
+        }
+    }
+}
+
+/// Salvages the store of a directory, which must be closed. It is not replaced after an error, nor if the loss needs an
+/// operator and the caller is none.
+pub(super) fn salvage(
+    directory: &DataDirectory,
+    volume: &Arc<Volume>,
+    caller: Caller,
+) -> Result<Salvaged, StorageError> {
+    let not_written = |error| from_writing(&error);
+    let new = directory.clear_new_store().map_err(not_written)?;
+    let copied = directory.engine().make(&new).map_err(not_written).and_then(|()| {
+        let engine = directory.engine().open(&new, volume)?;
+        copy(directory, Target::new(&*engine, volume))
+    });
+    match copied {
+        Ok(mut salvaged) if caller == Caller::Operator || salvaged.heals_itself() => {
+            salvaged.set_aside = directory.replace_store(salvaged.recovery.is_some()).map_err(not_written)?;
+            Ok(salvaged)
+        }
+        refused => directory.clear_new_store().map_err(not_written).and(refused),
+    }
+}
+
+fn copy(directory: &DataDirectory, mut target: Target<'_>) -> Result<Salvaged, StorageError> {
+    match directory.engine() {
+        DiskEngine::Lsm => lsm::salvage(&directory.store(), &mut target)?,
+        DiskEngine::Btree => btree::salvage(&directory.store(), &mut target)?,
+    }
+    let has_lost_journal_records = replay(directory, &mut target)?;
+    let is_needed = |gap: &Gap| matches!(gap.table, Table::Meta | Table::Objects | Table::Strong);
+    let mut recovery = None;
+    if has_lost_journal_records || target.gaps.iter().any(is_needed) {
+        recovery = Some(recover(&mut target)?);
+    }
+    if recovery.is_some() || target.gaps.iter().any(|gap| gap.table == Table::Tree) {
+        // The core rebuilds Merkle trees that are missing.
+        retain(&mut target, Space::Tree, |_| false)?;
+    }
+    target.flush()?;
+    Ok(Salvaged { gaps: target.gaps, has_lost_journal_records, recovery, set_aside: None })
+}
+
+/// Copies the rows of the journal. True if records are lost.
+fn replay(directory: &DataDirectory, target: &mut Target<'_>) -> Result<bool, StorageError> {
+    let files = directory.journal().map_err(|error| StorageError::Io(error.to_string()))?;
+    let [one, other] = files.map(|file| file.content().map_err(|error| from_io(&error)));
+    let mut contents = [one?, other?];
+    let Replay { records, after_loss, .. } = Replay::read(&mut contents, target.volume);
+    // A Raft log must have no holes, so the strong keys stay as they were before the loss.
+    let is_strong = |write: &Write| {
+        write.table == Table::Strong || write.table == Table::Meta && write.key.starts_with(STRONG_ROWS)
+    };
+    let later = after_loss.iter().flatten().map(|record| (*record, true));
+    for (record, is_after_loss) in records.into_iter().map(|record| (record, false)).chain(later) {
+        for write in Write::all_in(record)?.into_iter().filter(|write| !(is_after_loss && is_strong(write))) {
+            target.set(write.table, &write.key, write.row.as_deref())?;
+        }
+    }
+    Ok(after_loss.is_some())
+}
+
+/// Changes the rows so that the node does not rely on those that are lost.
+fn recover(target: &mut Target<'_>) -> Result<Recovery, StorageError> {
+    let (mut node_rows, mut batch) = (MemoryStore::default(), Batch::default());
+    target.visit(Table::Meta, NODE_ROWS, |_, key, row| {
+        batch.put(Space::Meta, key.clone(), row);
+        Ok(key.starts_with(NODE_ROWS))
+    })?;
+    node_rows.apply(batch)?;
+    let is_strong = |gap: &Gap| gap.table == Table::Strong || gap.table == Table::Meta && gap.touches(STRONG_ROWS);
+    let (recovery, batch) = Recovery::plan(&node_rows, target.gaps.iter().any(is_strong));
+    for space in [Space::Meta, Space::Strong] {
+        retain(target, space, |key| recovery.keeps(space, key))?;
+    }
+    for change in batch.changes {
+        target.set(change.space.into(), &change.key, change.row.as_deref())?;
+    }
+    Ok(recovery)
+}
+
+fn retain(target: &mut Target<'_>, space: Space, keeps: impl Fn(&[u8]) -> bool) -> Result<(), StorageError> {
+    target.visit(space.into(), &[], |target, key, _| {
+        if !keeps(key) {
+            target.set(space.into(), key, None)?;
+        }
+        Ok(true)
+    })
+}
