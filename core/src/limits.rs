@@ -29,6 +29,8 @@ pub const SIBLINGS_WARN: usize = 25;
 pub const REQUESTS_REMEMBERED_MAX: usize = 128;
 /// Most names of superseded versions in a set that came from outside.
 pub const REQUESTS_WIRE_MAX: usize = 10_000;
+/// Most idempotency keys that a context carries. Each adds 43 characters to it.
+pub const CONTEXT_REQUESTS_MAX: usize = 3;
 /// Greatest counter of a dot. Nobody issues so many; a larger one is malformed.
 pub const COUNTER_MAX: u64 = 1 << 62;
 /// Dots reserved durably at a time: after a crash at most this many counters of a slice are skipped.
@@ -39,6 +41,8 @@ pub const CLOCK_DRIFT_MAX: Duration = Duration::from_secs(60);
 pub const TTL_S_MAX: u64 = 315_360_000;
 /// Members that a node compares its clock with at a time.
 pub const CLOCKS_ASKED: usize = 5;
+/// Most horizons of a slice. There is more than one only after clocks were set back.
+pub const HORIZONS_MAX: usize = 4;
 /// Most spans of one actor in one sibling set. Each is the trace of a crash; the actor then closes its oldest gap.
 pub const SPANS_PER_ACTOR_MAX: usize = 64;
 /// With more spans than this in a sibling set, its slice wants a floor above them, so that they can be forgotten.

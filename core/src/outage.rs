@@ -9,14 +9,15 @@ use crate::hash::{Position, Slice};
 use crate::id::NodeId;
 use crate::layout::Rings;
 use crate::ring::Span;
+use crate::sorted::SortedSet;
 
 /// The way in which requests for a key are served, best first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Service {
     /// Owners that live meet the quorum.
     Owners,
-    /// The quorum needs fallbacks. Writes succeed, unless the client refuses fallbacks. Reads find only what was written
-    /// since the owners went down.
+    /// The quorum needs fallbacks. Writes succeed, unless the client refuses fallbacks, or sends a deletion or a TTL
+    /// without a context. Reads find only what was written since the owners went down.
     Fallbacks,
     /// Every request is refused.
     Nobody,
@@ -196,25 +197,27 @@ impl<F: Fn(&NodeId) -> bool> Judge<'_, F> {
         let counted_by = coordinators.iter().find(|owner| !(self.is_down)(owner)).cloned();
         let (mut reads, mut writes) = (Service::Nobody, Service::Nobody);
         if counted_by.is_some() {
-            reads = self.quorum(
-                rings.reading(at.slice()).ring.preference_list(at).primaries(),
-                at,
-                self.replication.r.get(),
-            );
+            let Replication { r, w, .. } = self.replication;
             let under = rings.writing(at.slice()).iter().map(|active| active.ring.preference_list(at).primaries());
-            writes = under.map(|owners| self.quorum(owners, at, self.replication.w.get())).fold(reads, Ord::max);
+            let living: SortedSet<&NodeId> = under.clone().flatten().filter(|owner| !(self.is_down)(owner)).collect();
+            let fallbacks = self.living - living.iter().filter(|owner| rings.layout().is_owner(owner)).count();
+            let read = rings.reading(at.slice()).ring.preference_list(at).primaries();
+            reads = self.quorum(read, r.get(), |_| fallbacks);
+            // Owners under the other layouts stand in too.
+            let written = under.map(|owners| self.quorum(owners, w.get(), |own| fallbacks + living.len() - own));
+            writes = if read.iter().all(self.is_down) { Service::Nobody } else { written.fold(reads, Ord::max) };
         }
         Stretch { span, reads, writes, counted_by }
     }
 
-    /// The nodes that give these owners so many votes. Fallbacks stand in only while the slice has one layout.
-    fn quorum(&self, owners: &[NodeId], at: Position, votes: u8) -> Service {
+    /// The nodes that give these owners so many votes. `stand_ins` counts the nodes that can stand in, given the number of
+    /// these owners that live.
+    fn quorum(&self, owners: &[NodeId], votes: u8, stand_ins: impl Fn(usize) -> usize) -> Service {
         let votes = usize::from(votes).min(owners.len());
         let answering = owners.iter().filter(|owner| !(self.is_down)(owner)).count();
-        let fallbacks = if self.rings.is_settled(at.slice()) { self.living - answering } else { 0 };
         match votes.saturating_sub(answering) {
             0 => Service::Owners,
-            missing if missing <= fallbacks => Service::Fallbacks,
+            missing if missing <= stand_ins(answering) => Service::Fallbacks,
             _ => Service::Nobody,
         }
     }

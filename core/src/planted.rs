@@ -106,6 +106,20 @@ pub enum PlantedBug {
     KeepCorruptRow,
     /// Dead owners are removed although too few are left to complete the rebalancing.
     RemoveWithoutQuorum,
+    /// A delete without a context replaces only what one owner and an empty fallback node show.
+    EmptyFallbackVotes,
+    /// Contexts carry no idempotency keys, so a late duplicate of a write undoes its deletion.
+    ContextWithoutKeys,
+    /// No fallback node stands in while a slice is rebalanced.
+    NoFallbackWhileRebalancing,
+    /// A horizon also expires versions that were written after the owners agreed on it.
+    HorizonExpiresNewWrites,
+    /// A node drops values by a clock that is ahead, and a list takes its answer for complete.
+    ListDroppedValues,
+    /// A node whose clock is ahead leaves keys out of a list that have not expired for the others.
+    ListByOwnClock,
+    /// A node that has not compared its clock with any other one accepts writes with a TTL.
+    TrustOwnClock,
 }
 
 /// The bug of a machine, for parts that do not see the whole configuration.
@@ -129,7 +143,7 @@ impl Planted {
 
 impl PlantedBug {
     /// All of them.
-    pub const ALL: [Self; 47] = [
+    pub const ALL: [Self; 54] = [
         Self::ForgetHint,
         Self::ReuseDot,
         Self::AcknowledgeCovered,
@@ -177,5 +191,12 @@ impl PlantedBug {
         Self::CompactAlone,
         Self::KeepCorruptRow,
         Self::RemoveWithoutQuorum,
+        Self::EmptyFallbackVotes,
+        Self::ContextWithoutKeys,
+        Self::NoFallbackWhileRebalancing,
+        Self::HorizonExpiresNewWrites,
+        Self::ListDroppedValues,
+        Self::ListByOwnClock,
+        Self::TrustOwnClock,
     ];
 }

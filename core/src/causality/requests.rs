@@ -26,6 +26,7 @@
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::cmp::Reverse;
 use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -33,7 +34,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::by_dot::ByDot;
-use super::{Dot, SiblingSet, Version, VersionVector};
+use super::{Content, Dot, SiblingSet, Version, VersionVector};
 use crate::id::RequestKey;
 use crate::limits;
 use crate::time::WallTime;
@@ -158,12 +159,71 @@ impl SiblingSet {
     }
 
     /// Remembers that a writer with this context has overwritten what has a name and is covered. To be called while its
-    /// versions are still live.
-    pub(super) fn remember_overwritten(&mut self, context: &VersionVector) {
-        let overwritten: Vec<_> = self.named().filter(|(dot, _)| context.covers(*dot)).collect();
-        for (dot, remembered) in overwritten {
-            self.past.insert(dot, Remembered { fate: Fate::Overwritten, ..remembered });
+    /// versions are still live. A write that replaces its own earlier dot overwrites nothing: it is the same write.
+    pub(super) fn remember_overwritten(&mut self, context: &VersionVector, own: Option<RequestKey>) {
+        let covered: Vec<_> = self.named().filter(|(dot, _)| context.covers(*dot)).collect();
+        for (dot, remembered) in covered {
+            let fate = if Some(remembered.name.key) == own { remembered.fate } else { Fate::Overwritten };
+            self.past.insert(dot, Remembered { fate, ..remembered });
         }
+    }
+
+    /// Remembers the names that a writer's context has brought, of versions that this set never had. To be called after
+    /// [`Self::update`] with the same `replaces`.
+    pub(crate) fn remember_replaced(&mut self, replaces: &VersionVector, names: Vec<(Dot, RequestName)>) {
+        let before = self.past.len();
+        for (dot, name) in names.into_iter().filter(|(dot, _)| replaces.covers(*dot)) {
+            self.past.insert(dot, Remembered { name, fate: Fate::Overwritten, noticed_ms: 0 });
+        }
+        if self.past.len() > before {
+            self.settle_duplicates();
+            self.assert_consistent();
+        }
+    }
+
+    /// The names that a context carries: those of the live versions that it covers, then those superseded last.
+    pub(super) fn latest_requests(&self, seen: &VersionVector) -> impl Iterator<Item = (Dot, RequestName)> {
+        let mut named: Vec<_> = self.named().filter(|(dot, _)| seen.covers(*dot)).collect();
+        let order = |(dot, named): &(Dot, Remembered)| {
+            Reverse((self.contains(*dot), named.noticed_ms == 0, named.noticed_ms, *dot))
+        };
+        if named.len() > limits::CONTEXT_REQUESTS_MAX {
+            named.select_nth_unstable_by_key(limits::CONTEXT_REQUESTS_MAX, order);
+        }
+        named.into_iter().take(limits::CONTEXT_REQUESTS_MAX).map(|(dot, named)| (dot, named.name))
+    }
+
+    /// The superseded dots of the write that this live version is. A client that was not shown the version has not seen them.
+    pub(super) fn earlier_dots(&self, version: &Version) -> impl Iterator<Item = Dot> {
+        let key = version.request.map(|name| name.key);
+        let is_same = move |named: &Remembered| Some(named.name.key) == key && named.fate == Fate::Superseded;
+        self.past.iter().filter(move |(_, named)| is_same(named)).map(|(dot, _)| dot)
+    }
+
+    /// Supersedes late duplicates of a write that was deleted: every live value has the idempotency key of one overwritten
+    /// write, and a deletion is live beside them. Returns true if there were any.
+    ///
+    /// The rules of a merge cover only duplicates that replaced the same versions. This one may drop others too, because
+    /// the deletion is left. It is not part of the lattice, so each store applies it for itself.
+    pub(crate) fn drop_deleted_duplicates(&mut self) -> bool {
+        let is_deletion = |version: &Version| version.value == Content::Deleted;
+        if self.live.len() < 2 || !self.live.values().any(is_deletion) {
+            return false;
+        }
+        let values = self.live.values().filter(|version| !is_deletion(version));
+        let mut keys = values.map(|version| version.request.map(|name| name.key));
+        let Some(key) = keys.next().flatten().filter(|key| keys.all(|other| other == Some(*key))) else { return false };
+        drop(keys);
+        if !self.past.values().any(|named| named.name.key == key && named.fate == Fate::Overwritten) {
+            return false;
+        }
+        let is_duplicate = |dot: &Dot| self.live.get(*dot).is_some_and(|version| !is_deletion(version));
+        let duplicates: Vec<_> = self.named().filter(|(dot, _)| is_duplicate(dot)).collect();
+        for (dot, named) in duplicates {
+            self.live.remove(dot);
+            self.past.insert(dot, named);
+        }
+        true
     }
 
     /// Carries out the two rules on dots of one name.

@@ -196,7 +196,7 @@ impl SiblingSet {
         check_spans(&known)?;
 
         self.known = known;
-        self.remember_overwritten(context);
+        self.remember_overwritten(context, version.request.map(|name| name.key));
         self.live.retain(|live, _| !context.covers(live));
         self.live.insert(dot, version);
         self.settle_duplicates();
@@ -233,8 +233,9 @@ impl SiblingSet {
     #[must_use]
     pub fn context_of(&self, dot: Dot) -> VersionVector {
         let mut seen = self.known.clone();
-        for sibling in self.live.keys().filter(|sibling| *sibling != dot) {
+        for (sibling, version) in self.live.iter().filter(|(sibling, _)| *sibling != dot) {
             seen.remove(sibling);
+            self.earlier_dots(version).filter(|earlier| *earlier != dot).for_each(|earlier| _ = seen.remove(earlier));
         }
         if seen.len() > limits::ACTORS_MAX {
             // So many holes that no context could say them: then only the version itself.

@@ -58,10 +58,12 @@ impl HybridClock {
         Self { last: Stamp { wall_ms: 0, logical: 0 } }
     }
 
-    /// A stamp above all that this clock has given or adopted, and not before the wall clock.
+    /// A stamp above all that this clock has given or adopted, and not before the wall clock. Once the wall clock was set
+    /// back by minutes, stamps follow it: they would otherwise stay ahead for as long as it had been wrong.
     pub fn now(&mut self, wall: WallTime) -> Stamp {
+        let was_set_back = self.last.wall_ms > wall.after(limits::CLOCK_DRIFT_MAX * 2).0;
         let wall = Stamp { wall_ms: wall.0, logical: 0 };
-        self.last = if wall > self.last { wall } else { self.last.next() };
+        self.last = if wall > self.last || was_set_back { wall } else { self.last.next() };
         self.last
     }
 
@@ -99,6 +101,13 @@ mod tests {
         for (wall, expected) in [(10, (10, 0)), (10, (10, 1)), (9, (10, 2)), (12, (12, 0)), (0, (12, 1))] {
             assert_eq!(clock.now(WallTime(wall)), stamp(expected.0, expected.1));
         }
+    }
+
+    #[test]
+    fn stamps_return_to_a_clock_that_was_corrected() {
+        let mut clock = HybridClock::new();
+        clock.now(WallTime(86_400_000));
+        assert_eq!([clock.now(WallTime(10)), clock.now(WallTime(10))], [stamp(10, 0), stamp(10, 1)]);
     }
 
     #[test]

@@ -2,7 +2,8 @@
 //! A token is only good for the key and the cluster that it came from. It never expires and holds no value.
 //!
 //! The text is base64url without padding of: one version byte, the version vector in postcard, and the first 16 bytes of
-//! an HMAC-SHA256 (RFC 2104) over all of it and the key.
+//! an HMAC-SHA256 (RFC 2104) over all of it and the key. Format 2 has idempotency keys after the vector, so that replicas
+//! which never had a write recognise its duplicates once the context has replaced it.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -13,18 +14,23 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 
-use super::VersionVector;
-use crate::id::Key;
+use super::{Dot, RequestName, SiblingSet, VersionVector};
+use crate::id::{Key, RequestKey};
 use crate::limits;
 
 /// What the first byte of a token says.
 const FORMAT: u8 = 1;
+/// The format with idempotency keys, from `Level::RECOVERY` on.
+const FORMAT_WITH_REQUESTS: u8 = 2;
+/// Most bytes of an idempotency key: the index of a span, a counter, and the name, all in groups of 7 bits.
+const REQUEST_BYTES_MAX: usize = 2 + 9 + 19 + 10;
 /// Bytes of the seal.
 const SEAL_BYTES: usize = 16;
 /// Most bytes of a span: an actor and two numbers below 2^63 in groups of 7 bits.
 const SPAN_BYTES_MAX: usize = 16 + 9 + 9;
 /// Most bytes of a token before they become text; the number of spans takes two.
-const TOKEN_BYTES_MAX: usize = 1 + 2 + limits::ACTORS_MAX * SPAN_BYTES_MAX + SEAL_BYTES;
+const TOKEN_BYTES_MAX: usize =
+    1 + 2 + limits::ACTORS_MAX * SPAN_BYTES_MAX + 1 + limits::CONTEXT_REQUESTS_MAX * REQUEST_BYTES_MAX + SEAL_BYTES;
 /// Longest text of a token that is accepted, in bytes.
 pub const CONTEXT_TEXT_BYTES_MAX: usize = TOKEN_BYTES_MAX.div_ceil(3) * 4;
 
@@ -68,7 +74,7 @@ pub enum ContextError {
         length: usize,
     },
     /// A format that this node does not know.
-    #[error("the context has the unknown format {format}: this node understands format {FORMAT}")]
+    #[error("the context has the unknown format {format}: this node understands {FORMAT} and {FORMAT_WITH_REQUESTS}")]
     UnknownFormat {
         /// The format found.
         format: u8,
@@ -81,11 +87,56 @@ pub enum ContextError {
     Malformed,
 }
 
+/// What a client's context stands for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ClientContext {
+    /// The versions that the client has seen.
+    pub(crate) versions: VersionVector,
+    /// The idempotency keys of the latest ones.
+    requests: Vec<(Dot, RequestName)>,
+}
+
+/// An idempotency key in a token: the index of the span that covers its dot, the dot's counter, and the name.
+type WireRequest = (u16, u64, RequestName);
+
+impl ClientContext {
+    /// As [`encode`], with the idempotency keys of the latest versions of `set` that the context covers.
+    pub(crate) fn encode(secret: &ContextSecret, key: &Key, versions: &VersionVector, set: &SiblingSet) -> String {
+        let to_wire = |(dot, name): (Dot, RequestName)| {
+            let span = versions.iter().position(|span| span.actor == dot.actor)?;
+            Some((u16::try_from(span).ok()?, dot.counter, name))
+        };
+        let requests: Vec<WireRequest> = set.latest_requests(versions).filter_map(to_wire).collect();
+        if requests.is_empty() {
+            return encode(secret, key, versions);
+        }
+        sealed_text(secret, key, crate::wire::encode(&(FORMAT_WITH_REQUESTS, versions, requests)))
+    }
+
+    /// As [`decode`], with the idempotency keys.
+    pub(crate) fn decode(secret: &ContextSecret, key: &Key, text: &str) -> Result<Self, ContextError> {
+        let token = open(text)?;
+        let (sealed, found) = split(&token)?;
+        // In constant time: how much of a forged seal is right must not show.
+        seal(secret, key, sealed).verify_truncated_left(found).map_err(|_| ContextError::Forged)?;
+        content(sealed)
+    }
+
+    /// The idempotency keys of versions that a set has never heard of, except for the writer's own key.
+    pub(crate) fn requests_unknown_to(&self, set: &SiblingSet, own: Option<RequestKey>) -> Vec<(Dot, RequestName)> {
+        let is_unknown = |(dot, name): &(Dot, RequestName)| !set.context().covers(*dot) && Some(name.key) != own;
+        self.requests.iter().copied().filter(is_unknown).collect()
+    }
+}
+
 /// The context as text, for this key only. (One of more than [`limits::ACTORS_MAX`] spans, which no sibling set has, makes
 /// a text that is not accepted again.)
 #[must_use]
 pub fn encode(secret: &ContextSecret, key: &Key, context: &VersionVector) -> String {
-    let mut token = crate::wire::encode(&(FORMAT, context));
+    sealed_text(secret, key, crate::wire::encode(&(FORMAT, context)))
+}
+
+fn sealed_text(secret: &ContextSecret, key: &Key, mut token: Vec<u8>) -> String {
     let seal = seal(secret, key, &token).finalize().into_bytes();
     token.extend(&seal[..SEAL_BYTES]);
     URL_SAFE_NO_PAD.encode(token)
@@ -96,11 +147,7 @@ pub fn encode(secret: &ContextSecret, key: &Key, context: &VersionVector) -> Str
 /// # Errors
 /// [`ContextError`] says what is wrong with the text.
 pub fn decode(secret: &ContextSecret, key: &Key, text: &str) -> Result<VersionVector, ContextError> {
-    let token = open(text)?;
-    let (sealed, found) = split(&token)?;
-    // In constant time: how much of a forged seal is right must not show.
-    seal(secret, key, sealed).verify_truncated_left(found).map_err(|_| ContextError::Forged)?;
-    content(sealed)
+    ClientContext::decode(secret, key, text).map(|context| context.versions)
 }
 
 /// What the text says, whoever sealed it and for whichever key: for those who look on from outside and know no secret. A node
@@ -110,7 +157,7 @@ pub fn decode(secret: &ContextSecret, key: &Key, text: &str) -> Result<VersionVe
 /// [`ContextError`] says what is wrong with the text; never [`ContextError::Forged`].
 #[cfg(feature = "sim")]
 pub fn unproven(text: &str) -> Result<VersionVector, ContextError> {
-    content(split(&open(text)?)?.0)
+    content(split(&open(text)?)?.0).map(|context| context.versions)
 }
 
 /// The bytes of a text, of a known format as far as they go.
@@ -120,7 +167,9 @@ fn open(text: &str) -> Result<Vec<u8>, ContextError> {
     }
     let token = URL_SAFE_NO_PAD.decode(text).map_err(|_| ContextError::NotBase64)?;
     match token.first() {
-        Some(&format) if format != FORMAT => Err(ContextError::UnknownFormat { format }),
+        Some(&format) if format != FORMAT && format != FORMAT_WITH_REQUESTS => {
+            Err(ContextError::UnknownFormat { format })
+        }
         _ => Ok(token),
     }
 }
@@ -131,11 +180,18 @@ fn split(token: &[u8]) -> Result<(&[u8], &[u8; SEAL_BYTES]), ContextError> {
     parts.ok_or(ContextError::TooShort { length: token.len() })
 }
 
-fn content(sealed: &[u8]) -> Result<VersionVector, ContextError> {
-    match postcard::take_from_bytes(&sealed[1..]) {
-        Ok((context, [])) => Ok(context),
-        Ok(_) | Err(_) => Err(ContextError::Malformed),
-    }
+fn content(sealed: &[u8]) -> Result<ClientContext, ContextError> {
+    let read = || {
+        let (versions, rest): (VersionVector, _) = postcard::take_from_bytes(&sealed[1..]).ok()?;
+        let (requests, rest): (Vec<WireRequest>, _) =
+            if sealed[0] == FORMAT { (Vec::new(), rest) } else { postcard::take_from_bytes(rest).ok()? };
+        let from_wire = |(span, counter, name): WireRequest| {
+            Some((Dot { actor: versions.iter().nth(usize::from(span))?.actor, counter }, name))
+        };
+        let requests = requests.into_iter().map(from_wire).collect::<Option<_>>()?;
+        rest.is_empty().then_some(ClientContext { versions, requests })
+    };
+    read().ok_or(ContextError::Malformed)
 }
 
 fn seal(secret: &ContextSecret, key: &Key, sealed: &[u8]) -> Hmac<Sha256> {
@@ -208,7 +264,9 @@ mod tests {
             ("", Err(ContextError::TooShort { length: 0 })),
             ("AQ", Err(ContextError::TooShort { length: 1 })),
             (&sealed(&k, &[FORMAT]), Err(ContextError::TooShort { length: 17 })),
-            (&sealed(&k, &[2, 0]), Err(ContextError::UnknownFormat { format: 2 })),
+            (&sealed(&k, &[3, 0]), Err(ContextError::UnknownFormat { format: 3 })),
+            (&sealed(&k, &[FORMAT_WITH_REQUESTS, 0]), Err(ContextError::Malformed)),
+            (&sealed(&k, &[FORMAT_WITH_REQUESTS, 0, 1, 0, 1, 7, 7]), Err(ContextError::Malformed)),
             (&sealed(&k, &[FORMAT, 1]), Err(ContextError::Malformed)),
             (&sealed(&k, &[FORMAT, 0, 0]), Err(ContextError::Malformed)),
             (&sealed(&key("l"), &[FORMAT, 0]), Err(ContextError::Forged)),

@@ -1,66 +1,182 @@
-//! The clocks of other members, compared with this node's own. A node that is far off may not give values a deadline:
-//! everybody else would show them too long, or not at all. Collection never depends on this.
+//! This node's wall clock, and how far it can be trusted: how long it has run without a jump, and how it compares with
+//! the clocks of other members.
 
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use crate::id::NodeId;
+use crate::limits;
 use crate::sorted::SortedMap;
 use crate::time::{Time, WallTime};
 
-/// The time for which an answer counts: some intervals between questions.
+/// The time for which a report counts: some intervals between requests for it.
 const VALID_FOR: Duration = Duration::from_secs(300);
 
-/// The last answers of other members about their clocks.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Clocks(SortedMap<NodeId, (Time, WallTime)>);
+/// The reason why a request that depends on the clock fails while no other member has reported its own.
+pub(super) const UNCHECKED: &str = "it has not compared its clock with those of the other members yet";
+
+/// A reading of a wall clock, and the moment of this node at which it was taken.
+#[derive(Clone, Copy, Debug, Default)]
+struct Reading(Time, WallTime);
+
+impl Reading {
+    fn at(self, now: Time) -> WallTime {
+        self.1.after(now.since(self.0))
+    }
+}
+
+/// The own clock, and the last reports of other members.
+#[derive(Clone, Debug)]
+pub(super) struct Clocks {
+    own: Reading,
+    /// The start of the process, or the last jump of its clock.
+    steady_since: Time,
+    others: SortedMap<NodeId, Reading>,
+}
 
 impl Clocks {
-    /// Notes that the clock of a member showed this time of day at a moment of this node.
-    pub(super) fn note(&mut self, node: NodeId, at: Time, wall: WallTime) {
-        self.0.retain(|_, (heard_at, _)| at.since(*heard_at) <= VALID_FOR);
-        self.0.insert(node, (at, wall));
+    pub(super) fn new(now: Time) -> Self {
+        Self { own: Reading(now, WallTime::default()), steady_since: now, others: SortedMap::new() }
     }
 
-    /// The difference of this node's clock from the median of all, its own included, in milliseconds. It is above zero if
-    /// this clock is ahead.
-    pub(super) fn off_ms(&self, now: Time, wall: WallTime) -> i64 {
-        let ahead = |(at, theirs): &(Time, WallTime)| {
-            let theirs = theirs.after(now.since(*at));
-            i64::try_from(i128::from(wall.0) - i128::from(theirs.0)).unwrap_or(i64::MAX)
-        };
-        let valid = self.0.values().filter(|(at, _)| now.since(*at) <= VALID_FOR);
-        let mut ahead: Vec<i64> = valid.map(ahead).chain([0]).collect();
-        ahead.sort_unstable();
-        let (low, high) = (ahead[(ahead.len() - 1) / 2], ahead[ahead.len() / 2]);
-        low / 2 + high / 2 + (low % 2 + high % 2) / 2
+    /// The wall-clock time of this node.
+    pub(super) fn wall(&self, now: Time) -> WallTime {
+        self.own.at(now)
     }
+
+    /// Takes a reading of the own clock. Returns true if it has jumped. The reports of others are dropped then: a time
+    /// server may have stepped their clocks too.
+    pub(super) fn set(&mut self, now: Time, wall: WallTime) -> bool {
+        let has_jumped = is_far(self.wall(now).0.abs_diff(wall.0));
+        self.own = Reading(now, wall);
+        if has_jumped {
+            self.steady_since = now;
+            self.others.clear();
+        }
+        has_jumped
+    }
+
+    /// The time for which the own clock has run without a jump.
+    pub(super) fn steady_for(&self, now: Time) -> Duration {
+        now.since(self.steady_since)
+    }
+
+    /// Notes that the clock of a member showed this time at a moment of this node.
+    pub(super) fn note(&mut self, node: NodeId, at: Time, wall: WallTime) {
+        self.others.retain(|_, reading| at.since(reading.0) <= VALID_FOR);
+        self.others.insert(node, Reading(at, wall));
+    }
+
+    fn reports(&self, now: Time) -> impl Iterator<Item = WallTime> {
+        self.others
+            .values()
+            .filter(move |reading| now.since(reading.0) <= VALID_FOR)
+            .map(move |reading| reading.at(now))
+    }
+
+    /// True if too few of so many reachable members have reported. One is enough if it agrees; if not, a second one
+    /// decides which clock is wrong.
+    pub(super) fn is_unchecked(&self, now: Time, reachable: usize) -> bool {
+        let mut reports = self.reports(now);
+        match (reports.next(), reports.next()) {
+            (None, _) => reachable > 0,
+            (Some(only), None) => reachable > 1 && is_far(only.0.abs_diff(self.wall(now).0)),
+            (Some(_), Some(_)) => false,
+        }
+    }
+
+    /// The two middle clocks, the own one included; one twice if their number is odd.
+    fn medians(&self, now: Time) -> (WallTime, WallTime) {
+        let mut all: Vec<WallTime> = self.reports(now).chain([self.wall(now)]).collect();
+        all.sort_unstable();
+        (all[(all.len() - 1) / 2], all[all.len() / 2])
+    }
+
+    /// The difference of this node's clock from the median of all, in milliseconds. It is above zero if this clock is ahead.
+    pub(super) fn off_ms(&self, now: Time) -> i64 {
+        let (low, high) = self.medians(now);
+        i64::try_from(i128::from(self.wall(now).0) - i128::from(low.0.midpoint(high.0))).unwrap_or(i64::MAX)
+    }
+
+    /// True if this node's clock is too far from the median to set expiry times.
+    pub(super) fn is_off(&self, now: Time) -> bool {
+        is_far(self.off_ms(now).unsigned_abs())
+    }
+
+    /// The own time, unless it is far ahead of the median: then that. Of two clocks the earlier one counts, so one wrong
+    /// clock expires nothing.
+    pub(super) fn cautious(&self, now: Time) -> WallTime {
+        let (own, (median, _)) = (self.wall(now), self.medians(now));
+        if is_far(own.0.saturating_sub(median.0)) { median } else { own }
+    }
+
+    /// True if a member has reported a time that is far ahead of this node's.
+    pub(super) fn is_ahead(&self, node: &NodeId, now: Time) -> bool {
+        self.others.get(node).is_some_and(|reading| is_far(reading.at(now).0.saturating_sub(self.wall(now).0)))
+    }
+}
+
+fn is_far(difference_ms: u64) -> bool {
+    Duration::from_millis(difference_ms) > limits::CLOCK_DRIFT_MAX
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    const DAY: i64 = 86_400_000;
+    const NOON: u64 = 1_000_000_000_000;
+
+    /// The clocks of a node at noon, to which others have reported that they are so far ahead.
+    fn clocks(others: &[i64]) -> Clocks {
+        let mut clocks = Clocks::new(Time::ZERO);
+        clocks.set(Time::ZERO, WallTime(NOON));
+        for (number, ahead) in others.iter().enumerate() {
+            let node = NodeId::new(&alloc::format!("n{number}")).expect("a good name");
+            clocks.note(node, Time::ZERO, WallTime(NOON.saturating_add_signed(*ahead)));
+        }
+        clocks
+    }
+
     #[test]
     fn a_clock_is_compared_with_the_median() {
-        const DAY: i64 = 86_400_000;
-        let noon: u64 = 1_000_000_000_000;
-        for (others, off) in [
-            (&[][..], 0),
-            (&[0, 0], 0),
-            (&[-DAY, -DAY], DAY),
-            (&[DAY, DAY, 0, DAY], -DAY),
-            (&[DAY, 0], 0),
+        for (others, off, cautious) in [
+            (&[][..], 0, 0),
+            (&[0, 0], 0, 0),
+            (&[-DAY, -DAY], DAY, -DAY),
+            (&[DAY, DAY, 0, DAY], -DAY, 0),
+            (&[DAY, 0], 0, 0),
+            (&[-5_000, -5_000], 5_000, 0),
             // Of two nobody can tell who is wrong.
-            (&[-100_000], 50_000),
+            (&[-100_000], 50_000, -100_000),
         ] {
-            let mut clocks = Clocks::default();
-            for (number, ahead) in others.iter().enumerate() {
-                let node = NodeId::new(&alloc::format!("n{number}")).expect("a good name");
-                clocks.note(node, Time::from_ms(1_000), WallTime(noon.saturating_add_signed(*ahead)));
-            }
-            assert_eq!(clocks.off_ms(Time::from_ms(3_000), WallTime(noon + 2_000)), off, "{others:?}");
-            assert_eq!(clocks.off_ms(Time::from_ms(400_000), WallTime(0)), 0, "old answers do not count");
+            let (clocks, now) = (clocks(others), Time::from_ms(2_000));
+            assert_eq!(clocks.off_ms(now), off, "{others:?}");
+            assert_eq!(clocks.cautious(now).0, (NOON + 2_000).saturating_add_signed(cautious), "{others:?}");
+            assert_eq!(clocks.off_ms(Time::from_ms(400_000)), 0, "old reports do not count");
         }
+    }
+
+    #[test]
+    fn a_clock_is_checked_by_one_member_that_agrees_or_by_two() {
+        for (others, reachable, is_unchecked) in [
+            (&[][..], 0, false),
+            (&[], 1, true),
+            (&[0], 2, false),
+            (&[DAY], 1, false),
+            (&[70_000], 2, true),
+            (&[DAY, DAY], 4, false),
+        ] {
+            assert_eq!(clocks(others).is_unchecked(Time::ZERO, reachable), is_unchecked, "{others:?} of {reachable}");
+        }
+    }
+
+    #[test]
+    fn a_jump_discards_the_reports_and_restarts_the_steady_time() {
+        let (mut clocks, now) = (clocks(&[0, 0]), Time::from_ms(9_000));
+        assert!(!clocks.set(now, WallTime(NOON + 30_000)));
+        assert_eq!((clocks.steady_for(now).as_secs(), clocks.is_unchecked(now, 2)), (9, false));
+        assert!(clocks.set(now, WallTime(NOON - 100_000)));
+        assert_eq!((clocks.steady_for(now).as_secs(), clocks.is_unchecked(now, 2)), (0, true));
     }
 }

@@ -228,6 +228,7 @@ impl<S: Storage> Shard<S> {
                 Task::Answer { request, result } => self.on_own_answer(request, result),
                 Task::Advance(round) => self.requests.advance(&mut self.context, round),
                 Task::Turn(request) => self.requests.begin_turn(&mut self.context, request),
+                Task::ClockReported => self.requests.on_clock_report(&mut self.context),
                 Task::Collect { slice, message } => {
                     let me = self.context.start.node.clone();
                     self.upkeep.on_message(&mut self.context, &me, slice, ShardMessage::Collection(message));

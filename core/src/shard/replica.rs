@@ -129,8 +129,8 @@ impl<S: Storage> Context<S> {
         let Copy { key, set, fresh } = copy;
         let result = self.check_layout(asked.from, asked.layout);
         if result.is_ok() {
-            let owners = self.routing().rings.ring().preference_list(Position::of(key)).primaries();
-            if !owners.contains(target) || owners.contains(&self.start.node) {
+            let (rings, at) = (&self.routing().rings, Position::of(key));
+            if !rings.owns(target, at) || rings.will_own(&self.start.node, at) {
                 return self.reject(asked.from, "a hint for a node that is no owner of the key, or to one that is");
             }
         }

@@ -28,6 +28,10 @@ pub(super) enum Task {
     Sweep(Slice),
     /// A long key could be folded below this floor: ask for it.
     WantFloor { slice: Slice, floor: Floor },
+    /// This node's wall clock has jumped: compare it with the others again.
+    ClockJumped,
+    /// A member has reported its clock: writes that wait for that go on.
+    ClockReported,
     /// A hint was stored: deliver it.
     Deliver,
     /// The last hint for a slice may be gone: tell the control plane which slices hold nothing of other owners.

@@ -18,9 +18,10 @@ use core::time::Duration;
 
 use self::owner::{Question, serve};
 use self::page::{Object, Part, Verdict, judge};
+use super::clocks;
 use super::interface::Output;
 use super::store::Context;
-use crate::causality;
+use crate::causality::SiblingSet;
 use crate::config::Strategy;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId, RequestId, Token};
@@ -253,10 +254,12 @@ impl Listing {
     }
 
     fn send<S: Storage>(&self, context: &mut Context<S>, picture: &Picture, asked: &Asked) {
-        let slice = self.request.slice();
+        let (slice, is_planted) = (self.request.slice(), context.has_bug(PlantedBug::ListDroppedValues));
         let part = |index: &usize| {
             let part = self.parts.get(*index)?;
-            let known = part.lead().filter(|(upto, _)| asked.known && *upto == part.last).map(|(_, sum)| sum);
+            // Sums cover dots only: an owner with the same sum may have a value that the first one has dropped.
+            let is_whole = |upto: Position| upto == part.last && (is_planted || !part.has_dropped_value());
+            let known = part.lead().filter(|(upto, _)| asked.known && is_whole(*upto)).map(|(_, sum)| sum);
             Some(ListPart { first: part.first, last: part.last, known })
         };
         let parts: Vec<ListPart> = asked.parts.iter().filter_map(part).collect();
@@ -372,16 +375,20 @@ impl Listing {
             !is_over && is_up(picture, node) && !self.asked.iter().any(failed)
         };
         let goes_on = context.has_bug(PlantedBug::ListBehindShortest);
-        match judge(&self.parts, usize::from(needed), may_answer, goes_on) {
+        let slice = self.request.slice();
+        let now = listing_time(context);
+        let lacks_value = |set: &SiblingSet| set.lacks_value(now.max(context.horizon_of(slice, [set])));
+        match judge(&self.parts, usize::from(needed), may_answer, lacks_value, goes_on) {
             Verdict::Open => None,
             Verdict::Missed { able, missing } => {
                 let able = u8::try_from(able).unwrap_or(u8::MAX);
                 Some(Err(ListError::QuorumNotMet { able, needed, missing }))
             }
+            Verdict::Page { objects, .. } if depends_on_unchecked_clock(context, objects.values()) => {
+                is_over.then(|| Err(ListError::NotReady { reason: String::from(clocks::UNCHECKED) }))
+            }
             Verdict::Page { objects, upto } => {
-                let shown = |((at, key), object): ((Position, Key), _)| {
-                    self.shown(picture, context.reading_time(at.slice()), key, object)
-                };
+                let shown = |((_, key), object): ((Position, Key), _)| self.shown(context, now, key, object);
                 let found = objects.into_iter().filter_map(shown).collect();
                 Some(Ok(ListPage { found, upto, rows: self.rows, bytes: self.bytes }))
             }
@@ -390,21 +397,39 @@ impl Listing {
 
     /// A key as the client sees it at a time of day; `None` if it has no value then. A lost one is shown, so that a
     /// client writes it again.
-    fn shown(&self, picture: &Picture, now: WallTime, key: Key, Object { set, is_lost }: Object) -> Option<ListedKey> {
-        let mut set = match picture.config.strategies.of(&key) {
+    fn shown<S: Storage>(&self, context: &Context<S>, now: WallTime, key: Key, object: Object) -> Option<ListedKey> {
+        let Object { mut set, is_lost } = object;
+        let now = now.max(context.horizon_of(self.request.slice(), [&set]));
+        context.drop_deleted_duplicates(&mut set);
+        let mut set = match context.routing().config.strategies.of(&key) {
             Strategy::Lww => set.collapsed(),
             Strategy::Siblings => set,
         };
-        if !is_lost && (set.is_empty() || set.is_over(now)) {
+        set.end(now);
+        if !is_lost && set.value_count() == 0 {
             return None;
         }
         let context = match self.request.detail {
             Detail::Keys => String::new(),
-            Detail::Contexts | Detail::Values => causality::encode(&picture.secret, &key, set.context()),
+            Detail::Contexts | Detail::Values => context.context_text(&key, &set, set.context()),
         };
-        set.end(now);
         Some(ListedKey { key, set, context, is_lost })
     }
+}
+
+/// The time by which keys have expired in a list. Backups are made of lists, so one wrong clock must not decide it.
+fn listing_time<S: Storage>(context: &Context<S>) -> WallTime {
+    match context.has_bug(PlantedBug::ListByOwnClock) {
+        true => context.wall_now(),
+        false => context.clocks.cautious(context.effects.now),
+    }
+}
+
+/// True if this node's clock would expire a value of a page before it was compared with others.
+fn depends_on_unchecked_clock<'a, S: Storage>(context: &Context<S>, objects: impl Iterator<Item = &'a Object>) -> bool {
+    let mut deadlines =
+        objects.flat_map(|object| object.set.live()).filter_map(|(_, version)| version.value.deadline());
+    context.is_clock_unchecked() && deadlines.any(|deadline| deadline <= context.wall_now())
 }
 
 fn is_up(picture: &Picture, node: &NodeId) -> bool {

@@ -11,6 +11,7 @@ use crate::layout::Rings;
 use crate::limits;
 use crate::merkle::Sum;
 use crate::message::Listed;
+use crate::time::WallTime;
 
 /// A part of a slice that the same nodes own.
 #[derive(Clone, Debug)]
@@ -81,6 +82,14 @@ impl Part {
         })
     }
 
+    /// True if an owner that has answered has dropped a value, because it had expired by its clock.
+    pub(super) fn has_dropped_value(&self) -> bool {
+        self.answers.iter().any(|(_, listed)| match listed {
+            Listed::Objects { objects, .. } => objects.iter().any(|(_, set)| set.lacks_value(WallTime::default())),
+            Listed::Same => false,
+        })
+    }
+
     /// The position at which the shortest answer ends, or with a planted bug the longest one.
     fn end(&self, is_longest: bool) -> Position {
         let ends = self.answers.iter().map(|(_, listed)| match listed {
@@ -94,15 +103,25 @@ impl Part {
 
 /// Judges the parts in their order. A page ends where the shortest answer of a part ends: behind it some owner may hold
 /// what the others lack. `needed` is the read quorum, and `may_answer` says which owners still can.
+///
+/// If the answers lack a value that an owner has dropped too early, all owners are needed: any of them may still have it.
 pub(super) fn judge(
     parts: &[Part],
     needed: usize,
     may_answer: impl Fn(&Part, &NodeId) -> bool,
+    lacks_value: impl Fn(&SiblingSet) -> bool,
     goes_on: bool,
 ) -> Verdict {
     let (mut objects, mut upto) = (BTreeMap::new(), None);
     for part in parts {
-        let needed = needed.min(part.owners.len());
+        let (end, mut merged) = (part.end(goes_on), BTreeMap::new());
+        let mut needed = needed.min(part.owners.len());
+        if part.answers.len() >= needed {
+            part.merge_into(&mut merged, end);
+            if merged.values().any(|object| lacks_value(&object.set)) {
+                needed = part.owners.len();
+            }
+        }
         if part.answers.len() < needed {
             let is_missing = |owner: &&NodeId| !part.has_answer_of(owner) && !may_answer(part, owner);
             let missing: Vec<NodeId> = part.owners.iter().filter(is_missing).cloned().collect();
@@ -113,8 +132,7 @@ pub(super) fn judge(
                 Some(_) => break,
             }
         }
-        let end = part.end(goes_on);
-        part.merge_into(&mut objects, end);
+        objects.extend(merged);
         upto = Some(end);
         if end < part.last {
             break;

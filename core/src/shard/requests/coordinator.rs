@@ -15,8 +15,10 @@ use crate::causality::SiblingSet;
 use crate::config::Strategy;
 use crate::error::RequestError;
 use crate::hash::Position;
+use crate::limits;
 use crate::node::Picture;
 use crate::request::{Operation, Reply};
+use crate::shard::clocks;
 use crate::shard::store::Context;
 use crate::storage::Storage;
 
@@ -41,8 +43,25 @@ impl<S: Storage> Coordinator<'_, S> {
         self.view.at
     }
 
+    /// Begins the request. A TTL first becomes an expiry time, once this node knows that its clock is right.
+    pub(super) fn begin(&mut self) {
+        if self.operation.request.ttl_s.is_some() {
+            if self.context.is_clock_unchecked() {
+                self.operation.stage = Stage::CheckingClock;
+                return;
+            }
+            let off_ms = self.context.clock_off_ms().unsigned_abs();
+            if Duration::from_millis(off_ms) > limits::CLOCK_DRIFT_MAX {
+                return self.end(Err(RequestError::ClockOff { node: self.picture.me.clone(), off_ms }));
+            }
+            self.operation.stage = Stage::Queued;
+            self.operation.request.fix_deadline(self.context.wall_now());
+        }
+        self.route();
+    }
+
     /// Coordinates the request here if this node owns the key, else hands it on.
-    pub(super) fn route(&mut self) {
+    fn route(&mut self) {
         let at = self.at();
         if !is_owner(self.picture, at) {
             return self.hand_on();
@@ -82,7 +101,7 @@ impl<S: Storage> Coordinator<'_, S> {
         match self.operation.stage {
             Stage::Forwarded(_) => self.forward_on_time(),
             Stage::Reading(_) | Stage::Writing { .. } => self.round_on_time(),
-            Stage::Queued | Stage::Leasing { .. } | Stage::Over => {}
+            Stage::CheckingClock | Stage::Queued | Stage::Leasing { .. } | Stage::Over => {}
         }
         self.reschedule();
     }
@@ -90,6 +109,7 @@ impl<S: Storage> Coordinator<'_, S> {
     fn time_out(&mut self) {
         match &self.operation.stage {
             Stage::Forwarded(_) => self.forward_timed_out(),
+            Stage::CheckingClock => self.end(Err(RequestError::NotReady { reason: String::from(clocks::UNCHECKED) })),
             Stage::Queued | Stage::Leasing { .. } => self.end(Err(RequestError::Overloaded)),
             Stage::Reading(_) | Stage::Writing { .. } => self.miss(),
             Stage::Over => {}
@@ -106,7 +126,7 @@ impl<S: Storage> Coordinator<'_, S> {
                 self.close();
             }
             Stage::Reading(_) | Stage::Writing { .. } => self.miss(),
-            Stage::Queued | Stage::Leasing { .. } => {
+            Stage::CheckingClock | Stage::Queued | Stage::Leasing { .. } => {
                 let reason = String::from("it is entering another cluster");
                 self.end(Err(RequestError::NotReady { reason }));
             }
@@ -122,7 +142,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let stage_due = match &operation.stage {
             Stage::Reading(round) | Stage::Writing { round, .. } => Some(round.due(view, now)),
             Stage::Forwarded(forwarded) => Some(forwarded.due()),
-            Stage::Queued | Stage::Leasing { .. } => None,
+            Stage::CheckingClock | Stage::Queued | Stage::Leasing { .. } => None,
             Stage::Over => return,
         };
         let due = stage_due.map_or(operation.deadline, |due| due.min(operation.deadline));

@@ -3,12 +3,11 @@
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::string::{String, ToString};
-use core::time::Duration;
 
 use super::forwarded_writes::ForwardedWrites;
 use super::latency::Latency;
 use super::operation::{Coordination, Origin};
-use crate::causality::{self, HybridClock, VersionVector};
+use crate::causality::{ClientContext, HybridClock};
 use crate::error::RequestError;
 use crate::event::{EventKind, OperationKind};
 use crate::hash::Position;
@@ -55,7 +54,7 @@ impl Desk {
         context: &Context<S>,
         request: &Request,
         has_room: bool,
-    ) -> Result<Option<VersionVector>, RequestError> {
+    ) -> Result<Option<ClientContext>, RequestError> {
         let Some(picture) = &context.picture else {
             let reason = String::from(
                 "it is not a member of a cluster yet, or still asks the others whether its store is its own",
@@ -68,7 +67,7 @@ impl Desk {
         }
         check_deadline(context, request)?;
         let Operation::Write { context: Some(context), .. } = &request.operation else { return Ok(None) };
-        let decoded = causality::decode(&picture.secret, &request.key, context);
+        let decoded = ClientContext::decode(&picture.secret, &request.key, context);
         decoded.map(Some).map_err(|error| RequestError::InvalidContext(error.to_string()))
     }
 
@@ -127,7 +126,7 @@ impl Desk {
     }
 }
 
-/// Checks that a value may have a deadline: all programs must know deadlines, and the clock that fixes it must be right.
+/// Checks that a value may have a deadline: all programs must know deadlines.
 fn check_deadline<S: Storage>(context: &Context<S>, request: &Request) -> Result<(), RequestError> {
     let is_asked_here = request.ttl_s.is_some();
     if !is_asked_here && request.deadline().is_none() {
@@ -141,10 +140,6 @@ fn check_deadline<S: Storage>(context: &Context<S>, request: &Request) -> Result
         }
         let level = context.routing().rings.layout().level();
         return Err(RequestError::UpgradeUnfinished { level, needed: Level::DEADLINES });
-    }
-    let off_ms = context.clock_off_ms().unsigned_abs();
-    if is_asked_here && Duration::from_millis(off_ms) > limits::CLOCK_DRIFT_MAX {
-        return Err(RequestError::ClockOff { node: context.start.node.clone(), off_ms });
     }
     Ok(())
 }

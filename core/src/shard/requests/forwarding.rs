@@ -164,14 +164,15 @@ impl<S: Storage> Coordinator<'_, S> {
         self.end(Err(error.unwrap_or(RequestError::Timeout { coordinator })));
     }
 
-    /// The first owner that is not down and was not tried. One that was silent lately is chosen only if there is no
-    /// other.
+    /// The first owner that is not down and was not tried. One that was silent lately, or whose clock is far ahead and
+    /// would expire values early, is chosen only if there is no other.
     fn next_owner(&self, tried: &SortedMap<NodeId, Time>) -> Option<NodeId> {
         let (picture, now) = (self.picture, self.context.effects.now);
         let primaries = picture.rings.ring().preference_list(self.at()).primaries();
         let mut able = primaries.iter().filter(|node| !picture.down.contains(*node) && !tried.contains_key(node));
         let is_silent = |node: &NodeId| self.desk.silent.get(node).is_some_and(|until| *until > now);
-        able.clone().find(|node| !is_silent(node)).or_else(|| able.next()).cloned()
+        let is_ahead = |node: &NodeId| self.context.clocks.is_ahead(node, now);
+        able.clone().find(|node| !is_silent(node) && !is_ahead(node)).or_else(|| able.next()).cloned()
     }
 }
 

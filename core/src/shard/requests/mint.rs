@@ -60,8 +60,10 @@ impl<S: Storage> Coordinator<'_, S> {
         }
         let request = request_key.map(|name| RequestName::new(name, &replaces));
         let version = Version { stamp: self.desk.clock.now(wall), value, request };
+        let unknown = self.operation.context.as_ref().map(|context| context.requests_unknown_to(&set, request_key));
         // The dot is above all that is covered, so this fails only on a context of more actors than a key can have.
         set.update(&replaces, fresh, version).map_err(|error| RequestError::InvalidContext(error.to_string()))?;
+        set.remember_replaced(&replaces, unknown.unwrap_or_default());
         self.context.note_minted(slice, fresh.dot());
         self.note_minted(fresh.dot(), replaces, request_key);
         self.note_siblings(&set);
@@ -94,7 +96,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let mut replaces = match (again, &self.operation.context, seen) {
             (Some(again), ..) => again,
             (None, Some(context), _) => {
-                let mut context = context.clone();
+                let mut context = context.versions.clone();
                 self.context.issuer(at.slice()).clamp(&mut context);
                 context
             }

@@ -88,21 +88,20 @@ impl Requests {
         }
     }
 
-    fn begin<S: Storage>(&mut self, context: &mut Context<S>, origin: Origin, mut request: Request) {
+    fn begin<S: Storage>(&mut self, context: &mut Context<S>, origin: Origin, request: Request) {
         self.make_room(context, request.value_bytes());
         let has_room = self.has_room(request.value_bytes());
         let seen = match self.desk.admit(context, &request, has_room) {
             Ok(seen) => seen,
             Err(error) => return self.desk.reply(context, &origin, request.kind(), &request.key, Err(error)),
         };
-        request.fix_deadline(context.wall_now());
         let id = context.new_request();
         let timeout = request.timeout.unwrap_or(context.start.config.request_timeout);
         let deadline = context.effects.now + timeout;
         let operation = Box::new(Coordination::new(id, origin, request, seen, context.effects.cause, deadline));
         self.desk.open(&operation);
         self.operations.insert(id, operation);
-        self.with(context, id, |coordinator| coordinator.route());
+        self.with(context, id, |coordinator| coordinator.begin());
     }
 
     fn has_room(&self, value_bytes: u64) -> bool {
@@ -206,6 +205,12 @@ impl Requests {
         reply: Reply,
     ) {
         self.with(context, id, |coordinator| coordinator.on_forward_answer(from, reply));
+    }
+
+    /// Another member has reported its clock: writes that wait for that go on.
+    pub(super) fn on_clock_report<S: Storage>(&mut self, context: &mut Context<S>) {
+        let waits = |operation: &Coordination| matches!(operation.stage, Stage::CheckingClock);
+        self.with_each(context, waits, |coordinator| coordinator.begin());
     }
 
     /// Writes that wait for dots of these slices try again.

@@ -5,12 +5,12 @@ use alloc::vec::Vec;
 
 use super::quorum::{Needs, Question, Round};
 use super::retry::Retry;
-use crate::causality::{Dot, SiblingSet, VersionVector};
+use crate::causality::{ClientContext, Content, Dot, SiblingSet, VersionVector};
 use crate::config::Replication;
-use crate::error::RequestError;
+use crate::error::{RequestError, StandIn};
 use crate::event::{EventId, OperationKind};
 use crate::id::{NodeId, RequestId, Token};
-use crate::request::{Quorum, Request};
+use crate::request::{Operation, Quorum, Request};
 use crate::sorted::SortedMap;
 use crate::time::Time;
 
@@ -37,7 +37,7 @@ pub(super) struct Coordination {
     pub(super) due: Time,
     pub(super) stage: Stage,
     /// The versions that the client's context stands for.
-    pub(super) context: Option<VersionVector>,
+    pub(super) context: Option<ClientContext>,
     /// For a write whose first dot was sealed by an owner: the second one replaces what the first one replaced, and the first
     /// one itself.
     pub(super) replacing: Option<VersionVector>,
@@ -45,11 +45,15 @@ pub(super) struct Coordination {
     pub(super) value_bytes: u64,
     /// True if a replica had no room for it.
     pub(super) disk_full: bool,
+    /// The fallbacks that answered the read before a write.
+    pub(super) read_stand_ins: Vec<StandIn>,
 }
 
 /// The thing that a request waits for.
 #[derive(Clone, Debug)]
 pub(super) enum Stage {
+    /// A comparison of this node's clock with those of other members, before a TTL becomes an expiry time.
+    CheckingClock,
     /// Its turn at the key.
     Queued,
     /// The answer of a node that it was handed to.
@@ -102,13 +106,27 @@ impl Coordination {
         id: RequestId,
         origin: Origin,
         request: Request,
-        context: Option<VersionVector>,
+        context: Option<ClientContext>,
         cause: Option<EventId>,
         deadline: Time,
     ) -> Self {
         let value_bytes = request.value_bytes();
         let (due, stage, replacing, disk_full) = (deadline, Stage::Queued, None, false);
-        Self { id, origin, request, context, cause, deadline, due, stage, replacing, value_bytes, disk_full }
+        let read_stand_ins = Vec::new();
+        Self {
+            id,
+            origin,
+            request,
+            context,
+            cause,
+            deadline,
+            due,
+            stage,
+            replacing,
+            value_bytes,
+            disk_full,
+            read_stand_ins,
+        }
     }
 
     /// The quorum of its answer: what the client asked for, else the cluster's default.
@@ -129,15 +147,23 @@ impl Coordination {
     }
 
     /// The quorum of the read before a write, which finds the versions that the write replaces.
-    pub(super) const fn needs_to_write(&self, replication: Replication) -> Needs {
-        let sloppy = self.request.sloppy;
-        Needs { votes: replication.r.get(), primaries: 0, question: Question::ReadToWrite, sloppy }
+    ///
+    /// A version that this read misses stays as a sibling. Beside a new value that is harmless, so one owner is enough. It
+    /// would outlive a deletion or a value with a TTL, so these need a read quorum of owners, as a `404` does.
+    pub(super) fn needs_to_write(&self, replication: Replication, planted: bool) -> Needs {
+        let votes = replication.r.get();
+        let needs = Needs { votes, primaries: 0, question: Question::ReadToWrite, sloppy: self.request.sloppy };
+        match &self.request.operation {
+            _ if self.context.is_some() || planted => needs,
+            Operation::Write { value: Content::Value(_), .. } => Needs { primaries: 1, ..needs },
+            _ => Needs { primaries: votes, sloppy: false, ..needs },
+        }
     }
 
     pub(super) const fn round(&mut self) -> Option<&mut Round> {
         match &mut self.stage {
             Stage::Reading(round) | Stage::Writing { round, .. } => Some(round),
-            Stage::Queued | Stage::Forwarded(_) | Stage::Leasing { .. } | Stage::Over => None,
+            Stage::CheckingClock | Stage::Queued | Stage::Forwarded(_) | Stage::Leasing { .. } | Stage::Over => None,
         }
     }
 
@@ -145,7 +171,7 @@ impl Coordination {
     pub(super) const fn is_replied(&self) -> bool {
         match &self.stage {
             Stage::Reading(round) | Stage::Writing { round, .. } => round.replied,
-            Stage::Queued | Stage::Forwarded(_) | Stage::Leasing { .. } | Stage::Over => false,
+            Stage::CheckingClock | Stage::Queued | Stage::Forwarded(_) | Stage::Leasing { .. } | Stage::Over => false,
         }
     }
 }

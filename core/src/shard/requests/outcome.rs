@@ -6,11 +6,13 @@
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::mem;
 use core::time::Duration;
 
 use super::coordinator::Coordinator;
 use super::operation::Stage;
-use crate::causality::{self, SiblingSet, Version};
+use super::quorum::Question;
+use crate::causality::{SiblingSet, Version};
 use crate::config::Strategy;
 use crate::error::RequestError;
 use crate::event::{EventKind, OperationKind};
@@ -66,7 +68,10 @@ impl<S: Storage> Coordinator<'_, S> {
     /// it has ended, nothing is left, and no older one comes back.
     fn shown(&self, mut set: SiblingSet) -> SiblingSet {
         let request = &self.operation.request;
-        let now = self.context.reading_time(self.at().slice());
+        let now = self.context.reading_time(self.at().slice(), [&set]);
+        if request.kind() == OperationKind::Get {
+            self.context.drop_deleted_duplicates(&mut set);
+        }
         if self.context.has_bug(PlantedBug::JudgeBeforeNewest) {
             let ended: Vec<_> =
                 set.live().filter(|(_, version)| version.value.is_over(now)).map(|(dot, _)| dot).collect();
@@ -82,7 +87,12 @@ impl<S: Storage> Coordinator<'_, S> {
 
     fn success(&mut self, set: SiblingSet) -> Success {
         let (picture, at, view) = (self.picture, self.at(), self.view);
-        let answers = self.operation.round().map(|round| round.answers(view)).unwrap_or_default();
+        let mut answers = self.operation.round().map(|round| round.answers(view)).unwrap_or_default();
+        for pair in mem::take(&mut self.operation.read_stand_ins) {
+            if answers.stand_ins.iter().all(|other| other.fallback != pair.fallback) {
+                answers.stand_ins.push(pair);
+            }
+        }
         let request = &self.operation.request;
         let seen = match &self.operation.stage {
             Stage::Writing { write, .. } => &write.seen,
@@ -93,7 +103,7 @@ impl<S: Storage> Coordinator<'_, S> {
             issuers.extend(picture.issuers.get(&span.actor).map(|node| (span.actor, node.clone())));
         }
         Success {
-            context: causality::encode(&picture.secret, &request.key, seen),
+            context: self.context.context_text(&request.key, &set, seen),
             coordinator: picture.me.clone(),
             replicas: shown_owners(picture, at, request.kind()).to_vec(),
             answers,
@@ -108,7 +118,12 @@ impl<S: Storage> Coordinator<'_, S> {
         let (picture, at, view) = (self.picture, self.at(), self.view);
         let (operation, key) = (self.operation.request.kind(), self.operation.request.key.clone());
         let Some(round) = self.operation.round() else { return };
-        let (needed, primaries, answers) = (round.needed(view), round.needs.primaries, round.answers(view));
+        let (needed, answers) = (round.needed(view), round.answers(view));
+        // The one owner that the read before a write needs is worth naming only if none answered.
+        let is_implied = round.needs.question == Question::ReadToWrite
+            && round.needs.primaries == 1
+            && answers.successful.len() > answers.stand_ins.len();
+        let primaries = if is_implied { 0 } else { round.needs.primaries };
         let by = answers.successful.clone();
         self.context.effects.detail_as_cause(|| EventKind::QuorumMissed { operation, key, by, needed });
         let write = operation != OperationKind::Get;
@@ -130,7 +145,7 @@ impl<S: Storage> Coordinator<'_, S> {
             return;
         }
         let merged = round.merged();
-        let now = self.context.reading_time(at.slice());
+        let now = self.context.reading_time(at.slice(), [&merged]);
         let ended = |set: &SiblingSet| {
             let has_ended = |version: &Version| version.value.deadline().is_some_and(|deadline| deadline <= now);
             let mut left = set.live().any(|(_, version)| has_ended(version)).then(|| set.clone());

@@ -36,8 +36,8 @@ pub(super) struct Needs {
 pub(super) enum Question {
     /// A client's read. A fallback that holds nothing does not vote: only owners can say that a key is absent.
     Read,
-    /// The read before a write, which finds the versions that the write replaces. A fallback that holds nothing votes
-    /// too: a version that no answer shows stays as a sibling.
+    /// The read before a write, which finds the versions that the write replaces. A fallback that holds nothing fills
+    /// its place; [`Needs::primaries`] says how many owners must answer all the same.
     ReadToWrite,
     /// A write, to be stored by the replicas.
     Write,
@@ -147,10 +147,9 @@ impl<'a> View<'a> {
         self.down.contains(node) && node != self.me
     }
 
-    /// True if fallbacks may stand in. While the owners of the slice change they may not, because each layout has other
-    /// fallbacks.
-    fn has_fallbacks(&self) -> bool {
-        self.rings.is_settled(self.at.slice())
+    /// The owners under each layout that a write needs a quorum of.
+    fn writing(self) -> impl DoubleEndedIterator<Item = &'a [NodeId]> {
+        self.rings.writing(self.at.slice()).iter().map(move |active| active.ring.preference_list(self.at).primaries())
     }
 }
 
@@ -334,6 +333,12 @@ impl Round {
         }
     }
 
+    /// True if every node that was asked has answered or is down. An owner that is not synced counts: it is asked again,
+    /// but may be waiting for this very key.
+    pub(super) fn has_heard_all(&self, view: View<'_>) -> bool {
+        self.members.iter().all(|member| member.set.is_some() || !member.is_awaited(view))
+    }
+
     /// True if the copies of all owners that have answered are damaged, and all others may still answer.
     pub(super) fn finds_only_damage(&self, view: View<'_>) -> bool {
         self.members.iter().any(|member| member.is_damaged)
@@ -378,9 +383,7 @@ impl Round {
     /// The state of the quorum. A write needs one under every layout that is still read.
     pub(super) fn standing(&self, view: View<'_>) -> Standing {
         if self.is_write() {
-            let rings = view.rings.writing(view.at.slice()).iter();
-            let standings =
-                rings.map(|active| self.standing_among(active.ring.preference_list(view.at).primaries(), view));
+            let standings = view.writing().map(|owners| self.standing_among(owners, view));
             return standings.max().unwrap_or(Standing::Missed);
         }
         match self.standing_among(view.owners, view) {
@@ -404,6 +407,10 @@ impl Round {
             covered += usize::from(is_covered);
             may_be_covered += usize::from(is_covered || may_vote || stand_ins().any(|member| member.is_awaited(view)));
         }
+        for (_, substitute) in self.substitutes(primaries, view) {
+            covered += usize::from(substitute.has_voted());
+            may_be_covered += usize::from(substitute.has_voted() || substitute.is_awaited(view));
+        }
         let (votes, owners) = (at_most(self.needs.votes, primaries), at_most(self.needs.primaries, primaries));
         if covered >= votes && answered >= owners {
             Standing::Met
@@ -412,6 +419,23 @@ impl Round {
         } else {
             Standing::Open
         }
+    }
+
+    /// During a rebalancing, pairs each of these owners that is down and has no fallback with an owner under another
+    /// layout. That node cannot keep a hint, for it stores the write itself; rebalancing or anti-entropy passes it on.
+    fn substitutes<'a>(
+        &'a self,
+        primaries: &'a [NodeId],
+        view: View<'a>,
+    ) -> impl Iterator<Item = (&'a NodeId, &'a Member)> {
+        let owners = if self.needs.sloppy && self.owners > primaries.len() { self.owners() } else { &[] };
+        let others = owners.iter().filter(|owner| !primaries.contains(&owner.node));
+        let others =
+            others.clone().filter(|other| other.has_voted()).chain(others.filter(move |other| other.is_awaited(view)));
+        let serves = move |fallback: &Member| fallback.has_voted() || fallback.is_awaited(view);
+        let is_vacant =
+            move |owner: &&NodeId| view.is_down(owner) && !self.has_voted(owner) && !self.stand_ins(owner).any(serves);
+        others.zip(primaries.iter().filter(is_vacant)).map(|(other, owner)| (owner, other))
     }
 
     /// True unless a client's read would find no value with too few answers of owners. Only a quorum of owners can say
@@ -452,7 +476,7 @@ impl Round {
     /// late needs one while the quorum is missing. A read asks fallbacks only if the owners cannot meet its quorum.
     pub(super) fn vacancies(&self, view: View<'_>, now: Time) -> Vec<NodeId> {
         let counts = self.needs.sloppy || self.is_write();
-        if self.replied || !counts || !view.has_fallbacks() {
+        if self.replied || !counts {
             return Vec::new();
         }
         let is_missing = || self.needs.sloppy && self.standing(view) != Standing::Met;
@@ -473,10 +497,12 @@ impl Round {
         self.owners().iter().filter(is_vacant).map(|owner| owner.node.clone()).collect()
     }
 
-    /// Takes the next fallbacks of the preference list that are not down and were not asked yet.
+    /// Takes the next fallbacks of the preference list that are not down, were not asked yet, and own the key under no
+    /// active layout.
     pub(super) fn enlist(&mut self, vacancies: Vec<NodeId>, view: View<'_>) -> Vec<StandIn> {
         let list = view.rings.ring().preference_list(view.at);
-        let free = list.fallbacks().filter(|node| !view.is_down(node) && !self.includes(node));
+        let is_free = |node: &&NodeId| !view.is_down(node) && !self.includes(node) && !view.rings.owns(node, view.at);
+        let free = list.fallbacks().filter(is_free);
         let pair = |(target, fallback): (NodeId, &NodeId)| StandIn { fallback: fallback.clone(), target };
         let enlisted: Vec<StandIn> = vacancies.into_iter().zip(free).map(pair).collect();
         for StandIn { fallback, target } in &enlisted {
@@ -493,7 +519,7 @@ impl Round {
 
     /// The time at which the next awaited answer becomes late; `None` if no other node would be asked because of that.
     fn next_late(&self, view: View<'_>, now: Time) -> Option<Time> {
-        let has_others = || self.has_reserve() || self.needs.sloppy && view.has_fallbacks();
+        let has_others = || self.has_reserve() || self.needs.sloppy;
         if self.replied || self.linger_until.is_some() || !has_others() {
             return None;
         }
@@ -501,15 +527,31 @@ impl Round {
         asked.map(|at| at + self.patience).filter(|late_at| *late_at > now).min()
     }
 
+    /// The fallbacks that have voted, each with its owner.
+    pub(super) fn voting_stand_ins(&self) -> Vec<StandIn> {
+        let pair =
+            |member: &Member| Some(StandIn { fallback: member.node.clone(), target: self.target(member)?.clone() });
+        self.fallbacks().iter().filter(|member| member.has_voted()).filter_map(pair).collect()
+    }
+
     /// The nodes that answered, those that failed, and the fallbacks that stood in for owners.
     pub(super) fn answers(&self, view: View<'_>) -> Answers {
         let mut failed = self.in_order_of_arrival(|member| matches!(member.state, State::Refused(_)));
         let down = self.owners().iter().filter(|owner| owner.state == State::Open && view.is_down(&owner.node));
         failed.extend(down.map(|owner| owner.node.clone()));
-        let pair =
-            |member: &Member| Some(StandIn { fallback: member.node.clone(), target: self.target(member)?.clone() });
-        let stand_ins = self.fallbacks().iter().filter(|member| member.has_voted()).filter_map(pair).collect();
+        let mut stand_ins = self.voting_stand_ins();
+        for owners in view.writing().filter(|_| self.is_write()) {
+            let covered = owners.iter().filter(|owner| self.is_covered(owner)).count();
+            let needed = self.substitutes(owners, view).take(at_most(self.needs.votes, owners).saturating_sub(covered));
+            let voted = needed.filter(|(_, substitute)| substitute.has_voted());
+            stand_ins.extend(voted.map(|(owner, by)| StandIn { fallback: by.node.clone(), target: owner.clone() }));
+        }
         Answers { successful: self.voters(), failed, stand_ins }
+    }
+
+    /// All answers to a read, votes or not.
+    pub(super) fn sets(&self) -> impl Iterator<Item = &SiblingSet> + Clone {
+        self.members.iter().filter_map(|member| member.set.as_ref())
     }
 
     /// Merges the answers that are votes. Others are left out: a store that is not synced may show a version that was
@@ -522,9 +564,8 @@ impl Round {
 
 /// The owners under all layouts that are still read, those of the newest one first.
 fn writers(view: View<'_>) -> Vec<Member> {
-    let layouts = view.rings.writing(view.at.slice()).iter().rev();
     let mut owners: Vec<Member> = Vec::with_capacity(view.owners.len());
-    for node in layouts.flat_map(|active| active.ring.preference_list(view.at).primaries()) {
+    for node in view.writing().rev().flatten() {
         if owners.iter().all(|owner| owner.node != *node) {
             owners.push(Member::new(node, None));
         }

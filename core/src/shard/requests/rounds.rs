@@ -40,7 +40,9 @@ impl<S: Storage> Coordinator<'_, S> {
         let replication = self.picture.config.replication;
         let needs = match self.operation.request.operation {
             Operation::Get => self.operation.needs(replication),
-            Operation::Write { .. } => self.operation.needs_to_write(replication),
+            Operation::Write { .. } => {
+                self.operation.needs_to_write(replication, self.context.has_bug(PlantedBug::EmptyFallbackVotes))
+            }
         };
         self.begin_round(needs, Stage::Reading);
     }
@@ -137,9 +139,8 @@ impl<S: Storage> Coordinator<'_, S> {
     pub(super) fn on_answer(&mut self, from: &NodeId, result: Result<Answer, Refusal>) {
         let now = self.context.effects.now;
         let result = self.without_dead(from, result);
-        let reading_time = self.context.reading_time(self.at().slice());
         let Some(round) = self.operation.round() else { return };
-        round.reading_time = reading_time;
+        round.reading_time = self.context.wall_now();
         match result {
             Ok(Answer::Holds { set, synced }) if !round.is_write() => {
                 let took = round.waited_for(from, now).filter(|_| *from != self.picture.me);
@@ -278,7 +279,8 @@ impl<S: Storage> Coordinator<'_, S> {
         let cause = self.operation.cause;
         let Some(round) = self.operation.round() else { return };
         let vacancies = round.vacancies(view, now);
-        if vacancies.is_empty() {
+        let is_planted = || self.context.has_bug(PlantedBug::NoFallbackWhileRebalancing);
+        if vacancies.is_empty() || is_planted() && !view.rings.is_settled(view.at.slice()) {
             return;
         }
         let is_write = round.is_write();
@@ -304,9 +306,8 @@ impl<S: Storage> Coordinator<'_, S> {
         let view = self.view;
         let reading_for_write =
             matches!(self.operation.stage, Stage::Reading(_)) && self.operation.request.kind() != OperationKind::Get;
-        let reading_time = self.context.reading_time(self.at().slice());
         let Some(round) = self.operation.round() else { return };
-        round.reading_time = reading_time;
+        round.reading_time = self.context.reading_time(view.at.slice(), round.sets());
         let complete = round.is_complete(view);
         if round.replied {
             if complete {
@@ -315,17 +316,18 @@ impl<S: Storage> Coordinator<'_, S> {
             return;
         }
         match round.standing(view) {
-            Standing::Open => {}
-            Standing::Missed if reading_for_write && round.finds_only_damage(view) => {
+            Standing::Open | Standing::Missed if reading_for_write && round.finds_only_damage(view) => {
                 // If no owner can show what the write replaces, each one decides for itself if it takes the write.
-                let seen = complete.then(|| round.merged());
+                let seen = round.has_heard_all(view).then(|| round.merged());
                 if seen.is_some() {
                     self.begin_writing(seen);
                 }
             }
+            Standing::Open => {}
             Standing::Missed => self.miss(),
             Standing::Met if reading_for_write => {
-                let seen = round.merged();
+                let (seen, stand_ins) = (round.merged(), round.voting_stand_ins());
+                self.operation.read_stand_ins = stand_ins;
                 self.begin_writing(Some(seen));
             }
             Standing::Met if round.is_write() && !complete && !linger.is_zero() => {
@@ -352,6 +354,7 @@ impl<S: Storage> Coordinator<'_, S> {
                 self.begin_round(needs, |round| Stage::Writing { round, write });
             }
             Stage::Forwarded(_) => self.review_forward(),
+            Stage::CheckingClock => self.begin(),
             Stage::Reading(_) | Stage::Writing { .. } | Stage::Queued | Stage::Leasing { .. } | Stage::Over => {}
         }
     }
@@ -360,6 +363,8 @@ impl<S: Storage> Coordinator<'_, S> {
     pub(super) fn review_round(&mut self, changed: &SortedSet<NodeId>) {
         if matches!(self.operation.stage, Stage::Forwarded(_)) {
             self.review_forward();
+        } else if matches!(self.operation.stage, Stage::CheckingClock) {
+            self.begin();
         } else if let Some(round) = self.operation.round()
             && changed.iter().any(|node| round.includes(node))
         {
@@ -398,7 +403,7 @@ impl Coordination {
                     None => ShardMessage::Write { request, layout, key, set, fresh },
                 })
             }
-            Stage::Queued | Stage::Forwarded(_) | Stage::Leasing { .. } | Stage::Over => None,
+            Stage::CheckingClock | Stage::Queued | Stage::Forwarded(_) | Stage::Leasing { .. } | Stage::Over => None,
         }
     }
 }

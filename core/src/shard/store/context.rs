@@ -9,6 +9,7 @@ use super::barrier::{Barrier, Then};
 use super::by_slice::BySlice;
 use super::fold::LongKeys;
 use super::hints::Hints;
+use super::horizons::{self, Horizons};
 use super::marks::{Marks, Whole};
 use super::start::Rows;
 use super::trees::SliceTree;
@@ -42,10 +43,7 @@ pub(in crate::shard) struct Context<S> {
     pub(in crate::shard) numbers: AntiEntropyView,
     /// The ended values that wait for collection, for people.
     pub(in crate::shard) waiting: Waiting,
-    /// The clocks of other members.
     pub(in crate::shard) clocks: Clocks,
-    /// The last time of day that was given, and when that was.
-    wall: (Time, WallTime),
     next_request: u64,
     pub(super) storage: S,
     pub(super) barrier: Barrier,
@@ -58,7 +56,7 @@ pub(in crate::shard) struct Context<S> {
     /// The layouts under which this store holds everything, durably, by slice.
     pub(super) synced: BySlice<Whole>,
     pub(super) marks: BySlice<Marks>,
-    pub(super) horizons: BySlice<WallTime>,
+    pub(super) horizons: BySlice<Horizons>,
     pub(super) long_keys: LongKeys,
     pub(super) hints: Hints,
     pub(super) trees: BySlice<SliceTree>,
@@ -74,9 +72,10 @@ impl<S: Storage> Context<S> {
     ///
     /// # Errors
     /// [`StartError`] when the store cannot be read. Nothing was changed then.
-    pub(in crate::shard) fn new(now: Time, start: Start, storage: S) -> Result<Self, StartError> {
+    pub(in crate::shard) fn new(now: Time, start: Start, mut storage: S) -> Result<Self, StartError> {
         let rows = Rows::read(&storage, &start, now)?;
         let hints = Hints::read(&storage, &start.slices)?;
+        let horizons = horizons::read(&mut storage, &start.slices, &rows.marks)?;
         let part = 1 + u64::from(start.index);
         let mut effects = Effects::new(start.node.clone(), start.boot, part, start.config.trace);
         effects.begin(now);
@@ -86,8 +85,7 @@ impl<S: Storage> Context<S> {
             picture: None,
             numbers: AntiEntropyView::default(),
             waiting: Waiting::default(),
-            clocks: Clocks::default(),
-            wall: (now, WallTime::default()),
+            clocks: Clocks::new(now),
             next_request: first_request(&start),
             barrier: Barrier::default(),
             issuers: rows.issuers,
@@ -95,7 +93,7 @@ impl<S: Storage> Context<S> {
             unstored: None,
             synced: rows.synced,
             marks: rows.marks,
-            horizons: rows.horizons,
+            horizons,
             long_keys: LongKeys::default(),
             hints,
             broken: rows.trees.iter().filter(|(_, tree)| !tree.is_whole()).map(|(slice, _)| slice).collect(),
@@ -117,19 +115,34 @@ impl<S: Storage> Context<S> {
         self.issuers.contains(slice)
     }
 
-    pub(in crate::shard) const fn set_wall(&mut self, wall: WallTime) {
-        self.wall = (self.effects.now, wall);
+    pub(in crate::shard) fn set_wall(&mut self, wall: WallTime) {
+        if self.clocks.set(self.effects.now, wall) {
+            self.later(Task::ClockJumped);
+        }
     }
 
     /// The time of day now.
     pub(in crate::shard) fn wall_now(&self) -> WallTime {
-        let since = u64::try_from(self.effects.now.since(self.wall.0).as_millis()).unwrap_or(u64::MAX);
-        WallTime(self.wall.1.0.saturating_add(since))
+        self.clocks.wall(self.effects.now)
     }
 
     /// The difference of this node's clock from the median of the members' clocks, in milliseconds.
     pub(in crate::shard) fn clock_off_ms(&self) -> i64 {
-        self.clocks.off_ms(self.effects.now, self.wall_now())
+        self.clocks.off_ms(self.effects.now)
+    }
+
+    /// True if other members can be reached, and too few of them have reported their clocks.
+    pub(in crate::shard) fn is_clock_unchecked(&self) -> bool {
+        let picture = self.routing();
+        let is_reachable = |node: &&NodeId| **node != picture.me && !picture.down.contains(*node);
+        let reachable = picture.rings.layout().owners().filter(is_reachable).take(2).count();
+        self.clocks.is_unchecked(self.effects.now, reachable) && !self.has_bug(PlantedBug::TrustOwnClock)
+    }
+
+    /// True if expired values may be destroyed by this node's clock: it has run without a jump for `collect_after`. So a
+    /// clock that is corrected within that time destroys nothing, even if all clocks were wrong.
+    pub(in crate::shard) fn is_clock_steady(&self) -> bool {
+        self.clocks.steady_for(self.effects.now) >= self.start.config.repair.collect_after
     }
 
     /// Leaves a task to this step, with the cause of what is being done.

@@ -120,8 +120,7 @@ impl<S: Storage> Context<S> {
     /// Tells a member how far the owners of a slice have agreed, if that is durable here.
     pub(in crate::shard) fn tell_agreed(&mut self, member: &NodeId, slice: Slice) {
         if self.barrier.shown_by(RowName::of(&rows::marks_key(slice))).is_none() {
-            let agreed = self.agreed(slice);
-            self.post(member, slice, agreed);
+            self.agreed(slice).into_iter().for_each(|agreed| self.post(member, slice, agreed));
         }
     }
 

@@ -1,24 +1,129 @@
-//! The horizon of a slice: a time of day that the clocks of all members had passed long ago when they agreed on it. A
-//! value whose deadline lies before it is a deletion, whatever a clock says. `upkeep::agreement` raises it; it never
-//! falls.
+//! The horizons of a slice. A horizon is a wall-clock time that the clocks of all members had passed long ago when they
+//! agreed on a floor. A version below *that* floor which expires before that time is a tombstone, whatever a clock says.
+//!
+//! Versions above the floor were written later, so a horizon from clocks that were ahead does not expire them.
 
-use super::{Context, rows};
+use alloc::format;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use super::Context;
+use super::by_slice::BySlice;
+use super::marks::Marks;
+use crate::causality::{Dot, Floor, SiblingSet};
 use crate::hash::Slice;
 use crate::level::Level;
+use crate::limits;
 use crate::message::CollectionMessage;
+use crate::node::StartError;
+use crate::planted::PlantedBug;
 use crate::shard::task::Task;
-use crate::storage::{Batch, Seq, Storage};
+use crate::storage::{Batch, Seq, Space, Storage};
 use crate::time::WallTime;
+use crate::wire;
 
-impl<S: Storage> Context<S> {
-    /// The horizon of a slice; the epoch if none was agreed on.
-    pub(in crate::shard) fn horizon(&self, slice: Slice) -> WallTime {
-        self.horizons.get(slice).copied().unwrap_or_default()
+/// The horizons of one slice that no other one implies, oldest first. Usually there is one.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Horizons(Vec<(Floor, WallTime)>);
+
+impl Horizons {
+    /// The latest horizon of those whose floor is high enough; the epoch if there is none.
+    fn latest(&self, is_high_enough: impl Fn(&Floor) -> bool) -> WallTime {
+        self.0.iter().filter(|(floor, _)| is_high_enough(floor)).map(|(_, time)| *time).max().unwrap_or_default()
     }
 
-    /// The time up to which deadlines have come for readers: now, or the horizon if this node's clock is behind it.
-    pub(in crate::shard) fn reading_time(&self, slice: Slice) -> WallTime {
-        self.wall_now().max(self.horizon(slice))
+    /// Adds a horizon. Returns false if it expires nothing new.
+    fn add(&mut self, floor: &Floor, time: WallTime) -> bool {
+        if floor.is_empty() || time <= self.latest(|own| own.descends(floor)) {
+            return false;
+        }
+        self.0.retain(|(own, at)| time < *at || !floor.descends(own));
+        self.0.push((floor.clone(), time));
+        if self.0.len() > limits::HORIZONS_MAX {
+            // Its versions were swept long ago.
+            self.0.remove(0);
+        }
+        true
+    }
+}
+
+fn row_key(slice: Slice) -> Vec<u8> {
+    format!("shard/horizons/{:02}", slice.number()).into_bytes()
+}
+
+/// The row of data formats 6 to 8: one time without a floor. Their binaries ignore the newer row, and agree again.
+fn old_row_key(slice: Slice) -> Vec<u8> {
+    format!("shard/horizon/{:02}", slice.number()).into_bytes()
+}
+
+/// Reads the horizons of these slices. An old row is bound to the present floor and replaced, before that floor can rise.
+pub(super) fn read<S: Storage>(
+    storage: &mut S,
+    slices: &[Slice],
+    marks: &BySlice<Marks>,
+) -> Result<BySlice<Horizons>, StartError> {
+    let (mut all, mut converted) = (BySlice::new(), Batch::default());
+    let malformed = |_| StartError::Row("shard/horizon");
+    for &slice in slices {
+        let row = storage.get(Space::Meta, &row_key(slice))?;
+        let mut horizons: Option<Horizons> =
+            row.map(|row| postcard::from_bytes(&row)).transpose().map_err(malformed)?;
+        if let Some(row) = storage.get(Space::Meta, &old_row_key(slice))? {
+            let (horizons, floor) = (horizons.get_or_insert_default(), marks.get(slice).map(|marks| &marks.floor));
+            horizons.add(floor.unwrap_or(&Floor::new()), postcard::from_bytes(&row).map_err(malformed)?);
+            converted.put(Space::Meta, row_key(slice), wire::encode(horizons));
+            converted.remove(Space::Meta, old_row_key(slice));
+        }
+        horizons.into_iter().for_each(|horizons| all.insert(slice, horizons));
+    }
+    if !converted.changes.is_empty() {
+        storage.apply(converted)?;
+    }
+    Ok(all)
+}
+
+impl<S: Storage> Context<S> {
+    fn horizon_where(&self, slice: Slice, is_high_enough: impl Fn(&Floor) -> bool) -> WallTime {
+        let is_planted = self.has_bug(PlantedBug::HorizonExpiresNewWrites);
+        let latest = |horizons: &Horizons| horizons.latest(|floor| is_planted || is_high_enough(floor));
+        self.horizons.get(slice).map(latest).unwrap_or_default()
+    }
+
+    /// The horizon for everything below a floor; the epoch if none was agreed on.
+    pub(in crate::shard) fn horizon_below(&self, slice: Slice, floor: &Floor) -> WallTime {
+        self.horizon_where(slice, |agreed| agreed.descends(floor))
+    }
+
+    /// The horizon for one version.
+    pub(in crate::shard) fn horizon_at(&self, slice: Slice, dot: Dot) -> WallTime {
+        self.horizon_where(slice, |floor| floor.covers(dot))
+    }
+
+    /// The horizon for all versions with a TTL in these sets.
+    pub(in crate::shard) fn horizon_of<'a>(
+        &self,
+        slice: Slice,
+        sets: impl IntoIterator<Item = &'a SiblingSet>,
+    ) -> WallTime {
+        let expiring =
+            sets.into_iter().flat_map(SiblingSet::live).filter(|(_, version)| version.value.deadline().is_some());
+        expiring.map(|(dot, _)| self.horizon_at(slice, dot)).min().unwrap_or_default()
+    }
+
+    /// The latest horizon of a slice that this node's clock has passed.
+    pub(in crate::shard) fn passed_horizon(&self, slice: Slice) -> WallTime {
+        let times = self.horizons.get(slice).into_iter().flat_map(|horizons| &horizons.0).map(|(_, time)| *time);
+        times.filter(|time| *time <= self.wall_now()).max().unwrap_or_default()
+    }
+
+    /// The time up to which the versions of these sets have expired for readers: now, or their horizon if it is later.
+    pub(in crate::shard) fn reading_time<'a>(
+        &self,
+        slice: Slice,
+        sets: impl IntoIterator<Item = &'a SiblingSet>,
+    ) -> WallTime {
+        self.wall_now().max(self.horizon_of(slice, sets))
     }
 
     /// True if all programs of the cluster know deadlines.
@@ -26,26 +131,92 @@ impl<S: Storage> Context<S> {
         self.picture.as_ref().is_some_and(|picture| picture.rings.layout().level() >= Level::DEADLINES)
     }
 
-    /// Raises this store's horizon. Returns the batch, if there was one.
-    pub(in crate::shard) fn adopt_horizon(&mut self, slice: Slice, horizon: WallTime) -> Option<Seq> {
-        if horizon <= self.horizon(slice) {
+    /// Stores a horizon that was agreed on with a floor. Returns the batch, if there was one.
+    pub(in crate::shard) fn adopt_horizon(&mut self, slice: Slice, floor: &Floor, horizon: WallTime) -> Option<Seq> {
+        let mut horizons = self.horizons.get(slice).cloned().unwrap_or_default();
+        if !horizons.add(floor, horizon) {
             return None;
         }
         let mut batch = Batch::default();
-        rows::put_horizon(&mut batch, slice, horizon);
+        batch.put(Space::Meta, row_key(slice), wire::encode(&horizons));
         let seq = self.apply(batch).ok()?;
-        self.horizons.insert(slice, horizon);
+        self.horizons.insert(slice, horizons);
         self.later(Task::Sweep(slice));
         Some(seq)
     }
 
-    /// The message that tells a member how far the owners of a slice have agreed.
-    pub(in crate::shard) fn agreed(&self, slice: Slice) -> CollectionMessage {
+    /// Adds the removal of all horizons to a batch, and forgets them.
+    pub(super) fn forget_horizons(&mut self, batch: &mut Batch) {
+        self.horizons.iter().for_each(|(slice, _)| batch.remove(Space::Meta, row_key(slice)));
+        self.horizons.clear();
+    }
+
+    /// The messages that tell a member how far the owners of a slice have agreed: the floor, and each horizon with its
+    /// own floor.
+    pub(in crate::shard) fn agreed(&self, slice: Slice) -> Vec<CollectionMessage> {
         let floor = self.floor(slice);
-        if self.knows_deadlines() {
-            CollectionMessage::RaisedTo { floor, horizon: self.horizon(slice) }
-        } else {
-            CollectionMessage::Raised { floor }
+        if !self.knows_deadlines() {
+            return Vec::from([CollectionMessage::Raised { floor }]);
         }
+        let mut pairs = self.horizons.get(slice).cloned().unwrap_or_default().0;
+        if !pairs.iter().any(|(agreed, _)| agreed.descends(&floor)) {
+            pairs.push((floor, WallTime::default()));
+        }
+        pairs.into_iter().map(|(floor, horizon)| CollectionMessage::RaisedTo { floor, horizon }).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::id::ActorId;
+    use crate::storage::MemoryStore;
+
+    fn floor(counter: u64) -> Floor {
+        Floor::try_from(Vec::from([(ActorId(1), counter)])).expect("a good floor")
+    }
+
+    fn horizons(added: &[(u64, u64)]) -> Horizons {
+        let mut horizons = Horizons::default();
+        added.iter().for_each(|(counter, time)| _ = horizons.add(&floor(*counter), WallTime(*time)));
+        horizons
+    }
+
+    #[test]
+    fn a_horizon_holds_only_below_its_own_floor() {
+        for (added, kept, by_counter) in [
+            (&[(10, 100), (20, 200)][..], 1, [200, 200, 0]),
+            (&[(20, 200), (10, 100)], 1, [200, 200, 0]),
+            // The clocks were ahead, and then corrected.
+            (&[(10, 9_000), (20, 200)], 2, [9_000, 200, 0]),
+            (&[(10, 9_000), (15, 100), (30, 200)], 2, [9_000, 200, 200]),
+            (&[(10, 9), (11, 8), (12, 7), (13, 6), (30, 5)], limits::HORIZONS_MAX, [8, 5, 5]),
+        ] {
+            let horizons = horizons(added);
+            let of = |counter| horizons.latest(|floor| floor.covers(Dot { actor: ActorId(1), counter })).0;
+            assert_eq!((horizons.0.len(), [10, 20, 30].map(of)), (kept, by_counter), "{added:?}");
+        }
+    }
+
+    #[test]
+    fn the_horizon_of_an_older_release_is_bound_to_the_floor_of_the_first_start() {
+        let (slice, mut store, mut batch) =
+            (Slice::all().next().expect("64"), MemoryStore::default(), Batch::default());
+        batch.put(Space::Meta, old_row_key(slice), wire::encode(&WallTime(9_000)));
+        store.apply(batch).expect("memory does not fail");
+        for counter in [10, 20] {
+            let mut marks = BySlice::new();
+            marks.insert(slice, Marks { floor: floor(counter), ..Marks::default() });
+            let read = read(&mut store, &[slice], &marks).expect("whole rows");
+            assert_eq!(read.get(slice), Some(&horizons(&[(10, 9_000)])));
+        }
+    }
+
+    #[test]
+    fn the_stored_form_has_not_changed() {
+        assert_eq!(
+            wire::encode(&horizons(&[(10, 100)])),
+            [&[1, 1][..], &wire::encode(&ActorId(1)), &[10, 100]].concat()
+        );
     }
 }

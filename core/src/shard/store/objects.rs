@@ -1,13 +1,15 @@
 //! Objects: how one is read, and how a set from outside is merged into it. Never overwrites one, and mints no dot.
 
 use alloc::borrow::Cow;
+use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::{Context, rows};
-use crate::causality::SiblingSet;
+use crate::causality::{self, ClientContext, SiblingSet, VersionVector};
 use crate::config::Strategy;
 use crate::hash::{Position, Slice};
 use crate::id::Key;
+use crate::level::Level;
 use crate::limits;
 use crate::node::FromShard;
 use crate::planted::PlantedBug;
@@ -206,6 +208,7 @@ impl<S: Storage> Context<S> {
         if self.has_bug(PlantedBug::KeepNewest) {
             merged = merged.collapsed();
         }
+        self.drop_deleted_duplicates(&mut merged);
         merged.forget_requests(self.wall_now(), self.start.config.repair.request_memory);
         self.fold(key, &mut merged);
         if merged == before {
@@ -220,6 +223,27 @@ impl<S: Storage> Context<S> {
         }
         self.tell_of_conflict(key, &before, &merged);
         Ok(merged)
+    }
+
+    /// True if every node recognises a deleted write by the idempotency key that the deletion's context carried.
+    fn has_keys_in_contexts(&self) -> bool {
+        self.routing().rings.layout().level() >= Level::RECOVERY && !self.has_bug(PlantedBug::ContextWithoutKeys)
+    }
+
+    /// The context for a client that has seen these versions of a set.
+    pub(in crate::shard) fn context_text(&self, key: &Key, set: &SiblingSet, seen: &VersionVector) -> String {
+        let secret = &self.routing().secret;
+        match self.has_keys_in_contexts() {
+            true => ClientContext::encode(secret, key, seen, set),
+            false => causality::encode(secret, key, seen),
+        }
+    }
+
+    /// Applies [`SiblingSet::drop_deleted_duplicates`]. Older binaries mark a write that got a second dot as overwritten.
+    pub(in crate::shard) fn drop_deleted_duplicates(&self, set: &mut SiblingSet) {
+        if set.len() > 1 && self.has_keys_in_contexts() {
+            set.drop_deleted_duplicates();
+        }
     }
 
     /// Writes a key's set in place of `before`. Visible at once, shown to nobody before it is durable.

@@ -119,11 +119,10 @@ impl<S: Storage> Context<S> {
         for &slice in &self.start.slices {
             rows::remove_synced(&mut batch, slice);
             rows::remove_marks(&mut batch, slice);
-            rows::remove_horizon(&mut batch, slice, self.horizons.contains(slice));
         }
         self.picture = None;
         self.marks.clear();
-        self.horizons.clear();
+        self.forget_horizons(&mut batch);
         self.waiting = Default::default();
         self.long_keys = Default::default();
         self.unsync();

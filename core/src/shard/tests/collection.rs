@@ -423,6 +423,10 @@ fn a_clock_that_is_ahead_deletes_nothing() {
     shards.set_clock("c", 86_400_000);
     shards.run(Duration::from_secs(6));
     let (one, gone) = ([("1").to_string()].to_vec(), ["gone".to_string()].to_vec());
+    assert_eq!(shards.values(), [one.clone(), one.clone(), one.clone()], "it knows that its clock is ahead");
+    shards.hold = |_, message| matches!(message, ShardMessage::Collection(CollectionMessage::TellTime { .. }));
+    shards.set_clock("c", 2 * 86_400_000);
+    shards.run(Duration::from_secs(6));
     assert_eq!(shards.values(), [one.clone(), one.clone(), gone], "it dropped the value, and no version");
     assert_eq!(shards.read("c"), 0, "its own answers are wrong");
     assert_eq!(shards.read("a"), 1, "those of the others are not");

@@ -3,6 +3,7 @@
 use super::*;
 use crate::causality::Content;
 use crate::limits;
+use crate::listing::{Detail, ListRequest};
 
 /// The time of day at which every node begins.
 const BEGIN: u64 = 1_000_000;
@@ -150,4 +151,106 @@ fn a_deadline_is_no_reason_for_an_fsync() {
     let mut batch = Batch::default();
     crate::shard::store::rows::put_ending(&mut batch, &key, &before, Some(&set));
     assert_eq!((batch.changes.len(), batch.is_promise), (1, false));
+}
+
+const DAY_MS: i64 = 86_400_000;
+/// Longer than a clock must be steady, and than two rounds of collection.
+const LONG_MS: u64 = 5_000;
+
+/// Three nodes that collect within seconds.
+fn collecting() -> (Cluster, Key) {
+    let mut cluster = Cluster::new(&["a", "b", "c"]);
+    cluster.config.repair.collect_interval = Duration::from_millis(640);
+    cluster.config.repair.collect_after = Duration::from_secs(2);
+    for name in ["a", "b", "c"] {
+        let disk = cluster.crash(name);
+        cluster.start(name, disk);
+    }
+    let key = keys(&cluster).next().expect("there are many keys");
+    (cluster, key)
+}
+
+fn set_all_clocks(cluster: &mut Cluster, ahead_ms: i64) {
+    ["a", "b", "c"].into_iter().for_each(|name| set_clock(cluster, name, ahead_ms));
+}
+
+/// The values of a key in a list through a node.
+fn listed(cluster: &mut Cluster, at: &str, key: &Key) -> Result<Vec<String>, ListError> {
+    let request = ListRequest { from: Position::of(key), detail: Detail::Values, ..ListRequest::all() };
+    let page = cluster.page(at, request)?;
+    let versions = page.found.iter().flat_map(|found| found.set.values());
+    Ok(versions.filter_map(|(_, version)| version.value.value()).map(text).collect())
+}
+
+#[test]
+fn the_first_write_with_a_ttl_waits_until_the_clock_is_compared() {
+    let (mut cluster, key) = collecting();
+    cluster.loses = |message| matches!(message, ShardMessage::Collection(_));
+    set_clock(&mut cluster, "a", -DAY_MS);
+    check(&mut cluster, "a", living(3_600, put(&key, "1")), "not_ready");
+    cluster.loses = |_| false;
+    check(&mut cluster, "a", living(3_600, put(&key, "1")), "clock_off");
+    // The others follow: the first one notices that within seconds.
+    set_all_clocks(&mut cluster, -DAY_MS);
+    cluster.run(2_000);
+    check(&mut cluster, "a", living(3_600, put(&key, "1")), "1");
+}
+
+#[test]
+fn clocks_that_are_all_ahead_for_a_moment_destroy_nothing() {
+    let (mut cluster, key) = collecting();
+    check(&mut cluster, "a", living(3_600, put(&key, "1")), "1");
+    cluster.run(LONG_MS);
+    set_all_clocks(&mut cluster, DAY_MS);
+    cluster.run(1_900);
+    set_all_clocks(&mut cluster, 0);
+    cluster.run(LONG_MS);
+    check(&mut cluster, "b", get(&key), "1");
+}
+
+#[test]
+fn writes_after_clocks_were_all_ahead_for_long_live_for_their_ttl() {
+    let (mut cluster, key) = collecting();
+    let slice = Position::of(&key).slice();
+    let other = keys(&cluster).skip(1).find(|other| Position::of(other).slice() == slice).expect("there are many");
+    let has_row =
+        |cluster: &Cluster, key| cluster.shards.values().any(|shard| !shard.peek(key).expect("whole").is_empty());
+    check(&mut cluster, "a", living(3_600, put(&key, "1")), "1");
+    set_all_clocks(&mut cluster, DAY_MS);
+    cluster.run(LONG_MS);
+    assert!(!has_row(&cluster, &key), "the horizon is a day ahead");
+    set_all_clocks(&mut cluster, 0);
+    check(&mut cluster, "a", living(20, put(&key, "2")), "2");
+    // A later tombstone raises the floor above the new value.
+    check(&mut cluster, "a", delete(&other), "absent");
+    cluster.run(2 * LONG_MS);
+    assert!(!has_row(&cluster, &other));
+    check(&mut cluster, "b", get(&key), "2");
+    assert_eq!(listed(&mut cluster, "c", &key), Ok(Vec::from([String::from("2")])));
+    cluster.run(4 * LONG_MS);
+    assert!(!has_row(&cluster, &key), "it is collected when it has expired");
+}
+
+#[test]
+fn one_clock_that_is_ahead_costs_no_list_a_value() {
+    for is_cut_off in [false, true] {
+        let (mut cluster, key) = collecting();
+        let whole = Ok(Vec::from([String::from("1")]));
+        check(&mut cluster, "a", living(3_600, of(3, put(&key, "1"))), "1");
+        cluster.silent(if is_cut_off { &["a"] } else { &[] });
+        set_clock(&mut cluster, "a", DAY_MS);
+        cluster.run(LONG_MS);
+        assert_eq!(
+            cluster.holds("a", &key).is_empty(),
+            is_cut_off,
+            "only a node that cannot compare its clock drops it"
+        );
+        cluster.silent(&[]);
+        for ahead_ms in [DAY_MS, 0] {
+            set_clock(&mut cluster, "a", ahead_ms);
+            for name in ["a", "b"] {
+                assert_eq!(listed(&mut cluster, name, &key), whole, "at {name}, {ahead_ms} ms, {is_cut_off}");
+            }
+        }
+    }
 }

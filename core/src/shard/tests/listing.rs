@@ -16,7 +16,7 @@ fn filled(cluster: &mut Cluster, count: usize) -> Vec<Key> {
 }
 
 impl Cluster {
-    fn page(&mut self, at: &str, request: ListRequest) -> Result<ListPage, ListError> {
+    pub(super) fn page(&mut self, at: &str, request: ListRequest) -> Result<ListPage, ListError> {
         self.counter += 1;
         let token = Token(self.counter);
         self.step(at, Input::List { token, request });

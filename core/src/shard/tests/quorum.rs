@@ -4,6 +4,7 @@
 use super::*;
 use crate::limits;
 use crate::shard::requests::LATE_ANSWERS;
+use crate::shard::store::rows;
 
 fn key_of(cluster: &Cluster) -> Key {
     keys(cluster).next().expect("there are many keys")
@@ -105,6 +106,7 @@ fn b3_a_key_that_a_fallback_lacks_is_unknown_and_never_absent() {
     let key = key_of(&cluster);
     check(&mut cluster, put(&key, "1"), "1 by a, b, c");
     cluster.run(1_000);
+    let context = cluster.ask("a", get(&key)).expect("it is there").context;
     // The only owner that can be reached has lost its disk and has no owner to pull from. The fallbacks hold nothing.
     drop(cluster.crash("b"));
     cluster.down(&["a", "c"]);
@@ -112,7 +114,8 @@ fn b3_a_key_that_a_fallback_lacks_is_unknown_and_never_absent() {
     let reply = cluster.ask("b", of(1, get(&key)));
     assert_eq!(told(&reply), "quorum_not_met by ; failed a, c");
     // Once one of them holds a version, that is an answer.
-    let reply = cluster.ask("b", of(2, put(&key, "2")));
+    assert_eq!(told(&cluster.ask("b", put(&key, "2"))), "quorum_not_met by d for a, e for c; failed a, c");
+    let reply = cluster.ask("b", Request::write(key.clone(), Some(Value::json("2")), Some(context)));
     assert_eq!(told(&reply), "2 by d for a, e for c; failed a, c");
     let reply = cluster.ask("b", of(1, get(&key)));
     assert_eq!(told(&reply), "2 by d for a; failed a, c");
@@ -125,10 +128,11 @@ fn only_a_quorum_of_owners_can_say_that_a_key_is_absent() {
     let mut key = || some.next().expect("there are many keys");
     let (never, deleted, written) = (key(), key(), key());
     check(&mut cluster, get(&never), "absent by a, b");
-    check(&mut cluster, put(&deleted, "1"), "1 by a, b, c");
+    let context = cluster.ask("a", put(&deleted, "1")).expect("it is written").context;
     cluster.run(1_000);
     cluster.down(&["b", "c"]);
-    check(&mut cluster, delete(&deleted), "absent by a, d for b, e for c; failed b, c");
+    let informed = Request::write(deleted.clone(), None, Some(context));
+    check(&mut cluster, informed, "absent by a, d for b, e for c; failed b, c");
     check(&mut cluster, put(&written, "1"), "1 by a, d for b, e for c; failed b, c");
     check(&mut cluster, get(&never), "quorum_not_met by a; failed b, c");
     check(&mut cluster, get(&deleted), "quorum_not_met by a, d for b, e for c; failed b, c");
@@ -248,15 +252,69 @@ fn two_fallbacks_for_one_owner_are_one_vote() {
     assert_eq!((cluster.hints("d").as_str(), cluster.hints("e").as_str()), ("b: 1", "b: 1"));
 }
 
-#[test]
-fn while_owners_change_no_fallback_stands_in() {
+/// `a` has missed a write, and the two owners that have it are down.
+fn with_only_a_stale_owner() -> (Cluster, Key) {
     let mut cluster = Cluster::new(&FIVE);
     let key = key_of(&cluster);
-    cluster.begin_change(cluster.with_owner("f"));
+    cluster.silent(&["a"]);
+    assert_eq!(told(&cluster.ask("b", put(&key, "old"))), "old by b, c");
+    cluster.run(5_000);
     cluster.down(&["b", "c"]);
-    let reply = cluster.ask("a", put(&key, "1"));
-    assert!(told(&reply).starts_with("quorum_not_met"), "{reply:?}");
-    assert_eq!(cluster.count_sent(|message| matches!(message, ShardMessage::Hint { .. })), 0);
+    (cluster, key)
+}
+
+#[test]
+fn a_delete_or_a_ttl_without_a_context_needs_a_read_quorum_of_owners() {
+    let (mut cluster, key) = with_only_a_stale_owner();
+    let expiring = Request { ttl_s: Some(1), ..put(&key, "new") };
+    for request in [delete(&key), of(1, delete(&key)), expiring] {
+        assert!(told(&cluster.ask("a", request.clone())).starts_with("quorum_not_met"), "{request:?}");
+    }
+    // A fallback that holds a newer value says nothing about the old one either.
+    check(&mut cluster, put(&key, "new"), "new by a, d for b, e for c; failed b, c");
+    assert!(told(&cluster.ask("a", delete(&key))).starts_with("quorum_not_met"));
+    cluster.down(&["c"]);
+    check(&mut cluster, delete(&key), "absent by a, b, d for c; failed c");
+    cluster.down(&[]);
+    check(&mut cluster, of(3, get(&key)), "absent by a, b, c");
+}
+
+#[test]
+fn a_reply_names_a_fallback_that_answered_only_the_read_before_the_write() {
+    let mut cluster = Cluster::new(&FIVE);
+    let key = key_of(&cluster);
+    cluster.silent(&["b", "c"]);
+    let token = cluster.request("a", put(&key, "1"));
+    while cluster.count(|event| matches!(event, EventKind::Minted { .. })) == 0 {
+        cluster.run(1);
+    }
+    cluster.silent(&[]);
+    cluster.run(1_000);
+    let answers = cluster.replies.remove(&token).expect("it is answered").expect("it is written").answers;
+    assert!(!answers.successful.contains(&node("d")), "{answers:?}");
+    assert_eq!(answers.stand_ins.first().map(|pair| pair.fallback.as_str()), Some("d"));
+}
+
+#[test]
+fn a_node_that_joins_makes_no_write_fail() {
+    for (names, down) in [(&FIVE[..], ["d", "e"]), (&FIVE[..3], ["c", "f"])] {
+        let mut cluster = Cluster::new(names);
+        let keys: Vec<Key> = (0..60).map(|number| Key::new(&format!("k{number}")).expect("a good key")).collect();
+        cluster.begin_change(cluster.with_owner("f"));
+        cluster.start("f", Disk::default());
+        cluster.down(&down);
+        for key in &keys {
+            let success = cluster.ask("a", put(key, "1")).unwrap_or_else(|error| panic!("{key:?}: {error}"));
+            let by = &success.answers.successful;
+            assert!(by.len() >= 2, "{key:?}: {by:?}");
+            let is_strict = success.replicas.iter().filter(|owner| by.contains(owner)).count() >= 2;
+            assert!(is_strict || !success.answers.stand_ins.is_empty(), "{key:?}: {:?}", success.answers);
+            assert!(told(&cluster.ask("b", get(key))).starts_with("1 by"), "{key:?}");
+        }
+        cluster.down(&[]);
+        cluster.run(10_000);
+        assert_eq!(names.iter().map(|name| cluster.hints(name)).collect::<String>(), "");
+    }
 }
 
 #[test]
@@ -299,4 +357,76 @@ fn requests_that_are_answered_and_wait_for_a_silent_owner_make_room_for_others()
         assert!(reply.is_ok(), "read {number}: {}", told(&reply));
     }
     assert!(cluster.now.since(begun) < LATE_ANSWERS, "all of them would listen still");
+}
+
+/// Sends a request through a node that, with one fallback, is all that is left of the cluster.
+fn on_one_side(cluster: &mut Cluster, at: &str, request: Request) -> String {
+    cluster.down(if at == "a" { &["b", "c", "e"] } else { &["a", "d"] });
+    cluster.ask(at, request).expect("two nodes answer").context
+}
+
+fn named(key: &Key, value: &str, name: u128) -> Request {
+    let mut request = put(key, value);
+    if let Operation::Write { request_key, .. } = &mut request.operation {
+        *request_key = Some(RequestKey(name));
+    }
+    request
+}
+
+#[test]
+fn a_late_duplicate_of_a_write_does_not_undo_its_deletion() {
+    // The side that takes the deletion; a write that the duplicate's side had before; a second write before the deletion.
+    for (deleter, has_other, is_overwritten) in
+        [("b", false, false), ("a", false, false), ("a", true, false), ("b", false, true), ("a", true, true)]
+    {
+        let mut cluster = Cluster::new(&FIVE);
+        let key = key_of(&cluster);
+        if has_other {
+            on_one_side(&mut cluster, "b", put(&key, "other"));
+        }
+        let mut context = on_one_side(&mut cluster, "a", named(&key, "once", 1));
+        if is_overwritten {
+            context = on_one_side(&mut cluster, "a", named(&key, "second", 2));
+        }
+        on_one_side(&mut cluster, deleter, Request::write(key.clone(), None, Some(context)));
+        on_one_side(&mut cluster, "b", named(&key, "once", 1));
+        cluster.down(&[]);
+        check(&mut cluster, of(3, get(&key)), "absent by a, b, c");
+        cluster.run(5_000);
+        let held = ["a", "b", "c"].map(|name| cluster.holds(name, &key)).concat();
+        assert_eq!(held, [""; 0], "{deleter}, {has_other}, {is_overwritten}");
+    }
+}
+
+#[test]
+fn a_write_with_an_idempotency_key_outlives_a_deletion_that_has_not_seen_it() {
+    let mut cluster = Cluster::new(&FIVE);
+    let key = key_of(&cluster);
+    on_one_side(&mut cluster, "a", named(&key, "once", 1));
+    on_one_side(&mut cluster, "b", delete(&key));
+    on_one_side(&mut cluster, "a", named(&key, "once", 1));
+    cluster.down(&[]);
+    cluster.run(5_000);
+    check(&mut cluster, of(3, get(&key)), "once by a, b, c");
+}
+
+#[test]
+fn a_key_that_is_corrupt_at_two_owners_can_be_replaced_while_the_third_has_a_new_disk() {
+    for (names, at) in [(&FIVE[..3], "a"), (&FIVE[..3], "c"), (&FIVE[..], "a")] {
+        for request in [put, |key: &Key, _: &str| delete(key)] {
+            let mut cluster = Cluster::new(names);
+            let key = key_of(&cluster);
+            check(&mut cluster, put(&key, "1"), "1 by a, b, c");
+            for name in ["a", "b"] {
+                cluster.disk(name).rows.damage(Space::Objects, &rows::object_key(&key), Bytes::from_static(b"rot"));
+            }
+            drop(cluster.crash("c"));
+            cluster.start("c", Disk::default());
+            cluster.run(3_000);
+            let first = cluster.ask(at, request(&key, "2"));
+            cluster.run(2_000);
+            let reply = first.or_else(|_| cluster.ask(at, request(&key, "2")));
+            assert!(reply.is_ok(), "at {at} of {names:?}: {}", told(&reply));
+        }
+    }
 }

@@ -17,7 +17,8 @@
 //! With its seal each member tells its time of day. The earliest of these times, less `collect_after`, is the **horizon**
 //! of the slice. It is raised with the floor, and told with it. A value whose deadline lies before the horizon has ended
 //! by the clocks of all members, long ago: from then on it is a tombstone, whatever a clock says. So a clock that is
-//! ahead deletes nothing, and one that is behind only holds collection up.
+//! ahead deletes nothing, and one that is behind only holds collection up. If all clocks are ahead, two rules limit the
+//! harm: the leader's clock must be steady, and a horizon holds only for versions that existed when the round began.
 //!
 //! # Why this is safe
 //!
@@ -105,6 +106,8 @@ enum Stage {
 struct Round {
     layout: LayoutId,
     upto: Floor,
+    /// The floor that the horizon will hold below: `upto`, and the floor when the round began.
+    below: Floor,
     stage: Stage,
     request: RequestId,
     sealed: SortedSet<NodeId>,
@@ -175,18 +178,20 @@ impl Agreements {
         if context.check_layout(from, layout).is_err() || !context.may_collect(slice) {
             return;
         }
-        if context.floor(slice).descends(&upto) && context.horizon(slice) >= horizon {
+        if context.floor(slice).descends(&upto) && context.horizon_below(slice, &upto) >= horizon {
             // The sender missed the news. This store itself may have stopped in the middle of its sweep.
             context.later(Task::Sweep(slice));
-            let agreed = context.agreed(slice);
-            return context.post(from, slice, agreed);
+            return context.agreed(slice).into_iter().for_each(|agreed| context.post(from, slice, agreed));
         }
         if self.0.contains_key(&slice) {
             return;
         }
+        let mut below = context.floor(slice);
+        below.raise(&upto);
         let round = Round {
             layout,
             upto,
+            below,
             stage: Stage::Sealing,
             request: context.new_request(),
             sealed: SortedSet::new(),
@@ -270,8 +275,8 @@ impl Agreements {
         }
         let done = store.floor.descends(&round.upto) && horizon >= round.horizon;
         context.adopt_floor(slice, &store.floor);
-        context.adopt_horizon(slice, horizon);
-        if horizon < context.horizon(slice) {
+        context.adopt_horizon(slice, &store.floor, horizon);
+        if horizon < context.horizon_below(slice, &store.floor) {
             context.tell_agreed(from, slice);
         } else {
             context.bring_up(from, slice, &store.floor);
@@ -335,17 +340,21 @@ impl Agreements {
         };
         context.waiting.go_on(slice);
         let floor = context.adopt_floor(slice, &round.upto);
-        let horizon = round.earliest.filter(|_| context.knows_deadlines()).and_then(|(earliest, node)| {
+        let earliest = round.earliest.filter(|_| context.knows_deadlines() && context.is_clock_steady());
+        let horizon = earliest.and_then(|(earliest, node)| {
             let horizon = earliest.before(context.start.config.repair.collect_after);
             if horizon.after(limits::CLOCK_DRIFT_MAX) < round.horizon {
                 context.waiting.hold_up(slice, round.since, &node);
             }
-            context.adopt_horizon(slice, horizon)
+            context.adopt_horizon(slice, &round.below, horizon)
         });
         let Some(seq) = floor.max(horizon) else { return };
-        let agreed = context.agreed(slice);
+        let mut agreed = context.agreed(slice);
+        // A horizon from clocks that were ahead is no news, and would have every key with a TTL looked at again.
+        let now = context.wall_now();
+        agreed.retain(|message| !matches!(message, CollectionMessage::RaisedTo { horizon, .. } if *horizon > now));
         for node in picture.rings.layout().owners().filter(|node| **node != picture.me) {
-            context.post_after(Some(seq), node, slice, agreed.clone());
+            agreed.iter().for_each(|agreed| context.post_after(Some(seq), node, slice, agreed.clone()));
         }
     }
 }
@@ -364,7 +373,8 @@ fn serve_seal<S: Storage>(
         false => Err(Refusal::NotSynced),
     });
     let sealed = if context.knows_deadlines() {
-        CollectionMessage::SealedAt { request, result, horizon: context.horizon(slice), wall: context.wall_now() }
+        let horizon = context.horizon_below(slice, &context.floor(slice));
+        CollectionMessage::SealedAt { request, result, horizon, wall: context.wall_now() }
     } else {
         CollectionMessage::Sealed { request, result }
     };

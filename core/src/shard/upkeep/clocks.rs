@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::job::Job;
+use super::job::{Job, NewPicture};
 use crate::hash::Slice;
 use crate::id::{NodeId, RequestId};
 use crate::limits;
@@ -13,32 +13,49 @@ use crate::shard::task::Task;
 use crate::storage::Storage;
 use crate::time::Time;
 
-/// The interval between questions.
+/// The interval between two checks of a clock that is right.
 const INTERVAL: Duration = Duration::from_secs(60);
+/// The interval while too few members have answered.
+const RETRY_INTERVAL: Duration = Duration::from_millis(250);
+/// The interval while this clock is off, so that a correction elsewhere is noticed soon.
+const OFF_INTERVAL: Duration = Duration::from_secs(1);
 /// An answer that took longer says too little of the time.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 
-/// The questions for the time of day.
+/// The requests for the wall-clock time.
 #[derive(Clone, Debug)]
 pub(super) struct Questions {
     due: Time,
-    /// The name of the last question, and when it was asked.
-    asked: Option<(RequestId, Time)>,
+    /// The requests whose answers still count, and the last one, each with the time at which it was sent.
+    asked: Vec<(RequestId, Time)>,
     /// The last member that was asked: the next ones in order are asked next time.
     last: Option<NodeId>,
 }
 
 impl Questions {
-    fn ask<S: Storage>(&mut self, context: &mut Context<S>) {
+    /// Asks if it is time. That depends on the answers so far, so it is decided again after the shortest interval.
+    fn check<S: Storage>(&mut self, context: &mut Context<S>) {
         let now = context.effects.now;
-        self.due = now + INTERVAL;
-        let Some(picture) = context.picture.clone().filter(|_| context.knows_deadlines()) else { return };
+        let interval = match (context.is_clock_unchecked(), context.clocks.is_off(now)) {
+            (true, _) => RETRY_INTERVAL,
+            (false, true) => OFF_INTERVAL,
+            (false, false) => INTERVAL,
+        };
+        self.due = self.asked.last().map_or(now, |(_, at)| *at + interval);
+        if self.due <= now {
+            self.due = now + RETRY_INTERVAL;
+            self.ask(context);
+        }
+    }
+
+    fn ask<S: Storage>(&mut self, context: &mut Context<S>) {
+        let (now, picture, request) = (context.effects.now, context.routing().clone(), context.new_request());
+        self.asked.retain(|(_, at)| now.since(*at) <= ANSWER_WITHIN);
+        self.asked.push((request, now));
         let Some(slice) = context.start.slices.first().copied() else { return };
         let is_asked = |node: &&NodeId| **node != picture.me && !picture.down.contains(*node);
         let members: Vec<&NodeId> = picture.rings.layout().owners().filter(is_asked).collect();
         let first = members.partition_point(|node| Some(*node) <= self.last.as_ref());
-        let request = context.new_request();
-        self.asked = Some((request, now));
         for node in members.iter().cycle().skip(first).take(members.len().min(limits::CLOCKS_ASKED)) {
             self.last = Some((*node).clone());
             context.post(node, slice, CollectionMessage::AskTime { request });
@@ -48,7 +65,7 @@ impl Questions {
 
 impl Job for Questions {
     fn new<S: Storage>(context: &Context<S>) -> Self {
-        Self { due: context.effects.now, asked: None, last: None }
+        Self { due: context.effects.now, asked: Vec::new(), last: None }
     }
 
     fn due<S: Storage>(&self, context: &Context<S>) -> Option<Time> {
@@ -57,7 +74,13 @@ impl Job for Questions {
 
     fn on_time<S: Storage>(&mut self, context: &mut Context<S>) {
         if context.knows_deadlines() && self.due <= context.effects.now {
-            self.ask(context);
+            self.check(context);
+        }
+    }
+
+    fn on_picture<S: Storage>(&mut self, context: &mut Context<S>, news: &NewPicture) {
+        if news.has_layout || !news.nodes.is_empty() {
+            self.due = context.effects.now;
         }
     }
 
@@ -75,9 +98,15 @@ impl Job for Questions {
             }
             ShardMessage::Collection(CollectionMessage::TellTime { request, wall }) => {
                 let now = context.effects.now;
-                let took = self.asked.filter(|(asked, _)| *asked == request).map(|(_, at)| now.since(at));
+                let took = self.asked.iter().find(|(asked, _)| *asked == request).map(|(_, at)| now.since(*at));
                 if let Some(took) = took.filter(|took| *took <= ANSWER_WITHIN) {
+                    if context.is_clock_unchecked() {
+                        context.later(Task::ClockReported);
+                    }
                     context.clocks.note(from.clone(), now, wall.after(took / 2));
+                    if context.clocks.is_off(now) {
+                        self.due = self.due.min(now + OFF_INTERVAL);
+                    }
                 }
             }
             other => return Some(other),
@@ -86,7 +115,7 @@ impl Job for Questions {
     }
 
     fn on_task<S: Storage>(&mut self, context: &mut Context<S>, task: &Task) {
-        if matches!(task, Task::Entered) {
+        if matches!(task, Task::Entered | Task::ClockJumped) {
             *self = Self::new(context);
         }
     }

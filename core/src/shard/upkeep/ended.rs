@@ -1,4 +1,4 @@
-//! Frees the room of values that ended long ago, by this node's own clock: dot, stamp and deadline stay, until all owners
+//! Frees the room of values that ended long ago, by this node's clock if it is steady and not ahead: dot, stamp and deadline stay, until all owners
 //! agree that the key may go (`agreement`). So a dead node, which stops all collection, costs a few bytes a key. It also
 //! counts what waits for collection.
 
@@ -9,6 +9,7 @@ use super::job::Job;
 use crate::hash::Slice;
 use crate::id::Key;
 use crate::limits;
+use crate::planted::PlantedBug;
 use crate::shard::store::{Context, rows};
 use crate::shard::task::Task;
 use crate::storage::{Storage, StorageError};
@@ -68,7 +69,12 @@ fn read_page<S: Storage>(
     reading: &mut Reading,
 ) -> Result<(bool, usize), StorageError> {
     let now = context.wall_now();
-    let long_ago = now.before(context.start.config.repair.collect_after * PATIENCE);
+    let trusted = match context.is_clock_steady() {
+        _ if context.has_bug(PlantedBug::ListDroppedValues) => now,
+        true => context.clocks.cautious(context.effects.now),
+        false => WallTime::default(),
+    };
+    let long_ago = trusted.before(context.start.config.repair.collect_after * PATIENCE);
     let (page, next) = context.ending_keys(slice, &reading.from, now, limits::STEP_WRITES_MAX)?;
     let mut dropped = 0;
     for ending in page {

@@ -185,8 +185,9 @@ fn read_part<S: Storage>(
     let (from, mut digest) = survey.reading.take().unwrap_or_else(|| (first, ArcDigest::default()));
     let limit = PageLimit { rows, bytes: limits::PAGE_BYTES_MAX };
     let page = context.scan(&from, end.as_deref(), limit)?;
-    let (floor, horizon) = (context.floor(slice), context.horizon(slice));
-    let is_gone = |dot: Dot, version: &Version| version.value.is_over(horizon) && floor.covers(dot);
+    let floor = context.floor(slice);
+    let is_gone =
+        |dot: Dot, version: &Version| floor.covers(dot) && version.value.is_over(context.horizon_at(slice, dot));
     for object in &page.found {
         note(&mut digest, &object.key, &object.set, &survey.upto, is_gone);
     }

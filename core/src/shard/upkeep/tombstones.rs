@@ -4,7 +4,7 @@
 //! A key of which only deletions are left, everything that is known of it below the floor, is removed whole. Deleted keys
 //! have a row of their own each, written and removed with the object, so that a search reads nothing else.
 //!
-//! A value whose deadline lies before the slice's horizon is a deletion. This node's own clock only finds such keys; it
+//! A value whose deadline lies before its horizon is a deletion. This node's own clock only finds such keys; it
 //! never decides that one may go.
 
 use alloc::vec::Vec;
@@ -13,7 +13,7 @@ use core::time::Duration;
 use super::job::Job;
 use crate::causality::{Floor, Version};
 use crate::event::EventKind;
-use crate::hash::Slice;
+use crate::hash::{Position, Slice};
 use crate::id::NodeId;
 use crate::limits;
 use crate::message::{CollectionMessage, ShardMessage};
@@ -37,10 +37,21 @@ pub(super) struct Tombstones {
     turn: usize,
     /// The place up to which a slice was looked through; without one the search is at the beginning.
     looked: SortedMap<Slice, Vec<u8>>,
-    /// Slices with tombstones below their floor: the time of the next page, and the place where it begins.
-    sweeps: SortedMap<Slice, (Time, Vec<u8>)>,
+    /// Slices with tombstones below their floor.
+    sweeps: SortedMap<Slice, Sweep>,
     /// The time before which no page of any slice is swept.
     page_due: Time,
+}
+
+/// The sweep of one slice.
+#[derive(Clone, Debug)]
+struct Sweep {
+    /// The time of the next page.
+    due: Time,
+    /// The place where it begins.
+    from: Vec<u8>,
+    /// Keys that expire by this time are looked at.
+    until: WallTime,
 }
 
 impl Tombstones {
@@ -93,32 +104,34 @@ impl Tombstones {
         Ok((upto, horizon))
     }
 
-    fn begin_sweep<S: Storage>(&mut self, context: &Context<S>, slice: Slice) {
-        let due = context.effects.now + PAUSE;
-        self.sweeps.insert(slice, (due, rows::deleted_bounds(slice).0));
+    /// Begins the sweep of a slice anew. A horizon that is ahead of this node's clock is swept only once a member has `told` it.
+    fn begin_sweep<S: Storage>(&mut self, context: &Context<S>, slice: Slice, told: WallTime) {
+        let running = self.sweeps.get(&slice).map(|sweep| sweep.until).unwrap_or_default();
+        let until = context.passed_horizon(slice).max(told).max(running);
+        let (due, from) = (context.effects.now + PAUSE, rows::deleted_bounds(slice).0);
+        self.sweeps.insert(slice, Sweep { due, from, until });
     }
 
     /// Removes a page of tombstones below the floor.
     fn sweep<S: Storage>(&mut self, context: &mut Context<S>, slice: Slice) {
-        let Some((_, from)) = self.sweeps.remove(&slice) else { return };
+        let Some(Sweep { from, until, .. }) = self.sweeps.remove(&slice) else { return };
         let floor = context.floor(slice);
-        let own_clock = context.has_bug(PlantedBug::SweepByOwnClock);
-        let horizon = if own_clock { context.wall_now() } else { context.horizon(slice) };
+        let until = if context.has_bug(PlantedBug::SweepByOwnClock) { context.wall_now() } else { until };
         let mut upto = floor.clone();
         let now = context.effects.now;
-        let swept = context.over_keys(slice, Some(&from), horizon, limits::STEP_WRITES_MAX).and_then(|(keys, next)| {
+        let swept = context.over_keys(slice, Some(&from), until, limits::STEP_WRITES_MAX).and_then(|(keys, next)| {
             self.page_due = now + context.waiting.rest_after(keys.len()).max(PAUSE);
-            keys.iter().try_for_each(|over| sweep_key(context, over, (&floor, horizon), &mut upto))?;
+            keys.iter().try_for_each(|over| sweep_key(context, over, &floor, &mut upto))?;
             Ok(next)
         });
         if upto != floor {
-            context.ask_for_floor(slice, upto, horizon);
+            context.ask_for_floor(slice, upto, WallTime::default());
         }
         match swept {
-            Ok(Some(next)) => _ = self.sweeps.insert(slice, (now + PAUSE, next)),
+            Ok(Some(next)) => _ = self.sweeps.insert(slice, Sweep { due: now + PAUSE, from: next, until }),
             Ok(None) => {}
             // The other owners may have forgotten what this one still shows: the page is swept again until it can be.
-            Err(_) => _ = self.sweeps.insert(slice, (now + SWEEP_RETRY, from)),
+            Err(_) => _ = self.sweeps.insert(slice, Sweep { due: now + SWEEP_RETRY, from, until }),
         }
     }
 }
@@ -131,12 +144,16 @@ impl Tombstones {
 fn sweep_key<S: Storage>(
     context: &mut Context<S>,
     Over { key, ended_at }: &Over,
-    (floor, horizon): (&Floor, WallTime),
+    floor: &Floor,
     upto: &mut Floor,
 ) -> Result<(), StorageError> {
     let set = match context.peek(key) {
         Err(StorageError::Corrupt(_)) => return Ok(()),
         read => read?,
+    };
+    let horizon = match context.has_bug(PlantedBug::SweepByOwnClock) {
+        true => context.wall_now(),
+        false => context.horizon_of(Position::of(key).slice(), [&set]),
     };
     if !set.is_over(horizon) {
         return ended_at.map_or(Ok(()), |at| context.unlist(key, &set, at));
@@ -157,7 +174,7 @@ impl Job for Tombstones {
     }
 
     fn due<S: Storage>(&self, context: &Context<S>) -> Option<Time> {
-        let sweep = self.sweeps.values().map(|(due, _)| *due).min().map(|due| due.max(self.page_due));
+        let sweep = self.sweeps.values().map(|sweep| sweep.due).min().map(|due| due.max(self.page_due));
         context.picture.as_ref().map(|_| sweep.map_or(self.turn_due, |sweep| sweep.min(self.turn_due)))
     }
 
@@ -169,8 +186,8 @@ impl Job for Tombstones {
         if self.turn_due <= now {
             self.take_turn(context);
         }
-        let first = self.sweeps.iter().min_by_key(|(_, (due, _))| *due);
-        let first = first.filter(|(_, (due, _))| (*due).max(self.page_due) <= now).map(|(slice, _)| *slice);
+        let first = self.sweeps.iter().min_by_key(|(_, sweep)| sweep.due);
+        let first = first.filter(|(_, sweep)| sweep.due.max(self.page_due) <= now).map(|(slice, _)| *slice);
         first.into_iter().for_each(|slice| self.sweep(context, slice));
     }
 
@@ -187,15 +204,15 @@ impl Job for Tombstones {
             other => return Some(other),
         };
         context.adopt_floor(slice, &floor);
-        context.adopt_horizon(slice, horizon);
+        context.adopt_horizon(slice, &floor, horizon);
         // The sender may have been shown tombstones that a crash here kept from being swept.
-        self.begin_sweep(context, slice);
+        self.begin_sweep(context, slice, horizon);
         None
     }
 
     fn on_task<S: Storage>(&mut self, context: &mut Context<S>, task: &Task) {
         match task {
-            Task::FloorRaised(slice) | Task::Sweep(slice) => self.begin_sweep(context, *slice),
+            Task::FloorRaised(slice) | Task::Sweep(slice) => self.begin_sweep(context, *slice, WallTime::default()),
             Task::Entered => *self = Self::new(context),
             _ => {}
         }
