@@ -28,7 +28,14 @@ const OF_MANY_ROWS: &str = "read_whole_slice";
 /// Bugs of the layout: they are looked for where operators change it about once a second.
 const OF_THE_LAYOUT: [&str; 4] = ["two_contents", "vote_after_loss", "fence_late", "drop_early"];
 /// Bugs that show where nodes are lost for good.
-const OF_LOST_NODES: [&str; 4] = ["wait_for_removed", "wait_for_nobody", "distrust_own_store", "answer_after_sync"];
+const OF_LOST_NODES: [&str; 6] = [
+    "wait_for_removed",
+    "wait_for_nobody",
+    "distrust_own_store",
+    "answer_after_sync",
+    "remove_without_quorum",
+    "no_fallback_while_rebalancing",
+];
 /// Bugs of the strong keys.
 const OF_STRONG_KEYS: [&str; 15] = [
     "forget_vote",

@@ -9,7 +9,9 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::action::ClientOperation;
 use super::client::Open;
+use super::deadlines::ClockHistory;
 use super::disk::StepCost;
 use super::losses::Losses;
 use super::network::HostIndex;
@@ -51,6 +53,8 @@ pub(super) struct Checker {
     layouts: BTreeSet<LayoutId>,
     /// The latest time of day that the clocks of all owners have shown.
     pub(super) passed: WallTime,
+    /// What the clocks have shown.
+    pub(super) clocks: ClockHistory,
     /// The content of each version that was decided.
     contents: BTreeMap<(u32, u64), u64>,
     /// Under which names each node has issued dots.
@@ -70,6 +74,8 @@ pub(super) struct Answer<'a> {
     pub(super) reply: &'a Reply,
     /// True if a read shows only the newest version of the key.
     pub(super) last_writer_wins: bool,
+    /// True if the key's slice may have been rebalanced meanwhile, so that a write needed quorums under several layouts.
+    pub(super) is_rebalancing: bool,
 }
 
 /// Under which an event happened.
@@ -96,6 +102,7 @@ impl Checker {
             layout: None,
             layouts: BTreeSet::new(),
             passed: WallTime::default(),
+            clocks: ClockHistory::default(),
             contents: BTreeMap::new(),
             actors: BTreeSet::new(),
             settles: false,
@@ -196,7 +203,7 @@ impl Checker {
         index: impl Fn(&NodeId) -> Option<HostIndex>,
         forgotten: impl Fn(Dot) -> bool,
     ) {
-        let Answer { token, open, reply, last_writer_wins } = answer;
+        let Answer { token, open, reply, last_writer_wins, is_rebalancing } = answer;
         let kind = open.asked.kind();
         let success = match reply {
             Ok(success) => success,
@@ -226,6 +233,7 @@ impl Checker {
             }
             return;
         }
+        self.check_removal(now, open, success, &forgotten);
         let named = open.asked.options.request_key;
         let dot = secret.and_then(|secret| dot_of(key, success, named, secret));
         let Some(dot) = dot else { return self.losses.give_up(token) };
@@ -236,7 +244,9 @@ impl Checker {
             let facts = Facts { key, oracle: &self.oracle, forgotten: &forgotten };
             sessions.wrote(now, token, open, dot, &facts);
         }
-        let strict = has_quorum(success, self.replication.w.get());
+        // The reply lists the owners of the newest layout. Under an older one a fallback may have made up the quorum.
+        let is_sloppy = is_rebalancing && !open.asked.options.strict && !success.answers.stand_ins.is_empty();
+        let strict = has_quorum(success, self.replication.w.get()) && !is_sloppy;
         let written = success.set.live().find(|(live, _)| *live == dot);
         written.into_iter().for_each(|(_, version)| self.oracle.know_version(key, dot, version));
         // What its client asked for, not what the answer shows: a retry may find the write superseded.
@@ -246,6 +256,22 @@ impl Checker {
         let stores = success.answers.successful.iter().chain(targets).filter_map(index).collect();
         let oracle = &self.oracle;
         self.losses.promise(token, dot, stores, |replaced| oracle.is_past(key, replaced, dot));
+    }
+
+    /// A delete, or a write with a TTL, that has no context must have found what a strict read finds: a value that it
+    /// missed would stay for ever.
+    fn check_removal(&mut self, now: Time, open: &Open, success: &Success, forgotten: impl Fn(Dot) -> bool) {
+        let removes = match open.asked.operation {
+            ClientOperation::Delete { informed, .. } => !informed,
+            ClientOperation::Put { informed, .. } => !informed && open.asked.options.ttl_s.is_some(),
+            ClientOperation::Get { .. } => false,
+        };
+        let (key, strict) = (open.asked.key(), removes && self.overlapping());
+        let shown = Shown { key, set: &success.set, strict, before: open.before };
+        if let Some(missed) = self.oracle.check_read(now, shown, forgotten) {
+            let detail = format!("a delete or a write with a TTL was acknowledged and left a value: {}", missed.detail);
+            self.broken(Violation { invariant: Invariant::DeletedStaysDeleted, detail, ..missed });
+        }
     }
 
     /// Whether every read quorum has a store of every write quorum.

@@ -15,7 +15,7 @@ use crate::hash::Position;
 use crate::id::Key;
 use crate::request::Success;
 use crate::shard;
-use crate::time::WallTime;
+use crate::time::{Time, WallTime};
 use crate::view::ProcessState;
 
 /// A clock counts as right within this difference from the true time.
@@ -25,7 +25,77 @@ const INTERVALS: u32 = 8;
 /// Deadlines further away than this are not waited for at the end of a run.
 const WAITED_FOR: Duration = Duration::from_secs(120);
 
+/// A clock that is this far from all others is noticed even by a node that has heard of one of them only.
+const CLEARLY_OFF: Duration = Duration::from_secs(150);
+
+/// How far each clock was ahead of the true time, in milliseconds, and from when on.
+#[derive(Clone, Debug, Default)]
+pub(super) struct ClockHistory(Vec<Vec<(Time, i64)>>);
+
+impl ClockHistory {
+    fn note(&mut self, host: HostIndex, now: Time, ahead_ms: i64) {
+        if self.0.len() <= host {
+            self.0.resize(host + 1, Vec::from([(Time::ZERO, 0)]));
+        }
+        let changes = &mut self.0[host];
+        if changes.last().is_none_or(|(_, last)| Duration::from_millis(last.abs_diff(ahead_ms)) > RIGHT_WITHIN / 4) {
+            changes.push((now, ahead_ms));
+        }
+    }
+
+    /// The offsets of a clock since a time, each with the time until which it lasted. A process learns of a change late.
+    fn since(&self, host: HostIndex, since: Time, now: Time) -> impl Iterator<Item = (i64, Time)> {
+        let changes = self.0.get(host).map_or(&[(Time::ZERO, 0)][..], Vec::as_slice);
+        let ends = changes.iter().skip(1).map(|(at, _)| *at + RIGHT_WITHIN).chain([now]);
+        changes.iter().map(|(_, ahead_ms)| *ahead_ms).zip(ends).filter(move |(_, until)| *until >= since)
+    }
+
+    /// A time that a clock has not passed since a moment.
+    fn latest(&self, host: HostIndex, since: Time, now: Time) -> WallTime {
+        let shown = |(ahead_ms, until)| WallTime(host::true_wall(until).0.saturating_add_signed(ahead_ms));
+        self.since(host, since, now).map(shown).max().unwrap_or_default().after(RIGHT_WITHIN)
+    }
+}
+
 impl World {
+    /// Notes how far the clocks are from the true time.
+    pub(super) fn note_clocks(&mut self) {
+        for (index, host) in self.hosts.iter().enumerate() {
+            let ahead_ms = host.clock_ahead_ms(self.now);
+            self.checker.clocks.note(index, self.now, ahead_ms);
+            self.checker.oracle.forgets_requests |= ahead_ms != 0 || self.setting.older > 0;
+        }
+    }
+
+    /// The latest time that a clock has shown since a write: what it showed before says nothing about that write.
+    fn latest_since(&self, host: HostIndex, written: Time) -> WallTime {
+        self.hosts[host].latest_wall(self.now).min(self.checker.clocks.latest(host, written, self.now))
+    }
+
+    /// True if a list may leave a value out: it expires soon, or more than one clock was ahead.
+    pub(super) fn may_expire_in_lists(&self, key: &Key, dot: Dot, deadline: WallTime) -> bool {
+        let has_passed = |host: HostIndex| self.hosts[host].latest_wall(self.now).after(CLEARLY_OFF) >= deadline;
+        // With a read quorum of one, a node that is cut off has no other clock to go by.
+        let is_compared = self.setting.replication.r.get() > 1 && self.owners_of(key).len() > 1;
+        (0..self.hosts.len()).filter(|host| has_passed(*host)).count() > usize::from(is_compared)
+            || self.checker.losses.is_beyond(key, dot, has_passed)
+    }
+
+    /// A write with a TTL was acknowledged by several nodes: the clock that set its expiry time was not the one wrong one.
+    pub(super) fn judge_ttl(&mut self, open: &Open, success: &Success) {
+        let offsets = |host, since| {
+            self.checker.clocks.since(host, since, self.now).map(|(ms, _)| Duration::from_millis(ms.unsigned_abs()))
+        };
+        let others = (0..self.hosts.len()).filter(|host| *host != open.host);
+        let is_alone_wrong = offsets(open.host, open.began).all(|off| off > CLEARLY_OFF)
+            && others.flat_map(|host| offsets(host, Time::ZERO)).all(|off| off < CLEARLY_OFF / 10);
+        if is_alone_wrong && success.answers.successful.len() > 1 {
+            let detail =
+                format!("{} set the expiry time of {:?} by a wrong clock", self.host_name(open.host), open.asked.key());
+            self.checker.breaks(Invariant::DeadlinesAreKept, self.now, detail);
+        }
+    }
+
     /// A time of day that the clocks of all owners have shown, as far as the same machines take part as at the beginning.
     fn passed_by_all(&self) -> Option<WallTime> {
         let rings = self.checker.rings()?;
@@ -49,7 +119,9 @@ impl World {
         let long_ago = passed.before(self.setting.repair.collect_after);
         let (slice, is_owner) = (Position::of(key).slice(), self.owners_of(key).contains(&host));
         let is_gone = |dot: Dot| is_owner && self.hosts[host].has_forgotten(slice, dot);
-        let found = self.checker.oracle.check_collected(self.now, key, long_ago, is_gone);
+        let by_any_clock = |written| (0..self.hosts.len()).map(|host| self.latest_since(host, written)).max();
+        let ended_by = |written| long_ago.min(by_any_clock(written).unwrap_or_default());
+        let found = self.checker.oracle.check_collected(self.now, key, ended_by, is_gone);
         found.into_iter().for_each(|violation| self.checker.broken(violation));
         self.checker.oracle.collect(key, long_ago);
     }
@@ -67,7 +139,8 @@ impl World {
         // that lost it.
         let owners = self.owners_of(open.asked.key());
         let is_passed = |dot: Dot, deadline: WallTime| {
-            let has_passed = |host: HostIndex| self.hosts[host].latest_wall(self.now) >= deadline;
+            let written = self.checker.oracle.minted_at(open.asked.key(), dot).unwrap_or(Time::ZERO);
+            let has_passed = |host: HostIndex| self.latest_since(host, written) >= deadline;
             deadline <= now
                 || 2 * owners.iter().filter(|owner| has_passed(**owner)).count() > owners.len()
                 || self.checker.losses.is_beyond(open.asked.key(), dot, has_passed)
@@ -93,7 +166,9 @@ impl World {
             return;
         }
         let now = self.now;
+        self.note_clocks();
         self.hosts.iter_mut().for_each(|host| host.set_clock_right(now));
+        self.note_clocks();
         let repair = self.setting.repair;
         let within = WAITED_FOR + repair.collect_after * 2 + repair.collect_interval * INTERVALS;
         let by = host::true_wall(now).after(WAITED_FOR);

@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::Invariant;
-use super::action::ClientOperation;
+use super::action::{ClientOperation, RequestOptions};
 use super::conclude::CALM_WITHIN;
 use super::network::{HostIndex, Link};
 use super::verdict::Fault;
@@ -22,6 +22,9 @@ use crate::time::Time;
 
 /// Until the nodes that were mended must answer, beyond what a request may take.
 const SETTLES_WITHIN: Duration = Duration::from_secs(60);
+/// The time for one sloppy write, and the number of attempts.
+const ATTEMPT: Duration = Duration::from_secs(2);
+const ATTEMPTS: u32 = 10;
 /// Keys that they are asked for.
 const KEYS_MAX: usize = 12;
 
@@ -120,6 +123,35 @@ impl World {
         })
     }
 
+    /// A key with an owner among these nodes can be written by a sloppy quorum, also during a rebalancing.
+    fn demand_sloppy_writes(&mut self, nodes: &[HostIndex]) {
+        let Replication { r, w, .. } = self.setting.replication;
+        let has_room = usize::try_from(self.setting.repair.hints_max).is_ok_and(|hints| hints > 10 * KEYS_MAX);
+        let Some(rings) = self.hosts[nodes[0]].control().map(|control| control.rings().clone()) else { return };
+        let has_owner = |key: &&Key| {
+            let at = Position::of(key);
+            let is_in_core = |owner: &NodeId| self.index(owner).is_some_and(|host| nodes.contains(&host));
+            rings
+                .writing(at.slice())
+                .iter()
+                .all(|active| active.ring.preference_list(at).primaries().iter().any(is_in_core))
+        };
+        let count = if has_room && nodes.len() >= usize::from(r.max(w).get()) { KEYS_MAX } else { 0 };
+        let keys: Vec<Key> = self.checker.oracle.keys().filter(has_owner).take(count).cloned().collect();
+        for key in keys {
+            let put = ClientOperation::Put { key: key.clone(), value: String::from("sloppy"), informed: false };
+            let succeeds = |_| {
+                let token = self.client_asks("checker", nodes[0], &put, &RequestOptions::default());
+                self.run_until(self.now + ATTEMPT);
+                self.clients.last_success() == Some(token)
+            };
+            if !(0..ATTEMPTS).any(succeeds) {
+                let detail = format!("{key:?} has a live owner and fallback nodes, and cannot be written");
+                return self.checker.breaks(Invariant::HealedCoreProgresses, self.now, detail);
+            }
+        }
+    }
+
     /// What was mended for good answers strict requests, whatever stays broken elsewhere.
     pub(super) fn demand_progress(&mut self) {
         let Some(HealedCore { since, nodes, slices, can_pull, was_idle, were_others_down }) = self.core.clone() else {
@@ -134,6 +166,9 @@ impl World {
             was_idle && (were_others_down && has_removed || self.tally().faults.contains_key(&Fault::Force));
         if can_settle || is_promised {
             self.wait_for(Invariant::ChangesEnd, CALM_WITHIN, |world| world.unsettled_among(&nodes));
+        }
+        if was_idle && were_others_down && !has_removed {
+            self.demand_sloppy_writes(&nodes);
         }
         let is_held = |key: &&Key| slices.contains(&Position::of(key).slice());
         let keys: Vec<Key> = self.checker.oracle.keys().filter(is_held).take(KEYS_MAX).cloned().collect();

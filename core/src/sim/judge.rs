@@ -17,7 +17,7 @@ use crate::event::{Event, EventKind, MessageKind, OperationKind};
 use crate::hash::Position;
 use crate::id::{Key, NodeId, Token};
 use crate::membership::State;
-use crate::request::Reply;
+use crate::request::{Reply, Success};
 use crate::shard::{self, Shard};
 use crate::sorted::SortedSet;
 use crate::storage::Space;
@@ -100,12 +100,17 @@ impl World {
         let hosts = &self.hosts;
         let forgotten = |dot: Dot| hosts.iter().any(|host| host.has_forgotten(slice, dot));
         let last_writer_wins = self.setting.strategies.of(open.asked.key()) == Strategy::Lww;
-        let answer = Answer { token, open, reply, last_writer_wins };
+        let is_settled = |success: &Success| {
+            let rings = hosts[index(&success.coordinator)?].control()?.rings();
+            Some(rings.id.version == success.layout_version && rings.is_settled(slice))
+        };
+        let is_rebalancing = reply.as_ref().ok().and_then(is_settled) != Some(true);
+        let answer = Answer { token, open, reply, last_writer_wins, is_rebalancing };
         self.checker.answered(self.now, answer, secret.as_ref(), index, forgotten);
-        if let Ok(success) = reply
-            && open.asked.kind() == OperationKind::Get
-        {
-            self.judge_deadlines(open, success);
+        match (reply, open.asked.kind()) {
+            (Ok(success), OperationKind::Get) => self.judge_deadlines(open, success),
+            (Ok(success), OperationKind::Put) if open.asked.options.ttl_s.is_some() => self.judge_ttl(open, success),
+            _ => {}
         }
     }
 
@@ -131,6 +136,7 @@ impl World {
             self.checker.step(self.now, &host.node, cost);
         }
         self.look_for_the_dead();
+        self.note_clocks();
         if self.checker.settles {
             self.checker.oracle.settle(self.now);
         }

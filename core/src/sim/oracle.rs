@@ -30,6 +30,9 @@ const SETTLED_AFTER: Duration = Duration::from_secs(10);
 /// Acknowledged writes of a key that are tried as those that replaced others.
 const SETTLED_BY: usize = 32;
 
+/// A duplicate is judged if it gets its dot within this time: no swarm forgets tombstones or idempotency keys sooner.
+const DUPLICATE_WITHIN: Duration = Duration::from_secs(15);
+
 /// A write that got its dot.
 #[derive(Clone, Debug)]
 struct Minted {
@@ -98,6 +101,8 @@ pub(super) struct Oracle {
     /// Writes that are remembered one by one.
     remembered: usize,
     acknowledgements: u64,
+    /// True if stores may forget idempotency keys early: a clock was wrong, or contexts did not carry them yet.
+    pub(super) forgets_requests: bool,
 }
 
 /// What a read showed.
@@ -169,13 +174,46 @@ impl History {
         reached
     }
 
+    /// The other dots that have the idempotency key of a write, whatever they replaced.
+    fn duplicates_of(&self, dot: Dot) -> impl Iterator<Item = Dot> {
+        let request = self.minted.get(&dot).and_then(|minted| minted.request);
+        let same = self
+            .minted
+            .iter()
+            .filter(move |(other, minted)| request.is_some() && minted.request == request && **other != dot);
+        same.map(|(other, _)| *other)
+    }
+
+    /// True if another write has replaced this one under another dot, and the key was deleted: it is one write, so it may go.
+    fn is_deleted_duplicate(&self, dot: Dot) -> bool {
+        let others =
+            || self.minted.keys().filter(|other| **other != dot && self.duplicates_of(dot).all(|same| same != **other));
+        self.duplicates_of(dot).any(|first| others().any(|newer| self.is_past(first, *newer)))
+            && others().any(|other| self.minted[other].deletes == Some(true) || self.is_deletion(*other))
+    }
+
+    /// The acknowledged deletion that a live duplicate has undone, in a key to which only that one value was written.
+    fn undone_by(&self, dot: Dot) -> Option<Dot> {
+        let late = self.minted.get(&dot).filter(|late| late.deletes != Some(true))?;
+        let is_alone =
+            self.minted.values().all(|minted| minted.request == late.request || minted.deletes == Some(true));
+        let is_soon = |first: &Dot| self.minted[first].at + DUPLICATE_WITHIN >= late.at;
+        let deletes = |write: &&Acknowledged| {
+            write.value.is_none() && self.duplicates_of(dot).filter(is_soon).any(|first| self.is_past(first, write.dot))
+        };
+        self.acknowledged.iter().find(deletes).filter(|_| is_alone).map(|write| write.dot)
+    }
+
     /// What is deleted or was replaced, under any of its dots, may be forgotten once every owner has known it.
     fn may_be_forgotten(&self, dot: Dot) -> bool {
         if self.is_settled(dot) {
             return true;
         }
         let was_replaced = |dot: Dot| self.minted.keys().any(|newer| self.is_past(dot, *newer));
-        self.is_deletion(dot) || self.has_ended(dot) || self.names_of(dot).any(was_replaced)
+        self.is_deletion(dot)
+            || self.has_ended(dot)
+            || self.names_of(dot).any(was_replaced)
+            || self.is_deleted_duplicate(dot)
     }
 
     /// True if the value may have been forgotten because it had ended.
@@ -195,7 +233,7 @@ impl History {
     /// True if nothing has replaced a write, and it has no other dot.
     fn stands_alone(&self, dot: Dot) -> bool {
         let is_replaced = self.minted.keys().any(|newer| self.is_past(dot, *newer));
-        !is_replaced && self.names_of(dot).all(|name| name == dot)
+        !is_replaced && self.names_of(dot).all(|name| name == dot) && !self.is_deleted_duplicate(dot)
     }
 
     /// Whether a write may have been a delete: of one that nobody was told is safe it may not be known.
@@ -345,6 +383,7 @@ impl Oracle {
         if let Some(minted) = self.keys.get_mut(key).and_then(|history| history.minted.get_mut(&dot)) {
             let minted = Arc::make_mut(minted);
             (minted.stamp, minted.deadline) = (Some(version.stamp), version.value.deadline());
+            minted.deletes = minted.deletes.or((version.value == Content::Deleted).then_some(true));
         }
     }
 
@@ -366,18 +405,19 @@ impl Oracle {
         }
     }
 
-    /// A node that has forgotten a key takes no value for gone that has not ended for everybody.
+    /// A node that has forgotten a key takes no value for gone that has not ended for everybody. `ended_by` gives the time by
+    /// which a value must have expired, from the time at which it was written.
     pub(super) fn check_collected(
         &self,
         now: Time,
         key: &Key,
-        ended_by: WallTime,
+        ended_by: impl Fn(Time) -> WallTime,
         is_gone: impl Fn(Dot) -> bool,
     ) -> Option<Violation> {
         let history = self.history(key)?;
-        let (write, ..) = history
-            .mortal()
-            .find(|(write, _, at)| *at > ended_by && is_gone(write.dot) && history.stands_alone(write.dot))?;
+        let (write, ..) = history.mortal().find(|(write, minted, at)| {
+            *at > ended_by(minted.at) && is_gone(write.dot) && history.stands_alone(write.dot)
+        })?;
         let detail = "it was collected before it had ended by the clocks of all";
         Some(violation(Invariant::DeadlinesAreKept, now, key, write.dot, detail))
     }
@@ -450,7 +490,8 @@ impl Oracle {
         let mut found = self.check_set(now, key, set);
         let live: Vec<Dot> = set.live().map(|(dot, _)| dot).collect();
         let minted = history.minted.keys().copied();
-        let forgotten = minted.filter(|dot| history.collected && history.may_be_deletion(*dot));
+        let forgotten = minted
+            .filter(|dot| history.collected && history.may_be_deletion(*dot) || history.is_deleted_duplicate(*dot));
         let reached = history.reaches(live.iter().copied().chain(forgotten));
         let is_kept = |write: &&Acknowledged| history.names_of(write.dot).any(|dot| reached.contains(&dot));
         for write in history.acknowledged.iter().filter(|write| !is_kept(write)) {
@@ -458,6 +499,10 @@ impl Oracle {
             found.push(violation(Invariant::AcknowledgedIsKept, now, key, write.dot, &detail));
         }
         for dot in live {
+            if let Some(deletion) = history.undone_by(dot).filter(|_| !self.forgets_requests) {
+                let detail = format!("it is a late duplicate of the write that {deletion} deleted");
+                found.push(violation(Invariant::DeletedStaysDeleted, now, key, dot, &detail));
+            }
             let newer = history.acknowledged.iter().find(|write| history.is_past(dot, write.dot));
             if let Some(newer) = newer {
                 let deleted = history.is_deletion(newer.dot);
@@ -470,15 +515,24 @@ impl Oracle {
     }
 
     /// True if the key has a value as long as a list that began after so many acknowledgements: a strict write of one was
-    /// acknowledged before, and neither a deletion nor a value with a deadline has come since that write. Where the last
+    /// acknowledged before, and neither a deletion nor a value that `may_expire` has come since that write. Where the last
     /// writer wins, one that came at the same time hides the write if its stamp is newer.
-    pub(super) fn stands(&self, key: &Key, before: u64, last_writer_wins: bool) -> bool {
+    pub(super) fn stands(
+        &self,
+        key: &Key,
+        before: u64,
+        last_writer_wins: bool,
+        may_expire: impl Fn(Dot, WallTime) -> bool,
+    ) -> bool {
         let Some(history) = self.history(key) else { return false };
         let has_deadlines = self.has_deadlines();
         // A write that nobody has shown may have a deadline.
         let may_end = |dot: Dot| {
             let minted = history.minted.get(&dot);
-            has_deadlines && minted.is_none_or(|minted| minted.deadline.is_some() || minted.stamp.is_none())
+            has_deadlines
+                && minted.is_none_or(|minted| {
+                    minted.deadline.is_some_and(|at| may_expire(dot, at)) || minted.stamp.is_none()
+                })
         };
         let is_kept = |write: &Acknowledged| {
             let first = history
@@ -493,7 +547,7 @@ impl Oracle {
             let takes_away = |dot| history.may_be_deletion(dot) || may_end(dot);
             let mut others = history.minted.iter().filter(|(dot, _)| **dot != write.dot);
             let is_taken = others.any(|(dot, minted)| (is_later(minted) || hides(*dot, minted)) && takes_away(*dot));
-            !may_end(write.dot) && !is_taken
+            !may_end(write.dot) && !is_taken && !history.is_deleted_duplicate(write.dot)
         };
         let mut values = history.acknowledged.iter().take_while(|write| write.order <= before);
         values.any(|write| write.strict && write.value.is_some() && is_kept(write))

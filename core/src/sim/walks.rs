@@ -188,8 +188,9 @@ impl World {
                 |key: &Key| walking.found.binary_search_by_key(&(Position::of(key), key.clone()), place).is_ok();
             for key in oracle.keys().filter(|key| Position::of(key) >= walking.manner.from.first()) {
                 let last_writer_wins = self.setting.strategies.of(key) == Strategy::Lww;
+                let may_expire = |dot, deadline| self.may_expire_in_lists(key, dot, deadline);
                 match shown(key) {
-                    false if oracle.stands(key, walking.before, last_writer_wins) => {
+                    false if oracle.stands(key, walking.before, last_writer_wins, may_expire) => {
                         broken.push(format!("{key:?} is missing"));
                     }
                     true if oracle.is_gone(key, walking.before) => broken.push(format!("{key:?} had been deleted")),

@@ -576,6 +576,9 @@ impl World {
     }
 
     pub(super) fn own_event(&mut self, host: HostIndex, cause: Option<EventId>, kind: EventKind) -> Option<EventId> {
+        if matches!(kind, EventKind::ClockSet { .. }) {
+            self.note_clocks();
+        }
         if !self.recording {
             return None;
         }

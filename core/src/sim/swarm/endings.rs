@@ -135,6 +135,9 @@ impl Draw {
         let mut nodes = self.nodes.clone();
         rng.shuffle(&mut nodes);
         let (lost, core) = nodes.split_at(self.setting.replication.w.get().into());
+        if Rng::labelled(self.setting.seed, "newcomer").chance(400_000) {
+            return self.add_beside_the_dead(lost, core);
+        }
         let (forces, mut at) = (rng.chance(500_000), self.healed_at() + REST);
         let (early, late) = lost.split_at(if forces && rng.chance(500_000) { 1 } else { lost.len() });
         early.iter().for_each(|node| self.crash(at, node));
@@ -152,6 +155,14 @@ impl Draw {
             let change = LayoutChange::Force { lost: lost.to_vec() };
             self.at(at + Duration::from_secs(15), Action::Layout { node: core[0].clone(), change });
         }
+    }
+
+    /// A node joins while too many are down for the rebalancing to complete. Writes must go on.
+    fn add_beside_the_dead(&mut self, lost: &[NodeId], core: &[NodeId]) {
+        let at = self.healed_at() + REST;
+        lost.iter().for_each(|node| self.crash(at, node));
+        self.at(at, Action::HealCore { core: core.to_vec() });
+        self.at(at + Duration::from_secs(15), Action::Add);
     }
 
     /// So many nodes crash for good shortly before the others are healed. Gives the others.

@@ -5,7 +5,7 @@ use alloc::string::String;
 use core::time::Duration;
 
 use super::{CLIENTS, Draw, SETTLING, ns};
-use crate::id::{Key, NodeId};
+use crate::id::{Key, NodeId, RequestKey};
 use crate::rng::Rng;
 use crate::sim::action::{Action, ClientOperation, DiskFate, DiskFault, RequestOptions};
 use crate::time::Time;
@@ -18,6 +18,8 @@ const QUEUES_MAX: u64 = 4;
 const REFUSALS_MAX: u64 = 16;
 /// Writes that wait in one of them.
 const QUEUE: (u64, u64) = (60, 120);
+/// Most partitions of a run across which a write is deleted and retried.
+const DUPLICATES_MAX: u64 = 4;
 
 impl Draw {
     /// Draws the meetings of a run, if it has any.
@@ -38,6 +40,10 @@ impl Draw {
             for _ in 0..rng.between(1, REFUSALS_MAX) {
                 let at = Time(rng.between(begin.0, end.0));
                 self.refuse_between_two_writes(at, &mut rng);
+            }
+            for number in 0..rng.between(1, DUPLICATES_MAX) {
+                let at = Time(rng.between(begin.0, end.0));
+                self.duplicate_across_a_partition(at, number, &mut rng);
             }
         }
     }
@@ -81,6 +87,31 @@ impl Draw {
         let (client, options) = (String::from(CLIENTS[1]), RequestOptions::default());
         self.at(at + Duration::from_millis(300), Action::Client { client, node: node.clone(), operation, options });
         self.at(at + Duration::from_millis(800), Action::Disk { node, fault: DiskFault::Healthy });
+    }
+
+    /// One side of a partition acknowledges a write with an idempotency key. The write is deleted with its context, and a
+    /// duplicate of it reaches the other side.
+    fn duplicate_across_a_partition(&mut self, at: Time, number: u64, rng: &mut Rng) {
+        let mut nodes = self.nodes.clone();
+        rng.shuffle(&mut nodes);
+        let (near, far) = nodes.split_at(nodes.len() / 2);
+        self.at(at, Action::Partition { groups: [near.to_vec()].into() });
+        let after = |seconds| at + Duration::from_secs(seconds);
+        let key = Key::new(&format!("duplicate-{number}")).expect("a good key");
+        let put = ClientOperation::Put { key: key.clone(), value: format!("once {number}"), informed: false };
+        let delete = ClientOperation::Delete { key, informed: true };
+        let named = RequestOptions { request_key: Some(RequestKey(rng.u128())), ..RequestOptions::default() };
+        let deleter = if rng.chance(500_000) { &far[0] } else { &near[0] };
+        for (seconds, client, node, operation, options) in [
+            // The duplicate may replace this tombstone, which the write itself has not seen.
+            (9, CLIENTS[1], &far[0], delete.clone(), RequestOptions::default()),
+            (10, CLIENTS[0], &near[0], put.clone(), named.clone()),
+            (12, CLIENTS[0], deleter, delete, RequestOptions::default()),
+            (14, CLIENTS[2], &far[0], put, named),
+        ] {
+            self.at(after(seconds), Action::Client { client: client.into(), node: node.clone(), operation, options });
+        }
+        self.at(after(16), Action::Heal);
     }
 
     /// Many writes wait for one that waits for a slow disk, which then has no room for any of them.
