@@ -25,7 +25,8 @@ use super::{App, UnderWay, names, request_id};
 use crate::tokens::{Grant, Prefixes, Role, Tokens};
 
 /// Headers of answers that pages may see.
-const EXPOSED: &str = "etag, traceresponse, x-quorate-context, x-quorate-ignored, x-quorate-layout, x-request-id";
+const EXPOSED: &str =
+    "etag, traceresponse, x-quorate-context, x-quorate-fallback, x-quorate-ignored, x-quorate-layout, x-request-id";
 
 /// A gate in front of one operation.
 #[derive(Clone)]

@@ -17,7 +17,7 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 
 use super::context;
-use super::error::ReplicationResult;
+use super::error::{ReplicationResult, ShownStandIn};
 use crate::clocks::Clocks;
 use crate::epoch;
 
@@ -93,6 +93,8 @@ struct ReadAnswer<'a> {
     timestamp: u64,
     version: u64,
     replicas: &'a [NodeId],
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    stand_ins: Vec<ShownStandIn<'a>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     siblings: Vec<Sibling<'a>>,
 }
@@ -177,6 +179,7 @@ pub(crate) fn found<'a>(key: &Key, success: &'a Success, vector_clock: &Clocks, 
         version: vector_clock.total(),
         vector_clock,
         replicas: &success.replicas,
+        stand_ins: ShownStandIn::all(&success.answers),
         siblings: if success.set.value_count() > 1 { siblings(success) } else { Vec::new() },
     };
     Document::new(&answer, &success.context, newest.value.value().map_or(0, |value| value.bytes.len()))

@@ -40,6 +40,9 @@ pub(super) const UNNAMED_CONTENT_TYPE: &str = "application/octet-stream";
 /// What `curl -d` calls every body of which nothing was said. No form looks like `{"value": ..}`, which is taken for what it is.
 const UNSAID_CONTENT_TYPE: &str = "application/x-www-form-urlencoded";
 
+/// The header that names the fallback nodes whose answers counted.
+const FALLBACK: HeaderName = HeaderName::from_static("x-quorate-fallback");
+
 /// The header with the client's name for a write.
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
@@ -159,7 +162,8 @@ pub(super) struct Terms {
 impl Terms {
     pub(super) fn of_read(query: &Query, copies: u8) -> Result<Self, ApiError> {
         let (quorum, primaries) = (query.quorum("r", copies)?, query.primaries("pr", copies)?);
-        Ok(Self { quorum, primaries, timeout: query.timeout()?, sloppy: true, ttl_s: None })
+        let (timeout, sloppy) = (query.timeout()?, query.flag("sloppy")?.unwrap_or(true));
+        Ok(Self { quorum, primaries, timeout, sloppy, ttl_s: None })
     }
 
     pub(super) fn of_write(query: &Query, copies: u8) -> Result<Self, ApiError> {
@@ -222,7 +226,7 @@ impl App {
         let request = write_request(key.clone(), value, context, idempotency_key(&head.headers)?);
         let success = self.carry_out(terms.apply(request, name_of(head)), head).await?;
         let mut response = self.written(&key, given.as_ref(), &success).into_response();
-        layout_version::tell(&head.headers, response.headers_mut(), success.layout_version);
+        describe(&success, head, response.headers_mut());
         Ok(response)
     }
 
@@ -256,7 +260,7 @@ impl App {
             self.found(&key, &success).map(Document::into_response)
         };
         let mut response = found.unwrap_or_else(IntoResponse::into_response);
-        layout_version::tell(&head.headers, response.headers_mut(), success.layout_version);
+        describe(&success, head, response.headers_mut());
         Ok(response)
     }
 
@@ -298,6 +302,15 @@ impl App {
         let siblings = success.set.value_count();
         let logged = operations::LoggedOperation { kind, key, value, clocks: clocks.clone(), siblings };
         (self.operations.add(logged), clocks)
+    }
+}
+
+/// Adds the headers that say how a request was served: under which layout, and with which fallback nodes.
+fn describe(success: &Success, head: &Parts, headers: &mut HeaderMap) {
+    layout_version::tell(&head.headers, headers, success.layout_version);
+    let fallbacks: Vec<&str> = success.answers.stand_ins.iter().map(|pair| pair.fallback.as_str()).collect();
+    if !fallbacks.is_empty() {
+        headers.insert(FALLBACK, fallbacks.join(", ").parse().expect("node names are printable ASCII"));
     }
 }
 

@@ -215,19 +215,28 @@ pub(crate) struct ReplicationResult<'a> {
 
 /// A fallback, and the owner that it stood in for.
 #[derive(Debug, Serialize)]
-struct ShownStandIn<'a> {
+pub(crate) struct ShownStandIn<'a> {
     #[serde(rename = "for")]
     target: &'a NodeId,
     node_id: &'a NodeId,
 }
 
+impl<'a> ShownStandIn<'a> {
+    pub(crate) fn all(answers: &'a Answers) -> Vec<Self> {
+        answers
+            .stand_ins
+            .iter()
+            .map(|pair: &'a StandIn| Self { target: &pair.target, node_id: &pair.fallback })
+            .collect()
+    }
+}
+
 impl<'a> ReplicationResult<'a> {
     pub(crate) fn of(answers: &'a Answers, quorum_achieved: bool) -> Self {
-        let shown = |pair: &'a StandIn| ShownStandIn { target: &pair.target, node_id: &pair.fallback };
         Self {
             failed_nodes: &answers.failed,
             quorum_achieved,
-            stand_ins: answers.stand_ins.iter().map(shown).collect(),
+            stand_ins: ShownStandIn::all(answers),
             successful_nodes: &answers.successful,
         }
     }

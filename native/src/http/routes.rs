@@ -28,7 +28,7 @@ const PR: Parameter = Parameter("pr", Kind::Quorum, "answers of owners to wait f
 const W: Parameter =
     Parameter("w", Kind::Quorum, "durable copies to wait for; the cluster's default if it is left out");
 const PW: Parameter = Parameter("pw", Kind::Quorum, "durable copies at owners to wait for");
-const SLOPPY: Parameter = Parameter("sloppy", Kind::Flag, "false: no other node stands in for an owner that is away");
+const SLOPPY: Parameter = Parameter("sloppy", Kind::Flag, "false: only owners count for the quorum, no fallback nodes");
 const TIMEOUT: Parameter = Parameter("timeout_ms", Kind::Whole, "how long to wait at most");
 const CONTEXT: Parameter = Parameter("X-Quorate-Context", Kind::Text, "context of a read: what the write replaces");
 const IDEMPOTENCY: Parameter = Parameter("Idempotency-Key", Kind::Text, "the same name is the same write, sent again");
@@ -36,7 +36,7 @@ const IDEMPOTENCY: Parameter = Parameter("Idempotency-Key", Kind::Text, "the sam
 const TTL: Parameter =
     Parameter("ttl_s", Kind::Whole, "seconds after which the value ends; it stays if this is left out");
 
-const READ: &[Parameter] = &[R, PR, TIMEOUT];
+const READ: &[Parameter] = &[R, PR, SLOPPY, TIMEOUT];
 const PUT: &[Parameter] = &[W, PW, SLOPPY, TIMEOUT, TTL, CONTEXT, IDEMPOTENCY];
 const WRITE: &[Parameter] = &[W, PW, SLOPPY, TIMEOUT, CONTEXT, IDEMPOTENCY];
 const DELETE_BY_KEY: &[Parameter] = &[
@@ -136,7 +136,7 @@ pub(crate) const ROUTES: &[Route] = &[
         .body(&[Field("key", Kind::Needed, "the key"), VALUE_FIELD, CONTEXT_FIELD, TTL_FIELD])
         .gives(shapes::WRITTEN),
     reads("/kv/get", Access::Read, || get(kv::get), "Read a key.")
-        .with(&[KEY, R, PR, TIMEOUT])
+        .with(&[KEY, R, PR, SLOPPY, TIMEOUT])
         .limited(OWN_KEYS)
         .gives(shapes::READ),
     posts("/kv/delete", Access::Write, || post(kv::delete), "Delete a key.")

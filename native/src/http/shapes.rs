@@ -67,6 +67,7 @@ pub(crate) const READ: Shape = Fields(&[
     ("timestamp", Number),
     ("version", Number),
     ("replicas", TEXTS),
+    ("stand_ins?", List(&STAND_IN)),
     ("siblings?", List(&SIBLING)),
 ]);
 

@@ -163,3 +163,37 @@ fn f3_a_crash_at_any_fsync_loses_nothing_that_was_acknowledged() {
         }
     }
 }
+
+#[test]
+fn responses_name_fallback_nodes_and_strict_requests_do_without_them() {
+    let mut cluster = Cluster::start(4, &[]);
+    let owners = cluster.nodes[0].request("PUT", "/api/v1/data/k?w=3", &[], b"old").json()["replication_nodes"].clone();
+    let is_owner = |node: &Node| owners.as_array().expect("a list").contains(&json!(node.id));
+    cluster.nodes.sort_by_key(is_owner);
+    let [fallback, owner, dead @ ..] = &mut cluster.nodes[..] else { unreachable!("four nodes") };
+    dead.iter_mut().for_each(Node::kill);
+    dead.iter().for_each(|node| owner.wait_belief(&node.id, "dead", PATIENCE));
+    let written = owner.write("k", &json!("new"));
+    let read = owner.read("k");
+    let raw = owner.request("GET", "/api/v1/data/k", &[("Accept", "application/octet-stream")], b"");
+    for response in [&written, &read, &raw] {
+        assert_eq!(
+            (response.status, response.header("x-quorate-fallback")),
+            (200, Some(&*fallback.id)),
+            "{response:?}"
+        );
+    }
+    assert_eq!(read.json()["stand_ins"][0]["node_id"], json!(fallback.id));
+    for (method, path) in [
+        ("GET", "/api/v1/data/k?sloppy=false"),
+        ("GET", "/kv/get?key=k&sloppy=false"),
+        ("PUT", "/api/v1/data/k?sloppy=false"),
+        ("PUT", "/api/v1/data/k?ttl_s=60"),
+        ("DELETE", "/api/v1/data/k"),
+    ] {
+        assert_eq!(owner.request(method, path, &[], b"").code(), "quorum_not_met", "{method} {path}");
+    }
+    let batch = owner.post("/api/v1/batch?sloppy=false", &json!({ "operations": [{ "get": "k" }] }));
+    assert_eq!(batch.json()["results"][0]["status"], 503);
+    assert_eq!(owner.request("DELETE", "/api/v1/data/k", &[("X-Quorate-Context", &read.context())], b"").status, 200);
+}

@@ -31,10 +31,8 @@ pub(super) const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_
 pub struct ReadOptions {
     /// Answers to wait for.
     pub r: Option<Quorum>,
-    /// Answers of owners to wait for, 1 to the number of copies.
+    /// Responses of owners to wait for, 1 to the number of replicas. With as many as `r`, no fallback node counts.
     pub pr: Option<u8>,
-    /// Whether the read is to fail rather than count the response of a fallback node.
-    pub strict: bool,
     /// How long it may take in all, tries included. Defaults to the client's.
     pub timeout: Option<Duration>,
 }
@@ -93,7 +91,6 @@ impl Ask {
         let mut ask = Self::new(Method::GET, key)?;
         ask.set("r", options.r.map(quorum_text));
         ask.set("pr", options.pr);
-        ask.set("sloppy", options.strict.then_some(false));
         Ok(ask)
     }
 
@@ -240,6 +237,12 @@ impl Ask {
             is_strong,
             batched,
         }
+    }
+
+    /// The same with a quorum of owners alone.
+    pub(super) fn strictly(mut self) -> Self {
+        self.set("sloppy", Some(false));
+        self
     }
 
     fn set(&mut self, name: &str, value: Option<impl ToString>) {

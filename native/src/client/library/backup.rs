@@ -84,7 +84,8 @@ impl Client {
 
     /// Reads a key from its owners, as JSON: the response of an empty fallback node does not prove that it is absent.
     pub(in crate::client) async fn get_strictly(&self, key: &Key) -> Result<(Answer, Context), Error> {
-        let answer = self.get_in_full(key.as_str(), ReadOptions { strict: true, ..ReadOptions::default() }).await?;
+        let answer =
+            self.carry_out(Ask::read(key.as_str(), &ReadOptions::default())?.in_full().strictly(), None).await?;
         let context = context_of(&answer)?;
         Ok((answer, context))
     }
