@@ -8,6 +8,8 @@ use crate::storage::{Batch, Space, Storage};
 pub const NODE_ROWS: &[u8] = b"node/";
 /// The prefix of the Raft rows in [`Space::Meta`].
 pub const STRONG_ROWS: &[u8] = b"strong/";
+/// The prefix of the Raft log in [`Space::Meta`].
+pub const LOG_ROWS: &[u8] = b"strong/log/";
 /// The prefixes of the indexes over the objects in [`Space::Meta`].
 const INDEX_ROWS: [&[u8]; 2] = [b"shard/deleted/", b"shard/ending/"];
 /// The prefix of the dot leases in [`Space::Meta`].
@@ -23,7 +25,7 @@ pub enum Recovery {
     },
     /// It is the only owner, and goes on with the rows that are left.
     Alone,
-    /// It has lost its identity, or the only copy of the strong keys is incomplete. It starts as a new node that
+    /// It has lost its identity, or the Raft state of the only copy of the strong keys. It starts as a new node that
     /// already has objects.
     AsNewNode,
 }

@@ -1,14 +1,35 @@
 //! Single-bit error correction with a checksum. It is only used with checksums that are wide enough to rule out a false
 //! correction.
 
+use std::ops::Range;
+
 /// The most bytes that are searched. The cost is quadratic: this many take a few seconds.
 const BYTES_MAX: usize = 68 * 1_024;
+/// The bytes at the start and at the end of a larger block or page that hold everything but its one large value.
+const AROUND_BYTES: [usize; 2] = [6 * 1_024, 256];
 
 /// Flips each bit in turn until `is_intact` accepts the bytes. Returns the offset of the corrected byte; `None` if no
 /// single bit helps, and then the bytes are unchanged.
 pub(super) fn correct_one(bytes: &mut [u8], is_intact: impl Fn(&[u8]) -> bool) -> Option<usize> {
     let searched = if bytes.len() <= BYTES_MAX { 0..bytes.len() } else { 0..0 };
     correct_one_of(bytes, searched, is_intact)
+}
+
+/// True if a block or page is too large for [`correct_one`]. It holds one large value then.
+pub(super) const fn is_large(bytes: &[u8]) -> bool {
+    bytes.len() > BYTES_MAX
+}
+
+/// As [`correct_one`] for large bytes, without the value in them. If its place is unknown, the first and last bytes are
+/// searched.
+pub(super) fn correct_one_around(
+    bytes: &mut [u8],
+    value: Option<Range<usize>>,
+    is_intact: impl Fn(&[u8]) -> bool,
+) -> Option<usize> {
+    let (head, tail) = (AROUND_BYTES[0], bytes.len() - AROUND_BYTES[1]);
+    let value = value.map_or(head..tail, |value| value.start.min(head)..value.end.max(tail));
+    correct_one_of(bytes, (0..value.start).chain(value.end..bytes.len()), is_intact)
 }
 
 /// As [`correct_one`], but only tries the bytes at these offsets.

@@ -29,6 +29,8 @@ pub(super) enum Caller {
 #[derive(Debug)]
 pub struct Salvaged {
     gaps: Vec<Gap>,
+    /// The number of keys that are known to be corrupt.
+    emptied: usize,
     has_lost_journal_records: bool,
     /// `None` if nothing is lost that the node needs.
     recovery: Option<Recovery>,
@@ -57,8 +59,12 @@ impl Salvaged {
 impl fmt::Display for Salvaged {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.losses().as_str() {
-            "" => write!(f, "rebuilt the store; nothing was lost.")?,
+            "" if self.emptied == 0 => write!(f, "rebuilt the store; nothing was lost.")?,
+            "" => write!(f, "rebuilt the store.")?,
             losses => write!(f, "rebuilt the store from its readable rows. Unreadable: {losses}.")?,
+        }
+        if self.emptied > 0 {
+            write!(f, " Rows that are corrupt until a replica or a write replaces them: {}.", self.emptied)?;
         }
         let restore = "Keys may be missing or have older values: use `quorate restore` if you have a backup.";
         match self.recovery {
@@ -123,7 +129,7 @@ fn copy(directory: &DataDirectory, mut target: Target<'_>) -> Result<Salvaged, S
         retain(&mut target, Space::Tree, |_| false)?;
     }
     target.flush()?;
-    Ok(Salvaged { gaps: target.gaps, has_lost_journal_records, recovery, set_aside: None })
+    Ok(Salvaged { gaps: target.gaps, emptied: target.emptied, has_lost_journal_records, recovery, set_aside: None })
 }
 
 /// Copies the rows of the journal. True if records are lost.
@@ -153,7 +159,11 @@ fn recover(target: &mut Target<'_>) -> Result<Recovery, StorageError> {
         Ok(key.starts_with(NODE_ROWS))
     })?;
     node_rows.apply(batch)?;
-    let is_strong = |gap: &Gap| gap.table == Table::Strong || gap.table == Table::Meta && gap.touches(STRONG_ROWS);
+    // The Raft state is in the last row of the strong keys' table, and in the metadata.
+    let is_strong = |gap: &Gap| match gap.table {
+        Table::Strong => gap.to.is_none(),
+        table => table == Table::Meta && gap.touches(STRONG_ROWS),
+    };
     let (recovery, batch) = Recovery::plan(&node_rows, target.gaps.iter().any(is_strong));
     for space in [Space::Meta, Space::Strong] {
         retain(target, space, |key| recovery.keeps(space, key))?;

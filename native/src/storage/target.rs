@@ -1,6 +1,7 @@
 //! The new store of a salvage. It takes the readable rows, oldest first, and notes the key ranges that are lost.
 
 use bytes::Bytes;
+use quorate_core::salvage::LOG_ROWS;
 use quorate_core::storage::StorageError;
 
 use super::bits::wide;
@@ -41,11 +42,13 @@ pub(super) struct Target<'a> {
     rows: Rows,
     bytes: usize,
     pub(super) gaps: Vec<Gap>,
+    /// The number of corrupt values that were stored as empty rows.
+    pub(super) emptied: usize,
 }
 
 impl<'a> Target<'a> {
     pub(super) fn new(engine: &'a dyn Engine, volume: &'a Volume) -> Self {
-        Self { engine, volume, rows: Rows::default(), bytes: 0, gaps: Vec::new() }
+        Self { engine, volume, rows: Rows::default(), bytes: 0, gaps: Vec::new(), emptied: 0 }
     }
 
     /// Sets or removes a row.
@@ -54,6 +57,18 @@ impl<'a> Target<'a> {
         self.bytes += change.bytes();
         self.rows.set(table, change);
         if self.bytes < MERGE_BYTES { Ok(()) } else { self.flush() }
+    }
+
+    /// Sets a row whose value is corrupt. It is stored empty where the core treats that as corruption, and else is lost.
+    pub(super) fn set_corrupt(&mut self, table: Table, key: &[u8]) -> Result<(), StorageError> {
+        if matches!(table, Table::Objects | Table::Hints | Table::Strong)
+            || table == Table::Meta && key.starts_with(LOG_ROWS)
+        {
+            self.emptied += 1;
+            return self.set(table, key, Some(&[]));
+        }
+        self.gaps.push(Gap { table, from: key.into(), to: Some(key.into()) });
+        self.set(table, key, None)
     }
 
     /// Returns once the disk has all rows.

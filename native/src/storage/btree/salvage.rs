@@ -39,6 +39,7 @@ pub(in crate::storage) fn salvage(store: &Path, target: &mut Target<'_>) -> Resu
             match found {
                 Found::Page { .. } => {}
                 Found::Row(key, row) => target.set(table, key, Some(row)).map_err(Failed)?,
+                Found::CorruptRow(key) => target.set_corrupt(table, key).map_err(Failed)?,
                 Found::Gap(from, to) => target.gaps.push(Gap { table, from: from.into(), to: to.map(Into::into) }),
             }
             Ok(())
@@ -58,7 +59,7 @@ fn tables(file: &impl StorageBackend) -> io::Result<Vec<Listed>> {
             match found {
                 Found::Page { .. } => {}
                 Found::Row(name, definition) => tables.push((name.into(), page::table(definition))),
-                Found::Gap(..) => is_complete = false,
+                Found::CorruptRow(_) | Found::Gap(..) => is_complete = false,
             }
             io::Result::Ok(())
         })?;

@@ -91,7 +91,7 @@ impl<B: StorageBackend> Verified<B> {
                     self.remember(offset, content);
                 }
                 Found::Row(_, value) => values.push(value.into()),
-                Found::Gap(..) => return Err(self.corrupt(tree.0.map_or(0, |root| root.offset))),
+                Found::CorruptRow(_) | Found::Gap(..) => return Err(self.corrupt(tree.0.map_or(0, |root| root.offset))),
             }
             Ok(())
         })?;

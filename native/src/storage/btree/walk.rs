@@ -1,10 +1,11 @@
 //! Walks the trees of a database file without redb, and compares the checksum of every page.
 
 use std::io;
+use std::ops::Range;
 
 use redb::StorageBackend;
 
-use super::super::bits::correct_one;
+use super::super::bits::{correct_one, correct_one_around, is_large};
 use super::super::engine::is_damage;
 use super::page::{self, Page, Pointer, Widths};
 
@@ -14,6 +15,8 @@ pub(super) enum Found<'a> {
     Page { offset: u64, content: &'a [u8], is_corrected: bool },
     /// A key and its value.
     Row(&'a [u8], &'a [u8]),
+    /// A key whose large value is corrupt.
+    CorruptRow(&'a [u8]),
     /// An unreadable subtree, with the bounds of its keys.
     Gap(&'a [u8], Option<&'a [u8]>),
 }
@@ -40,9 +43,17 @@ fn walk_below<E: From<io::Error>>(
     }
     let is_intact = |content: &[u8]| page::checksum(content, widths) == Some(pointer.checksum);
     let is_usable = is_intact(&content) || page::has_corrupt_objects(&content);
-    let is_corrected = !is_usable && correct_one(&mut content, is_intact).is_some();
-    let Some(page) = Page::read(&content, widths).filter(|_| is_usable || is_corrected) else {
-        return visit(Found::Gap(from, to));
+    let is_corrected = !is_usable && correct(&mut content, widths, is_intact);
+    let page = match Page::read(&content, widths) {
+        Some(page) if is_usable || is_corrected => page,
+        // If no flipped bit around the large value explains the checksum, the value is corrupt.
+        Some(Page::Leaf(rows)) if large_value(&content, widths).is_some() => {
+            let found = |(key, value)| {
+                if is_most_of(&content, value) { Found::CorruptRow(key) } else { Found::Row(key, value) }
+            };
+            return rows.into_iter().map(found).try_for_each(visit);
+        }
+        _ => return visit(Found::Gap(from, to)),
     };
     visit(Found::Page { offset: pointer.offset, content: &content, is_corrected })?;
     match page {
@@ -55,4 +66,27 @@ fn walk_below<E: From<io::Error>>(
             Ok(())
         }
     }
+}
+
+/// Corrects a flipped bit in a page; in a large one, only outside its large value.
+fn correct(content: &mut [u8], widths: Widths, is_intact: impl Fn(&[u8]) -> bool) -> bool {
+    if !is_large(content) {
+        return correct_one(content, is_intact).is_some();
+    }
+    // The checksum covers nothing behind the last value.
+    let value = large_value(content, widths).map(|value| value.start..content.len());
+    correct_one_around(content, value, is_intact).is_some()
+}
+
+/// The place of the large value in a large leaf.
+fn large_value(content: &[u8], widths: Widths) -> Option<Range<usize>> {
+    let Page::Leaf(rows) = Page::read(content, widths).filter(|_| is_large(content))? else { return None };
+    let (_, value) = rows.into_iter().find(|(_, value)| is_most_of(content, value))?;
+    let start = value.as_ptr().addr() - content.as_ptr().addr();
+    Some(start..start + value.len())
+}
+
+/// True for the value that makes a page large. The size of a page is the next power of two.
+const fn is_most_of(content: &[u8], value: &[u8]) -> bool {
+    value.len() > content.len() / 4
 }

@@ -12,7 +12,7 @@ use lsm_tree::file::MAGIC_BYTES;
 use lsm_tree::table::block::{BlockType, Header};
 use xxhash_rust::xxh3::xxh3_128;
 
-use super::super::bits::{correct_one, wide};
+use super::super::bits::{correct_one, correct_one_around, wide};
 use super::super::volume::{Volume, readable_content};
 
 const HEADER_BYTES: usize = Header::serialized_len();
@@ -22,8 +22,10 @@ const HEADER_BYTES: usize = Header::serialized_len();
 pub(super) enum Part {
     /// An intact block, with its header.
     Block(BlockType, Range<usize>),
-    /// A block that cannot be corrected, of unknown type if its header is corrupt.
-    Corrupt(Option<BlockType>),
+    /// A block, with its header, whose data cannot be corrected.
+    Corrupt(BlockType, Range<usize>),
+    /// Bytes without a header, or the missing end of the file.
+    Unreadable,
 }
 
 /// Splits a file into its parts, and corrects flipped bits in `content`. Also returns the offsets of the corrected bytes.
@@ -36,7 +38,7 @@ pub(super) fn split(content: &mut [u8]) -> (Vec<Part>, Vec<usize>) {
         let Some(Header { block_type, checksum, data_length, .. }) = header(bytes) else {
             // Between the blocks that follow the data, the format has a few bytes of its own.
             if !parts.iter().any(|part| matches!(part, Part::Block(found, _) if *found != BlockType::Data)) {
-                parts.push(Part::Corrupt(None));
+                parts.push(Part::Unreadable);
             }
             let is_block = |bytes: &[u8]| bytes.starts_with(&MAGIC_BYTES) && header(bytes).is_some();
             let Some(skipped) = content[at + 1..].windows(HEADER_BYTES).position(is_block) else { break };
@@ -49,14 +51,25 @@ pub(super) fn split(content: &mut [u8]) -> (Vec<Part>, Vec<usize>) {
         let is_read = content.get_mut(start..end).is_some_and(|data| {
             is_intact(data) || correct_one(data, is_intact).inspect(|byte| corrected.push(start + byte)).is_some()
         });
-        parts.push(if is_read { Part::Block(block_type, at..end) } else { Part::Corrupt(Some(block_type)) });
-        at = end.min(content.len());
+        let place = at..end.min(content.len());
+        at = place.end;
+        parts.push(if is_read { Part::Block(block_type, place) } else { Part::Corrupt(block_type, place) });
     }
-    if parts.last().is_none_or(|part| matches!(part, Part::Block(BlockType::Data, _))) {
+    if parts
+        .last()
+        .is_none_or(|part| matches!(part, Part::Block(BlockType::Data, _) | Part::Corrupt(BlockType::Data, _)))
+    {
         // The file is truncated.
-        parts.push(Part::Corrupt(None));
+        parts.push(Part::Unreadable);
     }
     (parts, corrected)
+}
+
+/// Corrects a flipped bit in a large block, outside the place of its large value in the data. True if it is intact then.
+pub(super) fn correct_around(block: &mut [u8], value: Option<Range<usize>>) -> bool {
+    let Some(Header { checksum, data_length, uncompressed_length, .. }) = header(block) else { return false };
+    let value = value.filter(|_| data_length == uncompressed_length);
+    correct_one_around(&mut block[HEADER_BYTES..], value, |data| xxh3_128(data) == checksum.into_u128()).is_some()
 }
 
 fn header(mut bytes: &[u8]) -> Option<Header> {
@@ -80,7 +93,7 @@ pub(super) fn scrub(path: &Path, volume: &Volume) -> io::Result<Scrubbed> {
         file.write_all_at(&content[at..=at], wide(at))?;
         volume.corrected(format_args!("{} at offset {at}", path.display()));
     }
-    Ok(if parts.iter().any(|part| matches!(part, Part::Corrupt(_))) {
+    Ok(if parts.iter().any(|part| !matches!(part, Part::Block(..))) {
         Scrubbed::Corrupt
     } else if corrected.is_empty() {
         Scrubbed::Intact

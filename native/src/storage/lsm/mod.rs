@@ -6,6 +6,7 @@
 //! fjall's: after one failed compaction, fjall accepts nothing more.
 
 mod blocks;
+mod items;
 mod manifest;
 mod salvage;
 mod tree;

@@ -5,17 +5,17 @@ use std::path::Path;
 use std::sync::Arc;
 
 use lsm_tree::table::block::BlockType;
-use lsm_tree::table::block::decoder::ParsedItem as _;
-use lsm_tree::table::{Block, DataBlock};
-use lsm_tree::{Cache, Checksum, CompressionType, InternalValue, SeqNo};
+use lsm_tree::{Cache, Checksum, SeqNo};
 use quorate_core::storage::StorageError;
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::super::bits::is_large;
 use super::super::engine::from_io;
 use super::super::table::Table;
 use super::super::target::{Gap, Target};
 use super::super::volume::readable_content;
 use super::blocks::{self, Part};
+use super::items::decode;
 use super::manifest::{self, TABLES};
 
 /// The size of the cache for a corrupt file's filters.
@@ -50,48 +50,51 @@ fn copy_file(table: Table, path: &Path, target: &mut Target<'_>) -> Result<(), S
     };
     let (mut last, mut is_in_gap) = (Vec::new(), false);
     for part in blocks::split(&mut content).0 {
-        match part {
-            Part::Block(BlockType::Data, place) => {
-                for item in items(&content[place])? {
-                    let key = &item.key.user_key[..];
-                    if std::mem::take(&mut is_in_gap) {
-                        note_gap(Gap { table, from: last.clone(), to: Some(key.into()) }, path, target)?;
-                    }
-                    // The newest version of a key comes first.
-                    if key != last {
-                        target.set(table, key, (!item.key.is_tombstone()).then_some(&item.value[..]))?;
-                        last = key.into();
-                    }
-                }
+        let (block, is_intact) = match part {
+            Part::Block(BlockType::Data, place) => (decode(&content[place]), true),
+            Part::Corrupt(BlockType::Data, place) if is_large(&content[place.clone()]) => {
+                let block = &mut content[place];
+                let value = decode(block).and_then(|(_, mut items)| items.pop()?.1);
+                let is_intact = blocks::correct_around(block, value);
+                (decode(block), is_intact)
             }
-            Part::Corrupt(None | Some(BlockType::Data)) => is_in_gap = true,
-            Part::Block(..) | Part::Corrupt(Some(_)) => break,
+            Part::Corrupt(BlockType::Data, _) | Part::Unreadable => (None, false),
+            Part::Block(..) | Part::Corrupt(..) => break,
+        };
+        let Some((data, items)) = block else {
+            is_in_gap = true;
+            continue;
+        };
+        // If no flipped bit around the large value explains the checksum, the value is corrupt. It ends its block.
+        let corrupt = items.len().checked_sub(1).filter(|_| !is_intact);
+        for (index, (key, value)) in items.into_iter().enumerate() {
+            if std::mem::take(&mut is_in_gap) {
+                note_gap(Gap { table, from: last.clone(), to: Some(key.clone()) }, path, target)?;
+            }
+            match value {
+                // The newest version of a key comes first.
+                _ if key == last => {}
+                _ if Some(index) == corrupt => target.set_corrupt(table, &key)?,
+                value => target.set(table, &key, value.map(|place| &data[place]))?,
+            }
+            last = key;
         }
     }
     if is_in_gap { note_gap(Gap { table, from: last, to: None }, path, target) } else { Ok(()) }
 }
 
-/// Decodes an intact data block. Whether it is compressed is stored elsewhere, but no uncompressed block is valid LZ4: it
-/// would begin with a reference to earlier output.
-fn items(block: &[u8]) -> Result<Vec<InternalValue>, StorageError> {
-    let read = |compression| Block::from_reader(&mut &block[..], compression);
-    let block = read(CompressionType::Lz4).or_else(|_| read(CompressionType::None));
-    let block = DataBlock::new(block.map_err(|error| StorageError::Corrupt(error.to_string()))?);
-    Ok(block.iter().map(|item| item.materialize(block.as_slice())).collect())
-}
-
-/// Notes a gap in a file. Older objects that its lost rows had replaced must not come back, so they are emptied, which
+/// Notes a gap in a file. Older rows that its lost rows had replaced must not come back, so they are emptied, which
 /// the core reports as corruption. The file's filter says which keys it had.
 fn note_gap(gap: Gap, path: &Path, target: &mut Target<'_>) -> Result<(), StorageError> {
     let cache = Arc::new(Cache::with_capacity_bytes(CACHE_BYTES));
     let open = || lsm_tree::Table::recover(path.into(), Checksum::from_raw(0), 0, 0, cache, None, true, false).ok();
-    if gap.table == Table::Objects
+    if matches!(gap.table, Table::Objects | Table::Strong)
         && let Some(file) = manifest::check_contents(path).ok().and_then(|()| open())
     {
         target.visit(gap.table, &gap.from, |target, key, _| {
             let is_inside = gap.to.as_deref().is_none_or(|to| &key[..] < to);
             if is_inside && key[..] != gap.from && file.get(key, SeqNo::MAX, xxh3_64(key)).is_err() {
-                target.set(gap.table, key, Some(&[]))?;
+                target.set_corrupt(gap.table, key)?;
             }
             Ok(is_inside)
         })?;

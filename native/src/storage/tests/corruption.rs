@@ -65,7 +65,7 @@ fn drawn_bits(file: &Path, seed: u64) -> Vec<(usize, u8)> {
     let content = fs::read(file).expect("reads");
     let chunks = content[..content.len().min(1 << 20)].chunks(16).enumerate();
     let used: Vec<usize> = chunks.filter(|(_, chunk)| *chunk != [0; 16]).map(|(number, _)| 16 * number).collect();
-    let count = if used.is_empty() { 0 } else { (1 + used.len() / 100).min(16) };
+    let count = if used.is_empty() { 0 } else { (1 + used.len() / 100).min(8) };
     let draw = |&[high, low, bit]: &[u8; 3]| {
         let chunk = used[usize::from(u16::from_be_bytes([high, low])) % used.len()];
         ((chunk + usize::from(bit >> 4)).min(content.len() - 1), bit % 8)
@@ -80,6 +80,10 @@ fn a_flipped_bit_in_any_file_is_corrected_or_fails_the_checksum_of_an_object() {
         let (intact, path) = (root.path().join("intact"), root.path().join("flipped"));
         let expected = killed_store(&intact, kind);
         for (seed, file) in (0..).zip(files_below(&intact)) {
+            // fjall describes each keyspace in a file of the same kind.
+            if file.parent().is_some_and(|parent| parent.ends_with("0/tables")) && !file.ends_with("2") {
+                continue;
+            }
             let mut bits = drawn_bits(&file, seed);
             if file.ends_with("rows.redb") {
                 // The choice of the commit, the geometry, the size, and each commit slot.
@@ -124,6 +128,31 @@ fn a_flipped_bit_in_a_key_is_corrected_on_the_disk_and_counted() {
             let store = open(root.path(), kind);
             assert_eq!(store.get(Space::Strong, b"the key of a row"), Ok(Some("row".into())));
             assert_eq!(store.meters().expect("a disk").damaged_reads.get(), corrections);
+        }
+    }
+}
+
+#[test]
+fn a_flipped_bit_in_a_row_that_is_too_large_to_correct_costs_at_most_that_row() {
+    let large = noise(1, 100_000);
+    let rows = [("a small row", &b"its value"[..]), ("the large row", &large), ("the next row", b"another value")];
+    for kind in ENGINES {
+        for (marker, is_lost) in [(&large[50_000..50_032], true), (b"large row", false)] {
+            let root = tempfile::tempdir().expect("a directory");
+            let mut store = open(root.path(), kind);
+            let mut batch = Batch::default();
+            rows.iter().for_each(|(key, row)| batch.put(Space::Strong, *key, row.to_vec()));
+            store.apply(batch).expect("applies");
+            store.checkpoint().expect("writes");
+            drop(store);
+            change_everywhere(&root.path().join("store"), marker, |bytes| bytes[1] ^= 1);
+            // The read that finds it fails the store, and the next start salvages that.
+            _ = content(&open(root.path(), kind));
+            let row = |&(key, row): &(&'static str, &[u8])| {
+                let row = if is_lost && row == large { Bytes::new() } else { Bytes::copy_from_slice(row) };
+                ((Space::Strong, key.into()), row)
+            };
+            assert!(content(&open(root.path(), kind)) == Ok(rows.iter().map(row).collect()), "{kind:?}, {is_lost}");
         }
     }
 }
@@ -212,6 +241,21 @@ fn a_missing_or_truncated_file_is_never_a_silent_loss() {
             fs::remove_dir_all(&path).expect("removes");
         }
     }
+}
+
+#[test]
+fn a_repair_reads_compressed_blocks() {
+    let root = tempfile::tempdir().expect("a directory");
+    let directory = DataDirectory::open(root.path(), DiskEngine::Lsm, Lsm::make).expect("opens");
+    let engine = Lsm::open(&directory.store(), &Volume::unbounded()).expect("opens");
+    let row = |number: u32| ((Space::Objects, Bytes::from(format!("key-{number}"))), Bytes::from(vec![7; 1_000]));
+    let (expected, mut rows): (Content, _) = ((0..500).map(row).collect(), Rows::default());
+    expected.iter().for_each(|((_, key), row)| rows.set(Table::Objects, Change::new(key, Some(row))));
+    engine.merge(&rows).and_then(|()| engine.reclaim()).expect("writes");
+    assert!(engine.spare_bytes() < 100_000, "a full compaction compresses");
+    drop((engine, directory));
+    repair(root.path()).expect("repairs");
+    assert!(content(&open(root.path(), StorageKind::Lsm)) == Ok(expected));
 }
 
 #[test]

@@ -105,7 +105,8 @@ fn files_below(directory: &Path) -> Vec<PathBuf> {
 fn change_bytes(directory: &Path, marker: &[u8], change: impl Fn(&mut [u8])) -> usize {
     let changed = |file: &PathBuf| {
         let mut content = fs::read(file).ok()?;
-        let at = content[..content.len().min(1 << 20)].windows(marker.len()).position(|window| window == marker)?;
+        let at = (0..content.len().min(1 << 20))
+            .find(|at| content[*at] == marker[0] && content[*at..].starts_with(marker))?;
         change(&mut content[at..at + marker.len()]);
         fs::write(file, content).ok()
     };
