@@ -79,15 +79,21 @@ fn troubled(uri: &Uri) -> (StatusCode, Value) {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn every_kind_of_gap_is_named_by_the_backup_and_by_its_file() {
+/// Starts a mock node, and returns its endpoint.
+async fn mock(respond: fn(&Uri) -> (StatusCode, Value)) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let endpoint = listener.local_addr().expect("bound").to_string();
-    let node = Router::new().fallback(async |uri: Uri| {
-        let (status, body) = troubled(&uri);
+    let node = Router::new().fallback(move |uri: Uri| async move {
+        let (status, body) = respond(&uri);
         (status, Json(body))
     });
     tokio::spawn(axum::serve(listener, node).into_future());
+    endpoint
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_kind_of_gap_is_named_by_the_backup_and_by_its_file() {
+    let endpoint = mock(troubled).await;
     let directory = TempDir::new().expect("a directory");
     let path = directory.path().join("backup");
     let saved = told(run(quorate(&["backup", "--endpoint", &endpoint]).arg(&path)));
@@ -105,4 +111,19 @@ async fn every_kind_of_gap_is_named_by_the_backup_and_by_its_file() {
     }
     assert_eq!(keys_in(&path, "strong"), ["a", "b", "d"].map(String::from).into());
     assert_eq!(keys_in(&path, "key"), ["good".into()].into());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_version_without_strong_keys_lacks_none() {
+    let endpoint = mock(|uri| match uri.path() {
+        "/api/v1/strong/status" => {
+            let reason = "they need level 6, and the cluster is at level 5: `quorate upgrade finish` raises it";
+            (StatusCode::OK, json!({ "open": false, "not_ready_reason": reason }))
+        }
+        "/api/v1/keys" => (StatusCode::OK, json!({ "keys": [], "after": null })),
+        _ => troubled(uri),
+    })
+    .await;
+    let saved = told(run(&mut quorate(&["backup", "-", "--endpoint", &endpoint]))).expect("complete");
+    assert!(!saved.contains("strong"), "{saved}");
 }
