@@ -412,6 +412,11 @@ impl History {
         })
     }
 
+    /// True if reads of a slice ask the owners under the newest layout.
+    pub(super) fn reads_newest(&self, slice: Slice) -> bool {
+        self.reading[place(slice)] == self.newest().id.version
+    }
+
     /// The slices that a node names in its tracker, if that is of the newest layout.
     pub(super) fn says(&self, node: &NodeId, bits: impl Fn(&Tracker) -> u64) -> u64 {
         let tracker = self.trackers.get(node).filter(|tracker| tracker.layout == self.newest().id);

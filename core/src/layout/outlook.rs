@@ -97,6 +97,12 @@ impl Outlook {
         }
     }
 
+    /// True if reads of a slice already ask an owner that has not finished pulling it, as after a forced layout.
+    #[must_use]
+    pub fn is_still_pulling(&self, node: &NodeId, slice: Slice) -> bool {
+        self.history.reads_newest(slice) && self.history.says(node, |said| said.synced) & bit(slice) == 0
+    }
+
     fn is_up(&self, node: &NodeId) -> bool {
         !self.down.contains(node) && !self.left.contains(node)
     }
@@ -167,7 +173,7 @@ impl<'a> Range<'a> {
         let reading = self.rings.reading(self.at.slice());
         let owners = self.owners(reading);
         let has_same_store = reading.layout.last_store(node) == self.target.layout.last_store(node);
-        let holds = owners.contains(node) && has_same_store && (reading.id != self.rings.id || self.is_synced(node));
+        let holds = owners.contains(node) && has_same_store && !self.outlook.is_still_pulling(node, self.at.slice());
         let others = || owners.iter().filter(|other| *other != node && !self.outlook.left.contains(*other));
         let sources = Sources {
             owners: owners.len(),

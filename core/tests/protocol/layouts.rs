@@ -373,11 +373,13 @@ fn forcing_out_two_of_five_makes_no_key_unavailable_that_was_available() {
     change(&mut world, "A", LayoutChange::Force { lost: vec![node("D"), node("E")] });
     let forced = world.now();
     for number in available {
+        let asked = world.now();
         let found = ask(&mut world, &node("A"), ClientOperation::Get { key: key(number) });
         assert_eq!(found, OutcomeView::Found(vec![format!("{number}")]), "key {number}");
+        assert!(world.now().since(asked) <= Duration::from_millis(100), "key {number} waits for no pull");
     }
-    world.run_until(world.now().max(forced + Duration::from_secs(4)));
     all_can_be_read(&mut world, 60, "B");
+    assert!(world.now().since(forced) < Duration::from_secs(8), "all are back: {:?}", world.now().since(forced));
 }
 
 /// With two of three owners gone nobody can tell what was written last. An eviction would not end.

@@ -32,10 +32,11 @@ impl Risk {
             for (last, owners) in rings.reading(slice).ring.arcs_of(slice) {
                 let width = u128::from(last.0 - first.0) + 1;
                 let lost_owners = owners.iter().filter(|owner| lost.contains(owner)).count();
+                let lacks = |owner: &&NodeId| lost.contains(owner) || outlook.is_still_pulling(owner, slice);
                 all += width;
                 if lost_owners == owners.len() {
                     gone += width;
-                } else if lost_owners >= write_quorum.min(owners.len()) {
+                } else if lost_owners > 0 && owners.iter().filter(lacks).count() >= write_quorum.min(owners.len()) {
                     doubtful += width;
                 }
                 first = last.next();
