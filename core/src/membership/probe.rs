@@ -207,7 +207,7 @@ impl Membership {
         out.sends.push((node.clone(), MembershipMessage::Ping { sequence, claims }));
     }
 
-    /// Asks a member for a response. Unlike a probe, it accuses nobody if none comes.
+    /// Asks a member for a response. Unlike a probe, it raises no suspicion if none comes.
     pub(crate) fn ping(&mut self, node: &NodeId, out: &mut Effects) {
         let (sequence, claims) = (self.probing.number(), self.claims_for(node));
         out.sends.push((node.clone(), MembershipMessage::Ping { sequence, claims }));

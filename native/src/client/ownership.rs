@@ -94,7 +94,7 @@ pub enum LayoutCommand {
         #[command(flatten)]
         client: ClientArguments,
     },
-    /// Take out nodes that are lost for ever, without asking the owners: for when most of them are lost, or a change waits
+    /// Take out permanently lost nodes without a vote of the owners: for when most of them are lost, or a change waits
     /// for them.
     Force {
         /// Which

@@ -132,7 +132,7 @@ enum Ended {
     Broken,
     /// It stalled, and this new one works.
     Replaced(Open),
-    /// Nobody sends any more.
+    /// The link is idle.
     Unused,
 }
 
