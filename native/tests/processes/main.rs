@@ -8,6 +8,7 @@ mod batch;
 mod bench;
 mod client;
 mod cluster;
+mod corruption;
 mod deadlines;
 mod demo;
 mod deploy;
