@@ -92,27 +92,6 @@ pub(in crate::shard) fn remove_marks(batch: &mut Batch, slice: Slice) {
     batch.remove(Space::Meta, marks_key(slice));
 }
 
-fn horizon_key(slice: Slice) -> Vec<u8> {
-    format!("shard/horizon/{:02}", slice.number()).into_bytes()
-}
-
-pub(in crate::shard) fn put_horizon(batch: &mut Batch, slice: Slice, horizon: WallTime) {
-    batch.put(Space::Meta, horizon_key(slice), postcard::to_allocvec(&horizon).expect("every row has a stored form"));
-}
-
-/// Removes the horizon of a slice, if the store has one.
-pub(in crate::shard) fn remove_horizon(batch: &mut Batch, slice: Slice, has_one: bool) {
-    if has_one {
-        batch.remove(Space::Meta, horizon_key(slice));
-    }
-}
-
-pub(super) fn read_horizon<S: Storage>(storage: &S, slice: Slice) -> Result<Option<WallTime>, StartError> {
-    let row = storage.get(Space::Meta, &horizon_key(slice))?;
-    let read = |row: Bytes| postcard::from_bytes(&row).map_err(|_| StartError::Row("shard/horizon"));
-    row.map(read).transpose()
-}
-
 /// Prefix of the rows that list keys whose values will all end. Slice and last deadline follow, then the place of the
 /// object. So the rows of a slice are in the order of their deadlines.
 const ENDING: &[u8] = b"shard/ending/";

@@ -9,14 +9,13 @@ use crate::node::StartError;
 use crate::planted::PlantedBug;
 use crate::shard::interface::Start;
 use crate::storage::{PageLimit, Space, Storage, StorageError};
-use crate::time::{Time, WallTime};
+use crate::time::Time;
 
 /// The rows of a shard's slices, without objects and hints.
 pub(super) struct Rows {
     pub(super) issuers: BySlice<Issuer>,
     pub(super) synced: BySlice<Whole>,
     pub(super) marks: BySlice<Marks>,
-    pub(super) horizons: BySlice<WallTime>,
     pub(super) trees: BySlice<SliceTree>,
     pub(super) holds_data: bool,
 }
@@ -24,8 +23,8 @@ pub(super) struct Rows {
 impl Rows {
     pub(super) fn read<S: Storage>(storage: &S, start: &Start, now: Time) -> Result<Self, StartError> {
         let (issuers, synced) = (BySlice::new(), BySlice::new());
-        let (marks, horizons, trees) = (BySlice::new(), BySlice::new(), BySlice::new());
-        let mut rows = Self { issuers, synced, marks, horizons, trees, holds_data: false };
+        let (marks, trees) = (BySlice::new(), BySlice::new());
+        let mut rows = Self { issuers, synced, marks, trees, holds_data: false };
         for &slice in &start.slices {
             let leased = match storage.get(Space::Meta, rows::lease_key(slice).as_bytes())? {
                 Some(_) if start.config.has_bug(PlantedBug::ReuseDot) => 0,
@@ -39,9 +38,6 @@ impl Rows {
             if let Some(row) = storage.get(Space::Meta, &marks_key(slice))? {
                 let marks = postcard::from_bytes(&row).map_err(|_| StartError::Row("shard/floor"))?;
                 rows.marks.insert(slice, marks);
-            }
-            if let Some(horizon) = rows::read_horizon(storage, slice)? {
-                rows.horizons.insert(slice, horizon);
             }
             let (from, to) = bounds(slice);
             let one = PageLimit { rows: 1, bytes: 1 };
