@@ -119,7 +119,7 @@ groups:
           description: >-
             Damaged objects are fetched from their other owners. The log names them, and those that no owner can read.
             Replace the disk.
-          manual: docs/operate.md#an-object-is-damaged
+          manual: docs/corruption.md#a-key-is-corrupt
 
       - alert: QuorateQueueLong
         expr: quorate_queue_length > 2048

@@ -259,7 +259,7 @@ impl Checker {
     }
 
     /// A delete, or a write with a TTL, that has no context must have found what a strict read finds: a value that it
-    /// missed would stay for ever.
+    /// missed would never be removed.
     fn check_removal(&mut self, now: Time, open: &Open, success: &Success, forgotten: impl Fn(Dot) -> bool) {
         let removes = match open.asked.operation {
             ClientOperation::Delete { informed, .. } => !informed,

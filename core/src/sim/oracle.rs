@@ -405,7 +405,7 @@ impl Oracle {
         }
     }
 
-    /// A node that has forgotten a key takes no value for gone that has not ended for everybody. `ended_by` gives the time by
+    /// A node that has forgotten a key takes no value for gone that has not expired on every node. `ended_by` gives the time by
     /// which a value must have expired, from the time at which it was written.
     pub(super) fn check_collected(
         &self,

@@ -1,4 +1,4 @@
-//! Frees the room of values that ended long ago, by this node's clock if it is steady and not ahead: dot, stamp and deadline stay, until all owners
+//! Frees the space of values that expired long ago, by this node's clock if it is steady and not ahead: dot, stamp and deadline stay, until all owners
 //! agree that the key may go (`agreement`). So a dead node, which stops all collection, costs a few bytes a key. It also
 //! counts what waits for collection.
 

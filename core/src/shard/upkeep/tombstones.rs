@@ -104,7 +104,7 @@ impl Tombstones {
         Ok((upto, horizon))
     }
 
-    /// Begins the sweep of a slice anew. A horizon that is ahead of this node's clock is swept only once a member has `told` it.
+    /// Restarts the sweep of a slice. A horizon that is ahead of this node's clock is swept only once a member has `told` it.
     fn begin_sweep<S: Storage>(&mut self, context: &Context<S>, slice: Slice, told: WallTime) {
         let running = self.sweeps.get(&slice).map(|sweep| sweep.until).unwrap_or_default();
         let until = context.passed_horizon(slice).max(told).max(running);
