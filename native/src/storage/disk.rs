@@ -230,8 +230,11 @@ impl Disk {
     }
 
     /// Adds rows to the operation log and removes old ones. Returns once the operating system has them; the disk may
-    /// not have them yet.
+    /// not have them yet. On a disk that is too full for deletions it stays as it is: reads must take no space.
     pub(super) fn log_operations(&self, added: Vec<(u64, Bytes)>, removed: Vec<u64>) -> Result<(), StorageError> {
+        if self.free_bytes().is_ok_and(|free| free < LAST_RESERVE_BYTES) {
+            return Ok(());
+        }
         let write = |number: u64, row| {
             let key = Bytes::copy_from_slice(&number.to_be_bytes());
             Write { table: Table::Operations, key, row }

@@ -66,7 +66,6 @@ impl fmt::Display for Salvaged {
         if self.emptied > 0 {
             write!(f, " Rows that are corrupt until a replica or a write replaces them: {}.", self.emptied)?;
         }
-        let restore = "Keys may be missing or have older values: use `quorate restore` if you have a backup.";
         match self.recovery {
             None => {}
             Some(recovery) if recovery.is_lossless() => write!(f, " The node pulls its data from the other replicas.")?,
@@ -75,11 +74,13 @@ impl fmt::Display for Salvaged {
                 " The node pulls what the other replicas have, and drops its copy of the strong keys. If they stay \
                  unavailable, see `quorate strong --help`. Keys without another replica may be missing or have older values."
             )?,
-            Some(Recovery::Alone) => write!(f, " {restore}")?,
+            Some(Recovery::Alone) => {
+                write!(f, " Keys may be missing or have older values: use `quorate restore` if you have a backup.")?
+            }
             Some(Recovery::AsNewNode) => write!(
                 f,
                 " The node keeps its eventual keys, but has lost its strong keys and its cluster state. If it belongs to \
-                 a cluster, start it with --seed-nodes. Otherwise: {restore}"
+                 a cluster, start it with --seed-nodes. If not, use `quorate restore` if you have a backup."
             )?,
         }
         match &self.set_aside {

@@ -111,6 +111,11 @@ fn e3_a_full_disk_takes_no_writes_and_serves_reads_and_deletions() {
             assert_eq!(node.request("DELETE", "/api/v1/data/deleted", &[], b"").status, 200);
         }
         assert_eq!(node.read("deleted").status, 404);
+        fs::write(disk.0.join("another program"), vec![1; 150 << 20]).expect_err("it takes the last byte");
+        for _ in 0..4 {
+            assert_eq!(count_readable(&node, "", &vec!["kept".into(); 1_000]), 1_000);
+            assert_eq!(node.write("new", &json!(2)).status, 507);
+        }
         disk.remount("size=1g");
         assert_eq!(node.write("new", &json!(2)).status, 200);
         assert_eq!(node.terminate().code(), Some(0));

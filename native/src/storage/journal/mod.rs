@@ -27,6 +27,9 @@ pub(super) use replay::Replay;
 /// A file grows by this many bytes at once, filled with zeros, because an fsync of new blocks costs more than one of
 /// old blocks.
 const STEP_BYTES: usize = 256 * 1_024;
+/// A file is allocated ahead of its records by its size limit divided by this. If another program fills the disk, that
+/// lasts a node for hours of saving its own state.
+const AHEAD_DIVISOR: usize = 32;
 
 /// The operations of a file that a journal needs.
 pub(super) trait Medium {
@@ -136,13 +139,19 @@ impl<M: Medium> Journal<M> {
         let bytes = record.seal(self.head.salt, self.end, self.durable.load(Ordering::Acquire)).map_err(failed)?;
         self.files[file].file.write(self.end, bytes).map_err(failed)?;
         self.end += bytes.len();
-        if self.end > self.lengths[file] {
-            let length = self.end.next_multiple_of(STEP_BYTES);
-            self.lengths[file] =
-                match self.files[file].file.write(self.end, &vec![0; length - self.end]).map_err(failed) {
-                    Err(StorageError::Full) => self.end,
-                    padded => padded.map(|()| length)?,
-                };
+        self.lengths[file] = self.lengths[file].max(self.end);
+        self.allocate_ahead(file, self.end)
+    }
+
+    /// Extends a file with zeros behind an offset, if the disk has space for that.
+    fn allocate_ahead(&mut self, file: usize, end: usize) -> Result<(), StorageError> {
+        let (length, wanted) = (self.lengths[file], end + self.file_bytes / AHEAD_DIVISOR);
+        if wanted > length {
+            let wanted = wanted.next_multiple_of(STEP_BYTES);
+            match self.files[file].file.write(length, &vec![0; wanted - length]).map_err(failed) {
+                Err(StorageError::Full) => {}
+                written => self.lengths[file] = written.map(|()| wanted)?,
+            }
         }
         Ok(())
     }
@@ -164,6 +173,7 @@ impl<M: Medium> Journal<M> {
         self.head = Head { turn: self.head.turn + 1, salt, end_before: self.end };
         self.files[self.head.file()].file.write(0, &self.head.to_bytes()).map_err(failed)?;
         (self.end, self.durable) = (HEAD_BYTES, Arc::default());
+        self.lengths[self.head.file()] = self.lengths[self.head.file()].max(HEAD_BYTES);
         self.unsynced().sync()
     }
 

@@ -94,7 +94,7 @@ impl Tree {
     /// Runs the compaction that is due, if there is one. Returns `Full` if it might not fit.
     pub(super) fn compact(&self) -> Result<(), StorageError> {
         let _compacting = locked(&self.compacting);
-        if self.keyspace.disk_space().min(SPARE_BYTES_MAX) > self.volume.usable_bytes() {
+        if self.keyspace.disk_space().min(SPARE_BYTES_MAX) >= self.volume.usable_bytes() {
             return Err(StorageError::Full);
         }
         self.rewrite(|| self.keyspace.tree.compact(self.keyspace.config.compaction_strategy.clone(), SeqNo::MAX))
@@ -114,7 +114,7 @@ impl Tree {
             }
             match bytes {
                 _ if bytes > SPARE_BYTES_MAX => Ok(()),
-                _ if bytes > self.volume.usable_bytes() => Err(StorageError::Full),
+                _ if bytes >= self.volume.usable_bytes() => Err(StorageError::Full),
                 _ => self.rewrite(|| self.keyspace.tree.major_compact(FULL_FILE_BYTES, SeqNo::MAX)),
             }
         };
