@@ -1,4 +1,4 @@
-//! Recovery of a store that has lost rows to corruption, without knowing which. The shell copies the readable rows; this
+//! Recovery of a store that has lost rows to corruption, without knowing which. The runtime copies the readable rows; this
 //! module says which of them stay valid.
 
 use crate::node::Node;

@@ -210,7 +210,7 @@ impl<F: Folder> Journaled<F> {
     /// batches, whole ones, and none that was synced.
     ///
     /// # Errors
-    /// `Full` if there is no room for its large rows: then nothing has changed. See also [`Volume::failure`].
+    /// `Full` if there is no space for its large rows: then nothing has changed. See also [`Volume::failure`].
     pub(super) fn write(&self, mut batch: Vec<Write>) -> Result<(), StorageError> {
         let _unnamed = self.values.put_apart(&mut batch).inspect_err(|_| self.check_values())?;
         let mut ahead = locked(&self.ahead);

@@ -103,7 +103,7 @@ impl std::fmt::Debug for Store {
 
 impl Store {
     /// Opens the rows of a directory, and creates them if there are none. A corrupt store is salvaged if that loses
-    /// nothing for good. A store in memory does not touch the directory.
+    /// nothing permanently. A store in memory does not touch the directory.
     ///
     /// # Errors
     /// [`OpenError`].

@@ -54,7 +54,7 @@ struct Request {
 }
 
 impl Runs {
-    /// Carries out runs as long as they are requested. Between them it does not keep the store open.
+    /// Executes runs as long as they are requested. Between them it does not keep the store open.
     fn serve(&self, engine: &Weak<Journaled<Directory>>, directory: &Weak<DataDirectory>) {
         loop {
             for _ in 0..WAITS_MAX {

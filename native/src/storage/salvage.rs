@@ -72,7 +72,7 @@ impl fmt::Display for Salvaged {
             Some(Recovery::FromPeers { .. }) => write!(
                 f,
                 " The node pulls what the other replicas have, and drops its copy of the strong keys. If they stay \
-                 unavailable, see `quorate strong --help`. Keys without another replica may be missing or have older values."
+                 unavailable, run `quorate strong force` with the names of the nodes. Keys without another replica may be missing or have older values."
             )?,
             Some(Recovery::Alone) => {
                 write!(f, " Keys may be missing or have older values: use `quorate restore` if you have a backup.")?

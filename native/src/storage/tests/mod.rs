@@ -67,7 +67,7 @@ fn open(path: &Path, kind: StorageKind) -> Store {
     store
 }
 
-/// Opens a store that is told how much space is free.
+/// Opens a store whose free space comes from a function.
 fn open_with_free(
     path: &Path,
     engine: DiskEngine,
