@@ -16,7 +16,7 @@ fn run(world: &mut World, seconds: u64) {
     world.run_until(world.now() + Duration::from_secs(seconds));
 }
 
-/// Sends a request once. Returns the value, `ok`, or the error code.
+/// Sends a request once. Returns the value (empty if the key is absent), `ok`, or the error code.
 fn ask(world: &mut World, at: u8, operation: StrongOperation) -> String {
     world.apply(&Action::Strong { client: "alice".into(), node: node_name(at), operation, retry: Vec::new() });
     for _ in 0..60 {
@@ -83,7 +83,7 @@ fn one_intact_replica_repairs_all_others() {
 fn without_an_intact_replica_other_keys_are_served_and_a_write_replaces_the_corrupt_one() {
     let delete = StrongOperation::Delete { key: "bad".into() };
     for nodes in [1, 2, 3] {
-        for (operation, value) in [(put("bad", "2"), "2"), (delete.clone(), "ok")] {
+        for (operation, value) in [(put("bad", "2"), "2"), (delete.clone(), "")] {
             let mut world = cluster(nodes);
             (0..nodes).for_each(|host| corrupt_key(&mut world, host, "bad"));
             run(&mut world, 20);
