@@ -91,7 +91,7 @@ impl Runs {
         match &reclaimed {
             Ok(()) => tracing::info!("reclaimed the space of deleted rows: {sizes}"),
             Err(StorageError::Full) => {
-                tracing::warn!("too little free space to reclaim that of all deleted rows: {sizes}")
+                tracing::warn!("too little free space to reclaim that of all deleted rows: {sizes}");
             }
             Err(error) => tracing::warn!("cannot reclaim the space of deleted rows: {error}"),
         }

@@ -71,11 +71,12 @@ impl fmt::Display for Salvaged {
             Some(recovery) if recovery.is_lossless() => write!(f, " The node pulls its data from the other replicas.")?,
             Some(Recovery::FromPeers { .. }) => write!(
                 f,
-                " The node pulls what the other replicas have, and drops its copy of the strong keys. If they stay \
-                 unavailable, run `quorate strong force` with the names of the nodes. Keys without another replica may be missing or have older values."
+                " The node pulls what the other replicas have, and drops its copy of the strong keys. In a cluster \
+                 of two that ends their quorum: at the other node, run `quorate layout force THIS_NODE` and then \
+                 `quorate strong force OTHER_NODE`. Keys without another replica may be missing or have older values."
             )?,
             Some(Recovery::Alone) => {
-                write!(f, " Keys may be missing or have older values: use `quorate restore` if you have a backup.")?
+                write!(f, " Keys may be missing or have older values: use `quorate restore` if you have a backup.")?;
             }
             Some(Recovery::AsNewNode) => write!(
                 f,

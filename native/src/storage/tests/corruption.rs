@@ -53,9 +53,9 @@ fn copy_directory(from: &Path, to: &Path) {
     for entry in fs::read_dir(from).expect("lists").map(|entry| entry.expect("reads")) {
         let target = to.join(entry.file_name());
         if entry.path().is_dir() {
-            copy_directory(&entry.path(), &target)
+            copy_directory(&entry.path(), &target);
         } else {
-            _ = fs::copy(entry.path(), target).expect("copies")
+            _ = fs::copy(entry.path(), target).expect("copies");
         }
     }
 }
@@ -235,7 +235,7 @@ fn a_missing_or_truncated_file_is_never_a_silent_loss() {
             match Store::open(&path, kind, Durability::Sync) {
                 Ok(store) => assert!(content(&store).is_ok_and(|found| found == expected)),
                 Err(error) => {
-                    assert!(matches!(error, OpenError::Corrupt { .. } | OpenError::NotSalvaged { .. }), "{error}")
+                    assert!(matches!(error, OpenError::Corrupt { .. } | OpenError::NotSalvaged { .. }), "{error}");
                 }
             }
             fs::remove_dir_all(&path).expect("removes");
