@@ -32,11 +32,13 @@ pub(super) struct Clocks {
     /// The start of the process, or the last jump of its clock.
     steady_since: Time,
     others: SortedMap<NodeId, Reading>,
+    /// The milliseconds from the own clock to the median, if that is far; else 0. Every write needs it, so it is cached.
+    correction_ms: i64,
 }
 
 impl Clocks {
     pub(super) fn new(now: Time) -> Self {
-        Self { own: Reading(now, WallTime::default()), steady_since: now, others: SortedMap::new() }
+        Self { own: Reading(now, WallTime::default()), steady_since: now, others: SortedMap::new(), correction_ms: 0 }
     }
 
     /// The wall-clock time of this node.
@@ -53,6 +55,7 @@ impl Clocks {
             self.steady_since = now;
             self.others.clear();
         }
+        self.correct(now);
         has_jumped
     }
 
@@ -65,6 +68,13 @@ impl Clocks {
     pub(super) fn note(&mut self, node: NodeId, at: Time, wall: WallTime) {
         self.others.retain(|_, reading| at.since(reading.0) <= VALID_FOR);
         self.others.insert(node, Reading(at, wall));
+        self.correct(at);
+    }
+
+    /// Of two clocks the earlier one counts, so one wrong clock expires nothing.
+    fn correct(&mut self, now: Time) {
+        let (own, (median, _)) = (self.wall(now).0, self.medians(now));
+        self.correction_ms = median.0.checked_signed_diff(own).filter(|ms| is_far(ms.unsigned_abs())).unwrap_or(0);
     }
 
     fn reports(&self, now: Time) -> impl Iterator<Item = WallTime> {
@@ -103,11 +113,19 @@ impl Clocks {
         is_far(self.off_ms(now).unsigned_abs())
     }
 
-    /// The own time, unless it is far ahead of the median: then that. Of two clocks the earlier one counts, so one wrong
-    /// clock expires nothing.
+    /// The own time, or the median if the own clock is far from it.
+    pub(super) fn corrected(&self, now: Time) -> WallTime {
+        WallTime(self.wall(now).0.saturating_add_signed(self.correction_ms))
+    }
+
+    /// The earlier of the own and the corrected time.
     pub(super) fn cautious(&self, now: Time) -> WallTime {
-        let (own, (median, _)) = (self.wall(now), self.medians(now));
-        if is_far(own.0.saturating_sub(median.0)) { median } else { own }
+        self.wall(now).min(self.corrected(now))
+    }
+
+    /// True if a member's clock shows a time far from the one that this node expects of it.
+    pub(super) fn is_surprising(&self, node: &NodeId, now: Time, wall: WallTime) -> bool {
+        is_far(self.others.get(node).unwrap_or(&self.own).at(now).0.abs_diff(wall.0))
     }
 
     /// True if a member has reported a time that is far ahead of this node's.

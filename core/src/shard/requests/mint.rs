@@ -7,7 +7,7 @@ use alloc::string::ToString;
 
 use super::coordinator::Coordinator;
 use super::operation::Write;
-use crate::causality::{Dot, IssueError, RequestName, SiblingSet, Version, VersionVector};
+use crate::causality::{Content, Dot, IssueError, RequestName, SiblingSet, Version, VersionVector};
 use crate::config::Strategy;
 use crate::error::RequestError;
 use crate::event::EventKind;
@@ -36,7 +36,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let wall = self.context.wall_now();
         let (mut set, seen) = self.held_and_seen(seen).map_err(RequestError::Storage)?;
         self.context.notice_unstored();
-        set.forget_requests(wall, self.context.start.config.repair.request_memory);
+        self.context.forget_requests(&mut set);
         // Another owner may have done it meanwhile, for a client that asked twice.
         let is_replaced = |dot: &Dot| again.as_ref().is_some_and(|replaced| replaced.covers(*dot));
         let retried = request_key.and_then(|name| set.find_request(name)).filter(|dot| !is_replaced(dot));
@@ -59,7 +59,12 @@ impl<S: Storage> Coordinator<'_, S> {
             let _ = self.desk.clock.observe(version.stamp, wall);
         }
         let request = request_key.map(|name| RequestName::new(name, &replaces));
-        let version = Version { stamp: self.desk.clock.now(wall), value, request };
+        let mut stamp = self.desk.clock.now(wall);
+        if value == Content::Deleted {
+            // By a clock that is behind, the tombstone would be old enough for garbage collection at once.
+            stamp.wall_ms = stamp.wall_ms.max(self.context.clocks.corrected(self.context.effects.now).0);
+        }
+        let version = Version { stamp, value, request };
         let unknown = self.operation.context.as_ref().map(|context| context.requests_unknown_to(&set, request_key));
         // The dot is above all that is covered, so this fails only on a context of more actors than a key can have.
         set.update(&replaces, fresh, version).map_err(|error| RequestError::InvalidContext(error.to_string()))?;

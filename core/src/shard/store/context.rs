@@ -145,6 +145,16 @@ impl<S: Storage> Context<S> {
         self.clocks.steady_for(self.effects.now) >= self.start.config.repair.collect_after
     }
 
+    /// The time by which this node may destroy values and tombstones; the epoch while its clock is not steady.
+    pub(in crate::shard) fn trusted_time(&self) -> WallTime {
+        if self.is_clock_steady() { self.clocks.cautious(self.effects.now) } else { WallTime::default() }
+    }
+
+    /// Forgets the old idempotency keys of a set, by a time that one wrong clock does not decide.
+    pub(in crate::shard) fn forget_requests(&self, set: &mut SiblingSet) {
+        set.forget_requests(self.clocks.corrected(self.effects.now), self.start.config.repair.request_memory);
+    }
+
     /// Leaves a task to this step, with the cause of what is being done.
     pub(in crate::shard) fn later(&mut self, task: Task) {
         self.tasks.push_back((self.effects.cause, task));

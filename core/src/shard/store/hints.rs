@@ -158,7 +158,7 @@ impl<S: Storage> Context<S> {
             return Ok(Answer::Written);
         }
         if rows::merge(&mut hint.set, set).map_err(Refusal::Storage)? {
-            hint.set.forget_requests(self.wall_now(), self.start.config.repair.request_memory);
+            self.forget_requests(&mut hint.set);
             let mut batch = Batch::default();
             let place = place(target, key);
             batch.put(Space::Hints, place.clone(), rows::seal(&place, wire::encode(&hint)));

@@ -209,7 +209,7 @@ impl<S: Storage> Context<S> {
             merged = merged.collapsed();
         }
         self.drop_deleted_duplicates(&mut merged);
-        merged.forget_requests(self.wall_now(), self.start.config.repair.request_memory);
+        self.forget_requests(&mut merged);
         self.fold(key, &mut merged);
         if merged == before {
             // Everything new lies below the floor.

@@ -254,3 +254,27 @@ fn one_clock_that_is_ahead_costs_no_list_a_value() {
         }
     }
 }
+
+#[test]
+fn one_wrong_clock_lets_no_retry_undo_a_deletion() {
+    for (wrong, ahead_ms) in [("a", DAY_MS), ("c", DAY_MS), ("a", -600_000), ("c", -600_000)] {
+        let (mut cluster, key) = collecting();
+        set_clock(&mut cluster, wrong, ahead_ms);
+        cluster.run(LONG_MS);
+        check(&mut cluster, "a", quorum::named(&key, "once", 1), "once");
+        check(&mut cluster, "a", delete(&key), "absent");
+        cluster.run(1_500);
+        for name in ["a", "c"] {
+            check(&mut cluster, name, quorum::named(&key, "once", 1), "absent");
+        }
+    }
+}
+
+#[test]
+fn reads_are_not_forwarded_to_an_owner_whose_clock_has_jumped_ahead() {
+    let (mut cluster, key) = start_with(Strategy::Siblings);
+    check(&mut cluster, "d", living(3_600, put(&key, "1")), "1");
+    set_clock(&mut cluster, "a", DAY_MS);
+    cluster.run(10);
+    check(&mut cluster, "d", get(&key), "1");
+}

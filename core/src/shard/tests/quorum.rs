@@ -365,7 +365,7 @@ fn on_one_side(cluster: &mut Cluster, at: &str, request: Request) -> String {
     cluster.ask(at, request).expect("two nodes answer").context
 }
 
-fn named(key: &Key, value: &str, name: u128) -> Request {
+pub(super) fn named(key: &Key, value: &str, name: u128) -> Request {
     let mut request = put(key, value);
     if let Operation::Write { request_key, .. } = &mut request.operation {
         *request_key = Some(RequestKey(name));

@@ -11,7 +11,7 @@ use crate::message::{CollectionMessage, ShardMessage};
 use crate::shard::store::Context;
 use crate::shard::task::Task;
 use crate::storage::Storage;
-use crate::time::Time;
+use crate::time::{Time, WallTime};
 
 /// The interval between two checks of a clock that is right.
 const INTERVAL: Duration = Duration::from_secs(60);
@@ -48,17 +48,59 @@ impl Questions {
         }
     }
 
+    /// Asks the next members. A node whose clock has jumped or is off also reports its own time, so that they notice soon.
     fn ask<S: Storage>(&mut self, context: &mut Context<S>) {
-        let (now, picture, request) = (context.effects.now, context.routing().clone(), context.new_request());
-        self.asked.retain(|(_, at)| now.since(*at) <= ANSWER_WITHIN);
-        self.asked.push((request, now));
-        let Some(slice) = context.start.slices.first().copied() else { return };
+        let is_news = self.asked.is_empty() || context.clocks.is_off(context.effects.now);
+        let (picture, request, wall) = (context.routing().clone(), self.new_request(context), context.wall_now());
+        // Any slice of this shard will do; varying it reaches every shard of a member in the end.
+        let slices = &context.start.slices;
+        let turn = usize::from(request.0.to_le_bytes()[0]).checked_rem(slices.len());
+        let Some(slice) = turn.map(|turn| slices[turn]) else { return };
         let is_asked = |node: &&NodeId| **node != picture.me && !picture.down.contains(*node);
         let members: Vec<&NodeId> = picture.rings.layout().owners().filter(is_asked).collect();
         let first = members.partition_point(|node| Some(*node) <= self.last.as_ref());
         for node in members.iter().cycle().skip(first).take(members.len().min(limits::CLOCKS_ASKED)) {
             self.last = Some((*node).clone());
             context.post(node, slice, CollectionMessage::AskTime { request });
+            if is_news {
+                context.post(node, slice, CollectionMessage::TellTime { request, wall });
+            }
+        }
+    }
+
+    fn new_request<S: Storage>(&mut self, context: &mut Context<S>) -> RequestId {
+        let (now, request) = (context.effects.now, context.new_request());
+        self.asked.retain(|(_, at)| now.since(*at) <= ANSWER_WITHIN);
+        self.asked.push((request, now));
+        request
+    }
+
+    /// Takes a member's time. One that was not asked for may have been delayed, so it is only a reason to ask.
+    fn on_report<S: Storage>(
+        &mut self,
+        context: &mut Context<S>,
+        from: &NodeId,
+        slice: Slice,
+        request: RequestId,
+        wall: WallTime,
+    ) {
+        let now = context.effects.now;
+        let took = self.asked.iter().find(|(asked, _)| *asked == request).map(|(_, at)| now.since(*at));
+        match took.filter(|took| *took <= ANSWER_WITHIN) {
+            Some(took) => {
+                if context.is_clock_unchecked() {
+                    context.later(Task::ClockReported);
+                }
+                context.clocks.note(from.clone(), now, wall.after(took / 2));
+                if context.clocks.is_off(now) {
+                    self.due = self.due.min(now + OFF_INTERVAL);
+                }
+            }
+            None if context.clocks.is_surprising(from, now, wall) => {
+                let request = self.new_request(context);
+                context.post(from, slice, CollectionMessage::AskTime { request });
+            }
+            None => {}
         }
     }
 }
@@ -97,17 +139,7 @@ impl Job for Questions {
                 context.post(from, slice, CollectionMessage::TellTime { request, wall });
             }
             ShardMessage::Collection(CollectionMessage::TellTime { request, wall }) => {
-                let now = context.effects.now;
-                let took = self.asked.iter().find(|(asked, _)| *asked == request).map(|(_, at)| now.since(*at));
-                if let Some(took) = took.filter(|took| *took <= ANSWER_WITHIN) {
-                    if context.is_clock_unchecked() {
-                        context.later(Task::ClockReported);
-                    }
-                    context.clocks.note(from.clone(), now, wall.after(took / 2));
-                    if context.clocks.is_off(now) {
-                        self.due = self.due.min(now + OFF_INTERVAL);
-                    }
-                }
+                self.on_report(context, from, slice, request, wall);
             }
             other => return Some(other),
         }

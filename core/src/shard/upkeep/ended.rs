@@ -69,11 +69,7 @@ fn read_page<S: Storage>(
     reading: &mut Reading,
 ) -> Result<(bool, usize), StorageError> {
     let now = context.wall_now();
-    let trusted = match context.is_clock_steady() {
-        _ if context.has_bug(PlantedBug::ListDroppedValues) => now,
-        true => context.clocks.cautious(context.effects.now),
-        false => WallTime::default(),
-    };
+    let trusted = if context.has_bug(PlantedBug::ListDroppedValues) { now } else { context.trusted_time() };
     let long_ago = trusted.before(context.start.config.repair.collect_after * PATIENCE);
     let (page, next) = context.ending_keys(slice, &reading.from, now, limits::STEP_WRITES_MAX)?;
     let mut dropped = 0;

@@ -83,7 +83,7 @@ impl Tombstones {
         context: &Context<S>,
         slice: Slice,
     ) -> Result<(Floor, WallTime), StorageError> {
-        let long_ago = context.wall_now().before(context.start.config.repair.collect_after);
+        let long_ago = context.trusted_time().before(context.start.config.repair.collect_after);
         let from = self.looked.remove(&slice);
         let (mut keys, next) = context.over_keys(slice, from.as_deref(), long_ago, limits::TOMBSTONES_PER_LOOK)?;
         // These were mostly written last, too. A floor above them lies above all that ended earlier, however many there are.
