@@ -28,16 +28,21 @@ const WAITED_FOR: Duration = Duration::from_secs(120);
 /// A clock that is this far from all others is noticed even by a node that has heard of one of them only.
 const CLEARLY_OFF: Duration = Duration::from_secs(150);
 
-/// How far each clock was ahead of the true time, in milliseconds, and from when on.
+/// What the clocks have shown.
 #[derive(Clone, Debug, Default)]
-pub(super) struct ClockHistory(Vec<Vec<(Time, i64)>>);
+pub(super) struct ClockHistory {
+    /// How far each clock was ahead of the true time, in milliseconds, and from when on.
+    offsets: Vec<Vec<(Time, i64)>>,
+    /// The latest time that a node has shown while it was the only owner, and had no clock to compare its own with.
+    latest_alone: WallTime,
+}
 
 impl ClockHistory {
     fn note(&mut self, host: HostIndex, now: Time, ahead_ms: i64) {
-        if self.0.len() <= host {
-            self.0.resize(host + 1, Vec::from([(Time::ZERO, 0)]));
+        if self.offsets.len() <= host {
+            self.offsets.resize(host + 1, Vec::from([(Time::ZERO, 0)]));
         }
-        let changes = &mut self.0[host];
+        let changes = &mut self.offsets[host];
         if changes.last().is_none_or(|(_, last)| Duration::from_millis(last.abs_diff(ahead_ms)) > RIGHT_WITHIN / 4) {
             changes.push((now, ahead_ms));
         }
@@ -45,7 +50,7 @@ impl ClockHistory {
 
     /// The offsets of a clock since a time, each with the time until which it lasted. A process learns of a change late.
     fn since(&self, host: HostIndex, since: Time, now: Time) -> impl Iterator<Item = (i64, Time)> {
-        let changes = self.0.get(host).map_or(&[(Time::ZERO, 0)][..], Vec::as_slice);
+        let changes = self.offsets.get(host).map_or(&[(Time::ZERO, 0)][..], Vec::as_slice);
         let ends = changes.iter().skip(1).map(|(at, _)| *at + RIGHT_WITHIN).chain([now]);
         changes.iter().map(|(_, ahead_ms)| *ahead_ms).zip(ends).filter(move |(_, until)| *until >= since)
     }
@@ -63,6 +68,9 @@ impl World {
         for (index, host) in self.hosts.iter().enumerate() {
             let ahead_ms = host.clock_ahead_ms(self.now);
             self.checker.clocks.note(index, self.now, ahead_ms);
+            if host.control().is_some_and(|control| control.rings().layout().len() == 1) {
+                self.checker.clocks.latest_alone = self.checker.clocks.latest_alone.max(host.latest_wall(self.now));
+            }
             self.checker.oracle.forgets_requests |= ahead_ms != 0 || self.setting.older > 0;
         }
     }
@@ -78,6 +86,7 @@ impl World {
         // With a read quorum of one, a node that is cut off has no other clock to go by.
         let is_compared = self.setting.replication.r.get() > 1 && self.owners_of(key).len() > 1;
         (0..self.hosts.len()).filter(|host| has_passed(*host)).count() > usize::from(is_compared)
+            || self.checker.clocks.latest_alone.after(CLEARLY_OFF) >= deadline
             || self.checker.losses.is_beyond(key, dot, has_passed)
     }
 
