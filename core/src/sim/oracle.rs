@@ -177,11 +177,8 @@ impl History {
     /// The other dots that have the idempotency key of a write, whatever they replaced.
     fn duplicates_of(&self, dot: Dot) -> impl Iterator<Item = Dot> {
         let request = self.minted.get(&dot).and_then(|minted| minted.request);
-        let same = self
-            .minted
-            .iter()
-            .filter(move |(other, minted)| request.is_some() && minted.request == request && **other != dot);
-        same.map(|(other, _)| *other)
+        let all = request.into_iter().flat_map(|_| &self.minted);
+        all.filter(move |(other, minted)| minted.request == request && **other != dot).map(|(other, _)| *other)
     }
 
     /// True if another write has replaced this one under another dot, and the key was deleted: it is one write, so it may go.

@@ -347,7 +347,7 @@ fn an_owner_that_knows_more_of_a_key_forgets_it_with_the_others() {
     known.insert(Dot { actor: ActorId(9), counter: 1 });
     let more = SiblingSet::shown(known, tombstone.live().map(|(dot, version)| (dot, version.clone())));
     for name in ["b", "c"] {
-        shards.step(&node(name), Input::Wall(WallTime(0)));
+        shards.set_clock(name, -50_000);
         shards.repair("a", name, more.clone());
     }
     shards.run(Duration::from_secs(1));
