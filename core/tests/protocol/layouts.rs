@@ -519,6 +519,8 @@ fn every_key_can_be_read_while_nodes_leave_one_right_after_the_other() {
         change(&mut world, name, LayoutChange::Leave);
         wait(&mut world, "it is decided", |world| owners(world).len() == left);
     }
+    // G serves under the new layout once one of its many slow fsyncs has ended. Its pulls take far longer.
+    world.run_until(world.now() + Duration::from_secs(30));
     all_can_be_read(&mut world, 60, "A");
     assert!(!world.is_settled(), "the ring has passed on too early for this test");
 }

@@ -167,6 +167,9 @@ fn f3_a_crash_at_any_fsync_loses_nothing_that_was_acknowledged() {
 #[test]
 fn responses_name_fallback_nodes_and_strict_requests_do_without_them() {
     let mut cluster = Cluster::start(4, &[]);
+    let is_settled =
+        |node: &Node| node.get("/api/v1/layout").json()["active_versions"].as_array().map(Vec::len) == Some(1);
+    eventually("the rebalancing completes", PATIENCE, || cluster.nodes.iter().all(is_settled).then_some(()));
     let owners = cluster.nodes[0].request("PUT", "/api/v1/data/k?w=3", &[], b"old").json()["replication_nodes"].clone();
     let is_owner = |node: &Node| owners.as_array().expect("a list").contains(&json!(node.id));
     cluster.nodes.sort_by_key(is_owner);
