@@ -80,7 +80,8 @@ impl<S: Storage> Strong<S> {
     pub(super) fn can_ask_for_reads(&self) -> bool {
         let Some(seat) = &self.seat else { return false };
         let is_led = self.leader.node.as_ref().is_some_and(|node| *node != self.start.node);
-        let can_ask = if seat.raft.is_leader() { seat.raft.has_committed_in_term() } else { is_led };
+        // A leader that cannot apply its first entry drops every round that it begins.
+        let can_ask = if seat.raft.is_leader() { seat.raft.has_committed_in_term() && self.leads() } else { is_led };
         can_ask && self.reads.wants_to_ask()
     }
 

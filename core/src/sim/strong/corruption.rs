@@ -128,3 +128,25 @@ fn a_node_starts_with_a_corrupt_end_of_its_log() {
         }
     }
 }
+
+/// The simulator fails on a machine that asks to be woken at the same moment for ever.
+#[test]
+fn a_leader_that_cannot_apply_its_first_entry_lets_reads_wait() {
+    let mut world = cluster(3);
+    let leads = |host: &u8| world.strong_states().nth(usize::from(*host)).is_some_and(|(_, status)| status.leads);
+    let leader = (0..3).find(leads).expect("a leader");
+    let followers = [(leader + 1) % 3, (leader + 2) % 3];
+    followers.iter().for_each(|host| corrupt_key(&mut world, *host, "bad"));
+    let (client, operation) = ("bob".into(), put("bad", "2"));
+    world.apply(&Action::Strong { client, node: node_name(leader), operation, retry: Vec::new() });
+    while world.view().operations.last().is_none_or(|asked| asked.outcome.is_none()) {
+        world.run_until(world.now() + Duration::from_millis(1));
+    }
+    world.apply(&Action::Crash { node: node_name(leader), disk: DiskFate::Kept });
+    for at in followers.repeat(2) {
+        assert_eq!(ask(&mut world, at, get("good")), "quorum_not_met");
+    }
+    world.apply(&Action::Restart { node: node_name(leader) });
+    run(&mut world, 30);
+    (0..3).for_each(|at| assert_eq!(ask(&mut world, at, get("bad")), "2"));
+}
