@@ -8,6 +8,21 @@ pub(super) const HEAD_BYTES: usize = 512;
 /// The bytes of it that are used: a checksum and three fields.
 pub(super) const USED_BYTES: usize = 32;
 
+/// The offset of the file's length, which has a checksum of its own: earlier releases neither read nor overwrite it.
+pub(super) const LENGTH_AT: usize = USED_BYTES;
+
+/// The stored form of a length that the file durably has. A file never shrinks, so a shorter one was truncated.
+pub(super) fn length_to_bytes(length: usize) -> Vec<u8> {
+    let field = wide(length).to_le_bytes();
+    [checksum(&field, 0, LENGTH_AT).to_le_bytes(), field].concat()
+}
+
+/// True if a file is shorter than its head says.
+pub(super) fn is_truncated(content: &[u8]) -> bool {
+    let length = u64_at(content, LENGTH_AT + 8).and_then(|length| usize::try_from(length).ok());
+    length.is_some_and(|length| length > content.len() && content[LENGTH_AT..].starts_with(&length_to_bytes(length)))
+}
+
 /// The head of a file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Head {

@@ -2,8 +2,8 @@
 //! overwritten from its start, because an fsync of existing blocks costs half as much as one of new blocks. It never
 //! looks into a record, and never decides when one can be dropped.
 //!
-//! A file begins with a head: the number of its turn, the salt of its checksums, and the end of the file before it.
-//! Records follow without a gap. Checksums depend on the salt and on the offset. So neither the remains of an earlier
+//! A file begins with a head: the number of its turn, the salt of its checksums, the end of the file before it, and its
+//! own length. Records follow without a gap. Checksums depend on the salt and on the offset. So neither the remains of an earlier
 //! turn nor data chosen by a client can pass for a record.
 
 mod head;
@@ -20,7 +20,7 @@ use quorate_core::storage::StorageError;
 
 use super::locked;
 use super::volume::{Volume, readable_content};
-use head::{HEAD_BYTES, Head};
+use head::{HEAD_BYTES, Head, LENGTH_AT, length_to_bytes};
 pub(super) use record::Record;
 pub(super) use replay::Replay;
 
@@ -88,6 +88,15 @@ impl<M: Medium> Synced<M> {
     }
 }
 
+/// What an fsync has covered of the file of this turn.
+#[derive(Debug, Default)]
+struct Durable {
+    /// The end of the records.
+    end: AtomicUsize,
+    /// The length of the file, as it was written to the head.
+    length: AtomicUsize,
+}
+
 /// An open journal.
 #[derive(Debug)]
 pub(super) struct Journal<M> {
@@ -97,8 +106,7 @@ pub(super) struct Journal<M> {
     head: Head,
     /// The offset of the next record.
     end: usize,
-    /// The offset up to which the file of this turn is durable.
-    durable: Arc<AtomicUsize>,
+    durable: Arc<Durable>,
     /// The size at which a file is full. The limit of each turn is drawn between half of it and all of it.
     file_bytes: usize,
 }
@@ -136,7 +144,7 @@ impl<M: Medium> Journal<M> {
     /// Appends a record.
     pub(super) fn append(&mut self, record: &mut Record) -> Result<(), StorageError> {
         let file = self.head.file();
-        let bytes = record.seal(self.head.salt, self.end, self.durable.load(Ordering::Acquire)).map_err(failed)?;
+        let bytes = record.seal(self.head.salt, self.end, self.durable.end.load(Ordering::Acquire)).map_err(failed)?;
         self.files[file].file.write(self.end, bytes).map_err(failed)?;
         self.end += bytes.len();
         self.lengths[file] = self.lengths[file].max(self.end);
@@ -158,7 +166,8 @@ impl<M: Medium> Journal<M> {
 
     /// The file that must be synced to make all records so far durable. More records may be written meanwhile.
     pub(super) fn unsynced(&self) -> Unsynced<M> {
-        Unsynced { file: Arc::clone(&self.files[self.head.file()]), end: self.end, durable: Arc::clone(&self.durable) }
+        let (file, length) = (Arc::clone(&self.files[self.head.file()]), self.lengths[self.head.file()]);
+        Unsynced { file, end: self.end, length, durable: Arc::clone(&self.durable) }
     }
 
     /// The means to drop the records of the turn before this one. It must be used before the next turn.
@@ -194,14 +203,22 @@ impl<M: Medium> Journal<M> {
 pub(super) struct Unsynced<M> {
     file: Arc<Synced<M>>,
     end: usize,
-    durable: Arc<AtomicUsize>,
+    length: usize,
+    durable: Arc<Durable>,
 }
 
 impl<M: Medium> Unsynced<M> {
     /// Returns once the disk has them.
     pub(super) fn sync(&self) -> Result<(), StorageError> {
         self.file.sync()?;
-        self.durable.fetch_max(self.end, Ordering::AcqRel);
+        self.durable.end.fetch_max(self.end, Ordering::AcqRel);
+        // Only now: a power cut must not leave a file that is shorter than its head says. The next fsync covers the note.
+        if self.length > self.durable.length.fetch_max(self.length, Ordering::AcqRel).max(HEAD_BYTES) {
+            match self.file.file.write(LENGTH_AT, &length_to_bytes(self.length)).map_err(failed) {
+                Ok(()) | Err(StorageError::Full) => {}
+                Err(error) => return Err(error),
+            }
+        }
         Ok(())
     }
 }
@@ -241,10 +258,11 @@ mod tests {
         /// Opens the journal in the files. Also returns the records that it had.
         fn journal(&self) -> (Result<Journal<File>, StorageError>, Vec<String>) {
             let mut found = Vec::new();
-            let journal = Journal::open([self.open("0"), self.open("1")], 0, &Volume::unbounded(), |records| {
-                found.extend(records.iter().map(|record| String::from_utf8(record.to_vec()).expect("a text")));
-                Ok(())
-            });
+            let journal =
+                Journal::open([self.open("0"), self.open("1")], STEP_BYTES, &Volume::unbounded(), |records| {
+                    found.extend(records.iter().map(|record| String::from_utf8(record.to_vec()).expect("a text")));
+                    Ok(())
+                });
             (journal, found)
         }
     }
@@ -312,6 +330,31 @@ mod tests {
             let (opened, found) = files.journal();
             assert_eq!(opened.as_ref().ok().map(|_| found.concat()).as_deref(), replayed, "{script}");
             assert!(matches!(opened, Ok(_) | Err(StorageError::Corrupt(_))), "{opened:?}");
+        }
+    }
+
+    #[test]
+    fn a_truncated_file_is_corrupt_unless_it_has_all_its_records() {
+        let record = PREFIX_BYTES + 1 + TRAILER_BYTES;
+        let end = HEAD_BYTES + 2 * record;
+        for (length, replayed) in [
+            (100, None),
+            (HEAD_BYTES, None),
+            (end - record, None),
+            (end - 1, None),
+            (end + PREFIX_BYTES, Some("ab")),
+            (STEP_BYTES - 1, Some("ab")),
+        ] {
+            let files = Files(tempfile::tempdir().expect("a directory"));
+            let mut journal = files.journal().0.expect("opens");
+            for text in ["a", "b"] {
+                append(&mut journal, text);
+                journal.unsynced().sync().expect("syncs");
+            }
+            files.open("1").set_len(length as u64).expect("truncates");
+            let (opened, found) = files.journal();
+            assert_eq!(opened.ok().map(|_| found.concat()).as_deref(), replayed, "{length} bytes");
+            assert_eq!(files.journal().0.is_ok(), replayed.is_some(), "{length} bytes, at the next start");
         }
     }
 

@@ -105,6 +105,12 @@ impl<'a> Stored<'a> {
     }
 }
 
+/// True if the file ends before the record at an offset would.
+pub(super) fn is_cut_off(content: &[u8], at: usize) -> bool {
+    usize_at(content, at + CHECKSUM_BYTES)
+        .is_none_or(|length| (at + PREFIX_BYTES).saturating_add(length) > content.len())
+}
+
 /// Corrects the record at an offset, if one bit of it, or one word of its payload, is wrong. True if it is intact then.
 pub(super) fn correct(content: &mut [u8], salt: u64, at: usize) -> bool {
     let Some(stored) = usize_at(content, at + CHECKSUM_BYTES) else { return false };

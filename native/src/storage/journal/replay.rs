@@ -1,9 +1,10 @@
 //! Reads the journal at a start, and tells a torn tail from corruption. A bad record is a torn tail only if nothing shows
-//! that an fsync had covered it: neither the head of the next turn, nor a later record.
+//! that an fsync had covered it: neither the head of the next turn, nor a later record. A file that is truncated
+//! within its records is always corrupt.
 
 use super::super::bits::correct_one;
 use super::super::volume::Volume;
-use super::head::{HEAD_BYTES, Head, USED_BYTES};
+use super::head::{HEAD_BYTES, Head, USED_BYTES, is_truncated};
 use super::record::{self, SALT_AT, Stored};
 
 /// Most of a file's unused part is zeros, which are skipped this many at a time.
@@ -34,6 +35,9 @@ impl<'a> Replay<'a> {
         }
         let contents: &'a [Vec<u8>; 2] = contents;
         let mut replay = Self { head, ..Self::default() };
+        if head.end_before > 0 && heads[1 - head.file()].is_none() {
+            replay.after_loss = Some(Vec::new());
+        }
         for (turn, durable) in turns.into_iter().flatten() {
             replay.add(&contents[turn.file()], turn.salt, durable);
         }
@@ -53,7 +57,8 @@ impl<'a> Replay<'a> {
             end = record.end;
         }
         let later = records_behind(content, salt, end);
-        if durable > end || later.iter().any(|record| record.durable > end) {
+        let is_cut_off = is_truncated(content) && record::is_cut_off(content, end);
+        if is_cut_off || durable > end || later.iter().any(|record| record.durable > end) {
             self.after_loss.get_or_insert_default().extend(later.iter().map(|record| record.payload));
         }
     }
