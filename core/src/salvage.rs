@@ -3,6 +3,7 @@
 
 use crate::node::Node;
 use crate::storage::{Batch, Space, Storage};
+use crate::strong;
 
 /// The prefix of the control plane's rows in [`Space::Meta`].
 pub const NODE_ROWS: &[u8] = b"node/";
@@ -18,10 +19,13 @@ const LEASE_ROWS: &[u8] = b"shard/lease/";
 /// The way in which a store goes on after a loss.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Recovery {
-    /// It poses as an old copy of itself. So the other members make it take a new actor and pull everything again.
+    /// It takes a new actor and pulls everything again.
     FromPeers {
         /// True if every key has another replica, and the strong keys have a majority without this node.
         is_replicated: bool,
+        /// False if it may have forgotten a vote or an entry of the Raft log. It then rejoins the Raft group as a new
+        /// member, and keeps its strong keys until then as a copy for `quorate strong force`.
+        keeps_votes: bool,
     },
     /// It is the only owner, and goes on with the rows that are left.
     Alone,
@@ -30,24 +34,57 @@ pub enum Recovery {
     AsNewNode,
 }
 
+/// The kinds of rows that a store may have lost, other than eventual keys.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "the losses are independent")]
+pub struct Loss {
+    /// Any of the [`NODE_ROWS`], or their latest changes.
+    pub node_rows: bool,
+    /// Any of the [`STRONG_ROWS`], or their latest changes.
+    pub raft_rows: bool,
+    /// Some rows of [`Space::Strong`], so that the others are no consistent state.
+    pub strong_keys: bool,
+    /// The rows without which the strong keys cannot be opened.
+    pub strong_state: bool,
+}
+
+/// The control plane's part of a recovery.
+pub(crate) struct Renewal {
+    pub(crate) other_owners: usize,
+    pub(crate) replicas: usize,
+    /// False if the store poses as an old copy of itself, which gives up all votes.
+    pub(crate) keeps_votes: bool,
+    pub(crate) batch: Batch,
+}
+
 impl Recovery {
-    /// Chooses the recovery by the salvaged [`NODE_ROWS`]. The batch must be applied after the rows are removed that it
-    /// does not [keep](Self::keeps).
+    /// Chooses the recovery by the salvaged rows that it [reads](Self::reads). The batch must be applied after the rows are
+    /// removed that it does not [keep](Self::keeps).
     #[must_use]
-    pub fn plan<S: Storage>(node_rows: &S, has_lost_strong_rows: bool) -> (Self, Batch) {
-        match Node::rewound(node_rows) {
-            Some((0, ..)) if !has_lost_strong_rows => (Self::Alone, Batch::default()),
-            Some((0, ..)) | None => (Self::AsNewNode, Batch::default()),
-            Some((other_owners, replicas, batch)) => {
-                (Self::FromPeers { is_replicated: other_owners >= 2 && replicas >= 2 }, batch)
+    pub fn plan<S: Storage>(rows: &S, loss: Loss) -> (Self, Batch) {
+        match Node::renewal(rows, loss.node_rows) {
+            Some(Renewal { other_owners: 0, .. }) if !loss.strong_state => (Self::Alone, Batch::default()),
+            Some(Renewal { other_owners: 0, .. }) | None => (Self::AsNewNode, Batch::default()),
+            Some(Renewal { other_owners, replicas, keeps_votes, mut batch }) => {
+                let keeps_votes = keeps_votes && !loss.raft_rows && !loss.strong_keys;
+                if !keeps_votes {
+                    strong::demote(rows, loss.strong_keys, &mut batch);
+                }
+                (Self::FromPeers { is_replicated: other_owners >= 2 && replicas >= 2, keeps_votes }, batch)
             }
         }
+    }
+
+    /// True if [`Self::plan`] needs this row of [`Space::Meta`].
+    #[must_use]
+    pub fn reads(key: &[u8]) -> bool {
+        key.starts_with(NODE_ROWS) || key.starts_with(STRONG_ROWS) && !key.starts_with(LOG_ROWS)
     }
 
     /// True if other nodes make up for the loss.
     #[must_use]
     pub const fn is_lossless(self) -> bool {
-        matches!(self, Self::FromPeers { is_replicated: true })
+        matches!(self, Self::FromPeers { is_replicated: true, .. })
     }
 
     /// True if a row stays valid.
@@ -59,10 +96,10 @@ impl Recovery {
         match (space, self) {
             (Space::Tree, _) => false,
             (Space::Objects | Space::Hints, _) | (_, Self::Alone) => true,
-            (Space::Strong, _) => false,
+            (Space::Strong, _) => self != Self::AsNewNode,
             (Space::Meta, Self::AsNewNode) => is_index,
             (Space::Meta, Self::FromPeers { .. }) => {
-                is_index || key.starts_with(NODE_ROWS) || key.starts_with(LEASE_ROWS)
+                is_index || [NODE_ROWS, STRONG_ROWS, LEASE_ROWS].iter().any(|prefix| key.starts_with(prefix))
             }
         }
     }

@@ -72,6 +72,8 @@ pub(super) struct Trial {
     /// The batch that raises the tick; others are told once it is durable.
     ticking: Option<Seq>,
     origin: ActorOrigin,
+    /// True if a salvage has lost rows of this actor. The store needs a new one even if it is confirmed.
+    is_salvaged: bool,
 }
 
 /// The way in which this process got its actor. It decides what a verdict of `Stale` proves.
@@ -99,7 +101,12 @@ impl Trial {
             tick_due,
             ticking: None,
             origin: ActorOrigin::Unproven,
+            is_salvaged: false,
         }
+    }
+
+    pub(super) fn after_salvage(self, is_salvaged: bool) -> Self {
+        Self { is_salvaged, ..self }
     }
 
     pub(super) const fn is_sure(&self) -> bool {
@@ -213,6 +220,15 @@ impl<S: Storage> Node<S> {
         let waited_for = others.iter().any(|node| !self.trial.answered.contains(node) && !down(node));
         let is_over = !waited_for || self.effects.now >= self.trial.until;
         self.trial.sure = self.trial.told && self.was_answered() && is_over;
+        if self.trial.sure && self.trial.is_salvaged {
+            self.trial.origin = ActorOrigin::Returned;
+            self.begin_life(self.boot, false, self.voter(), "a salvage has lost rows of this store");
+        }
+    }
+
+    /// The actor whose vote a store keeps under a new one, if it has forgotten no promise: the one that the layout names.
+    fn voter(&self) -> Option<ActorId> {
+        self.layout().last_store(&self.start.node).filter(|store| *store == self.actor()).or(self.former)
     }
 
     /// Answers another member that has started, or that reports a tick.
@@ -250,9 +266,7 @@ impl<S: Storage> Node<S> {
                     // Otherwise the member has heard of two actors in the wrong order.
                     ActorOrigin::Reborn => boot > self.boot,
                 };
-                // A store that has forgotten no promise keeps the vote of the actor that the layout names.
-                let named = self.layout().last_store(&self.start.node).filter(|store| *store == actor);
-                let former = named.or(self.former).filter(|_| !forgot);
+                let former = self.voter().filter(|_| !forgot);
                 let reason = alloc::format!("{from} remembers a later life of this store");
                 self.begin_life(boot, forgot, former, &reason);
             }
@@ -299,6 +313,11 @@ impl<S: Storage> Node<S> {
         let mut effects = membership::Effects::default();
         self.membership.renew(self.effects.now, actor, self.boot, &mut effects);
         self.save_store();
+        if core::mem::take(&mut self.trial.is_salvaged) {
+            let mut batch = Batch::default();
+            batch.remove(Space::Meta, rows::SALVAGED);
+            self.must_apply(batch);
+        }
         self.carry_out(effects);
         self.standing.unsync();
         self.trial.answered.clear();

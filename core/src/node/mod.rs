@@ -156,7 +156,7 @@ impl<S: Storage> Node<S> {
             ticks: rows.ticks,
             former: rows.former,
             // Whoever is alone has nobody to ask, and a new actor.
-            trial: Trial::new(rows.minted, now),
+            trial: Trial::new(rows.minted, now).after_salvage(rows.is_salvaged),
             lives: rows.lives,
             holds_data: false,
             held: VecDeque::new(),

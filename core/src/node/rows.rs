@@ -12,11 +12,11 @@ use super::{Identity, Node, Start};
 use crate::config::ClusterConfig;
 use crate::id::{ActorId, NodeId};
 use crate::layout::{Acceptor, History, HistoryRow};
-#[cfg(feature = "sim")]
 use crate::level::Level;
 use crate::membership::{INCARNATION_MAX, Member};
 use crate::planted::PlantedBug;
 use crate::rng::Rng;
+use crate::salvage::Renewal;
 use crate::sorted::SortedMap;
 use crate::storage::{Batch, PageLimit, Seq, Space, Storage, StorageError};
 #[cfg(feature = "sim")]
@@ -24,6 +24,8 @@ use crate::wire;
 
 const STORE: &[u8] = b"node/store";
 const FORMER: &[u8] = b"node/former";
+/// Exists from a salvage that has lost rows until the store has a new actor.
+pub(super) const SALVAGED: &[u8] = b"node/salvaged";
 const IDENTITY: &[u8] = b"node/identity";
 const MEMBERS: &[u8] = b"node/members";
 pub(super) const LAYOUT: &[u8] = b"node/layout";
@@ -116,6 +118,7 @@ pub(super) struct Rows {
     pub(super) former: Option<ActorId>,
     /// True if the actor was minted for this start.
     pub(super) minted: bool,
+    pub(super) is_salvaged: bool,
     pub(super) incarnation: u64,
     pub(super) identity: Option<Identity>,
     pub(super) members: Vec<Member>,
@@ -164,6 +167,7 @@ impl Rows {
             ticks,
             former: read(storage, FORMER, "node/former")?.filter(|_| actor != fresh),
             minted: actor == fresh,
+            is_salvaged: storage.get(Space::Meta, SALVAGED)?.is_some(),
             incarnation,
             identity: identity.map(|row| row.identity),
             members: members.others,
@@ -216,16 +220,22 @@ pub(super) fn encode(row: &impl Serialize) -> Vec<u8> {
 }
 
 impl<S: Storage> Node<S> {
-    /// Returns the number of other owners and of replicas, and a batch that takes the store back to before its first boot.
-    /// Members that remember it then take it for an old copy. `None` if the store does not say which cluster it is in.
-    pub(crate) fn rewound(storage: &S) -> Option<(usize, usize, Batch)> {
+    /// Plans a new actor for a store that has lost rows. `None` if the store does not say which cluster it is in.
+    ///
+    /// A store that may have forgotten a vote goes back to before its first boot, so that the members take it for an old
+    /// copy. So does one that an earlier release may open, which ignores [`SALVAGED`].
+    pub(crate) fn renewal(storage: &S, has_lost_votes: bool) -> Option<Renewal> {
         let store: StoreRow = read(storage, STORE, "node/store").ok()??;
         let IdentityRow { config, .. } = read(storage, IDENTITY, "node/identity").ok()??;
         let history = History::from_row(read(storage, LAYOUT, "node/layout").ok()??, &store.node, &config)?;
         let other_owners = history.layout().owners().filter(|owner| **owner != store.node).count();
+        let keeps_votes = !has_lost_votes && store.boot > 0 && history.layout().level() >= Level::RECOVERY;
         let mut batch = Batch::default();
-        batch.put(Space::Meta, STORE, encode(&StoreRow { boot: 0, ticks: 0, ..store }));
-        Some((other_owners, usize::from(config.replication.n.get()), batch))
+        batch.put(Space::Meta, SALVAGED, Vec::new());
+        if !keeps_votes {
+            batch.put(Space::Meta, STORE, encode(&StoreRow { boot: 0, ticks: 0, ..store }));
+        }
+        Some(Renewal { other_owners, replicas: usize::from(config.replication.n.get()), keeps_votes, batch })
     }
 
     pub(super) fn save_store(&mut self) {

@@ -240,7 +240,8 @@ impl Raft {
     /// Goes on alone, with every entry of its log: an operator has given up the other seats. Each entry counts as committed
     /// once this seat leads, also those that the others never had.
     pub fn go_on_alone(&mut self, now: Time, node: NodeId) {
-        self.enter(now, Term(self.current_term.0 + 1));
+        // A salvage may have lost the row of the term.
+        self.enter(now, Term(self.current_term.max(self.log.last().term).0 + 1));
         let seats = Seats::first([(self.seat, node)]);
         self.log.push(Entry { term: self.current_term, content: Payload::Seats(seats) });
     }

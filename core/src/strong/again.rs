@@ -41,7 +41,7 @@ pub(super) struct Founding {
 impl<S: Storage> Strong<S> {
     /// The copy that this node has, if it has one.
     pub(super) fn own_copy(&self) -> Option<StrongCopy> {
-        let seat = self.seat.as_ref()?;
+        let Some(seat) = &self.seat else { return self.salvaged.as_ref().map(|salvaged| salvaged.copy.clone()) };
         // A group that has served nobody can be replaced, whether it has a leader or not.
         let leader = seat.raft.heard_leader(self.effects.now).filter(|_| self.row.was_open);
         let leader = leader.and_then(|leader| seat.node_of(leader));

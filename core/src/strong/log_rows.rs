@@ -198,6 +198,23 @@ impl LogRows {
         }
     }
 
+    /// Replaces the stored log of a seat by an empty one that begins after an entry.
+    pub(super) fn restart<S: Storage>(storage: &mut S, seat: SeatId, last: Point) -> Result<(), StorageError> {
+        let (mut from, end) = (log_key(seat, Index(0)), log_key(seat, Index(u64::MAX)));
+        let mut batch = Batch::default();
+        loop {
+            let page = storage.scan(Space::Meta, &from, Some(&end), rows(ROWS_AT_START))?;
+            for (key, _) in page.rows {
+                from = [&key[..], &[0]].concat();
+                batch.remove(Space::Meta, key);
+            }
+            if !page.more {
+                Self { seat, firsts: VecDeque::new() }.begin_after(&mut batch, last);
+                return storage.apply(batch).map(drop);
+            }
+        }
+    }
+
     /// Begins anew after an entry that came with a snapshot.
     pub(super) fn begin_after(&mut self, batch: &mut Batch, last: Point) {
         for first in self.firsts.drain(..) {

@@ -10,6 +10,7 @@
 //! map  draft  history       the keys, their changes, and reads of the past
 //! seating  snapshot         the leader gives nodes seats, and copies of all keys
 //! repair                    finds corrupt rows, and replaces them from an intact replica
+//! salvaged                  the copy of a store that has lost its vote to corruption
 //! closed  again             why clients wait for the founding; an operator founds the group again from what is left
 //! ```
 
@@ -29,6 +30,7 @@ mod repair;
 mod replies;
 mod requests;
 mod rows;
+mod salvaged;
 mod seat;
 mod seating;
 mod sight;
@@ -55,6 +57,8 @@ use self::names::Names;
 use self::reads::Reads;
 use self::requests::{Caller, Requests};
 use self::rows::Generation;
+use self::salvaged::Salvaged;
+pub(crate) use self::salvaged::demote;
 #[cfg(feature = "sim")]
 pub(crate) use self::seat::seat_of;
 use self::seat::{Seat, SeatRow};
@@ -103,6 +107,8 @@ pub struct Strong<S> {
     seat: Option<Seat>,
     /// The reason why the rows of the seat cannot be read. The node acts as if it had no seat, and keeps the rows.
     unreadable: Option<String>,
+    /// The copy that these rows still are, after a salvage.
+    salvaged: Option<Salvaged>,
     leader: Leader,
     requests: Requests,
     reads: Reads,
@@ -136,6 +142,8 @@ impl<S: Storage> Strong<S> {
             Some(Err(error @ StorageError::Corrupt(_))) => (None, Some(repair::unreadable(&error))),
             read => (read.transpose()?, None),
         };
+        let salvaged = Salvaged::read(&storage, &row, bugs)?;
+        let unreadable = unreadable.or_else(|| salvaged.as_ref().map(|_| salvaged::ADVICE.into()));
         let names = Names::new(rng.u128());
         let reads = Reads::new(rng.u64() >> 1);
         Ok(Self {
@@ -150,6 +158,7 @@ impl<S: Storage> Strong<S> {
             row,
             seat,
             unreadable,
+            salvaged,
             leader: Leader::default(),
             reads,
             seating: Seating::default(),
@@ -221,7 +230,7 @@ impl<S: Storage> Strong<S> {
             ToShard::Entered => self.lose_seat(),
             ToShard::Reborn { actor, forgot, .. } => {
                 self.actor = actor;
-                if forgot { self.lose_seat() } else { Ok(()) }
+                if forgot && self.salvaged.is_none() { self.lose_seat() } else { Ok(()) }
             }
         }
     }
@@ -238,6 +247,9 @@ impl<S: Storage> Strong<S> {
             Some(seat) if seat.group == group.id => return self.note_opening(group.is_open),
             Some(seat) if is_first && group.heir_of == Some(seat.group) => return self.inherit(group.id),
             Some(_) => self.lose_seat()?,
+            None if is_first && self.salvaged.is_some() && group.heir_of == Some(self.row.group) => {
+                return self.inherit_salvaged(group.id);
+            }
             None => {}
         }
         if group.is_open || !is_first || self.row.group == group.id {
@@ -269,7 +281,7 @@ impl<S: Storage> Strong<S> {
         let bugs = self.start.config.planted_bug();
         let (now, rng) = (self.effects.now, self.rng.fork());
         self.seat = Some(Seat::read(now, &self.storage, &row, id, rng, bugs)?);
-        (self.row, self.unreadable) = (row, None);
+        (self.row, self.unreadable, self.salvaged) = (row, None, None);
         self.is_unclean = true;
         self.tell(FromShard::Seated { is_seated: true });
         Ok(())
@@ -278,6 +290,7 @@ impl<S: Storage> Strong<S> {
     /// Gives up the seat: the group does not count on it any more, or it must not, because this store has forgotten something.
     fn lose_seat(&mut self) -> Result<(), StorageError> {
         self.reads.give_up(self.effects.now, false, true);
+        self.salvaged = None;
         let unreadable = self.unreadable.take().map(|_| Generation::default());
         let Some(copy) = self.seat.take().map(|seat| seat.map.generation).or(unreadable) else { return Ok(()) };
         self.requests.skipped(Index(u64::MAX - 1));
@@ -321,7 +334,12 @@ impl<S: Storage> Strong<S> {
             StrongMessage::WhoLeads => self.tell_leader(from.clone()),
             // A group that was replaced may still have a leader somewhere.
             StrongMessage::Leads { group, .. } if self.is_replaced(group) => {}
-            StrongMessage::Leads { group, term, leader } => self.note_leader(group, term, leader),
+            StrongMessage::Leads { group, term, leader } => {
+                if leader == *from {
+                    self.drop_salvaged(group, term)?;
+                }
+                self.note_leader(group, term, leader);
+            }
             StrongMessage::LeadsNot { term } => self.on_refusal(from, term),
             StrongMessage::Ask { request, body } => self.on_request(Caller::Node(from.clone(), request), *body),
             StrongMessage::Answer { request, reply } => self.on_answer(request, *reply),

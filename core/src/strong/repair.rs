@@ -167,7 +167,7 @@ impl<S: Storage> Strong<S> {
     pub(super) fn repair(&mut self) -> Result<(), StorageError> {
         let now = self.effects.now;
         let leader = self.leader.node.clone().filter(|node| *node != self.start.node);
-        if self.unreadable.is_some() && leader.is_some() {
+        if self.unreadable.is_some() && self.salvaged.is_none() && leader.is_some() {
             return self.lose_seat();
         }
         self.scrub()?;

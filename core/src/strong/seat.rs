@@ -21,7 +21,7 @@ use crate::sorted::SortedMap;
 use crate::storage::{Batch, Seq, Space, Storage, StorageError};
 use crate::time::Time;
 
-const SEAT: &[u8] = b"strong/seat";
+pub(super) const SEAT: &[u8] = b"strong/seat";
 const COPY: &[u8] = b"strong/copy";
 const MARK: &[u8] = b"strong/mark";
 const VOTE: &[u8] = b"strong/vote/";

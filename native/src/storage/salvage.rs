@@ -5,7 +5,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use quorate_core::salvage::{NODE_ROWS, Recovery, STRONG_ROWS};
+use quorate_core::salvage::{Loss, NODE_ROWS, Recovery, STRONG_ROWS};
 use quorate_core::storage::{Batch, MemoryStore, Space, Storage as _, StorageError};
 
 use super::directory::DataDirectory;
@@ -68,13 +68,20 @@ impl fmt::Display for Salvaged {
         }
         match self.recovery {
             None => {}
-            Some(recovery) if recovery.is_lossless() => write!(f, " The node pulls its data from the other replicas.")?,
-            Some(Recovery::FromPeers { .. }) => write!(
-                f,
-                " The node pulls what the other replicas have, and drops its copy of the strong keys. In a cluster \
-                 of two that ends their quorum: at the other node, run `quorate layout force THIS_NODE` and then \
-                 `quorate strong force OTHER_NODE`. Keys without another replica may be missing or have older values."
-            )?,
+            Some(Recovery::FromPeers { is_replicated, keeps_votes }) => {
+                write!(f, " The node pulls its data from the other replicas.")?;
+                if !is_replicated {
+                    write!(f, " Keys without another replica may be missing or have older values.")?;
+                }
+                if !keeps_votes {
+                    write!(
+                        f,
+                        " It gives up its votes and rejoins as a new member. If that costs the majority, as in a cluster \
+                         of two, run `quorate layout force THIS_NODE` at another node, wait until this one has rejoined, \
+                         and run `quorate strong force` with all nodes that run."
+                    )?;
+                }
+            }
             Some(Recovery::Alone) => {
                 write!(f, " Keys may be missing or have older values: use `quorate restore` if you have a backup.")?;
             }
@@ -124,7 +131,7 @@ fn copy(directory: &DataDirectory, mut target: Target<'_>) -> Result<Salvaged, S
     let is_needed = |gap: &Gap| matches!(gap.table, Table::Meta | Table::Objects | Table::Strong);
     let mut recovery = None;
     if has_lost_journal_records || target.gaps.iter().any(is_needed) {
-        recovery = Some(recover(&mut target)?);
+        recovery = Some(recover(&mut target, has_lost_journal_records)?);
     }
     if recovery.is_some() || target.gaps.iter().any(|gap| gap.table == Table::Tree) {
         // The core rebuilds Merkle trees that are missing.
@@ -154,19 +161,27 @@ fn replay(directory: &DataDirectory, target: &mut Target<'_>) -> Result<bool, St
 }
 
 /// Changes the rows so that the node does not rely on those that are lost.
-fn recover(target: &mut Target<'_>) -> Result<Recovery, StorageError> {
-    let (mut node_rows, mut batch) = (MemoryStore::default(), Batch::default());
-    target.visit(Table::Meta, NODE_ROWS, |_, key, row| {
-        batch.put(Space::Meta, key.clone(), row);
-        Ok(key.starts_with(NODE_ROWS))
-    })?;
-    node_rows.apply(batch)?;
-    // The Raft state is in the last row of the strong keys' table, and in the metadata.
-    let is_strong = |gap: &Gap| match gap.table {
-        Table::Strong => gap.to.is_none(),
-        table => table == Table::Meta && gap.touches(STRONG_ROWS),
+fn recover(target: &mut Target<'_>, has_lost_journal_records: bool) -> Result<Recovery, StorageError> {
+    let (mut rows, mut batch) = (MemoryStore::default(), Batch::default());
+    for prefix in [NODE_ROWS, STRONG_ROWS] {
+        target.visit(Table::Meta, prefix, |_, key, row| {
+            if Recovery::reads(key) {
+                batch.put(Space::Meta, key.clone(), row);
+            }
+            Ok(key.starts_with(prefix))
+        })?;
+    }
+    rows.apply(batch)?;
+    let gaps = |table: Table| target.gaps.iter().filter(move |gap| gap.table == table);
+    let touches = |prefix: &[u8]| gaps(Table::Meta).any(|gap| gap.touches(prefix));
+    let loss = Loss {
+        node_rows: has_lost_journal_records || touches(NODE_ROWS),
+        raft_rows: has_lost_journal_records || touches(STRONG_ROWS),
+        strong_keys: gaps(Table::Strong).next().is_some(),
+        // The Raft state is in the last row of the strong keys' table, and in the metadata.
+        strong_state: touches(STRONG_ROWS) || gaps(Table::Strong).any(|gap| gap.to.is_none()),
     };
-    let (recovery, batch) = Recovery::plan(&node_rows, target.gaps.iter().any(is_strong));
+    let (recovery, batch) = Recovery::plan(&rows, loss);
     for space in [Space::Meta, Space::Strong] {
         retain(target, space, |key| recovery.keeps(space, key))?;
     }

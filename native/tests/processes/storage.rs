@@ -247,6 +247,76 @@ fn a_node_that_has_lost_rows_pulls_them_from_its_peers_without_an_operator() {
     }
 }
 
+const STRONG_KEY: &str = "/api/v1/strong/data/key";
+
+fn write_strong(node: &Node, value: &str) {
+    eventually("the strong write succeeds", PATIENCE, || (strong_put(node, value) == 200).then_some(()));
+}
+
+fn strong_put(node: &Node, value: &str) -> u16 {
+    let body = json!({"value": value}).to_string();
+    node.request("PUT", STRONG_KEY, &[("Content-Type", "application/json")], body.as_bytes()).status
+}
+
+fn read_strong(node: &Node) -> serde_json::Value {
+    eventually("the strong read succeeds", PATIENCE, || node.get(STRONG_KEY).json().get("value").cloned())
+}
+
+fn wait_for_voters(cluster: &Cluster) {
+    for node in &cluster.nodes {
+        let votes = || node.get("/api/v1/strong/status").json()["votes"] == true;
+        eventually("every node votes", PATIENCE, || votes().then_some(()));
+    }
+}
+
+#[test]
+fn a_node_that_has_lost_only_eventual_keys_keeps_its_vote_and_its_strong_keys() {
+    let mut cluster = Cluster::start(3, &[]);
+    wait_for_voters(&cluster);
+    write_keys(&cluster.nodes[0], "?w=3&pw=3");
+    let [salvaged, behind, lost] = &mut cluster.nodes[..] else { unreachable!("three nodes") };
+    behind.kill();
+    write_strong(salvaged, "acknowledged");
+    lost.kill();
+    assert_eq!(salvaged.terminate().code(), Some(0));
+    assert!(overwrite(&salvaged.directory.join("store"), VICTIM) > 0);
+    salvaged.start(&[]);
+    behind.start(&[]);
+    behind.wait_ready();
+    assert_eq!(read_strong(behind), "acknowledged");
+    assert!(salvaged.directory.join("corrupt.1").exists());
+}
+
+#[test]
+fn the_strong_keys_are_founded_again_from_nodes_that_have_all_lost_journal_records() {
+    let mut cluster = Cluster::start(3, &[]);
+    wait_for_voters(&cluster);
+    write_strong(&cluster.nodes[0], "acknowledged");
+    // Each key has a journal record of its own. A later record shows that it was durable.
+    let keys = ["first-key", "second-key", "third-key", "last-key"].map(String::from);
+    for key in &keys {
+        assert_eq!(count_ok(&cluster.nodes[0], "?w=3&pw=3", vec![json!({"put": key, "value": 1})]), 1);
+    }
+    cluster.nodes.iter_mut().for_each(Node::kill);
+    for (node, key) in cluster.nodes.iter_mut().zip(&keys) {
+        assert!(overwrite(&node.directory, key) > 0);
+        node.start(&[]);
+    }
+    for node in &cluster.nodes {
+        eventually("the store is salvaged", PATIENCE, || node.log().contains("gives up its vote").then_some(()));
+    }
+    let node = &cluster.nodes[0];
+    cluster.nodes.iter().for_each(Node::wait_ready);
+    let force = |arguments: &[&str]| run(quorate(arguments).args(["--yes", "--endpoint", &node.address()])).status;
+    assert!(force(&["layout", "force", "node-3"]).success());
+    eventually("the group is founded again", PATIENCE, || {
+        force(&["strong", "force", "node-1", "node-2", "node-3"]).success().then_some(())
+    });
+    assert_eq!(read_strong(node), "acknowledged");
+    wait_for_voters(&cluster);
+    eventually("every key is back", PATIENCE, || (count_readable(node, "?r=3", &keys) == keys.len()).then_some(()));
+}
+
 #[test]
 fn a_single_node_that_has_lost_rows_stops_with_a_command_that_brings_back_the_rest() {
     let root = tempfile::tempdir().expect("a directory");
