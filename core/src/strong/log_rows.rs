@@ -198,7 +198,7 @@ impl LogRows {
         }
     }
 
-    /// Replaces the stored log of a seat by an empty one that begins after an entry.
+    /// Replaces the stored log of a member by an empty one that begins after an entry.
     pub(super) fn restart<S: Storage>(storage: &mut S, seat: SeatId, last: Point) -> Result<(), StorageError> {
         let (mut from, end) = (log_key(seat, Index(0)), log_key(seat, Index(u64::MAX)));
         let mut batch = Batch::default();

@@ -1,8 +1,8 @@
 //! The strong keys of a store that may have lost votes or log entries in a salvage. It must not vote again, but it may have
-//! the last copy of acknowledged writes. So it keeps them until a leader is known to exist, and an operator can found the
-//! group again from them.
+//! the last copy of acknowledged writes. So it keeps them until a leader is known to exist, and an operator can recover the
+//! group from them.
 //!
-//! The row of the seat says that the store has none. So a release that does not know such copies drops them, and never votes.
+//! `SeatRow` says that the store is no member. So a release that does not know such copies drops them, and never votes.
 
 use serde::{Deserialize, Serialize};
 
@@ -25,7 +25,7 @@ pub(super) const ADVICE: &str = "a salvage may have lost Raft state of the stron
     rejoins with a snapshot if a majority of the voters is intact. Otherwise run `quorate strong force` with all nodes that \
     run: it can use this node's copy. If most nodes are salvaged or lost, `quorate layout force` one of them first";
 
-/// The seat that a salvage has taken away. The row is void once the store has another group or generation.
+/// The membership that a salvage has ended. The row is void once the store has another group or generation.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct SalvagedRow {
     group: GroupId,
@@ -39,12 +39,12 @@ pub(super) struct SalvagedRow {
 #[derive(Clone, Debug)]
 pub(super) struct Salvaged {
     seat: SeatId,
-    /// The entry after which the log must begin anew, if it does not continue the applied entries.
+    /// The entry after which the log must restart, if it does not continue the applied entries.
     restart_log: Option<Point>,
     pub(super) copy: StrongCopy,
 }
 
-/// Adds the changes to a batch that turn the store's seat into a copy without a vote.
+/// Adds the changes to a batch that turn a Raft member into a copy without a vote.
 pub(crate) fn demote<S: Storage>(storage: &S, has_gaps: bool, batch: &mut Batch) {
     let (Ok(row), Ok(generation)) = (seat::read_row(storage), seat::read_copy(storage)) else { return };
     let earlier = read_row(storage, &row).ok().flatten();
@@ -95,7 +95,7 @@ impl Salvaged {
 }
 
 impl<S: Storage> Strong<S> {
-    /// Makes the copy the only seat of the group that an operator has founded from it.
+    /// Makes the copy the only voter of the group that an operator has created from it.
     pub(super) fn inherit_salvaged(&mut self, group: GroupId) -> Result<(), StorageError> {
         let Some(Salvaged { seat, restart_log, .. }) = self.salvaged.take() else { return Ok(()) };
         if let Some(applied) = restart_log {

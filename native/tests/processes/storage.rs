@@ -288,7 +288,7 @@ fn a_node_that_has_lost_only_eventual_keys_keeps_its_vote_and_its_strong_keys() 
 }
 
 #[test]
-fn the_strong_keys_are_founded_again_from_nodes_that_have_all_lost_journal_records() {
+fn the_strong_keys_are_recovered_from_nodes_that_have_all_lost_journal_records() {
     let mut cluster = Cluster::start(3, &[]);
     wait_for_voters(&cluster);
     write_strong(&cluster.nodes[0], "acknowledged");
@@ -309,7 +309,7 @@ fn the_strong_keys_are_founded_again_from_nodes_that_have_all_lost_journal_recor
     cluster.nodes.iter().for_each(Node::wait_ready);
     let force = |arguments: &[&str]| run(quorate(arguments).args(["--yes", "--endpoint", &node.address()])).status;
     assert!(force(&["layout", "force", "node-3"]).success());
-    eventually("the group is founded again", PATIENCE, || {
+    eventually("the group is recovered", PATIENCE, || {
         force(&["strong", "force", "node-1", "node-2", "node-3"]).success().then_some(())
     });
     assert_eq!(read_strong(node), "acknowledged");

@@ -129,7 +129,7 @@ fn a_node_starts_with_a_corrupt_end_of_its_log() {
     }
 }
 
-/// The simulator fails on a machine that asks to be woken at the same moment for ever.
+/// The simulator fails on a machine that asks to be woken at the same moment without end.
 #[test]
 fn a_leader_that_cannot_apply_its_first_entry_lets_reads_wait() {
     let mut world = cluster(3);
