@@ -48,7 +48,7 @@ pub(super) struct Salvaged {
 pub(crate) fn demote<S: Storage>(storage: &S, has_gaps: bool, batch: &mut Batch) {
     let (Ok(row), Ok(generation)) = (seat::read_row(storage), seat::read_copy(storage)) else { return };
     let earlier = read_row(storage, &row).ok().flatten();
-    let Some(seat) = row.seat.or(earlier.map(|earlier| earlier.seat)) else { return };
+    let Some(seat) = row.seat.or_else(|| earlier.map(|earlier| earlier.seat)) else { return };
     let has_gaps = has_gaps || earlier.is_some_and(|earlier| earlier.has_gaps);
     batch.put(Space::Meta, SALVAGED, seat::encode(&SalvagedRow { group: row.group, generation, seat, has_gaps }));
     batch.put(Space::Meta, seat::SEAT, seat::encode(&SeatRow { seat: None, ..row }));
