@@ -71,6 +71,10 @@ pub(crate) struct Options {
     /// Look for these bugs only, and leave what the table says of the others [default: all]
     #[arg(value_name = "BUG")]
     bugs: Vec<String>,
+
+    /// Do not minimize schedules, which takes most of the time
+    #[arg(long)]
+    no_minimize: bool,
 }
 
 pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Options) -> Result<()> {
@@ -88,7 +92,7 @@ pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Opti
             row_of(&before, bug).into_iter().for_each(|row| table.push_str(row));
             continue;
         }
-        let hunt = Hunt { workspace, binary: binary.clone(), bug: bug.clone() };
+        let hunt = Hunt { workspace, binary: binary.clone(), bug: bug.clone(), minimizes: !options.no_minimize };
         let row = hunt.row(progress, &mut problems)?;
         progress.say(row.trim_end());
         table.push_str(&row);
@@ -104,7 +108,7 @@ pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Opti
 const HEAD: &str = "# Planted bugs, and how soon they are found
 
 Each bug of `core/src/planted.rs` was put in, and seeds of the swarm were run until a checker found it, from five first seeds:
-ordinary ones, or those of the swarm that the table names. The schedule of one of the ordinary ones was then minimized.
+ordinary ones, or those of the swarm that the table names. Where the table has a number of steps, one schedule was minimized.
 Written by `cargo xtask bugs`; do not edit.
 
 | bug | swarm | found as | seeds, median | seeds, most | steps after minimizing |
@@ -148,6 +152,7 @@ struct Hunt<'a> {
     workspace: &'a Workspace,
     binary: PathBuf,
     bug: String,
+    minimizes: bool,
 }
 
 impl Hunt<'_> {
@@ -185,7 +190,7 @@ impl Hunt<'_> {
         };
         let (median, most) = (of_all(FIRST_SEEDS.len() / 2), of_all(FIRST_SEEDS.len() - 1));
         // The one in the middle is neither the easiest nor the hardest. A minute of a thousand steps takes hours.
-        let is_minimized = self.mode().is_none() && *bug != OF_MANY_ROWS;
+        let is_minimized = self.minimizes && self.mode().is_none() && *bug != OF_MANY_ROWS;
         let steps = if is_minimized { self.minimized_steps(middle.seed)? } else { None };
         if is_minimized && steps.is_none_or(|steps| steps > STEPS_MAX) {
             problems.push(format!("{bug} at seed {} has more than {STEPS_MAX} steps left: {steps:?}", middle.seed));
