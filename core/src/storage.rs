@@ -171,7 +171,7 @@ pub enum StorageError {
 /// | a block whose keys are unknown | [`StorageError::Corrupt`] | [`StorageError::Corrupt`], if the page reaches the block |
 ///
 /// The core checksums objects, hints and leaves; the store protects all other rows. A corrupt row can be overwritten and removed.
-/// A corrupt block is for the shell to repair; until then the core serves the keys outside of it.
+/// A corrupt block is for the runtime to repair; until then the core serves the keys outside of it.
 pub trait Storage {
     /// Reads the row under a key, as of the last applied batch.
     ///

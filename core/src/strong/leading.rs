@@ -126,7 +126,7 @@ impl<S: Storage> Strong<S> {
                 None => alloc::vec::Vec::new(),
             };
             self.is_unclean = match clean(&mut self.storage, own, &copies, limits::STRONG_DROPPED_MAX) {
-                // Nobody reads these rows. The next start tries again.
+                // No request reads these rows. The next start tries again.
                 Err(StorageError::Corrupt(_)) => false,
                 cleaned => cleaned?,
             };

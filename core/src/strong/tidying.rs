@@ -72,7 +72,7 @@ impl Map {
         let old = draft.storage.scan(Space::Strong, &from, Some(&to), rows(limits::STRONG_DROPPED_MAX))?;
         for (row, content) in old.rows {
             let revision = Revision(number(&within_table(&row)));
-            // The old values of a corrupt revision stay. They are below the floor, where nobody reads them.
+            // The old values of a corrupt revision stay. They are below the floor, where no request reads them.
             let keys = decode(&content).map_or_else(|_| Vec::new(), |row: ChangesRow| row.keys);
             keys.iter().for_each(|key| draft.remove(&self.generation.past(key, revision)));
             draft.remove(&row);

@@ -197,7 +197,12 @@ fn a_corrupt_replica_is_repaired_while_clients_go_on() {
         }
         let end = world.now() + Duration::from_secs(10);
         let put = StrongOperation::Put { key: key.clone(), value: value.clone(), informed: false, ttl_ms: None };
-        world.apply(&Action::Strong { client: "bob".into(), node: node(name), operation: put.clone(), retry: Vec::new() });
+        world.apply(&Action::Strong {
+            client: "bob".into(),
+            node: node(name),
+            operation: put.clone(),
+            retry: Vec::new(),
+        });
         let mut is_noticed = false;
         while world.now() < end {
             world.run_until(world.now() + Duration::from_millis(20));

@@ -126,7 +126,7 @@ impl Draw {
         }
     }
 
-    /// As many nodes crash for good as a write quorum has, and an operator removes them, often before they are declared dead.
+    /// As many nodes crash permanently as a write quorum has, and an operator removes them, often before they are declared dead.
     /// Each removal must complete or be refused. Forcing the nodes out must complete too, also if one crashed only after the
     /// removal of another was accepted.
     fn lose_a_write_quorum(&mut self, rng: &mut Rng) {

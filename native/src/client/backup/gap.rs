@@ -35,7 +35,7 @@ impl Gap {
     /// Appends it to a list. Adjacent ranges are merged.
     pub(super) fn add_to(self, gaps: &mut Vec<Self>) {
         if let (Some(Self::Range { last: end, .. }), Self::Range { first, last, .. }) = (gaps.last_mut(), &self)
-            && parse_cursor(end).map(|end| end.next()) == parse_cursor(first)
+            && parse_cursor(end).map(Position::next) == parse_cursor(first)
         {
             return end.clone_from(last);
         }
