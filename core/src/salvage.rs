@@ -1,7 +1,7 @@
 //! Recovery of a store that has lost rows to corruption, without knowing which. The runtime copies the readable rows; this
 //! module says which of them stay valid.
 
-use crate::node::Node;
+use crate::node::{Node, Renewal};
 use crate::storage::{Batch, Space, Storage};
 use crate::strong;
 
@@ -46,15 +46,6 @@ pub struct Loss {
     pub strong_keys: bool,
     /// The rows without which the strong keys cannot be opened.
     pub strong_state: bool,
-}
-
-/// The control plane's part of a recovery.
-pub(crate) struct Renewal {
-    pub(crate) other_owners: usize,
-    pub(crate) replicas: usize,
-    /// False if the store poses as an old copy of itself, which gives up all votes.
-    pub(crate) keeps_votes: bool,
-    pub(crate) batch: Batch,
 }
 
 impl Recovery {

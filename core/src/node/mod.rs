@@ -36,6 +36,7 @@ use self::layout::Standing;
 use self::levels::Levels;
 use self::life::Trial;
 use self::lives::Lives;
+pub(crate) use self::rows::Renewal;
 use self::rows::Reserved;
 pub use self::rows::StartError;
 #[cfg(feature = "sim")]

@@ -16,7 +16,6 @@ use crate::level::Level;
 use crate::membership::{INCARNATION_MAX, Member};
 use crate::planted::PlantedBug;
 use crate::rng::Rng;
-use crate::salvage::Renewal;
 use crate::sorted::SortedMap;
 use crate::storage::{Batch, PageLimit, Seq, Space, Storage, StorageError};
 #[cfg(feature = "sim")]
@@ -63,6 +62,15 @@ pub enum StartError {
 /// A cluster's configuration, as text for error messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigText(pub Box<ClusterConfig>);
+
+/// The control plane's part of a recovery.
+pub(crate) struct Renewal {
+    pub(crate) other_owners: usize,
+    pub(crate) replicas: usize,
+    /// False if the store poses as an old copy of itself, which gives up all votes.
+    pub(crate) keeps_votes: bool,
+    pub(crate) batch: Batch,
+}
 
 impl core::fmt::Display for ConfigText {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use quorate_core::hash::Position;
 use quorate_core::id::Key;
 use quorate_core::listing::parse_cursor;
 use serde::{Deserialize, Serialize};
@@ -93,7 +94,6 @@ pub(super) fn report(gaps: &[Gap]) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use quorate_core::hash::Position;
     use quorate_core::listing::cursor_text;
 
     use super::*;
