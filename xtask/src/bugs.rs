@@ -72,9 +72,9 @@ pub(crate) struct Options {
     #[arg(value_name = "BUG")]
     bugs: Vec<String>,
 
-    /// Do not minimize schedules, which takes most of the time
+    /// Search from one first seed only, and minimize no schedule
     #[arg(long)]
-    no_minimize: bool,
+    quick: bool,
 }
 
 pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Options) -> Result<()> {
@@ -92,7 +92,7 @@ pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Opti
             row_of(&before, bug).into_iter().for_each(|row| table.push_str(row));
             continue;
         }
-        let hunt = Hunt { workspace, binary: binary.clone(), bug: bug.clone(), minimizes: !options.no_minimize };
+        let hunt = Hunt { workspace, binary: binary.clone(), bug: bug.clone(), is_quick: options.quick };
         let row = hunt.row(progress, &mut problems)?;
         progress.say(row.trim_end());
         table.push_str(&row);
@@ -152,7 +152,7 @@ struct Hunt<'a> {
     workspace: &'a Workspace,
     binary: PathBuf,
     bug: String,
-    minimizes: bool,
+    is_quick: bool,
 }
 
 impl Hunt<'_> {
@@ -168,7 +168,8 @@ impl Hunt<'_> {
         let bug = &self.bug;
         let swarm = self.mode().unwrap_or("ordinary");
         let mut catches = Vec::new();
-        for first in FIRST_SEEDS {
+        let firsts = if self.is_quick { &FIRST_SEEDS[..1] } else { &FIRST_SEEDS };
+        for &first in firsts {
             match self.catch(first)? {
                 Some(found) => {
                     progress.say(&format!("{bug}: {} after {} seeds", found.invariant, found.seeds));
@@ -188,9 +189,10 @@ impl Hunt<'_> {
         let of_all = |place: usize| {
             catches.get(place).map_or_else(|| format!("more than {SEEDS_MAX}"), |found| found.seeds.to_string())
         };
-        let (median, most) = (of_all(FIRST_SEEDS.len() / 2), of_all(FIRST_SEEDS.len() - 1));
+        let median = of_all(firsts.len() / 2);
+        let most = if self.is_quick { String::from("one search") } else { of_all(firsts.len() - 1) };
         // The one in the middle is neither the easiest nor the hardest. A minute of a thousand steps takes hours.
-        let is_minimized = self.minimizes && self.mode().is_none() && *bug != OF_MANY_ROWS;
+        let is_minimized = !self.is_quick && self.mode().is_none() && *bug != OF_MANY_ROWS;
         let steps = if is_minimized { self.minimized_steps(middle.seed)? } else { None };
         if is_minimized && steps.is_none_or(|steps| steps > STEPS_MAX) {
             problems.push(format!("{bug} at seed {} has more than {STEPS_MAX} steps left: {steps:?}", middle.seed));
