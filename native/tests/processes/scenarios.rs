@@ -19,9 +19,18 @@ fn status(node: &Node, path: &str) -> Option<u64> {
     node.get("/status").json().pointer(path).and_then(Value::as_u64)
 }
 
+/// A cluster whose first rebalancing has completed. Until then, requests also need the owners of a smaller layout.
+fn settled_cluster(count: usize) -> Cluster {
+    let cluster = Cluster::start(count, &[]);
+    let versions = |node: &Node| node.get("/api/v1/layout").json()["active_versions"].as_array().map(Vec::len);
+    let is_settled = || cluster.nodes.iter().all(|node| versions(node) == Some(1));
+    eventually("the rebalancing completes", PATIENCE, || is_settled().then_some(()));
+    cluster
+}
+
 #[test]
 fn e1_overload_a_slow_node_costs_the_others_nothing_and_who_needs_it_is_refused_fast() {
-    let cluster = Cluster::start(3, &[]);
+    let cluster = settled_cluster(3);
     let [one, two, slow] = &cluster.nodes[..] else { unreachable!("three nodes") };
     slow.signal("STOP");
     // From the first moment on, before anybody knows.
@@ -49,7 +58,7 @@ fn e1_overload_a_slow_node_costs_the_others_nothing_and_who_needs_it_is_refused_
 #[test]
 fn e2_object_limits_refuse_clients_and_never_keep_replicas_apart() {
     const VALUE_BYTES: usize = 1_024 * 1_024;
-    let mut cluster = Cluster::start(3, &[]);
+    let mut cluster = settled_cluster(3);
     cluster.nodes[2].kill();
     let one = &cluster.nodes[0];
     one.wait_belief("node-3", "dead", PATIENCE);
@@ -166,10 +175,7 @@ fn f3_a_crash_at_any_fsync_loses_nothing_that_was_acknowledged() {
 
 #[test]
 fn responses_name_fallback_nodes_and_strict_requests_do_without_them() {
-    let mut cluster = Cluster::start(4, &[]);
-    let is_settled =
-        |node: &Node| node.get("/api/v1/layout").json()["active_versions"].as_array().map(Vec::len) == Some(1);
-    eventually("the rebalancing completes", PATIENCE, || cluster.nodes.iter().all(is_settled).then_some(()));
+    let mut cluster = settled_cluster(4);
     let owners = cluster.nodes[0].request("PUT", "/api/v1/data/k?w=3", &[], b"old").json()["replication_nodes"].clone();
     let is_owner = |node: &Node| owners.as_array().expect("a list").contains(&json!(node.id));
     cluster.nodes.sort_by_key(is_owner);

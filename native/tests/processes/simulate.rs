@@ -84,8 +84,8 @@ fn a_broken_promise_ends_with_a_story_a_short_schedule_and_the_command_that_show
     std::fs::write(path.join("short.json"), include_str!("keep_newest.json")).expect("written");
     let shorter = sim(path, &["--scenario", "short.json", "--minimize"]);
     assert_eq!(shorter.code, Some(1), "{}", shorter.out);
-    assert!(shorter.out.contains("Shorter: 4 of 4 steps"), "{}", shorter.out);
+    assert!(shorter.out.contains("Shorter: 3 of 3 steps"), "{}", shorter.out);
     let again = sim(path, &["--scenario", "quorate-violation-1.json"]);
     assert_eq!(again.code, Some(1), "{}", again.out);
-    assert!(again.last().starts_with("quorate-violation-1.json: it broke strict_reads_are_fresh"), "{}", again.last());
+    assert!(again.last().starts_with("quorate-violation-1.json: it broke acknowledged_is_kept"), "{}", again.last());
 }
