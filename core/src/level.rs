@@ -24,8 +24,10 @@ impl Level {
     pub const STRONG_KEYS: Self = Self(6);
     /// Contexts carry idempotency keys, and stores record what recovery from corruption needs.
     pub const RECOVERY: Self = Self(7);
+    /// Strong keys expire lazily, transactions have a budget and a fingerprint, and revisions can skip ahead.
+    pub const STRONG_BOUNDS: Self = Self(8);
     /// The level of this program.
-    pub const NEWEST: Self = Self::RECOVERY;
+    pub const NEWEST: Self = Self::STRONG_BOUNDS;
 
     /// A level by its number.
     #[must_use]

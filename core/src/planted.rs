@@ -120,6 +120,42 @@ pub enum PlantedBug {
     ListByOwnClock,
     /// A node that has not compared its clock with any other one accepts writes with a TTL.
     TrustOwnClock,
+    /// A dead voter is removed without a replacement.
+    VotersFollowLiveNodes,
+    /// A member is told to drop its replica before its removal is committed.
+    RemoveBeforeCommit,
+    /// A node that holds only strong keys joins another cluster, and drops them.
+    JoinDropsStrongKeys,
+    /// A force asks only the nodes that the operator has named.
+    ForceAsksNamedNodes,
+    /// After a force, revisions continue from those of the surviving replica.
+    ForceReusesRevisions,
+    /// The group's clock is recorded with writes only, so a new leader forgets the time since the last one.
+    IdleClockStops,
+    /// A strong key stays visible until its turn to be removed comes, a few keys at each interval.
+    ExpiryWaitsInLine,
+    /// The search for expired strong keys starts at the beginning of their index, and walks over its tombstones.
+    ScanExpiryFromStart,
+    /// An idempotency key that is reused returns the outcome of the earlier transaction.
+    ReplayOtherRequest,
+    /// A transaction may read and return any number of bytes.
+    UnboundedTransaction,
+    /// The rejection of a retry is passed on, although the first attempt may have been applied.
+    RejectAfterForwarding,
+    /// A watch stays open on a node that has no leader.
+    WatchWithoutLeader,
+    /// A watch that is behind reads its next page only after a write or a timeout.
+    WatchCatchesUpSlowly,
+    /// Each retry of a forwarded watch takes another slot that writes need.
+    WatchersFillRequests,
+    /// A full disk rejects every Raft entry, also deletes and the first one of a term.
+    FullDiskRejectsDeletes,
+    /// The election timeout does not grow, however slow the disks are.
+    FixedElectionTimeout,
+    /// A follower drops its request for a read index before a slow response can arrive.
+    ForgetSlowReadIndex,
+    /// A snapshot for an unreachable member buffers every later change.
+    UnboundedSnapshot,
 }
 
 /// The bug of a machine, for parts that do not see the whole configuration.
@@ -143,7 +179,7 @@ impl Planted {
 
 impl PlantedBug {
     /// All of them.
-    pub const ALL: [Self; 54] = [
+    pub const ALL: [Self; 72] = [
         Self::ForgetHint,
         Self::ReuseDot,
         Self::AcknowledgeCovered,
@@ -198,5 +234,23 @@ impl PlantedBug {
         Self::ListDroppedValues,
         Self::ListByOwnClock,
         Self::TrustOwnClock,
+        Self::VotersFollowLiveNodes,
+        Self::RemoveBeforeCommit,
+        Self::JoinDropsStrongKeys,
+        Self::ForceAsksNamedNodes,
+        Self::ForceReusesRevisions,
+        Self::IdleClockStops,
+        Self::ExpiryWaitsInLine,
+        Self::ScanExpiryFromStart,
+        Self::ReplayOtherRequest,
+        Self::UnboundedTransaction,
+        Self::RejectAfterForwarding,
+        Self::WatchWithoutLeader,
+        Self::WatchCatchesUpSlowly,
+        Self::WatchersFillRequests,
+        Self::FullDiskRejectsDeletes,
+        Self::FixedElectionTimeout,
+        Self::ForgetSlowReadIndex,
+        Self::UnboundedSnapshot,
     ];
 }

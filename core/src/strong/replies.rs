@@ -3,23 +3,57 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-use super::Strong;
-use super::map::{Action, Applied, Command, Map};
-use super::repair::hide_added_deletes;
+use super::closed::Closed;
+use super::map::Map;
 use super::requests::{Caller, Number, Open, State};
 use super::seat::Seat;
+use super::{Output, Strong};
 use crate::id::RequestId;
+use crate::level::Level;
 use crate::limits;
 use crate::message::StrongMessage;
-use crate::planted::PlantedBug;
-use crate::raft::{Index, Payload};
 use crate::storage::{PageLimit, Storage, StorageError};
-use crate::transaction::{Changed, Found, Moment, Revision, StrongAnswer, StrongError, StrongQuery, StrongReply};
+use crate::transaction::{
+    Changed, Found, Revision, StrongAnswer, StrongError, StrongQuery, StrongReply, StrongRequest,
+};
 
 /// Most rows and bytes of one page of keys, or of changes.
-const PAGE: PageLimit = PageLimit { rows: 256, bytes: 1_024 * 1_024 };
+pub(super) const PAGE: PageLimit = PageLimit { rows: 256, bytes: 1_024 * 1_024 };
 
 impl<S: Storage> Strong<S> {
+    pub(super) fn on_request(&mut self, caller: Caller, request: StrongRequest) {
+        let refusal = match &request.query {
+            _ if self.requests.is_full() => Some(StrongError::Overloaded),
+            StrongQuery::Transact { transaction, .. } => transaction.validate().err().map(StrongError::Transaction),
+            StrongQuery::Get { .. }
+            | StrongQuery::List { .. }
+            | StrongQuery::Watch { .. }
+            | StrongQuery::FoundAgain { .. } => None,
+        };
+        let needs_group = !matches!(request.query, StrongQuery::FoundAgain { .. });
+        let closed = || self.closed().filter(|closed| needs_group && !closed.opens_soon);
+        let is_alone = || self.picture.as_ref().is_some_and(|picture| picture.rings.layout().len() == 1);
+        let is_lost = needs_group && self.unreadable.is_some() && is_alone();
+        let refusal = refusal.or_else(|| closed().map(Closed::error));
+        let refusal = refusal.or_else(|| is_lost.then_some(StrongError::Corrupt { key: None }));
+        match refusal {
+            Some(error) => self.reply(caller, Box::new(Err(error))),
+            None => self.requests.add(self.effects.now, caller, request),
+        }
+    }
+
+    pub(super) fn reply(&mut self, caller: Caller, mut reply: Box<StrongReply>) {
+        if let (Caller::Node(..), Err(StrongError::Corrupt { .. })) = (&caller, &*reply)
+            && self.level() < Level::RECOVERY
+        {
+            *reply = Err(StrongError::NoMajority { write: false });
+        }
+        match caller {
+            Caller::Client(token) => self.effects.push(Output::Reply { token, reply }),
+            Caller::Node(node, request) => self.send(node, StrongMessage::Answer { request, reply }),
+        }
+    }
+
     /// Sends every new request on its way: together, at the end of a turn.
     pub(super) fn dispatch(&mut self) -> Result<(), StorageError> {
         let now = self.effects.now;
@@ -71,135 +105,6 @@ impl<S: Storage> Strong<S> {
         Ok(())
     }
 
-    /// True if this node reads its own replica. A corrupt follower forwards reads to the leader.
-    fn serves_reads(&self) -> bool {
-        self.seat.is_some() && (!self.is_corrupt() || self.is_elected())
-    }
-
-    /// True if reads wait for a question that can be asked now.
-    pub(super) fn can_ask_for_reads(&self) -> bool {
-        let Some(seat) = &self.seat else { return false };
-        let is_led = self.leader.node.as_ref().is_some_and(|node| *node != self.start.node);
-        // A leader that cannot apply its first entry drops every round that it begins.
-        let can_ask = if seat.raft.is_leader() { seat.raft.has_committed_in_term() && self.leads() } else { is_led };
-        can_ask && self.reads.wants_to_ask()
-    }
-
-    fn propose(&mut self, number: Number) -> Result<(), StorageError> {
-        let (now, clock_ms, level) = (self.effects.now, self.clock_ms(), self.level());
-        let Some(seat) = &mut self.seat else { return Ok(()) };
-        seat.raft.set_room(self.storage.has_room());
-        if !seat.raft.has_room() {
-            self.finish(number, Err(StrongError::Full));
-            return Ok(());
-        }
-        let Some(Open { query: StrongQuery::Transact { name, transaction }, .. }) = self.requests.open.get(&number)
-        else {
-            return Ok(());
-        };
-        let (name, mut transaction, is_stalled) = (*name, transaction.clone(), seat.health.stalled_until.is_some());
-        if is_stalled {
-            self.requests.waiting.push(number);
-        } else if self.admit(number, &mut transaction)? {
-            let command = Command { level, clock_ms, action: Action::Transact { name, transaction } };
-            let command = Payload::Command(crate::wire::encode(&command).into());
-            match self.seat.as_mut().and_then(|seat| seat.raft.propose(now, command)) {
-                Some(entry) => self.requests.propose(number, entry),
-                // Leadership is being handed over.
-                None => self.requests.waiting.push(number),
-            }
-        }
-        Ok(())
-    }
-
-    fn begin_read(&mut self, number: Number) -> Result<(), StorageError> {
-        let Some(Seat { map, .. }) = &self.seat else { return Ok(()) };
-        let Some(open) = self.requests.open.get_mut(&number) else { return Ok(()) };
-        let is_here = match &open.query {
-            StrongQuery::Get { at, .. } | StrongQuery::List { at, .. } => match at {
-                Moment::Now => false,
-                Moment::Stale => true,
-                Moment::At(revision) => *revision <= map.state.revision,
-            },
-            StrongQuery::Watch { since, .. } => since.is_some_and(|since| since <= map.state.revision),
-            StrongQuery::Transact { .. } | StrongQuery::FoundAgain { .. } => false,
-        };
-        if is_here {
-            return self.answer_read(number);
-        }
-        open.state = State::Reading;
-        self.reads.add(number);
-        Ok(())
-    }
-
-    /// Answers reads whose entry is applied.
-    pub(super) fn answer_reads(&mut self) -> Result<(), StorageError> {
-        let Some(seat) = &self.seat else { return Ok(()) };
-        if let Some((index, others)) = self.reads.confirm(&seat.raft) {
-            for (node, request) in others {
-                self.send(node, StrongMessage::ReadAt { request, index });
-            }
-        }
-        let applied = self.seat.as_ref().map_or(Index(0), |seat| seat.map.state.applied.index);
-        for number in self.reads.take_ready(applied) {
-            self.answer_read(number)?;
-        }
-        Ok(())
-    }
-
-    fn answer_read(&mut self, number: Number) -> Result<(), StorageError> {
-        let Err(error) = self.read(number) else { return Ok(()) };
-        let key = match (self.requests.open.get(&number).map(|open| &open.query), &self.seat) {
-            (Some(StrongQuery::Get { key, .. }), _) => Some(key.clone()),
-            (Some(StrongQuery::List { range, at, .. }), Some(seat)) => seat.map.first_key(&self.storage, range, *at),
-            _ => None,
-        };
-        self.fail_over(number, error, key)
-    }
-
-    fn read(&mut self, number: Number) -> Result<(), StorageError> {
-        let Some(Seat { map, .. }) = &self.seat else { return Ok(()) };
-        let Some(open) = self.requests.open.get(&number) else { return Ok(()) };
-        let last = map.state.revision;
-        let revision = match &open.query {
-            StrongQuery::Get { at: Moment::At(revision), .. } | StrongQuery::List { at: Moment::At(revision), .. } => {
-                *revision
-            }
-            StrongQuery::Watch { since: Some(revision), .. } => *revision,
-            _ => last,
-        };
-        if revision > last {
-            self.finish(number, Err(StrongError::Future { revision, last }));
-            return Ok(());
-        }
-        if revision < map.state.floor {
-            self.finish(number, Err(StrongError::Compacted { revision, floor: map.state.floor }));
-            return Ok(());
-        }
-        let found = match &open.query {
-            StrongQuery::Get { key, .. } => {
-                let stored = map.get(&self.storage, key, revision)?;
-                let own_clock = self.effects.now.as_ms();
-                let ends = self.start.config.has_bug(PlantedBug::EndByOwnClock);
-                Found::Key(stored.filter(|stored| !ends || stored.deadline_ms.is_none_or(|at| at > own_clock)))
-            }
-            StrongQuery::List { range, limit, .. } => {
-                let rows = (*limit).clamp(1, PAGE.rows);
-                Found::Keys(map.list(&self.storage, range, revision, PageLimit { rows, ..PAGE })?)
-            }
-            StrongQuery::Watch { .. } => {
-                if let Some(open) = self.requests.open.get_mut(&number) {
-                    open.state = State::Watching { since: revision };
-                }
-                return self.look_for_changes(number);
-            }
-            StrongQuery::Transact { .. } | StrongQuery::FoundAgain { .. } => return Ok(()),
-        };
-        let clock_ms = map.state.clock_ms;
-        self.finish(number, Ok(StrongAnswer { revision, clock_ms, found }));
-        Ok(())
-    }
-
     /// Answers clients that wait for changes, if there are any for them.
     pub(super) fn watch(&mut self) -> Result<(), StorageError> {
         let waiting = self.requests.open.iter().filter(|(_, open)| matches!(open.state, State::Watching { .. }));
@@ -212,7 +117,7 @@ impl<S: Storage> Strong<S> {
         Ok(())
     }
 
-    fn look_for_changes(&mut self, number: Number) -> Result<(), StorageError> {
+    pub(super) fn look_for_changes(&mut self, number: Number) -> Result<(), StorageError> {
         let Some(Seat { map, .. }) = &self.seat else { return Ok(()) };
         let Some(Open { query: StrongQuery::Watch { range, .. }, state: State::Watching { since }, .. }) =
             self.requests.open.get_mut(&number)
@@ -255,24 +160,6 @@ impl<S: Storage> Strong<S> {
         self.finish(number, reply);
     }
 
-    pub(super) fn answer_applied(&mut self, number: Number, result: Applied, clock_ms: u64) {
-        let reply = match result {
-            Applied::Nothing => return,
-            Applied::Superseded => Err(StrongError::Superseded),
-            Applied::Outcome(Err(error)) => Err(StrongError::Transaction(error)),
-            Applied::Corrupt => Err(StrongError::Corrupt { key: None }),
-            Applied::Outcome(Ok(mut outcome)) => {
-                if let Some(Open { query: StrongQuery::Transact { transaction, .. }, .. }) =
-                    self.requests.open.get(&number)
-                {
-                    hide_added_deletes(&mut outcome, transaction);
-                }
-                Ok(StrongAnswer { revision: outcome.revision, clock_ms, found: Found::Outcome(outcome) })
-            }
-        };
-        self.finish(number, reply);
-    }
-
     /// Another node has answered.
     pub(super) fn on_answer(&mut self, RequestId(number): RequestId, reply: StrongReply) {
         let is_asked = self.requests.open.get(&number).is_some_and(|open| matches!(open.state, State::Asked { .. }));
@@ -287,17 +174,8 @@ impl<S: Storage> Strong<S> {
         }
     }
 
-    /// The clock of the group, if this node leads it: the last one that an entry has, and the time since then.
-    pub(super) fn clock_ms(&self) -> u64 {
-        let Some(seat) = &self.seat else { return 0 };
-        let passed = seat.clock.map_or(0, |(_, ms, since)| {
-            ms + u64::try_from(self.effects.now.since(since).as_millis()).unwrap_or(u64::MAX)
-        });
-        passed.max(seat.map.state.clock_ms)
-    }
-
-    pub(super) fn level(&self) -> crate::level::Level {
-        self.picture.as_ref().map_or(crate::level::Level::STRONG_KEYS, |picture| picture.rings.layout().level())
+    pub(super) fn level(&self) -> Level {
+        self.picture.as_ref().map_or(Level::STRONG_KEYS, |picture| picture.rings.layout().level())
     }
 }
 

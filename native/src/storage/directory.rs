@@ -410,15 +410,15 @@ mod tests {
             (Level::FIRST, "format 4"),
             (Level::LAYOUT_TERMS, "format 5"),
             (Level::DEADLINES, "format 6"),
-            (Level::NEWEST, "format 9"),
-            (Level::FIRST, "format 9"),
+            (Level::NEWEST, "format 10"),
+            (Level::FIRST, "format 10"),
         ] {
             directory.need(level).expect("written");
             assert!(format().contains(part), "{}", format());
         }
         drop(directory);
         open(root.path()).expect("this binary reads it").need(Level::FIRST).expect("nothing to do");
-        assert!(format().contains("format 9"));
+        assert!(format().contains("format 10"));
     }
 
     #[test]

@@ -1,0 +1,125 @@
+//! This store's membership in the Raft group: how it joins and how it leaves.
+
+use super::Strong;
+use super::rows::Generation;
+use super::seat::{self, Seat, SeatRow};
+use crate::id::{ActorId, GroupId, SeatId};
+use crate::layout::Layout;
+use crate::node::{FromShard, ToShard};
+use crate::raft::{Index, Seats};
+use crate::storage::{Storage, StorageError};
+
+impl<S: Storage> Strong<S> {
+    pub(super) fn on_control(&mut self, event: ToShard) -> Result<(), StorageError> {
+        match event {
+            ToShard::Picture(picture) => {
+                if self.picture.replace(picture).is_none() {
+                    self.tell(FromShard::Seated { is_seated: self.seat.is_some() });
+                }
+                self.follow_layout()
+            }
+            ToShard::Founded(_) => Ok(()),
+            ToShard::Entered => self.lose_seat(),
+            ToShard::Reborn { actor, forgot, .. } => {
+                self.actor = actor;
+                if forgot && self.salvaged.is_none() { self.lose_seat() } else { Ok(()) }
+            }
+        }
+    }
+
+    /// Takes a first seat if the layout names this store, and drops the seat of a group that was replaced.
+    pub(super) fn follow_layout(&mut self) -> Result<(), StorageError> {
+        let Some(picture) = self.picture.clone() else { return Ok(()) };
+        let Some(group) = picture.rings.layout().group().filter(|group| !group.is_unknown()) else { return Ok(()) };
+        if self.leader.group != group.id && self.leader.node.is_some() {
+            self.forget_leader();
+        }
+        let is_first = group.first.get(&self.start.node) == Some(&self.actor);
+        match &self.seat {
+            Some(seat) if seat.group == group.id => return self.note_opening(group.is_open),
+            Some(seat) if is_first && group.heir_of == Some(seat.group) => return self.inherit(group.id),
+            Some(_) => self.lose_seat()?,
+            None if is_first && self.salvaged.is_some() && group.heir_of == Some(self.row.group) => {
+                return self.inherit_salvaged(group.id);
+            }
+            None => {}
+        }
+        if group.is_open || !is_first || self.row.group == group.id {
+            return Ok(());
+        }
+        // All first seats follow from the layout, so each of them knows the others.
+        let name = |store: ActorId| SeatId(group.id.0 ^ store.0);
+        let first = Seats::first(group.first.iter().map(|(node, store)| (name(*store), node.clone())));
+        let (seat, since, was_open) = (Some(name(self.actor)), Index(0), false);
+        self.sit(SeatRow { group: group.id, seat, since, first, was_open })
+    }
+
+    /// Remembers that the group serves clients: a layout that was forced may not know it.
+    pub(super) fn note_opening(&mut self, is_open: bool) -> Result<(), StorageError> {
+        if let Some(seat) = self.seat.as_ref().filter(|_| is_open && !self.row.was_open) {
+            self.row.was_open = true;
+            let seq = seat::save_row(&mut self.storage, &self.row, seat.map.generation)?;
+            self.note_save(seq);
+        }
+        Ok(())
+    }
+
+    /// Takes a seat, durably, before it says anything in its name.
+    pub(super) fn sit(&mut self, row: SeatRow) -> Result<(), StorageError> {
+        let Some(id) = row.seat else { return Ok(()) };
+        let copy = Generation::random(&mut self.rng);
+        let seq = seat::save_row(&mut self.storage, &row, copy)?;
+        self.note_save(seq);
+        let bugs = self.start.config.planted_bug();
+        let (now, rng) = (self.effects.now, self.rng.fork());
+        self.seat = Some(Seat::read(now, &self.storage, &row, id, rng, bugs)?);
+        (self.row, self.unreadable, self.salvaged) = (row, None, None);
+        self.is_unclean = true;
+        self.tell(FromShard::Seated { is_seated: true });
+        Ok(())
+    }
+
+    /// Gives up the seat: the group does not count on it any more, or it must not, because this store has forgotten something.
+    pub(super) fn lose_seat(&mut self) -> Result<(), StorageError> {
+        self.reads.give_up(self.effects.now, false, true);
+        self.salvaged = None;
+        let unreadable = self.unreadable.take().map(|_| Generation::default());
+        let Some(copy) = self.seat.take().map(|seat| seat.map.generation).or(unreadable) else { return Ok(()) };
+        self.requests.skipped(Index(u64::MAX - 1));
+        self.row.seat = None;
+        let seq = seat::save_row(&mut self.storage, &self.row, copy)?;
+        self.note_save(seq);
+        self.is_unclean = true;
+        self.tell(FromShard::Seated { is_seated: false });
+        Ok(())
+    }
+
+    /// Takes the seat that the leader gives this store, unless it has one.
+    pub(super) fn on_seat(
+        &mut self,
+        group: GroupId,
+        id: SeatId,
+        store: ActorId,
+        since: Index,
+    ) -> Result<(), StorageError> {
+        let is_open = self
+            .picture
+            .iter()
+            .any(|picture| picture.rings.layout().group().is_some_and(|known| known.id == group && known.is_open));
+        let is_newer = self.row.group != group || since > self.row.since;
+        if self.seat.is_some() || store != self.actor || !is_open || !is_newer {
+            return Ok(());
+        }
+        self.sit(SeatRow { group, seat: Some(id), since, first: Seats::default(), was_open: true })
+    }
+
+    /// True if the layout names another group than this one.
+    pub(super) fn is_replaced(&self, group: GroupId) -> bool {
+        let layout = self.picture.as_ref().map(|picture| picture.rings.layout());
+        layout.and_then(Layout::group).is_some_and(|known| !known.is_unknown() && known.id != group)
+    }
+
+    pub(super) fn has_seat(&self, group: GroupId, id: SeatId) -> bool {
+        self.seat.as_ref().is_some_and(|seat| seat.group == group && seat.raft.seat() == id)
+    }
+}

@@ -1,0 +1,68 @@
+//! Routes the messages of other nodes to their handlers.
+
+use super::requests::Caller;
+use super::{Strong, repair};
+use crate::event::EventKind;
+use crate::id::NodeId;
+use crate::message::{Envelope, Message, StrongMessage};
+use crate::storage::{Storage, StorageError};
+
+impl<S: Storage> Strong<S> {
+    pub(super) fn on_message(&mut self, from: &NodeId, envelope: Envelope) -> Result<(), StorageError> {
+        let kind = envelope.message.kind();
+        self.effects.arrive(envelope.cause, || EventKind::Delivered { from: from.clone(), message: kind });
+        let Message::Strong(message) = envelope.message else { return Ok(()) };
+        // Without a picture the store may be an old copy, which must not vote.
+        let Some(picture) = &self.picture else { return Ok(()) };
+        if envelope.cluster != Some(picture.cluster) {
+            return Ok(());
+        }
+        match *message {
+            StrongMessage::Raft { group, from: sender, to, message } => {
+                return self.on_raft(from, group, (sender, to), message);
+            }
+            StrongMessage::Seat { group, seat, store, since } => return self.on_seat(group, seat, store, since),
+            StrongMessage::NoSeat { group, seat } => self.on_no_seat(group, seat),
+            StrongMessage::Dismissed { group, seat } => {
+                if self.has_seat(group, seat) {
+                    return self.lose_seat();
+                }
+            }
+            StrongMessage::Seated { group, seat } => _ = self.dismisses(from, group, seat),
+            StrongMessage::Snapshot(page) => return self.on_snapshot(from, page),
+            StrongMessage::SnapshotStored { group, seat, snapshot, number, complete } => {
+                return self.on_snapshot_stored(group, seat, (snapshot, number), complete);
+            }
+            StrongMessage::SnapshotLost { group, seat, snapshot: repair::OWN_REPLICA } => {
+                self.on_corrupt_peer(group, seat);
+            }
+            StrongMessage::SnapshotLost { group, seat, snapshot } => self.on_snapshot_lost(group, seat, snapshot),
+            StrongMessage::WhoLeads => self.tell_leader(from.clone()),
+            // A group that was replaced may still have a leader somewhere.
+            StrongMessage::Leads { group, .. } if self.is_replaced(group) => {}
+            StrongMessage::Leads { group, term, leader } => {
+                if leader == *from {
+                    self.drop_salvaged(group, term)?;
+                }
+                self.note_leader(group, term, leader);
+            }
+            StrongMessage::LeadsNot { term } => self.on_refusal(from, term),
+            StrongMessage::Ask { request, body } => self.on_request(Caller::Node(from.clone(), request), *body),
+            StrongMessage::Answer { request, reply } => self.on_answer(request, *reply),
+            StrongMessage::ReadIndex { request } => {
+                if self.is_elected() {
+                    self.reads.add_for(from.clone(), request);
+                } else {
+                    self.refuse_to_lead(from.clone());
+                }
+            }
+            StrongMessage::ReadAt { request, index } => self.reads.answered(request, index),
+            StrongMessage::WhichCopy { request } => {
+                let copy = self.own_copy();
+                self.send(from.clone(), StrongMessage::ThisCopy { request, copy });
+            }
+            StrongMessage::ThisCopy { request, copy } => self.on_copy(from, request, copy),
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,115 @@
+//! Reads from this node's replica.
+
+use super::Strong;
+use super::replies::PAGE;
+use super::requests::{Number, State};
+use super::seat::Seat;
+use crate::message::StrongMessage;
+use crate::planted::PlantedBug;
+use crate::raft::Index;
+use crate::storage::{PageLimit, Storage, StorageError};
+use crate::transaction::{Found, Moment, StrongAnswer, StrongError, StrongQuery};
+
+impl<S: Storage> Strong<S> {
+    /// True if this node reads its own replica. A corrupt follower forwards reads to the leader.
+    pub(super) fn serves_reads(&self) -> bool {
+        self.seat.is_some() && (!self.is_corrupt() || self.is_elected())
+    }
+
+    /// True if reads wait for a question that can be asked now.
+    pub(super) fn can_ask_for_reads(&self) -> bool {
+        let Some(seat) = &self.seat else { return false };
+        let is_led = self.leader.node.as_ref().is_some_and(|node| *node != self.start.node);
+        // A leader that cannot apply its first entry drops every round that it begins.
+        let can_ask = if seat.raft.is_leader() { seat.raft.has_committed_in_term() && self.leads() } else { is_led };
+        can_ask && self.reads.wants_to_ask()
+    }
+
+    pub(super) fn begin_read(&mut self, number: Number) -> Result<(), StorageError> {
+        let Some(Seat { map, .. }) = &self.seat else { return Ok(()) };
+        let Some(open) = self.requests.open.get_mut(&number) else { return Ok(()) };
+        let is_here = match &open.query {
+            StrongQuery::Get { at, .. } | StrongQuery::List { at, .. } => match at {
+                Moment::Now => false,
+                Moment::Stale => true,
+                Moment::At(revision) => *revision <= map.state.revision,
+            },
+            StrongQuery::Watch { since, .. } => since.is_some_and(|since| since <= map.state.revision),
+            StrongQuery::Transact { .. } | StrongQuery::FoundAgain { .. } => false,
+        };
+        if is_here {
+            return self.answer_read(number);
+        }
+        open.state = State::Reading;
+        self.reads.add(number);
+        Ok(())
+    }
+
+    /// Answers reads whose entry is applied.
+    pub(super) fn answer_reads(&mut self) -> Result<(), StorageError> {
+        let Some(seat) = &self.seat else { return Ok(()) };
+        if let Some((index, others)) = self.reads.confirm(&seat.raft) {
+            for (node, request) in others {
+                self.send(node, StrongMessage::ReadAt { request, index });
+            }
+        }
+        let applied = self.seat.as_ref().map_or(Index(0), |seat| seat.map.state.applied.index);
+        for number in self.reads.take_ready(applied) {
+            self.answer_read(number)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn answer_read(&mut self, number: Number) -> Result<(), StorageError> {
+        let Err(error) = self.read(number) else { return Ok(()) };
+        let key = match (self.requests.open.get(&number).map(|open| &open.query), &self.seat) {
+            (Some(StrongQuery::Get { key, .. }), _) => Some(key.clone()),
+            (Some(StrongQuery::List { range, at, .. }), Some(seat)) => seat.map.first_key(&self.storage, range, *at),
+            _ => None,
+        };
+        self.fail_over(number, error, key)
+    }
+
+    pub(super) fn read(&mut self, number: Number) -> Result<(), StorageError> {
+        let Some(Seat { map, .. }) = &self.seat else { return Ok(()) };
+        let Some(open) = self.requests.open.get(&number) else { return Ok(()) };
+        let last = map.state.revision;
+        let revision = match &open.query {
+            StrongQuery::Get { at: Moment::At(revision), .. } | StrongQuery::List { at: Moment::At(revision), .. } => {
+                *revision
+            }
+            StrongQuery::Watch { since: Some(revision), .. } => *revision,
+            _ => last,
+        };
+        if revision > last {
+            self.finish(number, Err(StrongError::Future { revision, last }));
+            return Ok(());
+        }
+        if revision < map.state.floor {
+            self.finish(number, Err(StrongError::Compacted { revision, floor: map.state.floor }));
+            return Ok(());
+        }
+        let found = match &open.query {
+            StrongQuery::Get { key, .. } => {
+                let stored = map.get(&self.storage, key, revision)?;
+                let own_clock = self.effects.now.as_ms();
+                let ends = self.start.config.has_bug(PlantedBug::EndByOwnClock);
+                Found::Key(stored.filter(|stored| !ends || stored.deadline_ms.is_none_or(|at| at > own_clock)))
+            }
+            StrongQuery::List { range, limit, .. } => {
+                let rows = (*limit).clamp(1, PAGE.rows);
+                Found::Keys(map.list(&self.storage, range, revision, PageLimit { rows, ..PAGE })?)
+            }
+            StrongQuery::Watch { .. } => {
+                if let Some(open) = self.requests.open.get_mut(&number) {
+                    open.state = State::Watching { since: revision };
+                }
+                return self.look_for_changes(number);
+            }
+            StrongQuery::Transact { .. } | StrongQuery::FoundAgain { .. } => return Ok(()),
+        };
+        let clock_ms = map.state.clock_ms;
+        self.finish(number, Ok(StrongAnswer { revision, clock_ms, found }));
+        Ok(())
+    }
+}

@@ -1,0 +1,138 @@
+//! Sends snapshots to members that need one, and installs those that arrive.
+
+use core::time::Duration;
+
+use super::Strong;
+use super::repair::{Health, OWN_REPLICA};
+use super::rows::Generation;
+use super::snapshot::{Receiving, Sending};
+use crate::id::{GroupId, NodeId, SeatId};
+use crate::level::Level;
+use crate::message::{SnapshotPage, StrongMessage};
+use crate::raft::Index;
+use crate::storage::{Storage, StorageError};
+
+/// The interval at which a page of a snapshot without an answer is sent again.
+const PAGE_AGAIN_AFTER: Duration = Duration::from_secs(2);
+
+impl<S: Storage> Strong<S> {
+    /// Begins a snapshot that is needed, or sends a page again that has no answer.
+    pub(super) fn send_snapshots(&mut self) -> Result<(), StorageError> {
+        let now = self.effects.now;
+        let Some(seat) = &mut self.seat else { return Ok(()) };
+        let waiting = seat.raft.waiting_for_snapshot().chain(seat.health.corrupt_peers());
+        let can_send = |id: &SeatId| !seat.health.is_corrupt() || seat.may_send_corrupt_rows(*id, &self.seating);
+        let waiting: alloc::vec::Vec<SeatId> = waiting.filter(can_send).collect();
+        seat.sending.retain(|id, _| waiting.contains(id));
+        let is_due =
+            |id: &SeatId| seat.sending.get(id).is_none_or(|sending| now.since(sending.sent_at) >= PAGE_AGAIN_AFTER);
+        // One at a time, since each reads many rows.
+        let Some(id) = waiting.into_iter().find(is_due) else { return Ok(()) };
+        let number = self.rng.u64().max(OWN_REPLICA + 1);
+        seat.sending.entry(id).or_insert_with(|| Sending::new(number, now));
+        self.send_page(id)
+    }
+
+    /// Sends the current page of a snapshot. A corrupt row stops the snapshot: its receiver may have the row intact.
+    pub(super) fn send_page(&mut self, id: SeatId) -> Result<(), StorageError> {
+        let knows_corrupt_rows = self.level() >= Level::RECOVERY;
+        let Some(seat) = &mut self.seat else { return Ok(()) };
+        let may_be_corrupt = knows_corrupt_rows && seat.may_send_corrupt_rows(id, &self.seating);
+        let Some(sending) = seat.sending.get_mut(&id) else { return Ok(()) };
+        sending.sent_at = self.effects.now;
+        let is_corrupt = |row: &_, content: &_| !may_be_corrupt && seat.map.is_corrupt(row, content);
+        match sending.page(&self.storage, seat.map.generation, (seat.group, id), is_corrupt) {
+            Ok(page) => self.send_to_seat(id, StrongMessage::Snapshot(page)),
+            Err(error) => self.note_corruption(error, None)?,
+        }
+        Ok(())
+    }
+
+    pub(super) fn send_to_seat(&mut self, id: SeatId, message: StrongMessage) {
+        if let Some(node) = self.seat.as_ref().and_then(|seat| seat.node_of(id)) {
+            self.send(node, message);
+        }
+    }
+
+    /// A page of a snapshot arrives. The answer waits for the disk.
+    pub(super) fn on_snapshot(&mut self, from: &NodeId, page: SnapshotPage) -> Result<(), StorageError> {
+        let SnapshotPage { group, seat: id, snapshot, number, is_last, .. } = page;
+        if !self.has_seat(group, id) {
+            return Ok(());
+        }
+        let Some(seat) = &mut self.seat else { return Ok(()) };
+        if number == 0 && seat.receiving.as_ref().is_none_or(|receiving| receiving.id != snapshot) {
+            seat.receiving = Some(Receiving { id: snapshot, copy: Generation::random(&mut self.rng), next: 0 });
+            self.is_unclean = true;
+        }
+        let Some(receiving) = seat.receiving.as_mut().filter(|receiving| receiving.id == snapshot) else {
+            self.send(from.clone(), StrongMessage::SnapshotLost { group, seat: id, snapshot });
+            return Ok(());
+        };
+        if number > receiving.next {
+            return Ok(());
+        }
+        if number == receiving.next {
+            receiving.store(&mut self.storage, page)?;
+        }
+        let copy = receiving.copy;
+        let complete = if is_last { Some(self.install(copy)?) } else { None };
+        // A batch that must be durable, so that everything before it is, too.
+        let seq = super::seat::save_mark(&mut self.storage)?;
+        self.note_save(seq);
+        let answer = StrongMessage::SnapshotStored { group, seat: id, snapshot, number, complete };
+        let output = self.envelope(from.clone(), answer);
+        self.held.push_back((seq, output));
+        Ok(())
+    }
+
+    /// Goes on with the copy that has arrived.
+    pub(super) fn install(&mut self, copy: Generation) -> Result<Index, StorageError> {
+        let bugs = self.start.config.planted_bug();
+        let Some(seat) = &mut self.seat else { return Ok(Index(0)) };
+        if seat.map.generation != copy {
+            let map = super::map::Map::read(&self.storage, copy, seat.map.state.seats.clone(), bugs)?;
+            let last = map.state.applied;
+            // A corrupt replica goes back to an older snapshot if it can apply the entries since then again.
+            let repairs = seat.health.is_corrupt() && seat.raft.log().term(last.index) == Some(last.term);
+            if last.index > seat.map.state.applied.index || repairs {
+                let seq = seat.adopt(&mut self.storage, copy, last)?;
+                seat.saves.clear();
+                seat.raft.restore(last, map.state.seats.clone());
+                seat.saves.push_back((seq, seat.raft.state()));
+                seat.was_named &= last.index >= seat.map.state.applied.index;
+                seat.was_named |= map.state.seats.node(seat.raft.seat()).is_some();
+                (seat.map, seat.health) = (map, Health::default());
+                self.requests.skipped(last.index);
+                self.note_save(seq);
+            }
+            self.is_unclean = true;
+        }
+        Ok(self.seat.as_ref().map_or(Index(0), |seat| seat.map.state.applied.index))
+    }
+
+    pub(super) fn on_snapshot_lost(&mut self, group: GroupId, id: SeatId, snapshot: u64) {
+        if let Some(seat) = self.seat.as_mut().filter(|seat| seat.group == group) {
+            seat.sending.retain(|to, sending| *to != id || !sending.is(snapshot));
+        }
+    }
+
+    /// Another seat has a page of its snapshot. The next one follows at once.
+    pub(super) fn on_snapshot_stored(
+        &mut self,
+        group: GroupId,
+        id: SeatId,
+        (snapshot, number): (u64, u32),
+        complete: Option<Index>,
+    ) -> Result<(), StorageError> {
+        let Some(seat) = self.seat.as_mut().filter(|seat| seat.group == group) else { return Ok(()) };
+        if !seat.sending.get_mut(&id).is_some_and(|sending| sending.stored(snapshot, number)) {
+            return Ok(());
+        }
+        let Some(index) = complete else { return self.send_page(id) };
+        seat.sending.remove(&id);
+        seat.health.note_repaired(id);
+        seat.raft.on_snapshot_installed(id, index);
+        Ok(())
+    }
+}
