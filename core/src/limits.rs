@@ -132,8 +132,16 @@ pub const LIST_TIME_MAX: Duration = Duration::from_millis(250);
 pub const TRANSACTION_KEYS_MAX: usize = 128;
 /// Most bytes of keys and values in one transaction: a value of the greatest usual size, its key, and room for others.
 pub const TRANSACTION_BYTES_MAX: usize = 1_024 * 1_024 + 64 * 1_024;
-/// Strong keys that have come to their end and are removed at once.
+/// Most bytes of existing values that one transaction tests, reads, replaces, renews or deletes. Each key counts once.
+pub const TRANSACTION_READ_BYTES_MAX: usize = 8 * 1_024 * 1_024;
+/// Most bytes of values that one transaction returns.
+pub const TRANSACTION_RETURNED_BYTES_MAX: usize = 4 * 1_024 * 1_024;
+/// The bytes read and written after which one step applies no further entry of the log.
+pub const STRONG_STEP_BYTES: usize = 2 * 1_024 * 1_024;
+/// Most expired strong keys that one command removes.
 pub const STRONG_ENDED_MAX: u32 = 128;
+/// The bytes of values after which it removes no further one.
+pub const STRONG_ENDED_BYTES_MAX: usize = 1_024 * 1_024;
 /// Old revisions, and old names of transactions, that are removed at once.
 pub const STRONG_DROPPED_MAX: u32 = 128;
 /// Names of transactions that a voter remembers, to find the old ones without reading.
@@ -144,6 +152,8 @@ pub const STRONG_TIDY_INTERVAL: u64 = 64;
 pub const STRONG_SHOWN_MAX: u64 = 10;
 /// Most changes that the history of the strong keys keeps, however young they are.
 pub const STRONG_HISTORY_MAX: u64 = 1_000_000;
+/// Most bytes of keys and replaced values that it keeps.
+pub const STRONG_HISTORY_BYTES_MAX: u64 = 256 * 1_024 * 1_024;
 /// Longest time-out that a client may ask for.
 pub const TIMEOUT_MAX: Duration = Duration::from_secs(60);
 /// Longest name of a user event or question, in bytes.

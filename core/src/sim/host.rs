@@ -709,6 +709,7 @@ impl Host {
                 ProcessInput::Strong(input) => {
                     let Some(strong) = strong else { continue };
                     strong.storage_mut().begin_step();
+                    strong.set_wall_time(clock.read(now));
                     out.extend(strong.step(now, input).filter_map(|output| strong_wish(output, told)));
                     applied.extend(strong.applied());
                     *cost = cost.or_greater(strong.storage().step_cost());

@@ -434,7 +434,7 @@ impl StrongClients {
     /// What is wrong with an answer, if something is.
     fn judge(&self, asked: &StrongAsked, answer: &StrongAnswer) -> Option<String> {
         let StrongAnswer { revision, found, .. } = answer;
-        let Some(keys) = self.model.at(*revision) else {
+        let Some(keys) = &self.model.visible(*revision) else {
             return Some(format!("with revision {revision}, which does not exist yet"));
         };
         let is_late = *revision < asked.known && !matches!(asked.query, StrongQuery::Watch { .. });

@@ -2,6 +2,7 @@
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::cell::Cell;
 
 use bytes::{Bytes, BytesMut};
 use serde::Serialize;
@@ -31,29 +32,62 @@ pub(super) struct Draft<'a, S> {
     encoded: Vec<u8>,
     /// Those that were written, for snapshots that are under way; `None` if there are none.
     written: Option<Vec<Change>>,
+    bytes: Cell<usize>,
 }
 
 impl<'a, S: Storage> Draft<'a, S> {
     /// Has room for so many bytes, and for more if need be. A snapshot that is under way needs the changes afterwards.
     pub(super) fn new(storage: &'a mut S, room_bytes: usize, is_followed: bool) -> Self {
         let (changes, encoded, room) = (BTreeMap::new(), Vec::new(), BytesMut::with_capacity(room_bytes));
-        Self { storage, changes, room, encoded, written: is_followed.then(Vec::new) }
+        Self { storage, changes, room, encoded, written: is_followed.then(Vec::new), bytes: Cell::new(0) }
     }
 
-    /// Reads a row.
-    pub(super) fn get<T: DeserializeOwned>(&self, key: &[u8]) -> Result<Option<T>, StorageError> {
+    /// The bytes that were read, written and charged so far.
+    pub(super) const fn bytes(&self) -> usize {
+        self.bytes.get()
+    }
+
+    pub(super) fn charge(&self, bytes: usize) {
+        self.bytes.set(self.bytes.get() + bytes);
+    }
+
+    fn get_raw(&self, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
         let row = match self.changes.get(key) {
             Some(changed) => changed.clone(),
             None => self.storage.get(Space::Strong, key)?,
         };
-        row.map(|row| decode(&row)).transpose()
+        self.charge(row.as_ref().map_or(0, Bytes::len));
+        Ok(row)
     }
 
-    pub(super) fn put(&mut self, key: &[u8], row: &impl Serialize) {
+    /// Reads a row.
+    pub(super) fn get<T: DeserializeOwned>(&self, key: &[u8]) -> Result<Option<T>, StorageError> {
+        self.get_raw(key)?.map(|row| decode(&row)).transpose()
+    }
+
+    /// Reads a row and its suffix.
+    pub(super) fn get_with<T: DeserializeOwned, U: DeserializeOwned>(
+        &self,
+        key: &[u8],
+    ) -> Result<Option<(T, Option<U>)>, StorageError> {
+        self.get_raw(key)?.map(|row| decode_with(&row)).transpose()
+    }
+
+    /// Writes a row. Returns the bytes of key and row.
+    pub(super) fn put(&mut self, key: &[u8], row: &impl Serialize) -> usize {
+        self.put_with(key, row, None::<&()>)
+    }
+
+    /// Writes a row, and behind it a suffix if there is one.
+    pub(super) fn put_with(&mut self, key: &[u8], row: &impl Serialize, suffix: Option<&impl Serialize>) -> usize {
         self.encoded.clear();
         wire::append(row, &mut self.encoded);
+        suffix.into_iter().for_each(|suffix| wire::append(suffix, &mut self.encoded));
         let (key, row) = (keep(&mut self.room, key), keep(&mut self.room, &self.encoded));
+        let bytes = key.len() + row.len();
+        self.charge(bytes);
         self.changes.insert(key, Some(row));
+        bytes
     }
 
     /// Writes a row whose content was lost to corruption. It reads as corrupt.
@@ -107,10 +141,21 @@ fn keep(room: &mut BytesMut, bytes: &[u8]) -> Bytes {
     room.split().freeze()
 }
 
-/// Reads a row of the strong keys.
+/// Reads a row of the strong keys. A suffix is ignored.
 pub(super) fn decode<T: DeserializeOwned>(row: &[u8]) -> Result<T, StorageError> {
-    postcard::from_bytes(row)
-        .map_err(|error| StorageError::Corrupt(alloc::format!("a row of the strong keys: {error}")))
+    postcard::from_bytes(row).map_err(undecodable)
+}
+
+/// Reads a row and its suffix, which rows of older levels lack.
+pub(super) fn decode_with<T: DeserializeOwned, U: DeserializeOwned>(
+    row: &[u8],
+) -> Result<(T, Option<U>), StorageError> {
+    let (row, suffix) = postcard::take_from_bytes(row).map_err(undecodable)?;
+    Ok((row, (!suffix.is_empty()).then(|| decode(suffix)).transpose()?))
+}
+
+fn undecodable(error: postcard::Error) -> StorageError {
+    StorageError::Corrupt(alloc::format!("a row of the strong keys: {error}"))
 }
 
 /// True if a row exists and is corrupt. After a failed `get` alone that is unknown: its whole block may be unreadable.

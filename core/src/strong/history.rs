@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 
 use super::draft::decode;
-use super::map::{ChangesRow, Map, rows};
+use super::map::{Map, rows};
 use super::rows::{Table, read_past, within_table};
 use crate::storage::{PageLimit, Space, Storage, StorageError};
 use crate::transaction::{KeyPage, KeyRange, Moment, Revision, Stored, StrongKey};
@@ -101,22 +101,6 @@ impl Map {
         let past = storage.scan(Space::Strong, &past, Some(&end), rows(1))?.rows.pop();
         let past = past.and_then(|(key, _)| read_past(&key)).map(|(key, _)| key);
         Ok(now.into_iter().chain(past).min().filter(|key| range.has(key)))
-    }
-
-    /// The last revision that was made before a time of the group's clock, but at most the last one of all.
-    pub(super) fn revision_before<S: Storage>(&self, storage: &S, clock_ms: u64) -> Result<Revision, StorageError> {
-        let (mut low, mut high) = (self.state.floor.0, self.state.revision.0);
-        while low < high {
-            let middle = low + (high - low).div_ceil(2);
-            let is_before = match storage.get(Space::Strong, &self.generation.changes(Revision(middle))) {
-                Ok(Some(row)) if !row.is_empty() => decode::<ChangesRow>(&row)?.clock_ms < clock_ms,
-                // A watch cannot pass a corrupt revision, so the history may as well begin after it.
-                Ok(_) | Err(StorageError::Corrupt(_)) => true,
-                Err(error) => return Err(error),
-            };
-            if is_before { low = middle } else { high = middle - 1 }
-        }
-        Ok(Revision(low))
     }
 }
 

@@ -72,13 +72,12 @@ impl<S: Storage> Strong<S> {
     pub(super) fn note_own_leadership(&mut self) {
         let now = self.effects.now;
         let leads = self.leads();
+        if self.follow_clock() {
+            (self.seating, self.maintenance) = Default::default();
+        }
         let Some(seat) = &mut self.seat else { return };
         let (group, term) = (seat.group, seat.raft.current_term());
         let leader = seat.raft.leader().and_then(|leader| seat.node_of(leader));
-        if leads && seat.clock.is_none_or(|(since, ..)| since != term) {
-            seat.clock = Some((term, seat.map.state.clock_ms, now));
-            self.seating.begin(now);
-        }
         if let Some(leader) = leader
             && (leads || leader != self.start.node)
         {
@@ -131,7 +130,7 @@ impl<S: Storage> Strong<S> {
             self.send_snapshots()?;
         }
         if self.leads() {
-            self.let_time_pass().or_else(|error| self.note_corruption(error, None))?;
+            self.maintain().or_else(|error| self.note_corruption(error, None))?;
             self.give_seats();
             if self.seating.is_due(now, NAME_INTERVAL) {
                 self.tell_owners();

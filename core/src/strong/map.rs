@@ -6,22 +6,17 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::draft::{Before, Change, Draft, decode};
+use super::draft::{Change, Draft, decode, decode_with};
+use super::expiry::position_after;
+use super::idempotency::Named;
 use super::rows::{Generation, Table, is_in, read_past, within_table};
 use super::tidying::KnownNames;
 use crate::level::Level;
 use crate::limits;
-use crate::planted::{Planted, PlantedBug};
+use crate::planted::Planted;
 use crate::raft::{Entry, Payload, Point, Seats};
-use crate::sorted::SortedMap;
 use crate::storage::{PageLimit, Space, Storage, StorageError};
-use crate::transaction::{
-    Condition, Deed, Done, Outcome, Revision, Stored, StrongKey, Test, Transaction, TransactionError, TransactionName,
-};
-use crate::value::Value;
-
-/// The time for which a name is remembered after its last transaction, in milliseconds of the group's clock.
-pub(super) const NAMES_MS: u64 = 600_000;
+use crate::transaction::{Outcome, Revision, StrongKey, Transaction, TransactionError, TransactionName};
 
 /// The rows after which one step applies no further entry.
 const STEP_ROWS: usize = 256;
@@ -41,17 +36,29 @@ pub(super) struct Command {
 pub(super) enum Action {
     /// A transaction of a client.
     Transact { name: Option<TransactionName>, transaction: Transaction },
-    /// Time passes: keys come to their end, and the history before a revision is dropped.
+    /// Records the clock, expires due keys, and compacts the history before a revision.
     Pass { floor: Revision },
+    /// A transaction with the fingerprint of the client's request, and the keys that the leader found corrupt.
+    Request { name: TransactionName, fingerprint: u64, transaction: Transaction, corrupt: Vec<StrongKey> },
+    /// As `Pass`, but only keys before a position in the table `ends` expire.
+    Maintain { floor: Revision, expire_before: Bytes },
+    /// The revision jumps ahead, after a restore or a force.
+    Advance { to: Revision },
+}
+
+impl Action {
+    pub(super) const fn transaction(&self) -> Option<&Transaction> {
+        match self {
+            Self::Transact { transaction, .. } | Self::Request { transaction, .. } => Some(transaction),
+            Self::Pass { .. } | Self::Maintain { .. } | Self::Advance { .. } => None,
+        }
+    }
 }
 
 impl Command {
     /// About the number of rows that it reads.
     fn rows(&self) -> usize {
-        match &self.action {
-            Action::Transact { transaction, .. } => 1 + transaction.keys(),
-            Action::Pass { .. } => STEP_ROWS,
-        }
+        self.action.transaction().map_or(STEP_ROWS, |transaction| 1 + transaction.keys())
     }
 }
 
@@ -74,15 +81,26 @@ pub(super) struct State {
     pub(super) names_after: u128,
 }
 
-/// The last transaction of a name.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct NameRow {
-    number: u64,
-    pub(super) clock_ms: u64,
-    outcome: Result<Outcome, TransactionError>,
+/// The suffix of [`State`]. Before `Level::STRONG_BOUNDS` it is not stored, and no result depends on it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Progress {
+    /// The time at which the last revision was made.
+    pub(super) revision_ms: u64,
+    /// The time of the last command that expired keys, or looked for some.
+    pub(super) maintained_ms: u64,
+    /// The table `ends` has no row before this position.
+    pub(super) expiry_cursor: Bytes,
+    /// The latest deadline that was set.
+    pub(super) last_deadline_ms: Option<u64>,
+    /// No name was used after this time.
+    pub(super) last_name_ms: u64,
+    /// The bytes that were ever added to the history.
+    pub(super) history_bytes: u64,
+    /// The commands since old rows were last removed.
+    pub(super) untidied: u64,
 }
 
-/// The changes of one revision.
+/// The changes of one revision. Its suffix is `Progress::history_bytes` after it.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct ChangesRow {
     pub(super) clock_ms: u64,
@@ -107,10 +125,13 @@ pub(super) enum Applied {
 pub(super) struct Map {
     pub(super) generation: Generation,
     pub(super) state: State,
+    /// True from the first command of `Level::STRONG_BOUNDS` on. Its rules then hold for all commands.
+    pub(super) is_bounded: bool,
+    pub(super) progress: Progress,
     pub(super) names: KnownNames,
     /// True if no other replica applies the log. Only then may an entry fail because of a corrupt row.
     pub(super) is_only_replica: bool,
-    bugs: Planted,
+    pub(super) bugs: Planted,
 }
 
 impl Map {
@@ -122,11 +143,13 @@ impl Map {
         bugs: Planted,
     ) -> Result<Self, StorageError> {
         let row = storage.get(Space::Strong, &generation.state())?;
-        let state = match row {
-            Some(row) => decode(&row)?,
-            None => State { seats: first, ..State::default() },
+        let (state, progress): (State, Option<Progress>) = match row {
+            Some(row) => decode_with(&row)?,
+            None => (State { seats: first, ..State::default() }, None),
         };
-        Ok(Self { generation, state, names: KnownNames::default(), is_only_replica: false, bugs })
+        let is_bounded = progress.is_some();
+        let progress = progress.unwrap_or_else(|| Progress { last_name_ms: state.clock_ms, ..Progress::default() });
+        Ok(Self { generation, state, is_bounded, progress, names: KnownNames::default(), is_only_replica: false, bugs })
     }
 
     /// Goes back to the state that was written last, after [`Self::apply`] has failed.
@@ -165,11 +188,12 @@ impl Map {
         entries: &[(Point, Entry)],
         is_followed: bool,
     ) -> Result<(Vec<Applied>, Vec<Change>), StorageError> {
-        let mut draft = Draft::new(storage, entries.iter().map(|(_, entry)| room_bytes(entry)).sum(), is_followed);
+        let room_bytes = entries.iter().map(|(_, entry)| room_bytes(entry)).sum::<usize>();
+        let mut draft = Draft::new(storage, room_bytes.min(limits::STRONG_STEP_BYTES), is_followed);
         let mut results = Vec::with_capacity(entries.len());
         let mut rows = 0;
         for (point, entry) in entries {
-            if rows >= STEP_ROWS {
+            if rows >= STEP_ROWS || draft.bytes() >= limits::STRONG_STEP_BYTES {
                 break;
             }
             let result = match &entry.content {
@@ -179,279 +203,76 @@ impl Map {
                     Applied::Nothing
                 }
                 Payload::Command(command) => {
+                    draft.charge(command.len());
                     let command: Command = decode(command)?;
                     rows += command.rows();
-                    let result = self.carry_out(&mut draft, &command);
+                    let result = self.execute(&mut draft, &command);
                     self.tolerate(result, Applied::Corrupt)?
                 }
             };
             self.state.applied = *point;
             results.push(result);
         }
-        draft.put(&self.generation.state(), &self.state);
-        draft.write()?;
+        self.save_state(&mut draft)?;
         Ok((results, draft.end()))
     }
 
-    fn carry_out<S: Storage>(&mut self, draft: &mut Draft<'_, S>, command: &Command) -> Result<Applied, StorageError> {
-        let passes = matches!(command.action, Action::Pass { .. });
-        if passes || self.state.revision.0 >= self.state.tidied.0 + limits::STRONG_TIDY_INTERVAL {
-            if !draft.is_empty() {
-                // Scans see written rows only. The state says that the entries so far were applied.
-                draft.put(&self.generation.state(), &self.state);
-                draft.write()?;
-            }
-            self.state.clock_ms = command.clock_ms;
-            if let Action::Pass { floor } = command.action {
-                self.state.floor = self.state.floor.max(floor.min(self.state.revision));
-            }
+    fn save_state<S: Storage>(&self, draft: &mut Draft<'_, S>) -> Result<(), StorageError> {
+        draft.put_with(&self.generation.state(), &self.state, self.is_bounded.then_some(&self.progress));
+        draft.write()
+    }
+
+    fn execute<S: Storage>(&mut self, draft: &mut Draft<'_, S>, command: &Command) -> Result<Applied, StorageError> {
+        let floor = match command.action {
+            Action::Pass { floor } | Action::Maintain { floor, .. } => Some(floor),
+            Action::Transact { .. } | Action::Request { .. } | Action::Advance { .. } => None,
+        };
+        let raises = !self.is_bounded && command.level >= Level::STRONG_BOUNDS;
+        let tidies = floor.is_some() || !raises && self.is_tidying_due();
+        if tidies && !draft.is_empty() {
+            // Scans see written rows only. The state says that the entries so far were applied.
+            self.save_state(draft)?;
+        }
+        self.state.clock_ms = command.clock_ms;
+        if raises {
+            // Until now each replica has counted from its own start.
+            self.progress = Progress { last_name_ms: command.clock_ms, ..Progress::default() };
+            self.is_bounded = true;
+        }
+        if tidies {
+            self.state.floor = self.state.floor.max(floor.unwrap_or_default().min(self.state.revision));
             let tidied = self.tidy(draft);
             self.tolerate(tidied, ())?;
         }
-        self.state.clock_ms = command.clock_ms;
+        self.progress.untidied += 1;
         match &command.action {
-            Action::Transact { name, transaction } => self.transact_once(draft, *name, transaction),
-            Action::Pass { .. } => {
-                self.end_keys(draft)?;
-                Ok(Applied::Nothing)
+            Action::Transact { name: None, transaction } => {
+                self.transact(draft, transaction, &[]).map(Applied::Outcome)
             }
+            Action::Transact { name: Some(name), transaction } => {
+                self.transact_once(draft, Named { name: *name, fingerprint: None, transaction, corrupt: &[] })
+            }
+            Action::Request { name, fingerprint, transaction, corrupt } => {
+                self.transact_once(draft, Named { name: *name, fingerprint: Some(*fingerprint), transaction, corrupt })
+            }
+            Action::Pass { .. } => self.maintain(draft, position_after(command.clock_ms)),
+            Action::Maintain { expire_before, .. } => self.maintain(draft, expire_before.clone()),
+            Action::Advance { to } => Ok(self.advance(*to)),
         }
     }
 
-    fn transact_once<S: Storage>(
-        &mut self,
-        draft: &mut Draft<'_, S>,
-        name: Option<TransactionName>,
-        transaction: &Transaction,
-    ) -> Result<Applied, StorageError> {
-        let key = name.map(|name| self.generation.name(name.id.0));
-        let last = key.as_ref().map_or(Ok(None), |key| draft.get::<NameRow>(key));
-        if let (Err(StorageError::Corrupt(_)), Some(key), true) = (&last, &key, self.is_only_replica) {
-            // This transaction may be a retry, so it fails. Later ones of the same name must not.
-            draft.remove(key);
-        }
-        if let (Some(name), Some(row)) = (name, last?)
-            && row.number >= name.number
-            && !self.bugs.has(PlantedBug::RetryTwice)
-        {
-            let is_same = row.number == name.number;
-            return Ok(if is_same { Applied::Outcome(row.outcome) } else { Applied::Superseded });
-        }
-        let outcome = self.transact(draft, transaction)?;
-        // One that was refused is remembered, too: a copy of it must not succeed after its client was told.
-        if let (Some(name), Some(key)) = (name, key)
-            && !transaction.is_read()
-        {
-            let row = NameRow { number: name.number, clock_ms: self.state.clock_ms, outcome: outcome.clone() };
-            draft.put(&key, &row);
-            self.names.note(name.id, self.state.clock_ms);
-        }
-        Ok(Applied::Outcome(outcome))
+    fn maintain<S: Storage>(&mut self, draft: &mut Draft<'_, S>, before: Bytes) -> Result<Applied, StorageError> {
+        self.progress.maintained_ms = self.state.clock_ms;
+        self.expire(draft, before).map(|()| Applied::Nothing)
     }
 
-    fn transact<S: Storage>(
-        &mut self,
-        draft: &mut Draft<'_, S>,
-        transaction: &Transaction,
-    ) -> Result<Result<Outcome, TransactionError>, StorageError> {
-        let mut succeeded = true;
-        for Condition { key, test } in &transaction.conditions {
-            let found: Option<Stored> = draft.get(&self.generation.now(key))?;
-            succeeded &= match test {
-                Test::Revision(revision) => found.is_some_and(|stored| stored.revision == *revision),
-                Test::Value(value) => found.is_some_and(|stored| stored.value == *value),
-                Test::Exists(exists) => found.is_some() == *exists,
-            };
+    /// Skips revisions, and compacts the history before them: nobody may continue from a revision of the old one.
+    fn advance(&mut self, to: Revision) -> Applied {
+        if to > self.state.revision {
+            (self.state.revision, self.state.floor, self.progress.revision_ms) = (to, to, self.state.clock_ms);
         }
-        let deeds = if succeeded { &transaction.then } else { &transaction.otherwise };
-        let mut work = Work { map: self, touched: SortedMap::new(), has_changed: false };
-        let mut results = Vec::with_capacity(deeds.len());
-        for deed in deeds {
-            match work.carry_out(draft, deed)? {
-                Ok(done) => results.push(done),
-                Err(error) => return Ok(Err(error)),
-            }
-        }
-        let Work { touched, has_changed, .. } = work;
-        self.write(draft, touched, has_changed);
-        Ok(Ok(Outcome { succeeded, revision: self.state.revision, results }))
+        Applied::Outcome(Ok(Outcome { succeeded: true, revision: self.state.revision, results: Vec::new() }))
     }
-
-    /// Writes the keys that a transaction has touched, as one revision if it has changed any.
-    fn write<S: Storage>(
-        &mut self,
-        draft: &mut Draft<'_, S>,
-        touched: SortedMap<StrongKey, Touched>,
-        has_changed: bool,
-    ) {
-        if has_changed {
-            self.state.revision = self.state.revision.next();
-        }
-        let (generation, revision) = (self.generation, self.state.revision);
-        let mut keys = Vec::new();
-        for (key, Touched { before, after, has_changed }) in touched {
-            let before = match before {
-                Before::Known(before) => before,
-                // The row of its expiry time stays, because that time is unknown. `end_keys` removes it.
-                Before::Corrupt => {
-                    draft.remove(&generation.now(&key));
-                    draft.put_lost(&generation.past(&key, revision));
-                    None
-                }
-            };
-            let deadline = |stored: &Option<Stored>| stored.as_ref().and_then(|stored| stored.deadline_ms);
-            let (was_due, is_due) = (deadline(&before), deadline(&after));
-            if was_due != is_due {
-                was_due.into_iter().for_each(|at| draft.remove(&generation.ends(at, &key)));
-                is_due.into_iter().for_each(|at| draft.put(&generation.ends(at, &key), &()));
-            }
-            match &after {
-                Some(stored) => draft.put(&generation.now(&key), stored),
-                None if before.is_some() => draft.remove(&generation.now(&key)),
-                None => {}
-            }
-            if has_changed {
-                before.into_iter().for_each(|stored| draft.put(&generation.past(&key, revision), &stored));
-                keys.push(key);
-            }
-        }
-        if has_changed {
-            draft.put(&generation.changes(revision), &ChangesRow { clock_ms: self.state.clock_ms, keys });
-        }
-    }
-
-    /// Removes keys whose deadline has come, in one revision. More of them wait for the next command.
-    fn end_keys<S: Storage>(&mut self, draft: &mut Draft<'_, S>) -> Result<(), StorageError> {
-        let (mut from, to) = (self.generation.row(Table::Ends, &[]), self.generation.ends_after(self.state.clock_ms));
-        let (mut touched, mut left) = (SortedMap::new(), limits::STRONG_ENDED_MAX);
-        let mut due_rows = Vec::new();
-        while left > 0 {
-            let due = draft.storage.scan(Space::Strong, &from, Some(&to), rows(left))?;
-            for (row, _) in due.rows {
-                if let Some((key, before)) = self.expiring(draft, &row)?.filter(|(key, _)| !touched.contains_key(key)) {
-                    touched.insert(key, Touched { before, after: None, has_changed: true });
-                    left -= 1;
-                }
-                from = [&row[..], &[0]].concat();
-                due_rows.push(row);
-            }
-            if !due.more {
-                break;
-            }
-        }
-        due_rows.iter().for_each(|row| draft.remove(row));
-        let has_changed = !touched.is_empty();
-        self.write(draft, touched, has_changed);
-        Ok(())
-    }
-
-    /// The key that a row of the table `ends` lets expire; `None` if the row is left from a corrupt version of the key.
-    fn expiring<S: Storage>(
-        &self,
-        draft: &Draft<'_, S>,
-        row: &Bytes,
-    ) -> Result<Option<(StrongKey, Before)>, StorageError> {
-        let (deadline_ms, key) = (number(&within_table(row)), within_table(row).slice(8..));
-        let key = StrongKey::new(key).map_err(|error| StorageError::Corrupt(alloc::format!("{error}")))?;
-        let before = draft.get_to_delete(&self.generation.now(&key))?;
-        let is_due = match &before {
-            Before::Known(stored) => stored.as_ref().is_some_and(|stored| stored.deadline_ms == Some(deadline_ms)),
-            Before::Corrupt => true,
-        };
-        Ok(is_due.then_some((key, before)))
-    }
-}
-
-/// A key within a transaction.
-struct Touched {
-    before: Before,
-    after: Option<Stored>,
-    has_changed: bool,
-}
-
-/// The work on one transaction, before anything of it is written.
-struct Work<'a> {
-    map: &'a Map,
-    touched: SortedMap<StrongKey, Touched>,
-    has_changed: bool,
-}
-
-impl Work<'_> {
-    fn carry_out<S: Storage>(
-        &mut self,
-        draft: &Draft<'_, S>,
-        deed: &Deed,
-    ) -> Result<Result<Done, TransactionError>, StorageError> {
-        let key = deed.key();
-        let known = match self.touched.get(key) {
-            Some(touched) => touched.after.clone(),
-            None if matches!(deed, Deed::Delete(_)) => match draft.get_to_delete(&self.map.generation.now(key))? {
-                Before::Known(known) => known,
-                before @ Before::Corrupt => {
-                    self.touched.insert(key.clone(), Touched { before, after: None, has_changed: true });
-                    self.has_changed = true;
-                    return Ok(Ok(Done::Deleted(true)));
-                }
-            },
-            None => draft.get(&self.map.generation.now(key))?,
-        };
-        let end = |ttl_ms: &Option<u64>| ttl_ms.map(|ttl| self.map.state.clock_ms.saturating_add(ttl));
-        let done = match deed {
-            Deed::Get(_) => Done::Found(known),
-            Deed::Put { value, ttl_ms, .. } => {
-                let created = self.set(key, &known, value.clone(), end(ttl_ms));
-                Done::Put(created)
-            }
-            Deed::Add { amount, .. } => {
-                let number = known.as_ref().map_or(Some(0), |stored| number_of(&stored.value));
-                let Some(sum) = number.and_then(|number| number.checked_add(*amount)) else {
-                    return Ok(Err(TransactionError::NoNumber(key.clone())));
-                };
-                let deadline = known.as_ref().and_then(|stored| stored.deadline_ms);
-                self.set(key, &known, Value::json(alloc::format!("{sum}")), deadline);
-                Done::Sum(sum)
-            }
-            Deed::Delete(_) => {
-                let existed = known.is_some();
-                if existed {
-                    self.touch(key, known, None, true);
-                }
-                Done::Deleted(existed)
-            }
-            Deed::Renew { ttl_ms, .. } => {
-                let renewed = known.clone().map(|stored| Stored { deadline_ms: end(ttl_ms), ..stored });
-                let exists = renewed.is_some();
-                if exists {
-                    self.touch(key, known, renewed, false);
-                }
-                Done::Renewed(exists)
-            }
-        };
-        Ok(Ok(done))
-    }
-
-    fn set(&mut self, key: &StrongKey, known: &Option<Stored>, value: Value, deadline_ms: Option<u64>) -> Revision {
-        let revision = self.map.state.revision.next();
-        let created = known.as_ref().map_or(revision, |stored| stored.created);
-        self.touch(key, known.clone(), Some(Stored { revision, created, deadline_ms, value }), true);
-        created
-    }
-
-    fn touch(&mut self, key: &StrongKey, known: Option<Stored>, after: Option<Stored>, changes: bool) {
-        self.has_changed |= changes;
-        let touched = self.touched.entry(key.clone()).or_insert_with(|| Touched {
-            before: Before::Known(known),
-            after: None,
-            has_changed: false,
-        });
-        touched.after = after;
-        touched.has_changed |= changes;
-    }
-}
-
-/// The whole number that a value is, as JSON or as text.
-fn number_of(value: &Value) -> Option<i64> {
-    core::str::from_utf8(&value.bytes).ok()?.trim().parse().ok()
 }
 
 /// About the bytes of the rows that an entry writes: a value stands in the row of its key, and later in the history.

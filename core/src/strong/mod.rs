@@ -21,10 +21,13 @@ mod clock;
 mod closed;
 mod draft;
 mod driver;
+mod expiry;
 mod history;
+mod idempotency;
 mod interface;
 mod leading;
 mod log_rows;
+mod maintenance;
 mod map;
 mod membership;
 mod messages;
@@ -37,6 +40,7 @@ mod reads;
 mod repair;
 mod replies;
 mod requests;
+mod room;
 mod rows;
 mod salvaged;
 mod seat;
@@ -47,6 +51,7 @@ mod status;
 #[cfg(test)]
 mod tests;
 mod tidying;
+mod transact;
 mod transfer;
 #[cfg(feature = "sim")]
 mod witness;
@@ -61,6 +66,7 @@ use core::time::Duration;
 
 use self::again::Founding;
 pub use self::interface::{Input, Output, Start};
+use self::maintenance::Maintenance;
 use self::names::Names;
 use self::reads::Reads;
 use self::requests::{Caller, Requests};
@@ -81,7 +87,7 @@ use crate::node::{FromShard, NodeEvent, Picture, StartError};
 use crate::raft::Term;
 use crate::rng::Rng;
 use crate::storage::{Seq, Storage, StorageError};
-use crate::time::Time;
+use crate::time::{Time, WallTime};
 
 /// The interval of the jobs that nobody waits for.
 const UPKEEP_INTERVAL: Duration = Duration::from_millis(100);
@@ -115,6 +121,8 @@ pub struct Strong<S> {
     requests: Requests,
     reads: Reads,
     seating: Seating,
+    maintenance: Maintenance,
+    wall: WallTime,
     founding: Option<Founding>,
     /// Outputs that wait for the disk, with their batch.
     held: VecDeque<(Seq, Output)>,
@@ -164,6 +172,8 @@ impl<S: Storage> Strong<S> {
             leader: Leader::default(),
             reads,
             seating: Seating::default(),
+            maintenance: Maintenance::default(),
+            wall: WallTime::default(),
             founding: None,
             held: VecDeque::new(),
             durable: Seq::default(),
@@ -196,6 +206,11 @@ impl<S: Storage> Strong<S> {
             self.effects.push(Output::Failed(error));
         }
         self.effects.outputs()
+    }
+
+    /// Sets the wall clock, which decides where the revision jumps to after a restore or a force. TTLs do not depend on it.
+    pub const fn set_wall_time(&mut self, wall: WallTime) {
+        self.wall = wall;
     }
 
     fn take(&mut self, input: Input) -> Result<(), StorageError> {
@@ -245,9 +260,10 @@ impl<S: Storage> Strong<S> {
         }
         self.save()?;
         self.apply()?;
-        // Applying may have brought a change of the seats to its end.
-        self.save()?;
         self.note_own_leadership();
+        self.continue_maintenance()?;
+        // Applying may have led to further entries.
+        self.save()?;
         self.answer_reads()?;
         if self.is_stopping && !self.is_elected() {
             self.is_stopping = false;

@@ -5,7 +5,9 @@ use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use super::map::{Action, Applied};
+use super::map::{Action, Applied, Command};
+use crate::level::Level;
+use crate::limits;
 use crate::transaction::{
     Condition, Deed, Done, Outcome, Revision, Stored, StrongKey, Test, Transaction, TransactionError, TransactionName,
 };
@@ -17,67 +19,146 @@ pub(crate) type Keys = BTreeMap<StrongKey, Stored>;
 /// All maps so far, by their revision.
 #[derive(Clone, Debug)]
 pub(crate) struct Model {
-    pub(crate) maps: Vec<Keys>,
+    pub(crate) maps: BTreeMap<Revision, Keys>,
+    /// The time of each revision that was made under the rules of `Level::STRONG_BOUNDS`.
+    made_ms: BTreeMap<Revision, u64>,
+    is_bounded: bool,
     pub(crate) clock_ms: u64,
     pub(crate) floor: Revision,
     pub(crate) names: BTreeMap<u128, (u64, Result<Outcome, TransactionError>)>,
+    fingerprints: BTreeMap<u128, Option<u64>>,
 }
 
 impl Default for Model {
     fn default() -> Self {
-        Self { maps: Vec::from([Keys::new()]), clock_ms: 0, floor: Revision(0), names: BTreeMap::new() }
+        let (made_ms, is_bounded, clock_ms, floor, names, fingerprints) = Default::default();
+        Self { maps: [(Revision(0), Keys::new())].into(), made_ms, is_bounded, clock_ms, floor, names, fingerprints }
     }
+}
+
+fn is_due(stored: &Stored, clock_ms: u64) -> bool {
+    stored.deadline_ms.is_some_and(|at| at <= clock_ms)
 }
 
 impl Model {
     pub(crate) fn now(&self) -> &Keys {
-        self.maps.last().expect("the empty one")
+        &self.maps[&self.revision()]
     }
 
+    /// The keys that are stored at a revision, also expired ones that wait for their removal.
     pub(crate) fn at(&self, revision: Revision) -> Option<&Keys> {
-        self.maps.get(usize::try_from(revision.0).ok()?)
+        self.maps.get(&revision)
+    }
+
+    /// The keys that reads return at a revision.
+    #[cfg(feature = "sim")]
+    pub(crate) fn visible(&self, revision: Revision) -> Option<Keys> {
+        let mut keys = self.at(revision)?.clone();
+        keys.retain(|_, stored| self.made_ms.get(&revision).is_none_or(|made_ms| !is_due(stored, *made_ms)));
+        Some(keys)
     }
 
     pub(crate) fn revision(&self) -> Revision {
-        Revision(u64::try_from(self.maps.len() - 1).expect("few"))
+        *self.maps.last_key_value().expect("the empty one").0
     }
 
-    /// Carries out a command at a time of the group's clock.
-    pub(super) fn apply(&mut self, clock_ms: u64, action: &Action) -> Applied {
-        self.clock_ms = clock_ms;
+    fn push(&mut self, revision: Revision, keys: Keys) {
+        self.maps.insert(revision, keys);
+        if self.is_bounded {
+            self.made_ms.insert(revision, self.clock_ms);
+        }
+    }
+
+    pub(super) fn apply(&mut self, Command { level, clock_ms, action }: &Command) -> Applied {
+        self.clock_ms = *clock_ms;
+        self.is_bounded |= *level >= Level::STRONG_BOUNDS;
         match action {
-            Action::Transact { name, transaction } => self.transact(*name, transaction),
-            Action::Pass { floor } => {
-                self.floor = self.floor.max(*floor);
-                self.end_keys();
-                Applied::Nothing
+            Action::Transact { name, transaction } => self.transact(*name, None, transaction, &[]),
+            Action::Request { name, fingerprint, transaction, corrupt } => {
+                self.transact(Some(*name), Some(*fingerprint), transaction, corrupt)
+            }
+            Action::Pass { floor } => self.maintain(*floor, &u64::MAX.to_be_bytes()),
+            Action::Maintain { floor, expire_before } => self.maintain(*floor, expire_before),
+            Action::Advance { to } => {
+                if *to > self.revision() {
+                    self.push(*to, self.now().clone());
+                    self.floor = *to;
+                }
+                Applied::Outcome(Ok(Outcome { succeeded: true, revision: self.revision(), results: Vec::new() }))
             }
         }
     }
 
-    fn transact(&mut self, name: Option<TransactionName>, transaction: &Transaction) -> Applied {
+    fn maintain(&mut self, floor: Revision, before: &[u8]) -> Applied {
+        self.floor = self.floor.max(floor.min(self.revision()));
+        let due = self.now().iter().filter(|(_, stored)| is_due(stored, self.clock_ms));
+        let position = |(key, stored): (&StrongKey, &Stored)| {
+            ([&stored.deadline_ms.unwrap_or_default().to_be_bytes()[..], key.as_bytes()].concat(), key.clone())
+        };
+        let due: BTreeMap<Vec<u8>, StrongKey> =
+            due.map(position).filter(|(position, _)| **position < *before).collect();
+        self.remove(&due.into_values().take(limits::STRONG_ENDED_MAX as usize).collect::<Vec<_>>());
+        Applied::Nothing
+    }
+
+    fn remove(&mut self, expired: &[StrongKey]) {
+        if !expired.is_empty() {
+            let mut keys = self.now().clone();
+            expired.iter().for_each(|key| _ = keys.remove(key));
+            self.push(self.revision().next(), keys);
+        }
+    }
+
+    fn transact(
+        &mut self,
+        name: Option<TransactionName>,
+        fingerprint: Option<u64>,
+        transaction: &Transaction,
+        corrupt: &[StrongKey],
+    ) -> Applied {
         if let Some(name) = name
             && let Some((number, outcome)) = self.names.get(&name.id.0)
             && *number >= name.number
         {
-            return if *number == name.number { Applied::Outcome(outcome.clone()) } else { Applied::Superseded };
+            let recorded = self.fingerprints.get(&name.id.0).copied().flatten();
+            if *number > name.number {
+                return Applied::Superseded;
+            } else if recorded.zip(fingerprint).is_some_and(|(recorded, given)| recorded != given) {
+                return Applied::Outcome(Err(TransactionError::NameReused));
+            } else if !self.is_bounded || !transaction.is_read() {
+                return Applied::Outcome(outcome.clone());
+            }
         }
-        let outcome = self.carry_out(transaction);
-        if let Some(name) = name.filter(|_| !transaction.is_read()) {
+        let outcome = self.prepare(transaction, corrupt).and_then(|()| self.carry_out(transaction));
+        if let Some(name) = name.filter(|_| self.is_bounded || !transaction.is_read()) {
             self.names.insert(name.id.0, (name.number, outcome.clone()));
+            self.fingerprints.insert(name.id.0, fingerprint);
         }
         Applied::Outcome(outcome)
     }
 
+    /// Checks the budget for the keys that a transaction reads, and removes those of them that have expired.
+    fn prepare(&mut self, transaction: &Transaction, corrupt: &[StrongKey]) -> Result<(), TransactionError> {
+        if !self.is_bounded {
+            return Ok(());
+        }
+        let live = |key| self.now().get(key).filter(|stored| !is_due(stored, self.clock_ms));
+        let succeeded = transaction.conditions.iter().all(|condition| holds(condition, live(&condition.key)));
+        let deeds = if succeeded { &transaction.then } else { &transaction.otherwise };
+        let keys = transaction.conditions.iter().map(|condition| &condition.key).chain(deeds.iter().map(Deed::key));
+        let read = keys.filter(|key| !corrupt.contains(key)).filter_map(|key| self.now().get_key_value(key));
+        let read: BTreeMap<&StrongKey, &Stored> = read.collect();
+        if read.values().map(|stored| stored.value.bytes.len()).sum::<usize>() > limits::TRANSACTION_READ_BYTES_MAX {
+            return Err(TransactionError::ReadsTooMuch);
+        }
+        let expired = read.into_iter().filter(|(_, stored)| is_due(stored, self.clock_ms));
+        self.remove(&expired.map(|(key, _)| key.clone()).collect::<Vec<_>>());
+        Ok(())
+    }
+
     pub(crate) fn carry_out(&mut self, transaction: &Transaction) -> Result<Outcome, TransactionError> {
         let mut keys = self.now().clone();
-        let holds = |Condition { key, test }: &Condition| match (test, keys.get(key)) {
-            (Test::Exists(exists), found) => *exists == found.is_some(),
-            (Test::Revision(revision), Some(found)) => found.revision == *revision,
-            (Test::Value(value), Some(found)) => found.value == *value,
-            (_, None) => false,
-        };
-        let succeeded = transaction.conditions.iter().all(holds);
+        let succeeded = transaction.conditions.iter().all(|condition| holds(condition, keys.get(&condition.key)));
         let revision = self.revision().next();
         let (mut changed, mut results) = (false, Vec::new());
         for deed in if succeeded { &transaction.then } else { &transaction.otherwise } {
@@ -113,19 +194,24 @@ impl Model {
                 }
             });
         }
+        let bytes = |done: &Done| if let Done::Found(Some(stored)) = done { stored.value.bytes.len() } else { 0 };
+        if self.is_bounded && results.iter().map(bytes).sum::<usize>() > limits::TRANSACTION_RETURNED_BYTES_MAX {
+            return Err(TransactionError::ReturnsTooMuch);
+        }
         if changed {
-            self.maps.push(keys);
+            self.push(revision, keys);
         } else {
-            *self.maps.last_mut().expect("the empty one") = keys;
+            self.maps.insert(self.revision(), keys);
         }
         Ok(Outcome { succeeded, revision: self.revision(), results })
     }
+}
 
-    fn end_keys(&mut self) {
-        let mut keys = self.now().clone();
-        keys.retain(|_, stored| stored.deadline_ms.is_none_or(|at| at > self.clock_ms));
-        if keys.len() < self.now().len() {
-            self.maps.push(keys);
-        }
+fn holds(Condition { test, .. }: &Condition, found: Option<&Stored>) -> bool {
+    match (test, found) {
+        (Test::Exists(exists), found) => *exists == found.is_some(),
+        (Test::Revision(revision), Some(found)) => found.revision == *revision,
+        (Test::Value(value), Some(found)) => found.value == *value,
+        (_, None) => false,
     }
 }

@@ -1,39 +1,100 @@
-//! Transactions at the leader: from the proposal to the reply.
+//! Requests that become entries of the log: from the proposal to the reply.
 
 use super::Strong;
+use super::idempotency::fingerprint;
 use super::map::{Action, Applied, Command};
 use super::repair::hide_added_deletes;
 use super::requests::{Number, Open};
-use crate::raft::Payload;
+use crate::level::Level;
+use crate::raft::{Payload, Point};
 use crate::storage::{Storage, StorageError};
-use crate::transaction::{Found, StrongAnswer, StrongError, StrongQuery};
+use crate::time::WallTime;
+use crate::transaction::{Found, Revision, StrongAnswer, StrongError, StrongQuery, Transaction, TransactionName};
+
+/// A jump goes to the wall clock in microseconds. No cluster makes a million revisions a second, so that is beyond all
+/// revisions of every earlier history, also of one that nobody knows of any more.
+const REVISIONS_PER_MS: u64 = 1_000;
+/// The least jump, for clocks that differ a little.
+const JUMP_MIN: u64 = 1_000_000;
+/// The jump if the wall clock is behind the known revisions, and so tells nothing.
+const BLIND_JUMP: u64 = 1_000_000_000;
+/// The greatest reading of the wall clock that is believed. JSON numbers are exact up to twice as much.
+const JUMP_TARGET_MAX: u64 = 1 << 52;
+
+/// The revision at which a new history begins, if the old one is known to have reached `known`.
+fn jump_target(Revision(known): Revision, WallTime(wall_ms): WallTime) -> Revision {
+    let by_clock = wall_ms.saturating_mul(REVISIONS_PER_MS);
+    let is_usable = known < by_clock && by_clock <= JUMP_TARGET_MAX;
+    Revision(if is_usable { by_clock.max(known + JUMP_MIN) } else { known.saturating_add(BLIND_JUMP) })
+}
 
 impl<S: Storage> Strong<S> {
+    /// Appends a request to this leader's log, rejects it, or lets it wait.
     pub(super) fn propose(&mut self, number: Number) -> Result<(), StorageError> {
-        let (now, clock_ms, level) = (self.effects.now, self.clock_ms(), self.level());
-        let Some(seat) = &mut self.seat else { return Ok(()) };
-        seat.raft.set_room(self.storage.has_room());
-        if !seat.raft.has_room() {
-            self.finish(number, Err(StrongError::Full));
-            return Ok(());
-        }
-        let Some(Open { query: StrongQuery::Transact { name, transaction }, .. }) = self.requests.open.get(&number)
-        else {
-            return Ok(());
+        let action = match self.requests.open.get(&number).map(|open| open.query.clone()) {
+            Some(StrongQuery::Transact { name, transaction }) => self.admit_transaction(number, name, transaction)?,
+            Some(StrongQuery::Advance { beyond }) => Some(self.advance_beyond(beyond)),
+            _ => None,
         };
-        let (name, mut transaction, is_stalled) = (*name, transaction.clone(), seat.health.stalled_until.is_some());
-        if is_stalled {
-            self.requests.waiting.push(number);
-        } else if self.admit(number, &mut transaction)? {
-            let command = Command { level, clock_ms, action: Action::Transact { name, transaction } };
-            let command = Payload::Command(crate::wire::encode(&command).into());
-            match self.seat.as_mut().and_then(|seat| seat.raft.propose(now, command)) {
-                Some(entry) => self.requests.propose(number, entry),
-                // Leadership is being handed over.
-                None => self.requests.waiting.push(number),
-            }
+        match action.map(|action| self.append(action)) {
+            Some(Some(entry)) => self.requests.propose(number, entry),
+            // Leadership is being transferred.
+            Some(None) => self.requests.waiting.push(number),
+            None => {}
         }
         Ok(())
+    }
+
+    /// The action for a transaction; `None` if the request has failed or waits.
+    fn admit_transaction(
+        &mut self,
+        number: Number,
+        name: Option<TransactionName>,
+        mut transaction: Transaction,
+    ) -> Result<Option<Action>, StorageError> {
+        if self.lacks_room_for(&transaction) {
+            self.finish(number, Err(StrongError::Full));
+            return Ok(None);
+        }
+        if self.seat.as_ref().is_none_or(|seat| seat.health.stalled_until.is_some()) {
+            self.requests.waiting.push(number);
+            return Ok(None);
+        }
+        let fingerprint = fingerprint(&transaction);
+        let Some(corrupt) = self.admit(number, &mut transaction)? else { return Ok(None) };
+        Ok(Some(match name {
+            Some(name) if self.level() >= Level::STRONG_BOUNDS => {
+                Action::Request { name, fingerprint, transaction, corrupt }
+            }
+            name => Action::Transact { name, transaction },
+        }))
+    }
+
+    /// The action that starts a new history, beyond a revision and all of this replica's.
+    pub(super) fn advance_beyond(&self, beyond: Revision) -> Action {
+        let own = self.seat.as_ref().map_or(beyond, |seat| seat.map.state.revision);
+        Action::Advance { to: jump_target(own.max(beyond), self.wall) }
+    }
+
+    /// Appends a command to the log; `None` if this node does not lead, or is transferring leadership.
+    pub(super) fn append(&mut self, action: Action) -> Option<Point> {
+        let command = Command { level: self.level(), clock_ms: self.clock_ms(), action };
+        let command = Payload::Command(crate::wire::encode(&command).into());
+        self.seat.as_mut()?.raft.propose(self.effects.now, command)
+    }
+
+    /// The reason why the revision cannot be advanced beyond a given one.
+    pub(super) fn rejects_advance(&self, beyond: Revision) -> Option<StrongError> {
+        if self.level() < Level::STRONG_BOUNDS {
+            let (needed, level) = (Level::STRONG_BOUNDS, self.level());
+            let reason = alloc::format!(
+                "advancing the revision needs level {needed}, and the cluster is at level {level}: `quorate upgrade \
+                 finish` raises it"
+            );
+            return Some(StrongError::NotFounded { reason });
+        }
+        (beyond.0 > JUMP_TARGET_MAX)
+            .then_some(StrongError::Future { revision: beyond, last: Revision(JUMP_TARGET_MAX) })
     }
 
     pub(super) fn answer_applied(&mut self, number: Number, result: Applied, clock_ms: u64) {
@@ -52,5 +113,26 @@ impl<S: Storage> Strong<S> {
             }
         };
         self.finish(number, reply);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_new_history_begins_at_the_wall_clock_unless_that_is_wrong() {
+        const NOW_MS: u64 = 1_800_000_000_000;
+        const NOW: u64 = NOW_MS * 1_000;
+        for (known, wall_ms, target) in [
+            (0, NOW_MS, NOW),
+            (41, NOW_MS, NOW),
+            (NOW - 5, NOW_MS, NOW - 5 + JUMP_MIN),
+            (NOW + 5, NOW_MS, NOW + 5 + BLIND_JUMP),
+            (41, 0, 41 + BLIND_JUMP),
+            (41, u64::MAX, 41 + BLIND_JUMP),
+        ] {
+            assert_eq!(jump_target(Revision(known), WallTime(wall_ms)), Revision(target), "{known} at {wall_ms}");
+        }
     }
 }

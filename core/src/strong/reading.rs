@@ -11,9 +11,15 @@ use crate::storage::{PageLimit, Storage, StorageError};
 use crate::transaction::{Found, Moment, StrongAnswer, StrongError, StrongQuery};
 
 impl<S: Storage> Strong<S> {
-    /// True if this node reads its own replica. A corrupt follower forwards reads to the leader.
-    pub(super) fn serves_reads(&self) -> bool {
-        self.seat.is_some() && (!self.is_corrupt() || self.is_elected())
+    /// True if this node answers a query from its own replica. A follower forwards it to the leader while its replica is
+    /// corrupt or still being filled, and while a snapshot replaces it unless stale data will do.
+    pub(super) fn serves_read(&self, query: &StrongQuery) -> bool {
+        let Some(seat) = self.seat.as_ref().filter(|_| !query.is_proposal()) else { return false };
+        let is_stale =
+            matches!(query, StrongQuery::Get { at: Moment::Stale, .. } | StrongQuery::List { at: Moment::Stale, .. });
+        let is_replaced = seat.receiving.as_ref().is_some_and(|receiving| receiving.copy != seat.map.generation);
+        let is_current = is_stale || !is_replaced;
+        self.is_elected() || seat.was_named && !self.is_corrupt() && is_current
     }
 
     /// True if reads wait for a question that can be asked now.
@@ -35,7 +41,7 @@ impl<S: Storage> Strong<S> {
                 Moment::At(revision) => *revision <= map.state.revision,
             },
             StrongQuery::Watch { since, .. } => since.is_some_and(|since| since <= map.state.revision),
-            StrongQuery::Transact { .. } | StrongQuery::FoundAgain { .. } => false,
+            StrongQuery::Transact { .. } | StrongQuery::Advance { .. } | StrongQuery::FoundAgain { .. } => false,
         };
         if is_here {
             return self.answer_read(number);
@@ -89,16 +95,20 @@ impl<S: Storage> Strong<S> {
             self.finish(number, Err(StrongError::Compacted { revision, floor: map.state.floor }));
             return Ok(());
         }
+        let made_ms = || map.time_of(&self.storage, revision);
         let found = match &open.query {
             StrongQuery::Get { key, .. } => {
-                let stored = map.get(&self.storage, key, revision)?;
+                let made_ms = made_ms()?;
+                let stored = map.get(&self.storage, key, revision)?.filter(|stored| !map.is_expired(stored, made_ms));
                 let own_clock = self.effects.now.as_ms();
                 let ends = self.start.config.has_bug(PlantedBug::EndByOwnClock);
                 Found::Key(stored.filter(|stored| !ends || stored.deadline_ms.is_none_or(|at| at > own_clock)))
             }
             StrongQuery::List { range, limit, .. } => {
-                let rows = (*limit).clamp(1, PAGE.rows);
-                Found::Keys(map.list(&self.storage, range, revision, PageLimit { rows, ..PAGE })?)
+                let (rows, made_ms) = ((*limit).clamp(1, PAGE.rows), made_ms()?);
+                let mut page = map.list(&self.storage, range, revision, PageLimit { rows, ..PAGE })?;
+                page.keys.retain(|(_, stored)| !map.is_expired(stored, made_ms));
+                Found::Keys(page)
             }
             StrongQuery::Watch { .. } => {
                 if let Some(open) = self.requests.open.get_mut(&number) {
@@ -106,9 +116,11 @@ impl<S: Storage> Strong<S> {
                 }
                 return self.look_for_changes(number);
             }
-            StrongQuery::Transact { .. } | StrongQuery::FoundAgain { .. } => return Ok(()),
+            StrongQuery::Transact { .. } | StrongQuery::Advance { .. } | StrongQuery::FoundAgain { .. } => {
+                return Ok(());
+            }
         };
-        let clock_ms = map.state.clock_ms;
+        let clock_ms = self.clock_ms();
         self.finish(number, Ok(StrongAnswer { revision, clock_ms, found }));
         Ok(())
     }

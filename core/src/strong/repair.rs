@@ -141,18 +141,24 @@ impl<S: Storage> Strong<S> {
         Ok(())
     }
 
-    /// Makes sure that this leader can apply a transaction, before every replica has to. Returns false if it cannot; the
-    /// request then waits or has failed.
-    pub(super) fn admit(&mut self, number: Number, transaction: &mut Transaction) -> Result<bool, StorageError> {
-        let Some(seat) = &self.seat else { return Ok(false) };
+    /// Makes sure that this leader can apply a transaction, before every replica has to. Returns the corrupt keys
+    /// that it overwrites; `None` if it cannot be applied, and the request waits or has failed.
+    pub(super) fn admit(
+        &mut self,
+        number: Number,
+        transaction: &mut Transaction,
+    ) -> Result<Option<Vec<StrongKey>>, StorageError> {
+        let Some(seat) = &self.seat else { return Ok(None) };
         let unreadable = unreadable_keys(seat, &self.storage, transaction);
         let is_last_resort = !unreadable.is_empty() && seat.intact_peers(self.effects.now).next().is_none();
+        let mut corrupt = Vec::new();
         for (key, error) in unreadable {
             if !is_last_resort || !self.seat.iter().any(|seat| overwrite(seat, &self.storage, transaction, &key)) {
-                return self.fail_over(number, error, Some(key)).map(|()| false);
+                return self.fail_over(number, error, Some(key)).map(|()| None);
             }
+            corrupt.push(key);
         }
-        Ok(true)
+        Ok(Some(corrupt))
     }
 
     /// Another replica requests a snapshot.

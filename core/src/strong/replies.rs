@@ -25,6 +25,7 @@ impl<S: Storage> Strong<S> {
         let refusal = match &request.query {
             _ if self.requests.is_full() => Some(StrongError::Overloaded),
             StrongQuery::Transact { transaction, .. } => transaction.validate().err().map(StrongError::Transaction),
+            StrongQuery::Advance { beyond } => self.rejects_advance(*beyond),
             StrongQuery::Get { .. }
             | StrongQuery::List { .. }
             | StrongQuery::Watch { .. }
@@ -74,9 +75,9 @@ impl<S: Storage> Strong<S> {
                 Caller::Node(node, _) if !is_elected => Some(node.clone()),
                 Caller::Node(..) | Caller::Client(_) => None,
             };
-            if self.leads() && matches!(query, StrongQuery::Transact { .. }) {
+            if self.leads() && query.is_proposal() {
                 self.propose(number)?;
-            } else if self.serves_reads() && !matches!(query, StrongQuery::Transact { .. }) {
+            } else if self.serves_read(query) {
                 self.begin_read(number)?;
             } else if let Some(asker) = asker {
                 self.requests.end(number);
@@ -155,7 +156,7 @@ impl<S: Storage> Strong<S> {
             (_, StrongQuery::Transact { transaction, .. }, _) => {
                 Err(StrongError::NoMajority { write: !transaction.is_read() })
             }
-            _ => Err(StrongError::NoMajority { write: false }),
+            (_, query, _) => Err(StrongError::NoMajority { write: query.is_proposal() }),
         };
         self.finish(number, reply);
     }

@@ -100,7 +100,10 @@ impl Requests {
             StrongQuery::Transact { name: name @ None, .. } => *name = Some(self.names.take()),
             StrongQuery::Watch { .. } => timeout = timeout.min(WATCH_MAX),
             StrongQuery::FoundAgain { .. } => timeout = FOUND_WITHIN,
-            StrongQuery::Transact { .. } | StrongQuery::Get { .. } | StrongQuery::List { .. } => {}
+            StrongQuery::Transact { .. }
+            | StrongQuery::Advance { .. }
+            | StrongQuery::Get { .. }
+            | StrongQuery::List { .. } => {}
         }
         let number = self.next;
         self.next += 1;

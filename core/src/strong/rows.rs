@@ -9,6 +9,9 @@
 //! | ends | deadline, key | nothing |
 //! | names | id | the last transaction of that name |
 //! | state | nothing | [`super::map::State`] |
+//! | results | id | the results of that transaction, if they are large |
+//!
+//! From `Level::STRONG_BOUNDS` on, rows of `changes`, `names` and `state` have a suffix with further fields.
 
 use alloc::vec::Vec;
 
@@ -30,6 +33,7 @@ pub(super) enum Table {
     Ends,
     Names,
     State,
+    Results,
 }
 
 impl Table {
@@ -41,6 +45,7 @@ impl Table {
             Self::Ends => 3,
             Self::Names => 4,
             Self::State => 5,
+            Self::Results => 6,
         }
     }
 }
@@ -103,13 +108,12 @@ impl Generation {
         self.row(Table::Ends, &[&deadline_ms.to_be_bytes(), key.as_bytes()])
     }
 
-    /// The end of all deadlines that have come.
-    pub(super) fn ends_after(self, clock_ms: u64) -> Vec<u8> {
-        self.row(Table::Ends, &[&clock_ms.saturating_add(1).to_be_bytes()])
-    }
-
     pub(super) fn name(self, id: u128) -> Vec<u8> {
         self.row(Table::Names, &[&id.to_be_bytes()])
+    }
+
+    pub(super) fn results(self, id: u128) -> Vec<u8> {
+        self.row(Table::Results, &[&id.to_be_bytes()])
     }
 
     pub(super) fn state(self) -> Vec<u8> {

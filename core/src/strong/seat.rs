@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::LOG_BYTES_MAX;
+use super::clock::Clock;
 use super::draft::decode;
 use super::log_rows::{LOG, LOG_END, LogRows, log_key};
 use super::map::{Map, rows};
@@ -15,7 +16,7 @@ use super::snapshot::{Receiving, Sending};
 use crate::id::{GroupId, NodeId, SeatId};
 use crate::limits;
 use crate::planted::Planted;
-use crate::raft::{Index, Point, Raft, Saved, Seats, Start, Term};
+use crate::raft::{Index, Point, Raft, Saved, Seats, Start};
 use crate::rng::Rng;
 use crate::sorted::SortedMap;
 use crate::storage::{Batch, Seq, Space, Storage, StorageError};
@@ -50,8 +51,7 @@ pub(super) struct Seat {
     pub(super) saves: VecDeque<(Seq, Saved)>,
     /// True once the applied entries have named this seat.
     pub(super) was_named: bool,
-    /// The group's clock when this seat began to lead, and that moment.
-    pub(super) clock: Option<(Term, u64, Time)>,
+    pub(super) clock: Clock,
     pub(super) sending: SortedMap<SeatId, Sending>,
     pub(super) receiving: Option<Receiving>,
     /// The sender of the last message. A learner has no log yet that names its leader.
@@ -119,11 +119,11 @@ impl Seat {
         Ok(Self {
             group: row.group,
             raft: Raft::start(now, start, rng, bugs),
+            clock: Clock::new(map.state.clock_ms, now),
             map,
             log_rows,
             saves: VecDeque::new(),
             was_named,
-            clock: None,
             sending: SortedMap::new(),
             receiving: None,
             sender: None,

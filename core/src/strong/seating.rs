@@ -37,11 +37,6 @@ pub(super) struct Seating {
 }
 
 impl Seating {
-    /// Begins anew with each election.
-    pub(super) fn begin(&mut self, _now: Time) {
-        *self = Self::default();
-    }
-
     /// Notes that the store of a seat has it.
     pub(super) fn found(&mut self, seat: SeatId) {
         self.lost.remove(&seat);

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use super::Strong;
 use super::draft::decode;
-use super::map::{Action, Command};
+use super::map::Command;
 use super::seat::Seat;
 use crate::id::{Key, NodeId, SeatId};
 use crate::limits;
@@ -115,10 +115,10 @@ fn entry_view(index: Index, entry: &Entry) -> EntryView {
     let content = match &entry.content {
         Payload::Empty => ContentView::Empty,
         Payload::Seats(seats) => seats_view(seats),
-        Payload::Command(command) => match decode::<Command>(command).map(|command| command.action) {
-            Ok(Action::Transact { transaction, .. }) => transaction_view(&transaction),
-            Ok(Action::Pass { .. }) | Err(_) => ContentView::Time,
-        },
+        Payload::Command(command) => {
+            let command = decode::<Command>(command).ok();
+            command.and_then(|command| command.action.transaction().map(transaction_view)).unwrap_or(ContentView::Time)
+        }
     };
     EntryView { index: index.0, term: entry.term.0, content, wait: None }
 }
@@ -165,6 +165,7 @@ pub(crate) fn key_of(message: &Message) -> Option<Key> {
         Payload::Command(command) => Some(command),
         Payload::Empty | Payload::Seats(_) => None,
     })?;
-    let Action::Transact { transaction, .. } = decode::<Command>(command).ok()?.action else { return None };
+    let action = decode::<Command>(command).ok()?.action;
+    let transaction = action.transaction()?;
     Key::new(core::str::from_utf8(transaction.then.first()?.key().as_bytes()).ok()?).ok()
 }

@@ -6,7 +6,8 @@ use bytes::Bytes;
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use super::map::{Action, Applied, ChangesRow, Command, Map, NameRow, State};
+use super::idempotency::{NameRow, NameSuffix, fingerprint};
+use super::map::{Action, Applied, ChangesRow, Command, Map, Progress, State};
 use super::model::Model;
 use super::rows::Generation;
 use super::seat::SeatRow;
@@ -69,11 +70,7 @@ const ALL: PageLimit = PageLimit { rows: 1_000, bytes: u32::MAX };
 
 fn check(map: &Map, storage: &MemoryStore, model: &Model) {
     let everything = KeyRange::with_prefix(Bytes::new());
-    for (number, keys) in model.maps.iter().enumerate() {
-        let at = Revision(u64::try_from(number).expect("few"));
-        if at < map.state.floor {
-            continue;
-        }
+    for (&at, keys) in model.maps.range(map.state.floor..) {
         let found = map.list(storage, &everything, at, ALL).expect("lists");
         let expected: Vec<_> = keys.clone().into_iter().collect();
         // A renewal is no change, so it shows in the past as well.
@@ -87,17 +84,19 @@ fn check(map: &Map, storage: &MemoryStore, model: &Model) {
     let (changes, upto) = map.changes(storage, &everything, map.state.floor, ALL).expect("reads");
     assert_eq!(upto, model.revision());
     for (revision, changed) in changes {
-        let place = usize::try_from(revision.0).expect("few");
         for (key, stored) in changed {
             let plain = |stored: Option<&Stored>| stored.map(|stored| (stored.revision, stored.value.clone()));
-            assert_eq!(plain(stored.as_ref()), plain(model.maps[place].get(&key)), "{key:?} after {revision}");
+            assert_eq!(plain(stored.as_ref()), plain(model.maps[&revision].get(&key)), "{key:?} after {revision}");
         }
     }
 }
 
 fn entry(number: u64, clock_ms: u64, action: Action) -> (Point, Entry) {
-    let command = Command { level: Level::NEWEST, clock_ms, action };
-    let content = Payload::Command(postcard::to_allocvec(&command).expect("a form").into());
+    entry_of(number, &Command { level: Level::NEWEST, clock_ms, action })
+}
+
+fn entry_of(number: u64, command: &Command) -> (Point, Entry) {
+    let content = Payload::Command(postcard::to_allocvec(command).expect("a form").into());
     (Point { term: Term(1), index: Index(number) }, Entry { term: Term(1), content })
 }
 
@@ -121,6 +120,8 @@ fn stored_forms_have_not_changed() {
     check_form::<Stored>("strong/now");
     check_form::<ChangesRow>("strong/changes");
     check_form::<NameRow>("strong/name");
+    check_form::<NameSuffix>("strong/name-suffix");
+    check_form::<Progress>("strong/state-suffix");
 }
 
 /// A voter that remembers names must have the same rows as one that reads them each time.
@@ -159,7 +160,11 @@ fn old_names_are_removed_alike_by_a_voter_that_has_just_started() {
 fn a_replica_with_a_corrupt_key_deletes_and_expires_it_like_an_intact_one() {
     let key = StrongKey::new("key").expect("a good key");
     let put = |ttl_ms| Deed::Put { key: key.clone(), value: Value::json("1"), ttl_ms };
-    let transact = |deeds| Action::Transact { name: None, transaction: Transaction::of(deeds) };
+    let name = TransactionName { id: RequestKey(1), number: 1 };
+    let corrupt = || Vec::from([key.clone()]);
+    let transact =
+        |deeds| Action::Request { name, fingerprint: 0, transaction: Transaction::of(deeds), corrupt: corrupt() };
+    let first = Action::Transact { name: None, transaction: Transaction::of([put(Some(100))].into()) };
     let pass = Action::Pass { floor: Revision::default() };
     for next in [
         pass.clone(),
@@ -171,7 +176,7 @@ fn a_replica_with_a_corrupt_key_deletes_and_expires_it_like_an_intact_one() {
             let mut storage = MemoryStore::default();
             let mut map =
                 Map::read(&storage, Generation::default(), Seats::default(), Planted::default()).expect("reads");
-            apply(&mut map, &mut storage, &[entry(1, 0, transact([put(Some(100))].into()))]);
+            apply(&mut map, &mut storage, &[entry(1, 0, first.clone())]);
             if is_corrupt {
                 storage.damage(Space::Strong, &map.generation.now(&key), Bytes::new());
             }
@@ -207,23 +212,37 @@ proptest! {
     fn the_keys_are_those_of_a_naive_model_at_every_revision(
         commands in vec(command(), 1..150),
         together in 1_usize..9,
+        upgraded_at in 0_u64..100,
     ) {
         let mut storage = MemoryStore::default();
         let mut map = Map::read(&storage, Generation::default(), Seats::default(), Planted::default()).expect("reads");
         let mut model = Model::default();
         let (mut entries, mut expected) = (Vec::new(), Vec::new());
         for (number, (passed, action)) in (1..).zip(commands) {
+            let (clock_ms, floor) = (model.clock_ms + passed, Revision(model.revision().0.saturating_sub(10)));
+            let is_upgraded = number >= upgraded_at;
             let action = match action {
+                Some((Some(name), transaction)) if is_upgraded => {
+                    Action::Request { name, fingerprint: fingerprint(&transaction), transaction, corrupt: Vec::new() }
+                }
                 Some((name, transaction)) => Action::Transact { name, transaction },
-                None => Action::Pass { floor: Revision(model.revision().0 / 2) },
+                None if !is_upgraded => Action::Pass { floor },
+                None if passed < 10 => Action::Advance { to: Revision(model.revision().0 + passed) },
+                None => {
+                    let expire_before = Bytes::copy_from_slice(&(clock_ms + 1 - passed / 2).to_be_bytes());
+                    Action::Maintain { floor, expire_before }
+                }
             };
-            let clock_ms = model.clock_ms + passed;
-            expected.push(model.apply(clock_ms, &action));
-            entries.push(entry(number, clock_ms, action));
+            let command = Command { level: if is_upgraded { Level::NEWEST } else { Level::RECOVERY }, clock_ms, action };
+            expected.push(model.apply(&command));
+            entries.push(entry_of(number, &command));
             if entries.len() == together {
                 let found = apply(&mut map, &mut storage, &core::mem::take(&mut entries));
                 prop_assert_eq!(found, core::mem::take(&mut expected));
                 check(&map, &storage, &model);
+                if number % 3 == 0 {
+                    map.reload(&storage).expect("reads");
+                }
             }
         }
         let found = apply(&mut map, &mut storage, &entries);

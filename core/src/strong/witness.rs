@@ -15,8 +15,8 @@ impl Model {
     /// Carries out an entry of the log.
     pub(crate) fn apply_entry(&mut self, entry: &Entry) {
         let Payload::Command(command) = &entry.content else { return };
-        let Command { clock_ms, action, .. } = decode(command).expect("leaders write commands");
-        let _: Applied = self.apply(clock_ms, &action);
+        let command: Command = decode(command).expect("leaders write commands");
+        let _: Applied = self.apply(&command);
     }
 }
 

@@ -15,7 +15,8 @@ use crate::id::{NameError, RequestKey};
 use crate::limits;
 use crate::value::Value;
 
-/// The number of a change. All strong keys share one count, which grows by one with each transaction that changes something.
+/// The number of a change. All strong keys share one count, which grows by one with each transaction that changes something,
+/// and jumps ahead after a restore or a force.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Revision(pub u64);
@@ -263,6 +264,29 @@ pub enum TransactionError {
     /// A value to add to is no whole number, or the sum does not fit 64 bits.
     #[error("nothing can be added to {0:?}: its value is no whole number, or the sum would be too large")]
     NoNumber(StrongKey),
+    /// The existing values of its keys are too large together.
+    #[error(
+        "the keys of this transaction hold more than {} bytes of values: split it. Nothing was changed",
+        limits::TRANSACTION_READ_BYTES_MAX
+    )]
+    ReadsTooMuch,
+    /// Its results are too large.
+    #[error(
+        "this transaction would return more than {} bytes of values: get fewer keys, or list them. Nothing was changed",
+        limits::TRANSACTION_RETURNED_BYTES_MAX
+    )]
+    ReturnsTooMuch,
+    /// Its name belongs to another transaction.
+    #[error("this Idempotency-Key was used for another request: choose a new one for each. Nothing was changed")]
+    NameReused,
+}
+
+impl TransactionError {
+    /// True if the transaction exceeds a limit in bytes.
+    #[must_use]
+    pub const fn is_too_large(&self) -> bool {
+        matches!(self, Self::TooLarge { .. } | Self::ReadsTooMuch | Self::ReturnsTooMuch)
+    }
 }
 
 /// The name of a transaction: one that is sent again under its name is carried out once. A client that sends its transactions

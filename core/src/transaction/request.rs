@@ -59,6 +59,19 @@ pub enum StrongQuery {
         /// True to begin without any key if none of them has a copy.
         empty: bool,
     },
+    /// Starts a new history, for a restore: the revision jumps far ahead, and older revisions count as compacted.
+    Advance {
+        /// The last revision that is known to have been used.
+        beyond: Revision,
+    },
+}
+
+impl StrongQuery {
+    /// True if it becomes an entry of the log.
+    #[must_use]
+    pub const fn is_proposal(&self) -> bool {
+        matches!(self, Self::Transact { .. } | Self::Advance { .. })
+    }
 }
 
 /// The moment at which strong keys are read.
@@ -109,8 +122,8 @@ impl KeyRange {
 pub struct KeyPage {
     /// The keys in their order.
     pub keys: Vec<(StrongKey, Stored)>,
-    /// The place at which the next page begins; `None` after the last one. A page of an older revision may have no keys and
-    /// still have a next one.
+    /// The place at which the next page begins; `None` after the last one. A page may have no keys and still have a
+    /// next one.
     pub next: Option<Bytes>,
 }
 
@@ -223,7 +236,7 @@ impl StrongError {
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self {
-            Self::Transaction(TransactionError::TooLarge { .. }) => "too_large",
+            Self::Transaction(error) if error.is_too_large() => "too_large",
             Self::Transaction(_) => "invalid_argument",
             Self::NotFounded { .. } => "not_ready",
             Self::NoMajority { .. } => "quorum_not_met",

@@ -14,7 +14,7 @@ use quorate_core::layout::ChangeError;
 use quorate_core::listing::ListError;
 use quorate_core::node::{JoinError, TalkError};
 use quorate_core::storage::StorageError;
-use quorate_core::transaction::{Revision, StrongError, TransactionError};
+use quorate_core::transaction::{Revision, StrongError};
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
 
@@ -287,7 +287,7 @@ impl From<ListError> for ApiError {
 impl From<StrongError> for ApiError {
     fn from(error: StrongError) -> Self {
         let failure = match &error {
-            StrongError::Transaction(TransactionError::TooLarge { .. }) => Failure::TooLarge,
+            StrongError::Transaction(error) if error.is_too_large() => Failure::TooLarge,
             StrongError::Transaction(_) => Failure::InvalidArgument,
             StrongError::NotFounded { .. } => Failure::NotReady,
             StrongError::NoMajority { .. } => Failure::QuorumNotMet,
@@ -417,6 +417,7 @@ impl IntoResponse for ApiError {
 #[cfg(test)]
 mod tests {
     use quorate_core::id::NodeId;
+    use quorate_core::transaction::TransactionError;
 
     use super::*;
 
@@ -426,6 +427,9 @@ mod tests {
         for (error, status) in [
             (StrongError::Transaction(TransactionError::TooManyKeys { keys: 200 }), 400),
             (StrongError::Transaction(TransactionError::TooLarge { bytes: 1 << 30 }), 413),
+            (StrongError::Transaction(TransactionError::ReadsTooMuch), 413),
+            (StrongError::Transaction(TransactionError::ReturnsTooMuch), 413),
+            (StrongError::Transaction(TransactionError::NameReused), 400),
             (StrongError::NotFounded { reason: "soon".into() }, 503),
             (StrongError::NoMajority { write: true }, 503),
             (StrongError::Compacted { revision: one, floor: revision }, 410),

@@ -4,7 +4,7 @@
 use quorate_core::id::Token;
 use quorate_core::storage::Seq;
 use quorate_core::strong::{Input, Output, Strong};
-use quorate_core::time::Time;
+use quorate_core::time::{Time, WallTime};
 use quorate_core::transaction::StrongReply;
 use tokio::sync::{mpsc, oneshot};
 
@@ -16,7 +16,7 @@ use super::outbox::Outbox;
 use super::witness::Witness;
 use crate::number_map::NumberMap;
 use crate::storage::Store;
-use crate::trace;
+use crate::{epoch, trace};
 
 pub(super) struct StrongMachine {
     strong: Strong<Store>,
@@ -47,6 +47,7 @@ impl StrongMachine {
 
     fn step(&mut self, now: Time, input: Input) -> Due {
         let mut due = Due::default();
+        self.strong.set_wall_time(WallTime(epoch::now_ms()));
         for output in self.strong.step(now, input) {
             match output {
                 Output::Send { to, envelope } => self.outbox.add(to, &envelope),

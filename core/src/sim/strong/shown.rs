@@ -41,7 +41,10 @@ fn operation_of(query: &StrongQuery) -> Option<(OperationKind, &StrongKey, Optio
             [Deed::Delete(key)] => Some((OperationKind::Delete, key, None)),
             _ => None,
         },
-        StrongQuery::List { .. } | StrongQuery::Watch { .. } | StrongQuery::FoundAgain { .. } => None,
+        StrongQuery::List { .. }
+        | StrongQuery::Watch { .. }
+        | StrongQuery::FoundAgain { .. }
+        | StrongQuery::Advance { .. } => None,
     }
 }
 

@@ -1,0 +1,120 @@
+//! The commands that the leader proposes by itself: they record the clock, expire keys, and compact history and names.
+
+use alloc::collections::VecDeque;
+
+use bytes::Bytes;
+
+use super::Strong;
+use super::expiry::{ExpiryBatch, position_after};
+use super::map::{Action, Command, Map};
+use super::seat::Seat;
+use crate::level::Level;
+use crate::planted::PlantedBug;
+use crate::raft::{Index, Payload};
+use crate::storage::{Storage, StorageError};
+use crate::transaction::Revision;
+
+/// The interval at which the clock is recorded while a key has a TTL, in milliseconds. A restart of all voters loses at most
+/// this much time.
+const TICK_MS: u64 = 500;
+/// The time for which the history is kept, in milliseconds.
+const HISTORY_MS: u64 = 600_000;
+/// The same while disks are full: deleted values must leave the history to free their space.
+const SHORT_HISTORY_MS: u64 = 5_000;
+/// Most of these commands that are not applied yet.
+const IN_FLIGHT_MAX: usize = 4;
+
+/// The state of the leader's maintenance, for one term.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Maintenance {
+    /// The commands that are not applied yet, each with the position up to which it expires keys.
+    in_flight: VecDeque<(Index, Bytes)>,
+    /// The last search for deadlines that `Progress` does not count: whether the map was bounded, and the first deadline.
+    searched: Option<(bool, Option<u64>)>,
+    /// The revision and the compacted history after the last of these commands.
+    reached: (Revision, Revision),
+}
+
+impl Maintenance {
+    /// True if some key may have a TTL.
+    fn has_deadlines<S: Storage>(&mut self, map: &Map, storage: &S) -> Result<bool, StorageError> {
+        if map.progress.last_deadline_ms.is_some_and(|deadline_ms| map.is_pending(deadline_ms)) {
+            return Ok(true);
+        }
+        let is_current = |(was_bounded, first): &(bool, Option<u64>)| {
+            *was_bounded == map.is_bounded && first.is_none_or(|deadline_ms| map.is_pending(deadline_ms))
+        };
+        if !self.searched.as_ref().is_some_and(is_current) {
+            self.searched = Some((map.is_bounded, map.first_deadline(storage)?));
+        }
+        Ok(self.searched.is_some_and(|(_, first)| first.is_some()))
+    }
+}
+
+impl<S: Storage> Strong<S> {
+    /// Proposes the commands that are due.
+    pub(super) fn maintain(&mut self) -> Result<(), StorageError> {
+        self.forget_applied_maintenance();
+        while self.propose_maintenance()? {}
+        Ok(())
+    }
+
+    /// Continues at once after a command that has made progress, so that a backlog is worked off at full speed.
+    pub(super) fn continue_maintenance(&mut self) -> Result<(), StorageError> {
+        if !self.forget_applied_maintenance() || !self.leads() {
+            return Ok(());
+        }
+        let Some(Seat { map, .. }) = &self.seat else { return Ok(()) };
+        let reached = (map.state.revision, map.state.dropped);
+        let has_progressed = core::mem::replace(&mut self.maintenance.reached, reached) != reached;
+        if has_progressed && !self.start.config.has_bug(PlantedBug::ExpiryWaitsInLine) {
+            while self.propose_maintenance().or_else(|error| self.note_corruption(error, None).map(|()| false))? {}
+        }
+        Ok(())
+    }
+
+    /// Returns true if a command has been applied since the last call.
+    fn forget_applied_maintenance(&mut self) -> bool {
+        let applied = self.seat.as_ref().map_or(Index(u64::MAX), |seat| seat.map.state.applied.index);
+        let in_flight = self.maintenance.in_flight.len();
+        self.maintenance.in_flight.retain(|(index, _)| *index > applied);
+        self.maintenance.in_flight.len() < in_flight
+    }
+
+    /// Proposes one command, if one is due. Returns true if another may follow at once.
+    fn propose_maintenance(&mut self) -> Result<bool, StorageError> {
+        let (now, clock_ms, level) = (self.effects.now, self.clock_ms(), self.level());
+        let history_ms = if self.is_short_of_space() { SHORT_HISTORY_MS } else { HISTORY_MS };
+        let Self { seat: Some(Seat { map, raft, .. }), maintenance, storage, start, .. } = self else {
+            return Ok(false);
+        };
+        if maintenance.in_flight.len() >= IN_FLIGHT_MAX {
+            return Ok(false);
+        }
+        let has_deadlines = maintenance.has_deadlines(map, storage)?;
+        let from = maintenance.in_flight.back().map_or_else(Bytes::new, |(_, position)| position.clone());
+        let batch = if has_deadlines {
+            map.next_expiry_batch(storage, &from, clock_ms)?
+        } else {
+            ExpiryBatch { before: position_after(clock_ms), is_empty: true }
+        };
+        let is_idle = maintenance.in_flight.is_empty();
+        let floor = if is_idle { map.next_floor(storage, clock_ms, history_ms)? } else { map.state.floor };
+        let records_clock = has_deadlines && !start.config.has_bug(PlantedBug::IdleClockStops);
+        let ticks = (records_clock || map.is_sweeping_names()) && clock_ms >= map.progress.maintained_ms + TICK_MS;
+        let compacts = floor > map.state.floor || map.has_compaction_backlog(clock_ms);
+        if batch.is_empty && !(is_idle && (ticks || compacts)) {
+            return Ok(false);
+        }
+        let action = if level >= Level::STRONG_BOUNDS {
+            Action::Maintain { floor, expire_before: batch.before.clone() }
+        } else {
+            Action::Pass { floor }
+        };
+        let command = crate::wire::encode(&Command { level, clock_ms, action });
+        let Some(entry) = raft.propose(now, Payload::Command(command.into())) else { return Ok(false) };
+        maintenance.in_flight.push_back((entry.index, batch.before));
+        raft.replicate(now);
+        Ok(!batch.is_empty && !start.config.has_bug(PlantedBug::ExpiryWaitsInLine))
+    }
+}
