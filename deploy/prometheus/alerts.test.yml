@@ -252,3 +252,129 @@ tests:
         eval_time: 12m
         exp_samples: [{ labels: '{alertname="QuorateMessagesRefused"}', value: 2 }]
       - { expr: ALERTS, eval_time: 30m, exp_samples: [] }
+
+  - name: a leader, a follower and a node without a replica raise no alert, whatever their other labels
+    interval: 1m
+    input_series:
+      - { series: 'quorate_strong_leader{job="quorate", instance="a", pod="a"}', values: "1x30" }
+      - { series: 'quorate_strong_voters_wanted{job="quorate", instance="a", pod="a"}', values: "3x30" }
+      - { series: 'quorate_strong_seats{job="quorate", instance="a", pod="a", kind="voter"}', values: "3x30" }
+      - { series: 'quorate_strong_voters_reachable{job="quorate", instance="a", pod="a"}', values: "3x30" }
+      - { series: 'quorate_strong_revision{job="quorate", instance="a", pod="a"}', values: "100+50x30" }
+      - { series: 'quorate_strong_leader{job="quorate", instance="b", pod="b"}', values: "0x30" }
+      - { series: 'quorate_strong_voters_wanted{job="quorate", instance="b", pod="b"}', values: "3x30" }
+      - { series: 'quorate_strong_seats{job="quorate", instance="b", pod="b", kind="voter"}', values: "3x30" }
+      - { series: 'quorate_strong_voters_reachable{job="quorate", instance="b", pod="b"}', values: "3x30" }
+      - { series: 'quorate_strong_revision{job="quorate", instance="b", pod="b"}', values: "90+50x30" }
+      - { series: 'quorate_strong_leader{job="quorate", instance="d", pod="d"}', values: "0x30" }
+      - { series: 'quorate_strong_voters_wanted{job="quorate", instance="d", pod="d"}', values: "3x30" }
+      - { series: 'quorate_strong_seats{job="quorate", instance="d", pod="d", kind="voter"}', values: "0x30" }
+      - { series: 'quorate_strong_voters_reachable{job="quorate", instance="d", pod="d"}', values: "0x30" }
+      - { series: 'quorate_strong_revision{job="quorate", instance="d", pod="d"}', values: "0x30" }
+      - { series: 'quorate_strong_replication_lag_entries{job="quorate", instance="a", node="b"}', values: "20x30" }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 30m, exp_samples: [] }
+
+  - name: a cluster version without strong keys needs no leader
+    interval: 1m
+    input_series:
+      - { series: 'quorate_strong_leader{job="quorate", instance="a"}', values: "0x30" }
+      - { series: 'quorate_strong_voters_wanted{job="quorate", instance="a"}', values: "0x30" }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 30m, exp_samples: [] }
+
+  - name: two voters that are both reachable are all that two nodes can have
+    interval: 1m
+    input_series:
+      - { series: 'quorate_strong_seats{job="quorate", instance="a", kind="voter"}', values: "2x30" }
+      - { series: 'quorate_strong_voters_reachable{job="quorate", instance="a"}', values: "2x30" }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 30m, exp_samples: [] }
+
+  - name: no leader
+    interval: 1m
+    input_series:
+      - { series: 'quorate_strong_leader{job="quorate", instance="a"}', values: "1x9 0x19" }
+      - { series: 'quorate_strong_leader{job="quorate", instance="b"}', values: "0x19 1x9" }
+      - { series: 'quorate_strong_voters_wanted{job="quorate", instance="b"}', values: "3x30" }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: [] }
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 11m
+        exp_samples: [{ labels: '{alertname="QuorateStrongNoLeader"}', value: 1 }]
+      - { expr: ALERTS, eval_time: 20m, exp_samples: [] }
+
+  - name: too few voters, across a change of leader
+    interval: 1m
+    input_series:
+      - { series: 'quorate_strong_leader{job="quorate", instance="a"}', values: "1x14 0x25" }
+      - { series: 'quorate_strong_leader{job="quorate", instance="b"}', values: "0x14 1x25" }
+      - { series: 'quorate_strong_seats{job="quorate", instance="a", kind="voter"}', values: "3x9 1x19 3x9" }
+      - { series: 'quorate_strong_seats{job="quorate", instance="b", kind="voter"}', values: "3x9 1x19 3x9" }
+      - { series: 'quorate_strong_voters_wanted{job="quorate", instance="a"}', values: "3x40" }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 19m, exp_samples: [] }
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{ labels: '{alertname="QuorateStrongTooFewVoters"}', value: 1 }]
+      - { expr: ALERTS, eval_time: 30m, exp_samples: [] }
+
+  - name: five voters can spare one, but not two
+    interval: 1m
+    input_series:
+      - { series: 'quorate_strong_seats{job="quorate", instance="a", kind="voter"}', values: "5x30" }
+      - { series: 'quorate_strong_voters_reachable{job="quorate", instance="a"}', values: "4x9 3x9 5x9" }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 12m, exp_samples: [] }
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 13m
+        exp_samples: [{ labels: '{alertname="QuorateStrongQuorumAtRisk"}', value: 1 }]
+      - { expr: ALERTS, eval_time: 20m, exp_samples: [] }
+
+  - name: a follower that is far behind
+    interval: 1m
+    input_series:
+      - { series: 'quorate_strong_replication_lag_entries{job="quorate", instance="a", node="b"}', values: "5x9 5000x9 5x9" }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 14m, exp_samples: [] }
+      - expr: count by (alertname, node) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples: [{ labels: '{alertname="QuorateStrongReplicationLag", node="b"}', value: 1 }]
+      - { expr: ALERTS, eval_time: 20m, exp_samples: [] }
+
+  - name: a replica that misses a single write
+    interval: 1m
+    input_series:
+      - { series: 'quorate_strong_revision{job="quorate", instance="a"}', values: "7x9 8x20" }
+      - { series: 'quorate_strong_revision{job="quorate", instance="b"}', values: "7x19 8x10" }
+      - { series: 'quorate_strong_seats{job="quorate", instance="a", kind="voter"}', values: "3x30" }
+      - { series: 'quorate_strong_seats{job="quorate", instance="b", kind="voter"}', values: "3x30" }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 14m, exp_samples: [] }
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples: [{ labels: '{alertname="QuorateStrongReplicaStale", instance="b"}', value: 1 }]
+      - { expr: ALERTS, eval_time: 20m, exp_samples: [] }
+
+  - name: rejected requests for strong keys; clients' mistakes do not count
+    interval: 1m
+    input_series:
+      - { series: 'quorate_strong_requests_total{job="quorate", instance="a", operation="transaction", outcome="ok"}', values: "0+600x40" }
+      - { series: 'quorate_strong_requests_total{job="quorate", instance="a", operation="transaction", outcome="invalid_argument"}', values: "0+600x40" }
+      - { series: 'quorate_strong_requests_total{job="quorate", instance="a", operation="transaction", outcome="disk_full"}', values: "0x9 600+600x9 6000x20" }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 11m, exp_samples: [] }
+      - expr: count by (alertname, outcome) (ALERTS{alertstate="firing"})
+        eval_time: 13m
+        exp_samples: [{ labels: '{alertname="QuorateStrongRequestsRejected", outcome="disk_full"}', value: 1 }]
+      - { expr: ALERTS, eval_time: 30m, exp_samples: [] }
+
+  - name: keys with many values, as Prometheus 3 stores their bucket
+    interval: 1m
+    input_series:
+      - { series: 'quorate_siblings_bucket{instance="a", le="25.0"}', values: "0+10x9 100+10x50" }
+      - { series: 'quorate_siblings_count{instance="a"}', values: "0+10x9 101+10x50" }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples: [{ labels: '{alertname="QuorateManySiblings"}', value: 1 }]

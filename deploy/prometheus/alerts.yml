@@ -162,9 +162,11 @@ groups:
             that is behind, or take the change back.
           manual: docs/operate.md#nodes-come-and-go
 
+      # Prometheus 3 stores the bound 25 as "25.0".
       - alert: QuorateManySiblings
         expr: |
-          increase(quorate_siblings_count[15m]) - ignoring (le) increase(quorate_siblings_bucket{le="25"}[15m]) > 0
+          increase(quorate_siblings_count[15m])
+          - ignoring (le) increase(quorate_siblings_bucket{le=~"25|25[.]0"}[15m]) > 0
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} reads keys with more than 25 values"
@@ -184,3 +186,90 @@ groups:
             A program that is no node of this cluster speaks to it, or a network damages messages. Let only members
             reach it, and give them a secret.
           manual: docs/security.md#nodes
+
+  # These compare the nodes of one cluster, which they identify by the labels job, cluster and namespace.
+  - name: quorate-strong-keys
+    rules:
+      - alert: QuorateStrongNoLeader
+        expr: |
+          max by (job, cluster, namespace) (quorate_strong_leader) == 0
+          and max by (job, cluster, namespace) (quorate_strong_voters_wanted) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The strong keys have no Raft leader"
+          description: >-
+            Reads and writes of strong keys fail, and locks cannot be renewed. `quorate strong status` lists the voters:
+            bring back a majority. If it is lost permanently, run `quorate strong force`.
+          manual: docs/monitoring.md#strong-keys
+
+      - alert: QuorateStrongTooFewVoters
+        expr: |
+          max by (job, cluster, namespace) (
+            quorate_strong_seats{kind="voter"} and ignoring (kind) quorate_strong_leader == 1
+          )
+          < max by (job, cluster, namespace) (quorate_strong_voters_wanted)
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Raft voters of the strong keys: {{ $value }}, fewer than the layout calls for"
+          description: >-
+            Fewer failures are tolerated than the cluster's size suggests. A new voter is down, has a full disk, or is
+            still receiving its snapshot: `quorate strong status` shows the learners and their lag.
+          manual: docs/monitoring.md#strong-keys
+
+      - alert: QuorateStrongQuorumAtRisk
+        expr: |
+          max by (job, cluster, namespace) (quorate_strong_voters_reachable)
+          <= floor(max by (job, cluster, namespace) (quorate_strong_seats{kind="voter"}) / 2) + 1
+          and max by (job, cluster, namespace) (quorate_strong_voters_reachable)
+          < max by (job, cluster, namespace) (quorate_strong_seats{kind="voter"})
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: "Reachable Raft voters of the strong keys: {{ $value }}, with none to spare"
+          description: >-
+            The strong keys have lost their quorum, or will with the next failure. Do not restart a node. `quorate
+            members` names the dead nodes: start or replace them.
+          manual: docs/monitoring.md#strong-keys
+
+      - alert: QuorateStrongReplicationLag
+        expr: max by (job, cluster, namespace, node) (quorate_strong_replication_lag_entries) > 1000
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node }} is {{ $value }} Raft log entries behind the leader"
+          description: "The node is down, or its disk or network is too slow for the write load."
+          manual: docs/monitoring.md#strong-keys
+
+      - alert: QuorateStrongReplicaStale
+        expr: |
+          quorate_strong_revision
+          < on (job, cluster, namespace) group_left max by (job, cluster, namespace) (quorate_strong_revision offset 2m)
+          and ignoring (kind) quorate_strong_seats{kind="voter"} > 0
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: "The strong keys at {{ $labels.instance }} are more than two minutes behind"
+          description: >-
+            The node runs, but does not receive or apply writes. Check its free space, its log and its connection to the
+            leader.
+          manual: docs/monitoring.md#strong-keys
+
+      - alert: QuorateStrongRequestsRejected
+        expr: |
+          sum by (job, cluster, namespace, outcome) (
+            rate(quorate_strong_requests_total{outcome=~"quorum_not_met|overloaded|disk_full|storage_failed|not_ready"}[5m])
+          )
+          / ignoring (outcome) group_left
+          sum by (job, cluster, namespace) (rate(quorate_strong_requests_total[5m]))
+          > 0.01
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the requests for strong keys fail with {{ $labels.outcome }}"
+          description: >-
+            quorum_not_met: no leader, or no majority in time. overloaded: too many requests in flight. disk_full,
+            storage_failed: a disk is full or corrupt. not_ready: the Raft group is not bootstrapped, or an upgrade is
+            not finished.
+          manual: docs/api.md#errors

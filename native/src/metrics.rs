@@ -128,6 +128,9 @@ pub(crate) struct StrongGauges {
     pub(crate) seats: IntGaugeVec,
     pub(crate) revision: IntGauge,
     pub(crate) lag: IntGauge,
+    pub(crate) voters_wanted: IntGauge,
+    pub(crate) voters_reachable: IntGauge,
+    pub(crate) replication_lag: IntGaugeVec,
 }
 
 impl Metrics {
@@ -209,8 +212,9 @@ impl Metrics {
             self.requests.with_label_values(&[operation, "quorum_not_met"]);
         }
         for operation in ["get", "list", "transaction"] {
-            self.strong_requests.with_label_values(&[operation, SUCCEEDED]);
-            self.strong_requests.with_label_values(&[operation, "quorum_not_met"]);
+            for outcome in [SUCCEEDED, "quorum_not_met", "overloaded", "disk_full", "storage_failed", "not_ready"] {
+                self.strong_requests.with_label_values(&[operation, outcome]);
+            }
             self.strong_durations.with_label_values(&[operation]);
         }
         for outcome in ["stored", "delivered", "refused"] {
@@ -416,6 +420,19 @@ impl StrongGauges {
             lag: names.gauge(
                 "strong_lag_entries",
                 "Decided changes of strong keys that this node has not carried out yet.",
+            ),
+            voters_wanted: names.gauge(
+                "strong_voters_wanted",
+                "Raft voters that the layout calls for; 0 if the cluster version has no strong keys.",
+            ),
+            voters_reachable: names.gauge(
+                "strong_voters_reachable",
+                "Raft voters that this node's failure detector reports as alive; 0 at nodes without a replica.",
+            ),
+            replication_lag: names.gauges(
+                "strong_replication_lag_entries",
+                "Raft log entries that a voter or learner has not acknowledged. Only the leader reports it.",
+                "node",
             ),
         }
     }

@@ -8,6 +8,8 @@ use axum::extract::State;
 use axum::response::Response;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
 use quorate_core::id::NodeId;
+use quorate_core::level::Level;
+use quorate_core::membership::State as MemberState;
 use quorate_core::node::Node;
 use quorate_core::shard::Shard;
 use quorate_core::strong::StrongStatus;
@@ -36,7 +38,7 @@ pub(crate) async fn metrics(State(app): State<Arc<App>>) -> Result<Response, Api
         to.affected_ring.with_label_values(&[state]).set(percent(ppm) / 100.0);
         to.affected_keys.with_label_values(&[state]).set(gauged(keys));
     }
-    write_strong(&strong, to);
+    write_strong(&strong, &control, to);
     app.write_own(to);
     let mut response = Response::new(Body::from(app.metrics.text()));
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(metrics::CONTENT_TYPE));
@@ -54,6 +56,8 @@ struct ControlNumbers {
     owners: usize,
     virtual_nodes: usize,
     slices: [(&'static str, u32); 3],
+    voters_wanted: usize,
+    alive: Vec<NodeId>,
 }
 
 impl ControlNumbers {
@@ -61,6 +65,8 @@ impl ControlNumbers {
         let (membership, rings, progress) = (node.membership(), node.rings(), node.progress());
         let counts = membership.counts();
         let synced = progress.synced.get(node.id()).copied().unwrap_or(0);
+        let voters = rings.layout().preferred_seats(|_| true, |_| false).len();
+        let alive = membership.members().filter(|known| known.member.state == MemberState::Alive);
         Self {
             ready: node.not_ready().is_none(),
             members: [
@@ -76,6 +82,8 @@ impl ControlNumbers {
             owners: rings.layout().len(),
             virtual_nodes: rings.ring().tokens().len(),
             slices: [("synced", synced), ("read", progress.read), ("passed", progress.passed)],
+            voters_wanted: if node.level() >= Level::STRONG_KEYS { voters } else { 0 },
+            alive: alive.map(|known| known.member.node.clone()).collect(),
         }
     }
 
@@ -136,7 +144,7 @@ impl ShardNumbers {
     }
 }
 
-fn write_strong(status: &StrongStatus, to: &LookedUp) {
+fn write_strong(status: &StrongStatus, control: &ControlNumbers, to: &LookedUp) {
     to.strong.leads.set(i64::from(status.leads));
     to.strong.term.set(gauged(status.term.0));
     let voters = status.seats.iter().filter(|seat| seat.votes).count();
@@ -145,6 +153,14 @@ fn write_strong(status: &StrongStatus, to: &LookedUp) {
     }
     to.strong.revision.set(gauged(status.revision.0));
     to.strong.lag.set(gauged(strong::lag(status)));
+    to.strong.voters_wanted.set(gauged(control.voters_wanted));
+    let reachable = status.seats.iter().filter(|seat| seat.votes && control.alive.contains(&seat.node));
+    to.strong.voters_reachable.set(gauged(reachable.count()));
+    to.strong.replication_lag.reset();
+    for seat in status.seats.iter().filter(|_| status.leads) {
+        let lag = status.last_index.0.saturating_sub(seat.match_index.map_or(0, |index| index.0));
+        to.strong.replication_lag.with_label_values(&[seat.node.as_str()]).set(gauged(lag));
+    }
 }
 
 impl App {

@@ -85,6 +85,13 @@ impl Scraped {
     }
 }
 
+/// The voters that are wanted, configured and reachable.
+fn voters(node: &crate::support::Node) -> [f64; 3] {
+    let scraped = Scraped::of(node);
+    ["voters_wanted", "seats{kind=\"voter\"}", "voters_reachable"]
+        .map(|name| scraped.value(&format!("quorate_strong_{name}")))
+}
+
 #[test]
 fn the_text_is_well_formed_and_every_name_is_there_from_the_start() {
     let cluster = Cluster::start(1, &[]);
@@ -153,6 +160,11 @@ fn what_happens_is_counted() {
     assert_eq!(conflicts, 1.0);
     assert!(!scraped.samples.keys().any(|series| series.contains("secret") || series.contains("twins")));
 
+    eventually("all nodes are voters", PATIENCE, || {
+        let votes = |node| voters(node) == [3.0; 3] && node.get("/api/v1/strong/status").json()["votes"] == true;
+        cluster.nodes.iter().all(votes).then_some(())
+    });
+
     // A death leaves its mark, and so do the writes that the dead node misses.
     cluster.nodes[2].kill();
     let node = &cluster.nodes[0];
@@ -164,5 +176,12 @@ fn what_happens_is_counted() {
         let scraped = Scraped::of(node);
         (scraped.value("quorate_members{status=\"dead\"}") == 1.0).then_some(())?;
         (scraped.value("quorate_member_transitions_total{transition=\"died\"}") == 1.0).then_some(())
+    });
+    assert_eq!(voters(node), [3.0, 3.0, 2.0]);
+    eventually("the leader reports the dead voter's lag", PATIENCE, || {
+        node.post("/api/v1/strong/transaction", &json!({ "then": [{ "add": "count" }] }));
+        let lag =
+            |node| Scraped::of(node).samples.get("quorate_strong_replication_lag_entries{node=\"node-3\"}").copied();
+        cluster.nodes[..2].iter().find_map(lag).filter(|lag| *lag > 0.0)
     });
 }
