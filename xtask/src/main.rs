@@ -3,6 +3,7 @@
 //! It is the only place of automation: CI and the README call nothing else. It is never part of the product, and the
 //! product never depends on it.
 
+mod background;
 mod bare;
 mod bench;
 mod bindings;

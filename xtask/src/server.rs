@@ -31,7 +31,10 @@ pub(crate) const PROCESSES: [&str; 2] = ["--test=processes", "--example=torture"
 /// The server as soon as it can be had: unoptimised, with a page that it reads from `dist/`.
 pub(crate) fn for_trial(workspace: &Workspace, progress: &mut Progress) -> Result<PathBuf> {
     progress.part("server, not optimised", |_| {
-        command::run(workspace.cargo().args(["build", "--package=quorate", "--bin=quorate"]).args(TRIED))
+        let mut cargo = workspace.cargo();
+        // The first build is the one that people wait for, and incremental compilation slows it down.
+        cargo.env("CARGO_INCREMENTAL", "0");
+        command::run(cargo.args(["build", "--package=quorate", "--bin=quorate"]).args(TRIED))
     })?;
     Ok(debug(workspace))
 }

@@ -1,5 +1,5 @@
-//! `cargo xtask test`: the checks that each change needs, or with `--all` every check there is, one step after the other. Each
-//! also runs alone.
+//! `cargo xtask test`: the checks that each change needs, or with `--all` every check there is, some of them in the background.
+//! Each also runs alone.
 //!
 //! A failed step never keeps the others from running. What this machine cannot try is said and counted, and fails in
 //! CI.
@@ -14,10 +14,11 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use clap::{Args, ValueEnum};
 
+use crate::background::{self, Background};
 use crate::page::Quality;
 use crate::progress::{Outcome, Progress, again};
 use crate::server::{PROCESSES, TESTED};
-use crate::workspace::Workspace;
+use crate::workspace::{Workspace, this_program};
 use crate::{command, components, deploy, lint, package, page, rehearsal, server, sim, tools, torture};
 
 #[derive(Args)]
@@ -53,10 +54,6 @@ enum Step {
     Wasm,
     /// The server as real processes
     Cluster,
-    /// The page comes up in headless Chromium
-    Smoke,
-    /// The page, its components and the package in headless Chromium, from the server and from a directory of files
-    Browser,
     /// Real nodes killed, paused, cut off and wiped under clients, for a minute
     Torture,
     /// The demo: two runs over the same data
@@ -69,6 +66,10 @@ enum Step {
     Doc,
     /// Kubernetes, Prometheus and load balancers accept the files of `deploy/`
     Deploy,
+    /// The page comes up in headless Chromium
+    Smoke,
+    /// The page, its components and the package in headless Chromium, from the server and from a directory of files
+    Browser,
 }
 
 /// The variable by which `.ci/run` says how many seconds it took to build this program.
@@ -83,13 +84,40 @@ pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Opti
         step.check(workspace, progress);
         return Ok(progress.summary(again));
     }
-    for step in Step::value_variants().iter().filter(|step| options.all || step.is_for_each_change()) {
-        step.check(workspace, progress);
-    }
-    if !options.all {
+    if options.all {
+        run_all(workspace, progress)?;
+    } else {
+        for step in Step::value_variants().iter().filter(|step| step.is_for_each_change()) {
+            step.check(workspace, progress);
+        }
         progress.say("before a change lands `cargo xtask test --all` runs the other checks, too");
     }
     Ok(progress.summary(again))
+}
+
+/// Steps that only compute, are never skipped, and share few build products with the others. The one that can use all cores is
+/// last, for it may be left to finish alone.
+const IN_BACKGROUND: [Step; 3] = [Step::Clippy, Step::Doc, Step::Unit];
+/// Steps that other load would make flaky.
+const UNDISTURBED: [Step; 2] = [Step::Smoke, Step::Browser];
+
+fn run_all(workspace: &Workspace, progress: &mut Progress) -> Result<()> {
+    let xtask = this_program()?;
+    let command = |step: Step| {
+        let mut command = background::nice(&xtask);
+        command.args(["test", "--only", &step.name()]).env_remove(BUILD_SECONDS);
+        // Cargo locks its target directory while it builds.
+        command.env("CARGO_TARGET_DIR", workspace.target().join("background"));
+        (step.name(), command)
+    };
+    let background = Background::start(IN_BACKGROUND.map(command).into());
+    progress.say(&format!("in the background: {}", IN_BACKGROUND.map(Step::name).join(", ")));
+    let others =
+        Step::value_variants().iter().filter(|step| !IN_BACKGROUND.contains(step) && !UNDISTURBED.contains(step));
+    others.for_each(|step| step.check(workspace, progress));
+    background.finish(progress);
+    UNDISTURBED.into_iter().for_each(|step| step.check(workspace, progress));
+    Ok(())
 }
 
 impl Step {
