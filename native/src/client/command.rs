@@ -113,13 +113,17 @@ pub enum ClientCommand {
     },
     /// Write the keys of a backup that are missing. It is safe to run again.
     ///
-    /// Keys that the cluster rejects are named, the rest is restored, and the exit code is 1.
+    /// Keys that the cluster rejects are named, the rest is restored, and the exit code is 1. The revision of the strong
+    /// keys is advanced first, so that fencing tokens keep growing; that needs the role admin.
     Restore {
         /// The file; - reads standard input
         file: PathBuf,
         /// Also overwrite keys that have another value or TTL now
         #[arg(long)]
         replace: bool,
+        /// Do not advance the revision of the strong keys, so watches continue; only for the cluster that was backed up
+        #[arg(long)]
+        keep_revision: bool,
         /// Where to ask.
         #[command(flatten)]
         client: ClientArguments,
@@ -175,7 +179,9 @@ pub async fn run(command: ClientCommand, out: &mut impl io::Write) -> Result<(),
         ClientCommand::Keys { prefix, client } => list::keys(&client, &prefix, out).await?,
         ClientCommand::Backup { file, verify: true, client, .. } => backup::verify(&file, client.json, out)?,
         ClientCommand::Backup { file, prefix, client, .. } => backup::save(&client, &prefix, &file, out).await?,
-        ClientCommand::Restore { file, replace, client } => backup::restore(&client, &file, replace, out).await?,
+        ClientCommand::Restore { file, replace, keep_revision, client } => {
+            backup::restore(&client, &file, replace, keep_revision, out).await?;
+        }
         ClientCommand::Delete { prefix: Some(prefix), yes, client, .. } => {
             list::delete(&client, &prefix, yes, out).await?;
         }

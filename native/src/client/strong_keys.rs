@@ -16,6 +16,7 @@ use super::error::ClientError;
 use super::keys;
 use super::library::strong::{Change, Condition, Entry, KeyChange, Outcome, Step, StepResult, Transaction};
 use super::ownership::{ChangeMode, confirm, post};
+use super::progress::{Progress, Story};
 use super::table;
 use crate::call::Call;
 use crate::config::Span;
@@ -63,7 +64,14 @@ pub enum StrongCommand {
     /// Delete a strong key; one that is absent is fine.
     Delete {
         /// The key
-        key: String,
+        #[arg(required_unless_present = "prefix")]
+        key: Option<String>,
+        /// Instead of one key, delete all that begin with this; not atomically
+        #[arg(long, value_name = "P", conflicts_with_all = ["key", "if_revision"])]
+        prefix: Option<String>,
+        /// With --prefix: do not ask for confirmation
+        #[arg(long, requires = "prefix")]
+        yes: bool,
         /// Only if it was changed last at this revision
         #[arg(long, value_name = "REVISION")]
         if_revision: Option<u64>,
@@ -112,6 +120,17 @@ pub enum StrongCommand {
         #[command(flatten)]
         change: ChangeMode,
     },
+    /// Advance the revision beyond all that an earlier cluster has issued, as a restore does.
+    ///
+    /// Fencing tokens keep growing after that. The history is compacted, so watchers get 410 and must list the keys again.
+    Advance {
+        /// A revision to exceed, besides the current one and the wall-clock time in microseconds
+        #[arg(long, value_name = "REVISION", default_value_t = 0)]
+        beyond: u64,
+        /// Where to ask.
+        #[command(flatten)]
+        client: ClientArguments,
+    },
     /// The leader, the nodes that keep the strong keys, and how far each of them is.
     Status {
         /// Where to ask.
@@ -158,7 +177,9 @@ pub(super) async fn run(command: StrongCommand, out: &mut impl io::Write) -> Res
             let put = Step::Put { key: key.clone(), value, ttl: ttl.map(|Span(ttl)| ttl) };
             change(&client, &key, put, expected.condition(&key), out).await
         }
-        StrongCommand::Delete { key, if_revision, client } => {
+        StrongCommand::Delete { prefix: Some(prefix), yes, client, .. } => delete_all(&client, &prefix, yes, out).await,
+        StrongCommand::Delete { key, if_revision, client, .. } => {
+            let key = key.unwrap_or_default();
             let condition = if_revision.map(|revision| Condition::Revision(key.clone(), revision));
             change(&client, &key, Step::Delete(key.clone()), condition, out).await
         }
@@ -169,10 +190,45 @@ pub(super) async fn run(command: StrongCommand, out: &mut impl io::Write) -> Res
             show(answer.into(), &client, out, outcome_text)
         }
         StrongCommand::Force { nodes, empty, change } => force(&nodes, empty, &change, out).await,
+        StrongCommand::Advance { beyond, client } => advance(&client, beyond, out).await,
         StrongCommand::Status { client } => {
             show(client.send(Call::get("/api/v1/strong/status")).await?, &client, out, status_text)
         }
     }
+}
+
+/// Deletes the keys with a prefix, after confirmation.
+async fn delete_all(
+    client: &ClientArguments,
+    prefix: &str,
+    yes: bool,
+    out: &mut impl io::Write,
+) -> Result<(), ClientError> {
+    let which = if prefix.is_empty() { "of the cluster".into() } else { format!("with the prefix {prefix:?}") };
+    confirm(yes, out, &format!("Delete all strong keys {which}?"))?;
+    let (strong, progress, mut so_far) = (client.connect().await?.strong(), Progress::start(), 0);
+    let report = |keys| {
+        so_far = keys;
+        progress.tell(&Story { verb: "deleted", keys, cursor: None });
+    };
+    let result = strong.delete_prefix_with(prefix, report).await;
+    drop(progress);
+    if result.is_err() && so_far > 0 {
+        eprintln!("at least {so_far} strong keys were deleted before this failed; the same command deletes the others");
+    }
+    let deleted = result?;
+    if client.json {
+        return print_json(json!({ "deleted": deleted }).to_string().as_bytes(), out);
+    }
+    Ok(writeln!(out, "{deleted} strong keys deleted")?)
+}
+
+async fn advance(client: &ClientArguments, beyond: u64, out: &mut impl io::Write) -> Result<(), ClientError> {
+    let revision = client.connect().await?.strong().advance(beyond).await?;
+    if client.json {
+        return print_json(json!({ "revision": revision }).to_string().as_bytes(), out);
+    }
+    Ok(writeln!(out, "advanced; revision {revision}")?)
 }
 
 /// Says what may be lost, and founds the strong keys again once somebody has said yes.

@@ -168,6 +168,16 @@ pub(crate) const ROUTES: &[Route] = &[
         .with(strong::LIST)
         .limited("with one of its prefixes as prefix")
         .gives(shapes::STRONG_LIST),
+    Route::new(
+        "delete",
+        "/api/v1/strong/keys",
+        Access::Write,
+        || delete(strong::delete_all),
+        "Delete the next strong keys with a prefix; repeat it until next is null.",
+    )
+    .with(strong::DELETE_ALL)
+    .limited("with one of its prefixes as prefix")
+    .gives(shapes::STRONG_KEYS_DELETED),
     posts(
         "/api/v1/strong/transaction",
         Access::Read,
@@ -214,6 +224,14 @@ pub(crate) const ROUTES: &[Route] = &[
         Field("i_know_what_is_lost", Kind::Flag, "true: the risk that an answer without it tells is accepted"),
     ])
     .gives(shapes::STRONG_FOUNDED),
+    posts(
+        "/api/v1/strong/advance",
+        Access::Admin,
+        || post(strong::advance),
+        "Advance the revision of the strong keys and compact their history, as a restore does.",
+    )
+    .with(strong::ADVANCE)
+    .gives(shapes::STRONG_ADVANCED),
     reads("/api/v1/status", Access::Read, || get(cluster::status), "The state of the cluster, and of this node in it.")
         .gives(shapes::STATUS),
     reads("/status", Access::Read, || get(cluster::status), "The same as /api/v1/status.").gives(shapes::STATUS),

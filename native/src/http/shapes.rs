@@ -108,6 +108,8 @@ pub(crate) const STRONG_KEY: Shape =
     Fields(&[("key", Text), VALUE, VALUE_BASE64, CONTENT_TYPE, REVISION, CREATED, TTL]);
 pub(crate) const STRONG_PUT: Shape = Fields(&[("key", Text), REVISION, CREATED]);
 pub(crate) const STRONG_DELETED: Shape = Fields(&[("key", Text), REVISION, ("deleted", Flag)]);
+pub(crate) const STRONG_KEYS_DELETED: Shape = Fields(&[("deleted", Number), ("next", Maybe(&Text))]);
+pub(crate) const STRONG_ADVANCED: Shape = Fields(&[REVISION]);
 pub(crate) const STRONG_LIST: Shape = Fields(&[REVISION, ("keys", List(&STRONG_KEY)), ("next", Maybe(&Text))]);
 /// The result of a read is the key, or null. The others are objects with one field.
 pub(crate) const STRONG_OUTCOME: Shape = Fields(&[("succeeded", Flag), REVISION, ("results", List(&Any))]);

@@ -30,6 +30,7 @@ mod simulate;
 mod start;
 mod storage;
 mod strong;
+mod strong_prefix;
 mod supervisor;
 mod support;
 mod traces;

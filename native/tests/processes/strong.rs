@@ -264,7 +264,7 @@ fn a_backup_has_the_strong_keys_of_one_revision() {
     assert!(ask(&["backup", &file]).starts_with("2 strong keys and 1 keys saved"));
     node.request("DELETE", &path("both"), &[], b"");
     put(node, "other", &[], &json!(2));
-    let counts: Value = serde_json::from_str(&ask(&["restore", &file, "--json"])).expect("JSON");
+    let counts: Value = serde_json::from_str(&ask(&["restore", &file, "--json", "--keep-revision"])).expect("JSON");
     assert_eq!(counts, json!({ "written": 1, "same": 1, "kept": 1, "ended": 0 }));
     assert_eq!(node.get(&path("both")).json()["value"], "strong");
     assert_eq!(node.read("both").json()["value"], "eventual");

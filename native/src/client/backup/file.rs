@@ -35,6 +35,21 @@ pub(crate) struct Head {
     pub(crate) prefix: String,
     /// The time at which the backup began, for people.
     pub(crate) begun: String,
+    /// The revision of the strong keys, if they could be read. Earlier releases neither write nor read this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) revision: Option<u64>,
+}
+
+impl Head {
+    /// The first line of a file; `has_strong` if it will have strong keys.
+    pub(crate) fn new(prefix: &str, begun: String, has_strong: bool, revision: Option<u64>) -> Self {
+        Self { quorate_backup: if has_strong { FORMAT_STRONG } else { FORMAT }, prefix: prefix.into(), begun, revision }
+    }
+
+    /// True if the file has strong keys.
+    pub(crate) const fn has_strong(&self) -> bool {
+        self.quorate_backup == FORMAT_STRONG
+    }
 }
 
 /// A key and all its values, newest first.
@@ -103,11 +118,10 @@ pub(crate) struct Writer<W> {
 }
 
 impl<W: Write> Writer<W> {
-    /// Begins a file; `has_strong` if it will have strong keys.
-    pub(crate) fn begin(to: W, prefix: &str, begun: String, has_strong: bool) -> io::Result<Self> {
+    /// Begins a file.
+    pub(crate) fn begin(to: W, head: &Head) -> io::Result<Self> {
         let mut writer = Self { to, sum: 0, counted: Tail::default() };
-        let quorate_backup = if has_strong { FORMAT_STRONG } else { FORMAT };
-        writer.line(&Head { quorate_backup, prefix: prefix.into(), begun })?;
+        writer.line(head)?;
         Ok(writer)
     }
 
@@ -163,7 +177,7 @@ pub(crate) struct Reader<R> {
 impl<R: BufRead> Reader<R> {
     /// Reads the first line.
     pub(crate) fn begin(from: R) -> Result<Self, FileError> {
-        let head = Head { quorate_backup: FORMAT, prefix: String::new(), begun: String::new() };
+        let head = Head::new("", String::new(), false, None);
         let mut reader = Self { from, head, sum: 0, line: 0, counted: Tail::default() };
         let foreign = |reason: &dyn std::fmt::Display| FileError::Foreign(reason.to_string());
         let text = reader.next_line()?.ok_or_else(|| foreign(&"it is empty"))?;
@@ -275,7 +289,7 @@ mod tests {
 
     fn saved(keys: &[&str]) -> Vec<u8> {
         let mut bytes = Vec::new();
-        let mut writer = Writer::begin(&mut bytes, "p", "now".into(), false).expect("memory");
+        let mut writer = Writer::begin(&mut bytes, &Head::new("p", "now".into(), false, None)).expect("memory");
         for key in keys {
             writer.add(&SavedKey { key: Key::new(key).expect("good"), values: vec![value()] }).expect("memory");
         }
@@ -320,7 +334,7 @@ mod tests {
     fn a_reader_reports_recorded_gaps_and_keys_without_values() {
         let (mut bytes, key) = (Vec::new(), Key::new("empty").expect("good"));
         let gap = Gap::Key { key: "lost".into(), reason: "corrupt".into() };
-        let mut writer = Writer::begin(&mut bytes, "", "now".into(), false).expect("memory");
+        let mut writer = Writer::begin(&mut bytes, &Head::new("", "now".into(), false, None)).expect("memory");
         writer.add_gap(gap.clone());
         writer.add(&SavedKey { key: key.clone(), values: Vec::new() }).expect("memory");
         writer.end().expect("memory");
@@ -332,7 +346,7 @@ mod tests {
     #[test]
     fn strong_keys_make_another_form_that_says_so() {
         let mut bytes = Vec::new();
-        let mut writer = Writer::begin(&mut bytes, "", "now".into(), true).expect("memory");
+        let mut writer = Writer::begin(&mut bytes, &Head::new("", "now".into(), true, Some(7))).expect("memory");
         let key = |name| Key::new(name).expect("good");
         writer.add_strong(&SavedStrong { key: key("a"), values: [value()] }).expect("memory");
         writer.add(&SavedKey { key: key("a"), values: vec![value()] }).expect("memory");

@@ -4,8 +4,10 @@
 mod file;
 mod gap;
 mod restore;
+mod revision;
 mod save;
 mod source;
+mod spool;
 mod strong;
 mod target;
 mod value;
@@ -21,6 +23,7 @@ use serde_json::json;
 use self::file::{FileError, Reader, Tail};
 use self::gap::Gap;
 use self::restore::Counts;
+use self::revision::NotAdvanced;
 use self::save::SaveError;
 use self::target::Target;
 use self::verify::Findings;
@@ -83,11 +86,18 @@ pub(super) async fn restore(
     client: &ClientArguments,
     path: &Path,
     replaces: bool,
+    keeps_revision: bool,
     out: &mut impl Write,
 ) -> Result<(), ClientError> {
-    let reader = open(path)?;
-    let (counts, read) = restore::restore(&client.connect().await?, reader, replaces, warn).await;
-    print_counts(counts, read.as_deref().unwrap_or_default(), client.json, out)?;
+    let (reader, cluster) = (open(path)?, client.connect().await?);
+    let advanced = if keeps_revision { None } else { Some(revision::advance(&cluster, &reader.head).await) };
+    // Revision 0: the backed-up cluster had never used strong keys.
+    if let (Some(Err(NotAdvanced { warning, .. })), false) = (&advanced, reader.head.revision == Some(0)) {
+        warn(warning.clone());
+    }
+    let (counts, read) = restore::restore(&cluster, reader, replaces, warn).await;
+    let revision = advanced.as_ref().and_then(|advanced| advanced.as_ref().ok().copied());
+    print_counts(counts, revision, read.as_deref().unwrap_or_default(), client.json, out)?;
     let missing = read?;
     if !missing.is_empty() {
         gap::report(&missing).into_iter().for_each(warn);
@@ -95,6 +105,10 @@ pub(super) async fn restore(
     }
     let Counts { failed, skipped, .. } = counts;
     if failed == 0 {
+        if let Some(Err(NotAdvanced { is_failure: true, .. })) = advanced {
+            let message = "the keys were restored, but the revision was not advanced: run the restore again";
+            return Err(ClientError::Backup(message.into()));
+        }
         return Ok(());
     }
     let skipped = match skipped {
@@ -106,10 +120,19 @@ pub(super) async fn restore(
     )))
 }
 
-fn print_counts(counts: Counts, missing: &[Gap], is_json: bool, out: &mut impl Write) -> Result<(), ClientError> {
+fn print_counts(
+    counts: Counts,
+    revision: Option<u64>,
+    missing: &[Gap],
+    is_json: bool,
+    out: &mut impl Write,
+) -> Result<(), ClientError> {
     let Counts { written, same, kept, expired, failed, skipped } = counts;
     if is_json {
         let mut counts = json!({ "written": written, "same": same, "kept": kept, "ended": expired });
+        if let Some(revision) = revision {
+            counts["revision"] = json!(revision);
+        }
         if failed > 0 {
             (counts["failed"], counts["skipped"]) = (json!(failed), json!(skipped));
         }
@@ -121,6 +144,12 @@ fn print_counts(counts: Counts, missing: &[Gap], is_json: bool, out: &mut impl W
     writeln!(out, "{written} keys written, {same} were there already, {expired} have expired")?;
     if kept > 0 {
         writeln!(out, "{kept} keys have another value or TTL and were left alone; --replace overwrites them")?;
+    }
+    if let Some(revision) = revision {
+        writeln!(
+            out,
+            "the revision of the strong keys was advanced to {revision}; watchers must list their keys again"
+        )?;
     }
     Ok(())
 }

@@ -8,8 +8,9 @@ use quorate_core::id::Key;
 use quorate_core::listing::{cursor_text, parse_cursor};
 use serde::Deserialize;
 
-use super::file::{SavedKey, Tail, Writer};
+use super::file::{Head, SavedKey, Tail, Writer};
 use super::gap::Gap;
+use super::spool::Spool;
 use super::strong::StrongScan;
 use super::value::{SavedValue, parse};
 use crate::client::progress::{Progress, Story};
@@ -44,8 +45,15 @@ struct Listed {
 pub(super) async fn save<W: Write>(cluster: &Client, prefix: &str, to: W) -> Result<(W, Tail), SaveError> {
     let begun = humantime::format_rfc3339_seconds(SystemTime::now()).to_string();
     let mut strong = StrongScan::begin(cluster, prefix).await;
-    let mut page = strong.next().await;
-    let (mut writer, progress) = (Writer::begin(to, prefix, begun, !page.is_empty())?, Progress::start());
+    let (mut page, mut spool, progress) = (strong.next().await, Spool::default(), Progress::start());
+    // The last page, or the first that the spool does not take, stays in memory.
+    while !strong.is_finished() && spool.add(&page) {
+        progress.tell(&Story { verb: "read", keys: spool.keys(), cursor: None });
+        page = strong.next().await;
+    }
+    let has_strong = spool.keys() > 0 || !page.is_empty();
+    let mut writer = Writer::begin(to, &Head::new(prefix, begun, has_strong, strong.highest_revision))?;
+    spool.drain(|key| writer.add_strong(key))?;
     while !page.is_empty() {
         page.iter().try_for_each(|key| writer.add_strong(key))?;
         progress.tell(&Story { verb: "saved", keys: writer.keys(), cursor: None });

@@ -1,6 +1,7 @@
 //! The strong keys of a backup: one revision, read with a quorum. Where that fails, the scan continues with the best that is
 //! left, and records the gap.
 
+use quorate_core::level::Level;
 use serde::Deserialize;
 
 use super::file::SavedStrong;
@@ -24,6 +25,8 @@ pub(super) struct StrongScan<'a> {
     from: Option<String>,
     /// The revision of the pages so far.
     revision: Option<u64>,
+    /// The highest revision of any page.
+    pub(super) highest_revision: Option<u64>,
     /// True once reads with a quorum have failed.
     is_stale: bool,
     pub(super) gaps: Vec<Gap>,
@@ -32,10 +35,15 @@ pub(super) struct StrongScan<'a> {
 impl<'a> StrongScan<'a> {
     pub(super) async fn begin(cluster: &'a Client, prefix: &'a str) -> Self {
         let from = (!cluster.predates_strong_keys().await).then(String::new);
-        if from.is_some() {
+        if from.is_some() && cluster.is_below(Level::STRONG_BOUNDS).await != Some(false) {
             cluster.refresh_strong_clock(prefix).await;
         }
-        Self { cluster, prefix, from, revision: None, is_stale: false, gaps: Vec::new() }
+        Self { cluster, prefix, from, revision: None, highest_revision: None, is_stale: false, gaps: Vec::new() }
+    }
+
+    /// True if no page is left.
+    pub(super) const fn is_finished(&self) -> bool {
+        self.from.is_none()
     }
 
     /// The next keys; none at the end.
@@ -63,6 +71,7 @@ impl<'a> StrongScan<'a> {
 
     fn take(&mut self, Page { revision, keys, next }: Page) -> Vec<SavedStrong> {
         (self.from, self.revision) = (next, Some(revision));
+        self.highest_revision = self.highest_revision.max(self.revision);
         let (now_ms, mut saved) = (epoch::now_ms(), Vec::new());
         for returned in keys {
             let key = returned.key.clone();

@@ -145,6 +145,11 @@ impl Ask {
         Self { is_strong: true, ..Self::about(Method::GET, None, target) }.in_full()
     }
 
+    /// A change of strong keys that has no body and may be repeated; `target` ends where a parameter can follow.
+    pub(super) fn change_strong(method: Method, target: String) -> Self {
+        Self { method, ..Self::get(target) }
+    }
+
     /// A transaction on strong keys, with its session and its number there.
     pub(super) fn post(target: String, json: String, (session, number): (HeaderValue, u64)) -> Self {
         let content_type = Some(HeaderValue::from_static("application/json"));

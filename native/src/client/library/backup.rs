@@ -6,6 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use percent_encoding::utf8_percent_encode;
 use quorate_core::id::Key;
+use quorate_core::level::Level;
 use serde::Deserialize;
 use serde_json::json;
 use serde_json::value::RawValue;
@@ -68,8 +69,28 @@ impl Client {
         predates
     }
 
-    /// Advances the clock by which the TTLs of strong keys are reported. It moves with each log entry, so in an idle cluster
-    /// a list would report TTLs as of the last write. A read-only transaction is such an entry.
+    /// Whether the cluster version is below `level`; `None` if no node says, as for a token with prefixes.
+    pub(in crate::client) async fn is_below(&self, level: Level) -> Option<bool> {
+        #[derive(Deserialize)]
+        struct Upgrade {
+            level: u16,
+        }
+        let ask = Ask::get("/api/v1/upgrade?".into());
+        for endpoint in self.0.everybody() {
+            match self.try_at(&endpoint, &ask, TRY_MAX).await {
+                Ok(answer) => {
+                    let upgrade: Upgrade = serde_json::from_slice(&answer.body).ok()?;
+                    return Some(upgrade.level < level.number());
+                }
+                Err(error) if error.is_retryable() => {}
+                Err(_) => break,
+            }
+        }
+        None
+    }
+
+    /// Advances the clock by which the TTLs of strong keys are reported. In earlier releases it moves only with log entries,
+    /// so an idle cluster would report TTLs as of the last write. A read-only transaction is such an entry.
     pub(in crate::client) async fn refresh_strong_clock(&self, prefix: &str) {
         let body = json!({ "then": [{ "get": if prefix.is_empty() { "backup" } else { prefix } }] });
         // If it fails, the list that follows either fails too or reports TTLs that are too long, which loses nothing.

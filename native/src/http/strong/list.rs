@@ -64,7 +64,7 @@ pub(crate) async fn list(State(app): State<Arc<App>>, request: Request) -> Resul
 }
 
 /// The keys that have the prefix, and lie between the other two.
-fn range(query: &Query) -> KeyRange {
+pub(super) fn range(query: &Query) -> KeyRange {
     let given = |name: &str| query.get(name).map(|text| Bytes::copy_from_slice(text.as_bytes()));
     let KeyRange { from, to } = KeyRange::with_prefix(given("prefix").unwrap_or_default());
     let to = match (to, given("to")) {

@@ -1,6 +1,8 @@
 //! The routes of the strong keys. They translate between HTTP and the core's requests; the core decides what happens.
 
+mod advance;
 mod conditions;
+mod delete;
 mod force;
 mod list;
 mod shown;
@@ -24,6 +26,8 @@ use quorate_core::transaction::{
     Transaction, TransactionName,
 };
 
+pub(crate) use self::advance::{ADVANCE, advance};
+pub(crate) use self::delete::{DELETE_ALL, delete_all};
 pub(crate) use self::force::force;
 pub(crate) use self::list::{LIST, list};
 use self::shown::{DeleteText, KeyText, PutText};
@@ -52,6 +56,7 @@ enum Kind {
     List,
     Transaction,
     Force,
+    Advance,
 }
 
 impl Kind {
@@ -61,6 +66,7 @@ impl Kind {
             Self::List => "list",
             Self::Transaction => "transaction",
             Self::Force => "force",
+            Self::Advance => "advance",
         }
     }
 }

@@ -2,6 +2,7 @@
 
 mod files;
 mod gaps;
+mod revisions;
 mod values;
 
 use std::collections::BTreeMap;
@@ -30,9 +31,12 @@ fn backup(node: &Node, path: &Path) -> Result<String, String> {
     ask(node, &["backup", path.to_str().expect("text")])
 }
 
+/// Returns the counts, without the new revision.
 fn restore(node: &Node, path: &Path, flags: &[&str]) -> Result<Json, String> {
     let arguments = [&["restore", path.to_str().expect("text"), "--json"], flags].concat();
-    ask(node, &arguments).map(|counts| serde_json::from_str(&counts).expect("JSON"))
+    let mut counts: Json = serde_json::from_str(&ask(node, &arguments)?).expect("JSON");
+    counts.as_object_mut().expect("an object").remove("revision");
+    Ok(counts)
 }
 
 /// Checks a file, with no cluster to ask.

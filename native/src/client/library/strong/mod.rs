@@ -11,8 +11,9 @@ mod watch;
 
 use std::time::Duration;
 
-use hyper::StatusCode;
+use hyper::{Method, StatusCode};
 use percent_encoding::utf8_percent_encode;
+use serde::Deserialize;
 
 pub use self::entry::{Change, Entry, KeyChange};
 pub(crate) use self::group::Group;
@@ -136,6 +137,48 @@ impl Strong {
     pub async fn delete(&self, key: &str) -> Result<bool, Error> {
         let delete = Transaction { then: vec![Step::Delete(key.into())], ..Transaction::default() };
         Ok(self.transaction(&delete).await?.results == [StepResult::Deleted(true)])
+    }
+
+    /// Deletes all keys with a prefix, and returns their number. An empty prefix deletes every key.
+    ///
+    /// It is not atomic: keys are deleted in their order, in many transactions. Keys that are written meanwhile may remain.
+    ///
+    /// # Errors
+    /// [`Error`]: some keys may be deleted then, and another call deletes the rest.
+    pub async fn delete_prefix(&self, prefix: &str) -> Result<u64, Error> {
+        self.delete_prefix_with(prefix, |_| {}).await
+    }
+
+    /// As [`Self::delete_prefix`], and reports the number so far after each request.
+    pub(in crate::client) async fn delete_prefix_with(
+        &self,
+        prefix: &str,
+        mut progress: impl FnMut(u64),
+    ) -> Result<u64, Error> {
+        #[derive(Deserialize)]
+        struct Part {
+            deleted: u64,
+            next: Option<String>,
+        }
+        let (mut total, mut from) = (0, Some(String::new()));
+        while let Some(key) = from {
+            let [prefix, key] = [prefix, &key].map(|text| utf8_percent_encode(text, RESERVED).to_string());
+            let ask = Ask::change_strong(Method::DELETE, format!("{ROOT}/keys?prefix={prefix}&from={key}&"));
+            let Part { deleted, next } = entry::parse(&self.0.carry_out(ask, None).await?.body)?;
+            (total, from) = (total + deleted, next);
+            progress(total);
+        }
+        Ok(total)
+    }
+
+    /// Makes the revision jump far beyond `beyond`, and compacts the history. Returns the new revision.
+    pub(in crate::client) async fn advance(&self, beyond: u64) -> Result<u64, Error> {
+        #[derive(Deserialize)]
+        struct Advanced {
+            revision: u64,
+        }
+        let ask = Ask::change_strong(Method::POST, format!("{ROOT}/advance?beyond={beyond}&"));
+        entry::parse(&self.0.carry_out(ask, None).await?.body).map(|Advanced { revision }| revision)
     }
 
     /// Carries out a transaction: all of it at one moment, or nothing.

@@ -1,0 +1,33 @@
+//! The jump of the revision, by which a restore keeps revisions and fencing tokens from repeating.
+
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
+use axum::response::Response;
+use quorate_core::transaction::{Revision, StrongAnswer, StrongQuery};
+use serde_json::json;
+
+use super::Kind as Asked;
+use crate::http::error::ApiError;
+use crate::http::query::Query;
+use crate::http::route::{Kind, Parameter};
+use crate::http::{App, answer};
+
+/// The parameters of a jump.
+pub(crate) const ADVANCE: &[Parameter] = &[
+    Parameter(
+        "beyond",
+        Kind::Whole,
+        "a revision to exceed, besides the current one and the wall-clock time in microseconds",
+    ),
+    Parameter("timeout_ms", Kind::Whole, "how long to wait at most"),
+];
+
+/// Advances the revision, and compacts the history up to it.
+pub(crate) async fn advance(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
+    let query = Query::of(request.uri())?;
+    let advance = StrongQuery::Advance { beyond: Revision(query.number("beyond")?.unwrap_or(0)) };
+    let StrongAnswer { revision, .. } = app.ask_strong(Asked::Advance, advance, query.bounded_timeout()?).await?;
+    tracing::info!("the revision of the strong keys was advanced to {revision}");
+    Ok(answer::json(&json!({ "revision": revision.0 })))
+}
