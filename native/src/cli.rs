@@ -61,6 +61,15 @@ enum Command {
     /// The connections are spread over all endpoints. Latencies are of operations that succeeded; what fails is counted and
     /// not tried again. Exit code 0: there are figures. 1: not one operation succeeded, or the keys could not be written.
     Bench(BenchArguments),
+    /// Run a command while holding a lock: quorate lock NAME -- COMMAND...
+    ///
+    /// Waits for the lock, renews it, and releases it when the command exits. The command gets QUORATE_FENCING_TOKEN and
+    /// QUORATE_LOCK_NAME. If the lock is lost, the command and its descendants get SIGTERM, then SIGKILL.
+    ///
+    /// The exit code is the command's, or 128 plus its signal. 123: the lock was lost. 124: it was not acquired in time.
+    /// 125: another failure, such as an unreachable cluster. 126: the command cannot be run. 127: it was not found.
+    #[cfg(target_os = "linux")]
+    Lock(client::lock::LockArguments),
     /// Print a script by which a shell completes the arguments of `quorate`.
     ///
     /// For bash: `quorate completions bash > ~/.local/share/bash-completion/completions/quorate`.
@@ -101,6 +110,10 @@ struct ServeArguments {
 /// Reads the command line and does what it says.
 #[must_use]
 pub fn run() -> ExitCode {
+    #[cfg(target_os = "linux")]
+    if let Some(code) = client::lock::run_if_helper() {
+        return code;
+    }
     if std::env::args_os().nth(1).is_some_and(|command| command == "serve") {
         signals::hold();
     }
@@ -118,6 +131,8 @@ pub fn run() -> ExitCode {
         Command::Sim(arguments) => simulate(&arguments),
         Command::Demo(arguments) => show(&arguments),
         Command::Bench(arguments) => measure(&arguments),
+        #[cfg(target_os = "linux")]
+        Command::Lock(arguments) => client::lock::run(&arguments),
         Command::Completions { shell } => complete(shell),
         Command::Page { out } => write_page(&out),
         Command::Repair { data_dir } => repair(&data_dir),

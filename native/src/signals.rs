@@ -1,6 +1,7 @@
-//! The signals that ask a node for something else than its end. None of them ever ends it.
+//! The signals that ask a node for something else than its end. None of them ever ends it. Also which signals a
+//! process ignores.
 
-use std::io;
+use std::{fs, io};
 
 use nix::sys::signal::{SigSet, Signal as SignalName};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -11,6 +12,17 @@ use crate::reload::Reloads;
 pub fn hold() {
     // A system that refuses has the default for some milliseconds more.
     let _ = hangup_alone().thread_block();
+}
+
+/// Those of the signals that this process does not ignore, as it does SIGHUP under `nohup`.
+pub(crate) fn not_ignored(signals: &[SignalName]) -> SigSet {
+    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    let is_heeded = |signal: &SignalName| match mask {
+        Some(ignored) => ignored & (1 << (*signal as u32 - 1)) == 0,
+        None => *signal != SignalName::SIGHUP,
+    };
+    signals.iter().copied().filter(is_heeded).collect()
 }
 
 fn hangup_alone() -> SigSet {

@@ -10,6 +10,8 @@ mod events;
 mod keys;
 mod library;
 mod list;
+#[cfg(target_os = "linux")]
+pub(crate) mod lock;
 mod ownership;
 mod progress;
 mod record;

@@ -18,6 +18,8 @@ mod habits;
 mod interface;
 mod library;
 mod list;
+#[cfg(target_os = "linux")]
+mod lock;
 mod logs;
 mod manual;
 mod metrics;

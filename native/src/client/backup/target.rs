@@ -12,6 +12,8 @@ use std::thread;
 use nix::sys::signal::{SigSet, Signal, raise};
 use tempfile::TempPath;
 
+use crate::signals;
+
 /// The most symbolic links that are followed, as in Linux.
 const LINKS_MAX: usize = 40;
 
@@ -45,7 +47,7 @@ impl Target {
             (Err(error), Some(resolved)) if error.kind() == ErrorKind::NotFound && names_a_file(&resolved) => resolved,
             (Err(error), _) => return Err(error),
         };
-        let signals = fatal_signals();
+        let signals = signals::not_ignored(&[Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP]);
         signals.thread_block()?;
         let created = tempfile::Builder::new().prefix(".quorate-backup-").tempfile_in(directory_of(&resolved));
         if created.is_err() {
@@ -131,17 +133,6 @@ fn sync(file: &File) -> io::Result<()> {
         Err(error) if matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::Unsupported) => Ok(()),
         result => result,
     }
-}
-
-/// The usual signals that end this process: not those that it ignores, as under `nohup`.
-fn fatal_signals() -> SigSet {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
-    let is_fatal = |signal: &Signal| match mask {
-        Some(ignored) => ignored & (1 << (*signal as u32 - 1)) == 0,
-        None => *signal != Signal::SIGHUP,
-    };
-    [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP].into_iter().filter(is_fatal).collect()
 }
 
 /// Removes a file when one of the blocked signals arrives, and then lets the signal end the process.

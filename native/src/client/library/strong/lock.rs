@@ -3,16 +3,20 @@
 use std::time::{Duration, Instant};
 
 use tokio::sync::watch::{Receiver, Sender, channel};
-use tokio::time::{sleep, sleep_until};
+use tokio::time::{sleep, sleep_until, timeout};
 
-use super::{Condition, KeyChange, Outcome, Step, Strong, Transaction, Written};
-use crate::client::library::error::{Error, ErrorKind};
+use super::{Condition, KeyChange, Outcome, Step, StepResult, Strong, Transaction, Written};
+use crate::client::library::error::Error;
 use crate::client::library::value::Value;
 
 /// Renewals in the time of one deadline.
 const RENEWALS: u32 = 3;
-/// The pause after a renewal that failed.
+/// The pause after a request that failed.
 const PAUSE: Duration = Duration::from_millis(100);
+/// The pause before a holder's watch is opened again.
+const REWATCH_PAUSE: Duration = Duration::from_secs(1);
+/// The longest time between two attempts of a waiter: a renewal can shorten a TTL without an event.
+const WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// A lock that this program holds. Dropping it ends it soon; [`Lock::release`] says when.
 ///
@@ -29,34 +33,91 @@ pub struct Lock {
     renewing: Option<tokio::task::JoinHandle<()>>,
 }
 
+/// A lock that another program holds.
+pub(super) struct Held {
+    /// A revision at which it was held.
+    revision: u64,
+    /// The time until it expires, unless it is renewed.
+    ttl: Option<Duration>,
+}
+
 impl Lock {
-    /// Waits until nobody holds the lock.
-    pub(super) async fn wait(strong: Strong, key: &str, ttl: Duration) -> Result<Self, Error> {
+    /// Waits until the lock is free. Returns `None` if it is still held at the deadline.
+    pub(in crate::client) async fn wait(
+        strong: Strong,
+        key: &str,
+        ttl: Duration,
+        deadline: Option<Instant>,
+    ) -> Result<Option<Self>, Error> {
+        let mut taken = Self::take(strong.clone(), key, ttl).await?;
         loop {
-            let revision = match Self::take(strong.clone(), key, ttl).await? {
-                Ok(lock) => return Ok(lock),
-                Err(revision) => revision,
+            let held = match taken {
+                Ok(lock) => return Ok(Some(lock)),
+                Err(held) => held,
             };
-            match wait_for_end(&strong, key, revision).await {
-                // The lock may have ended among the changes that are forgotten.
-                Err(error) if error.kind() == ErrorKind::Compacted => {}
-                ended => ended?,
+            let left = deadline.map_or(WAIT_MAX, |deadline| deadline.saturating_duration_since(Instant::now()));
+            if left.is_zero() {
+                return Ok(None);
             }
+            // An expired key is absent at once, but its event may queue behind those of many others.
+            let longest = held.ttl.unwrap_or(WAIT_MAX).clamp(PAUSE, WAIT_MAX).min(left);
+            if let Ok(Err(_)) = timeout(longest, wait_for_change(&strong, key, held.revision)).await {
+                sleep(PAUSE).await;
+            }
+            taken = match Self::take(strong.clone(), key, ttl).await {
+                // A waiter outlasts an outage.
+                Err(error) if error.is_retryable() && deadline.is_none_or(|deadline| Instant::now() < deadline) => {
+                    Err(Held { ttl: Some(PAUSE), ..held })
+                }
+                taken => taken?,
+            };
         }
     }
 
-    /// Takes the lock if nobody holds it. Otherwise returns a revision at which it was held.
-    pub(super) async fn take(strong: Strong, key: &str, ttl: Duration) -> Result<Result<Self, u64>, Error> {
-        let asked_at = Instant::now();
+    /// Takes the lock if it is free.
+    pub(super) async fn take(strong: Strong, key: &str, ttl: Duration) -> Result<Result<Self, Held>, Error> {
+        let mut asked_at = Instant::now();
         let put = Step::Put { key: key.into(), value: holder(), ttl: Some(ttl) };
-        let transaction =
-            Transaction { conditions: vec![Condition::Absent(key.into())], then: vec![put], otherwise: Vec::new() };
-        let outcome = strong.transaction(&transaction).await?;
-        let Some(written) = outcome.written() else { return Ok(Err(outcome.revision)) };
+        let (conditions, otherwise) = (vec![Condition::Absent(key.into())], vec![Step::Get(key.into())]);
+        let outcome = strong.transaction(&Transaction { conditions, then: vec![put], otherwise }).await?;
+        let Some(written) = outcome.written() else { return Ok(Err(Held::of(&outcome))) };
+        let renewal = Transaction {
+            conditions: vec![Condition::Revision(key.into(), written.revision)],
+            then: vec![Step::Renew { key: key.into(), ttl: Some(ttl) }],
+            otherwise: Vec::new(),
+        };
+        // After a slow response, for example across an election, little of the TTL is certain.
+        if asked_at.elapsed() > ttl / RENEWALS {
+            asked_at = Instant::now();
+            let outcome = strong.transaction(&renewal).await?;
+            if !outcome.succeeded {
+                return Ok(Err(Held::of(&outcome)));
+            }
+        }
         // The nodes count from a later moment than this one.
         let (told, held_until) = channel(Some(asked_at + ttl));
-        let renewing = tokio::spawn(renew(strong.clone(), key.to_owned(), written, ttl, told));
+        let renewing = tokio::spawn(renew(strong.clone(), renewal, asked_at, ttl, told));
         Ok(Ok(Self { strong, key: key.into(), written, held_until, renewing: Some(renewing) }))
+    }
+
+    /// The time until which the lock is held for certain, as renewals move it; `None` once it is lost.
+    pub(in crate::client) fn lease(&self) -> Receiver<Option<Instant>> {
+        self.held_until.clone()
+    }
+
+    /// Returns once the key is deleted or overwritten, sooner than the next renewal would notice. It costs a watch.
+    pub(in crate::client) async fn revoked(&self) {
+        let mut since = self.written.revision;
+        while wait_for_change(&self.strong, &self.key, since).await.is_err() {
+            sleep(REWATCH_PAUSE).await;
+            // The history may no longer reach back to the acquisition.
+            let conditions = vec![Condition::Revision(self.key.clone(), self.written.revision)];
+            match self.strong.transaction(&Transaction { conditions, ..Transaction::default() }).await {
+                Ok(Outcome { succeeded: true, revision, .. }) => since = revision,
+                Ok(_) => return,
+                Err(_) => {}
+            }
+        }
     }
 
     /// A number that grows with each holder.
@@ -96,6 +157,16 @@ impl Lock {
     }
 }
 
+impl Held {
+    fn of(outcome: &Outcome) -> Self {
+        let ttl = match outcome.results.first() {
+            Some(StepResult::Found(Some(entry))) => entry.ttl,
+            _ => Some(Duration::ZERO),
+        };
+        Self { revision: outcome.revision, ttl }
+    }
+}
+
 impl Drop for Lock {
     fn drop(&mut self) {
         let Some(renewing) = self.renewing.take() else { return };
@@ -108,11 +179,14 @@ impl Drop for Lock {
     }
 }
 
-/// Waits until the key of a lock is deleted, after a revision at which it was there.
-async fn wait_for_end(strong: &Strong, key: &str, revision: u64) -> Result<(), Error> {
+/// Waits until a key is written, deleted or expired, after a revision. Renewals are not changes.
+async fn wait_for_change(strong: &Strong, key: &str, revision: u64) -> Result<(), Error> {
     let mut changes = strong.watch(key, Some(revision)).await?;
-    let is_end = |change: &KeyChange| matches!(change, KeyChange::Deleted(deleted) if deleted == key);
-    while !changes.next().await?.keys.iter().any(is_end) {}
+    let is_of_key = |change: &KeyChange| match change {
+        KeyChange::Put(entry) => entry.key == key,
+        KeyChange::Deleted(deleted) => deleted == key,
+    };
+    while !changes.next().await?.keys.iter().any(is_of_key) {}
     Ok(())
 }
 
@@ -133,25 +207,20 @@ async fn end(strong: &Strong, key: &str, written: Written) -> Result<bool, Error
     Ok(strong.transaction(&transaction).await?.succeeded)
 }
 
-/// Renews the key until it is lost, and tells so.
-async fn renew(strong: Strong, key: String, written: Written, ttl: Duration, told: Sender<Option<Instant>>) {
-    let transaction = Transaction {
-        conditions: vec![Condition::Revision(key.clone(), written.revision)],
-        then: vec![Step::Renew { key, ttl: Some(ttl) }],
-        otherwise: Vec::new(),
-    };
-    let mut pause = ttl / RENEWALS;
+/// Renews the key until it is lost, and reports each new expiry time.
+async fn renew(strong: Strong, renewal: Transaction, taken_at: Instant, ttl: Duration, told: Sender<Option<Instant>>) {
+    let mut next = taken_at + ttl / RENEWALS;
     loop {
-        sleep(pause).await;
+        sleep_until(next.into()).await;
         let asked_at = Instant::now();
-        match strong.transaction(&transaction).await {
+        match strong.transaction(&renewal).await {
             Ok(Outcome { succeeded: true, .. }) => {
                 told.send_replace(Some(asked_at + ttl));
-                pause = ttl / RENEWALS;
+                next = asked_at + ttl / RENEWALS;
             }
             Ok(_) => break,
             Err(error) if !error.is_retryable() && !error.may_appear() => break,
-            Err(_) => pause = PAUSE,
+            Err(_) => next = Instant::now() + PAUSE,
         }
     }
     told.send_replace(None);

@@ -223,7 +223,7 @@ impl Strong {
     /// # Errors
     /// As [`Self::put`].
     pub async fn lock(&self, key: &str, ttl: Duration) -> Result<Lock, Error> {
-        Lock::wait(self.clone(), key, ttl).await
+        Ok(Lock::wait(self.clone(), key, ttl, None).await?.expect("it waits without a deadline"))
     }
 
     /// Takes a lock if nobody holds it.

@@ -1,0 +1,127 @@
+//! `quorate lock`: what its command inherits, and that the command never outlives the lock.
+
+use std::fs;
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::os::unix::process::CommandExt as _;
+use std::process::{Child, Command, Stdio};
+
+use nix::sys::signal::{Signal, kill, killpg};
+use nix::unistd::Pid;
+
+use crate::support::{Cluster, Node, PATIENCE, eventually, quorate, run};
+
+/// Ignores SIGTERM, and has a child that has left its session and its parent. Prints both process ids.
+const STUBBORN: &str = "trap '' TERM; echo $$ $(setsid sleep 120 >/dev/null & echo $!); exec sleep 120";
+
+fn lock(node: &Node, arguments: &[&str], command: &[&str]) -> Command {
+    let mut lock = quorate(&[&["lock"], arguments, &["--"], command].concat());
+    lock.env("QUORATE_ENDPOINT", node.address()).env("PATH", "/usr/bin:/bin");
+    lock
+}
+
+/// A running `quorate lock`, and the first line of its script.
+struct Holder(Child, String);
+
+impl Holder {
+    fn start(node: &Node, arguments: &[&str], script: &str) -> Self {
+        let mut command = lock(node, arguments, &["sh", "-c", script]);
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0).spawn().expect("starts");
+        let mut line = String::new();
+        BufReader::new(child.stdout.as_mut().expect("piped")).read_line(&mut line).expect("reads");
+        assert!(!line.is_empty(), "the command has started");
+        Self(child, line.trim().into())
+    }
+
+    fn pid(&self) -> Pid {
+        Pid::from_raw(self.0.id().cast_signed())
+    }
+
+    fn exit_code(&mut self) -> Option<i32> {
+        eventually("the holder exits", PATIENCE, || self.0.try_wait().expect("it can be asked")).code()
+    }
+
+    /// The processes that its script has named, and that still exist.
+    fn survivors(&self) -> Vec<&str> {
+        self.1.split(' ').filter(|pid| fs::exists(format!("/proc/{pid}")).expect("readable")).collect()
+    }
+}
+
+impl Drop for Holder {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+#[test]
+fn the_exit_code_is_that_of_the_command_and_the_lock_is_released() {
+    let cluster = Cluster::start(1, &[]);
+    let nested = format!("{} strong get \"$QUORATE_LOCK_NAME\"", env!("CARGO_BIN_EXE_quorate"));
+    for (command, code) in [
+        (&["sh", "-c", &nested][..], 0),
+        (&["sh", "-c", "exit 7"], 7),
+        (&["sh", "-c", "kill -TERM $$"], 143),
+        (&["/"], 126),
+        (&["no-such-command"], 127),
+    ] {
+        let output = run(&mut lock(&cluster.nodes[0], &["job", "--no-wait"], command));
+        assert_eq!(output.status.code(), Some(code), "{command:?}: {output:?}");
+    }
+    assert_eq!(cluster.nodes[0].get("/api/v1/strong/data/job").status, 404);
+}
+
+#[test]
+fn holders_take_turns_with_growing_fencing_tokens() {
+    let cluster = Cluster::start(1, &[]);
+    let node = &cluster.nodes[0];
+    let mut first = Holder::start(node, &["job"], "echo $QUORATE_FENCING_TOKEN; read code; exit $code");
+    for flag in ["--no-wait", "--wait=100ms"] {
+        let output = run(&mut lock(node, &["job", flag], &["echo", "ran"]));
+        assert_eq!((output.status.code(), output.stdout.len()), (Some(124), 0), "{output:?}");
+    }
+    first.0.stdin.as_mut().expect("piped").write_all(b"3\n").expect("written");
+    let second = Holder::start(node, &["job"], "echo $QUORATE_FENCING_TOKEN");
+    assert_eq!(first.exit_code(), Some(3));
+    assert!(second.1.parse::<u64>().expect("a token") > first.1.parse().expect("a token"));
+}
+
+#[test]
+fn signals_are_forwarded_and_what_an_interrupted_command_leaves_is_stopped() {
+    let cluster = Cluster::start(1, &[]);
+    for signal in [Signal::SIGTERM, Signal::SIGHUP] {
+        let script = "trap 'exit 9' TERM HUP; (trap '' HUP; exec sleep 120) & echo $!; wait";
+        let mut holder = Holder::start(&cluster.nodes[0], &["job", "--no-wait"], script);
+        kill(holder.pid(), signal).expect("sent");
+        assert_eq!((holder.exit_code(), holder.survivors()), (Some(9), Vec::new()), "{signal}");
+    }
+}
+
+#[test]
+fn the_command_is_dead_before_the_next_holder_starts_if_its_own_is_killed_or_paused() {
+    let cluster = Cluster::start(1, &[]);
+    let node = &cluster.nodes[0];
+    let holders = [Signal::SIGKILL, Signal::SIGSTOP].map(|signal| {
+        let holder = Holder::start(node, &[signal.as_str(), "--ttl=4s"], STUBBORN);
+        killpg(holder.pid(), signal).expect("sent");
+        (signal, holder)
+    });
+    for (signal, mut holder) in holders {
+        let _next = Holder::start(node, &[signal.as_str()], "echo next");
+        assert_eq!(holder.survivors(), [""; 0], "{signal}");
+        kill(holder.pid(), Signal::SIGCONT).expect("sent");
+        assert_eq!(holder.exit_code(), (signal == Signal::SIGSTOP).then_some(123));
+    }
+}
+
+#[test]
+fn a_lock_that_is_deleted_or_cannot_be_renewed_stops_its_command() {
+    let mut cluster = Cluster::start(1, &[]);
+    let mut deleted = Holder::start(&cluster.nodes[0], &["deleted", "--ttl=1h"], "echo $$; exec sleep 120");
+    assert_eq!(cluster.nodes[0].request("DELETE", "/api/v1/strong/data/deleted", &[], b"").status, 200);
+    assert_eq!((deleted.exit_code(), deleted.survivors()), (Some(123), Vec::new()));
+
+    let mut alone = Holder::start(&cluster.nodes[0], &["alone", "--ttl=4s"], STUBBORN);
+    cluster.nodes[0].kill();
+    assert_eq!((alone.exit_code(), alone.survivors()), (Some(123), Vec::new()));
+    assert_eq!(run(&mut lock(&cluster.nodes[0], &["alone"], &["true"])).status.code(), Some(125));
+}
