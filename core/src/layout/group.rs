@@ -41,6 +41,12 @@ impl Group {
 }
 
 impl Layout {
+    /// The number of voters that the strong keys should have: all owners up to three, and five of five or more.
+    #[must_use]
+    pub fn voter_count(&self) -> usize {
+        if self.len() >= 5 { 5 } else { self.len().min(3) }
+    }
+
     /// The nodes that should keep the strong keys: three owners, or five if there are so many, over as many zones as can be. Nodes
     /// that have a seat already come first.
     pub fn preferred_seats(
@@ -48,7 +54,7 @@ impl Layout {
         is_usable: impl Fn(&NodeId) -> bool,
         has_seat: impl Fn(&NodeId) -> bool,
     ) -> Vec<NodeId> {
-        let count = if self.len() >= 5 { 5 } else { 3 };
+        let count = self.voter_count();
         let mut left: Vec<(&NodeId, &Role)> = self.roles().filter(|(node, _)| is_usable(node)).collect();
         let mut zones: SortedMap<&Zone, usize> = SortedMap::new();
         let mut chosen = Vec::new();

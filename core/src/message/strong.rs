@@ -137,6 +137,15 @@ pub enum StrongMessage {
         /// The copy, if the node has one.
         copy: Option<StrongCopy>,
     },
+    /// As `Dismissed`, with the entry that it follows from: a deposed leader may not have heard of the member yet.
+    Removed {
+        /// The group.
+        group: GroupId,
+        /// The member.
+        seat: SeatId,
+        /// A committed entry as of which the group does not have it.
+        committed: Index,
+    },
 }
 
 /// A node's copy of the strong keys.
@@ -182,6 +191,7 @@ impl StrongMessage {
             Self::Seat { .. }
             | Self::NoSeat { .. }
             | Self::Dismissed { .. }
+            | Self::Removed { .. }
             | Self::Seated { .. }
             | Self::WhoLeads
             | Self::Leads { .. }

@@ -49,6 +49,11 @@ impl<S: Storage> Node<S> {
         self.grouping.wanted = Some((group, self.effects.now + WANTED_FOR));
     }
 
+    /// True once it is known whether this store holds strong keys.
+    pub(super) const fn knows_own_strong_keys(&self) -> bool {
+        !self.start.config.strong_keys || self.grouping.is_seated.is_some()
+    }
+
     /// True if the group does not count on this store. If a store left before that, the others might lack a majority.
     pub(super) fn may_go(&self) -> bool {
         let config = &self.start.config;
@@ -103,12 +108,14 @@ impl<S: Storage> Node<S> {
         core::iter::once((self.start.node.clone(), self.actor())).collect()
     }
 
-    /// A group of the owners that should have its first seats. Their number is odd, for one more would not make it safer.
-    /// `None` if no owner lives.
+    /// A group of the owners that should have its first seats. `None` if no owner is up.
     fn new_group(&self, id: GroupId) -> Option<Group> {
         let is_usable = |node: &NodeId| *node == self.start.node || self.living_others().contains(node);
         let mut nodes = self.layout().preferred_seats(is_usable, |_| false);
-        nodes.truncate((nodes.len().div_ceil(2) * 2).saturating_sub(1));
+        if nodes.len() == 4 {
+            // A fourth voter tolerates no more failures than three.
+            nodes.pop();
+        }
         let store = |node: NodeId| self.layout().role(&node).map(|role| (node, role.store));
         let first: SortedMap<NodeId, ActorId> = nodes.into_iter().filter_map(store).collect();
         (!first.is_empty()).then_some(Group { id, first, is_open: false, heir_of: None })

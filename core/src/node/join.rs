@@ -21,6 +21,8 @@ use crate::time::Time;
 
 /// The interval between two attempts; each asks the next seed.
 const ATTEMPT_INTERVAL: Duration = Duration::from_millis(250);
+/// The delay of an attempt while this node is still reading its store.
+const STARTUP_INTERVAL: Duration = Duration::from_millis(10);
 /// The interval at which a member checks that it hears other members.
 const LOOK_INTERVAL: Duration = Duration::from_secs(2);
 /// The silence of all other members after which this one asks to join again.
@@ -137,6 +139,11 @@ impl<S: Storage> Node<S> {
             self.joining.due = None;
             return;
         };
+        if self.identity.is_some() && !self.is_established() && !self.knows_own_strong_keys() {
+            // The request says whether this node has data to lose.
+            self.joining.due = Some(now + STARTUP_INTERVAL);
+            return;
+        }
         self.joining.turn += 1;
         self.joining.due = Some(now + ATTEMPT_INTERVAL);
         self.ask(seed);

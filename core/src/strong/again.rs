@@ -1,6 +1,9 @@
 //! An operator founds the group again, after most of its voters were lost for ever. Of the copies that are left, the one
-//! with the longest log goes on. Entries that only the lost voters had are lost.
+//! with the longest log goes on. Entries that only the lost voters had are lost, so the revision jumps ahead.
+//!
+//! All nodes that are up are asked, not only those that the operator names: a force never erases what one of them holds.
 
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -8,15 +11,16 @@ use core::time::Duration;
 
 use super::Strong;
 use super::requests::{Number, Open, State};
-use crate::id::{ActorId, GroupId, NodeId, RequestId};
+use crate::id::{GroupId, NodeId, RequestId};
 use crate::layout::{Group, Layout};
 use crate::level::Level;
 use crate::message::{StrongCopy, StrongMessage};
 use crate::node::FromShard;
+use crate::planted::PlantedBug;
 use crate::sorted::SortedMap;
 use crate::storage::{Storage, StorageError};
 use crate::time::Time;
-use crate::transaction::{Found, StrongAnswer, StrongError, StrongQuery, StrongReply};
+use crate::transaction::{Found, Revision, StrongAnswer, StrongError, StrongQuery, StrongReply};
 
 /// The time for which the copies must hear no leader: longer than an election takes. If they still hear one after as long,
 /// nothing has to be founded.
@@ -38,13 +42,46 @@ pub(super) struct Founding {
     chosen: Option<(NodeId, GroupId)>,
 }
 
+impl Founding {
+    /// The node that goes on, and the group that it succeeds; or the reason for a refusal.
+    fn choose(&self, layout: &Layout, named: &[NodeId], empty: bool) -> Result<(NodeId, Option<GroupId>), String> {
+        let open = layout.group().filter(|group| group.is_open).map(|group| group.id);
+        let is_current = |copy: &StrongCopy| open.is_none_or(|open| copy.group == open);
+        let copies = self.copies.iter().filter_map(|(node, copy)| Some((node, copy.as_ref()?)));
+        // A learner without an entry has nothing. Older binaries cannot go on from a copy of an earlier group.
+        let usable = copies
+            .filter(|(_, copy)| copy.last.index.0 > 0 && (is_current(copy) || layout.level() >= Level::STRONG_BOUNDS));
+        match usable.max_by_key(|(node, copy)| (is_current(copy), copy.last, named.contains(node))) {
+            Some((node, copy)) if named.contains(node) => Ok((node.clone(), Some(open.unwrap_or(copy.group)))),
+            Some((node, StrongCopy { revision, .. })) => Err(format!(
+                "{node} is up and has a more recent copy (revision {revision}) than the named nodes. Name it too, or stop it to \
+                 give that copy up"
+            )),
+            None if empty => {
+                // A group that is unknown may have served clients, so the new one succeeds it as well.
+                let before = layout.group().and_then(|group| group.heir_of.or(group.is_unknown().then_some(group.id)));
+                Ok((named[0].clone(), open.or(before)))
+            }
+            None => {
+                Err("no node that is up has a copy. Start one that has, or add `--empty` to begin without any key"
+                    .into())
+            }
+        }
+    }
+}
+
 impl<S: Storage> Strong<S> {
     /// The copy that this node has, if it has one.
     pub(super) fn own_copy(&self) -> Option<StrongCopy> {
-        let Some(seat) = &self.seat else { return self.salvaged.as_ref().map(|salvaged| salvaged.copy.clone()) };
+        let Some(seat) = &self.seat else {
+            return self.salvaged.as_ref().map(|salvaged| &salvaged.copy).or(self.retired_copy()).cloned();
+        };
         // A group that has served nobody can be replaced, whether it has a leader or not.
         let leader = seat.raft.heard_leader(self.effects.now).filter(|_| self.row.was_open);
         let leader = leader.and_then(|leader| seat.node_of(leader));
+        if let Some(retired) = self.retired_copy() {
+            return Some(StrongCopy { leader, ..retired.clone() });
+        }
         let (last, revision) = (seat.raft.log().last(), seat.map.state.revision);
         Some(StrongCopy { group: seat.group, last, revision, leader })
     }
@@ -91,20 +128,37 @@ impl<S: Storage> Strong<S> {
         if founding.asked_at.is_none_or(|at| now.since(at) >= ASK_INTERVAL) {
             founding.asked_at = Some(now);
             let request = RequestId(founding.number);
-            let own = self.start.node.clone();
-            for node in &nodes {
-                if *node == own {
+            for node in self.nodes_to_ask(&nodes) {
+                if node == self.start.node {
                     let copy = self.own_copy();
-                    self.on_copy(&own, request, copy);
+                    self.on_copy(&node, request, copy);
                 } else {
-                    self.send(node.clone(), StrongMessage::WhichCopy { request });
+                    self.send(node, StrongMessage::WhichCopy { request });
                 }
             }
         }
-        let Some(founding) = &self.founding else { return };
-        if now.since(founding.led_at) >= SILENT_FOR && nodes.iter().all(|node| founding.copies.contains_key(node)) {
+        let is_quiet = self.founding.as_ref().is_some_and(|founding| now.since(founding.led_at) >= SILENT_FOR);
+        if is_quiet && self.silent_node(&nodes).is_none() {
             self.choose_copy(&nodes, empty);
         }
+    }
+
+    /// The named nodes, and every other one that may have a copy.
+    fn nodes_to_ask(&self, named: &[NodeId]) -> BTreeSet<NodeId> {
+        let picture = self.picture.iter().filter(|_| !self.start.config.has_bug(PlantedBug::ForceAsksNamedNodes));
+        let others = picture.flat_map(|picture| {
+            let members = picture.issuers.values().filter(|node| !picture.down.contains(*node));
+            picture.rings.layout().owners().chain(members)
+        });
+        named.iter().chain(others).cloned().collect()
+    }
+
+    /// A node whose answer is still needed: a named one, or an owner that is not known to be down.
+    fn silent_node(&self, named: &[NodeId]) -> Option<NodeId> {
+        let (founding, picture) = (self.founding.as_ref()?, self.picture.as_ref()?);
+        let is_live_owner = |node: &NodeId| picture.rings.layout().is_owner(node) && !picture.down.contains(node);
+        let is_needed = |node: &NodeId| named.contains(node) || is_live_owner(node);
+        self.nodes_to_ask(named).into_iter().find(|node| is_needed(node) && !founding.copies.contains_key(node))
     }
 
     /// A node tells of its copy. One that goes on hearing a leader ends the founding.
@@ -125,31 +179,38 @@ impl<S: Storage> Strong<S> {
     fn choose_copy(&mut self, nodes: &[NodeId], empty: bool) {
         let (Some(founding), Some(picture)) = (&self.founding, self.picture.clone()) else { return };
         let (number, layout) = (founding.number, picture.rings.layout());
-        let open = layout.group().filter(|group| group.is_open).map(|group| group.id);
-        let copies = founding.copies.iter().filter_map(|(node, copy)| Some((node, copy.as_ref()?)));
-        // Copies of a group that was replaced are older.
-        let usable = copies.filter(|(_, copy)| open.is_none_or(|open| copy.group == open));
-        let longest = usable.max_by_key(|(_, copy)| copy.last).map(|(node, copy)| (node.clone(), copy.group));
-        let id = GroupId(self.rng.u128());
-        let (chosen, group) = match longest {
-            Some((node, before)) => {
-                let first = stores(layout, core::slice::from_ref(&node));
-                (node, Group { id, first, is_open: false, heir_of: Some(before) })
-            }
-            None if empty => {
-                let first = stores(layout, &nodes[..nodes.len().div_ceil(2) * 2 - 1]);
-                (nodes[0].clone(), Group { id, first, is_open: false, heir_of: open })
-            }
-            None => {
-                let reason = "none of these nodes has a copy. Name the nodes that have one, or add `--empty` to begin without any key";
+        let (chosen, heir_of) = match founding.choose(layout, nodes, empty) {
+            Ok(choice) => choice,
+            Err(reason) => {
                 self.founding = None;
-                return self.finish(number, refused(reason.into()));
+                return self.finish(number, refused(reason));
             }
         };
+        let first = layout.role(&chosen).map(|role| (chosen.clone(), role.store)).into_iter().collect();
+        let id = GroupId(self.rng.u128());
         if let Some(founding) = &mut self.founding {
             founding.chosen = Some((chosen, id));
         }
-        self.tell(FromShard::GroupWanted(group));
+        self.tell(FromShard::GroupWanted(Group { id, first, is_open: false, heir_of }));
+    }
+
+    /// True if this leader's group may serve clients. After a force, the revision must first have jumped ahead.
+    pub(super) fn may_open(&mut self, group: GroupId) -> bool {
+        let known = self.picture.as_ref().and_then(|picture| picture.rings.layout().group());
+        let Some(known) = known.filter(|known| known.id == group) else { return self.row.was_open };
+        let is_forced = !known.is_open && known.heir_of.is_some();
+        if !is_forced
+            || self.level() < Level::STRONG_BOUNDS
+            || self.start.config.has_bug(PlantedBug::ForceReusesRevisions)
+        {
+            return true;
+        }
+        if self.maintenance.advance.is_none() {
+            let advance = self.advance_beyond(Revision(0));
+            self.maintenance.advance = self.append(advance).map(|entry| entry.index);
+        }
+        let applied = self.seat.as_ref().map(|seat| seat.map.state.applied.index);
+        self.maintenance.advance.is_some() && applied >= self.maintenance.advance
     }
 
     /// Answers the operator once the layout has opened the new group.
@@ -168,9 +229,9 @@ impl<S: Storage> Strong<S> {
 
     /// The reply if a founding takes too long.
     pub(super) fn failed_founding(&self, nodes: &[NodeId]) -> StrongReply {
-        let silent = |node: &&NodeId| self.founding.iter().any(|founding| !founding.copies.contains_key(*node));
-        refused(match nodes.iter().find(silent) {
-            Some(node) => format!("{node} does not answer. Name only nodes that run"),
+        refused(match self.silent_node(nodes) {
+            Some(node) if nodes.contains(&node) => format!("{node} does not answer. Name only nodes that run"),
+            Some(node) => format!("{node} is up and may have a copy, but does not answer. Try again, or stop it"),
             None => "the owners of the cluster have not decided it in time. If most of them are lost, force a layout \
                      without them first: `quorate layout force`"
                 .into(),
@@ -198,8 +259,4 @@ impl<S: Storage> Strong<S> {
 
 fn refused(reason: String) -> StrongReply {
     Err(StrongError::NotFoundedAgain { reason })
-}
-
-fn stores(layout: &Layout, nodes: &[NodeId]) -> SortedMap<NodeId, ActorId> {
-    nodes.iter().filter_map(|node| Some((node.clone(), layout.role(node)?.store))).collect()
 }

@@ -84,7 +84,7 @@ impl<S: Storage> Strong<S> {
             self.note_leader(group, term, leader);
         }
         let was_open = self.row.was_open;
-        if leads && self.told_leading != Some((group, was_open)) {
+        if leads && self.told_leading != Some((group, was_open)) && self.may_open(group) {
             self.told_leading = Some((group, was_open));
             self.tell(FromShard::GroupLeads { group, was_open });
         }
@@ -104,7 +104,10 @@ impl<S: Storage> Strong<S> {
         let now = self.effects.now;
         let has_waited = self.requests.ask_again(now);
         self.repair()?;
-        if self.is_unclean && self.unreadable.is_none() {
+        if self.retired_copy().is_none() {
+            self.drop_retired()?;
+        }
+        if self.is_unclean && self.unreadable.is_none() && self.retired.is_none() {
             let seat = self.seat.as_ref();
             let own = seat.map(|seat| seat.raft.seat());
             let copies: alloc::vec::Vec<Generation> = match seat {

@@ -33,6 +33,8 @@ pub(super) struct Maintenance {
     searched: Option<(bool, Option<u64>)>,
     /// The revision and the compacted history after the last of these commands.
     reached: (Revision, Revision),
+    /// The entry that advances the revision after a force.
+    pub(super) advance: Option<Index>,
 }
 
 impl Maintenance {

@@ -5,8 +5,10 @@ use super::rows::Generation;
 use super::seat::{self, Seat, SeatRow};
 use crate::id::{ActorId, GroupId, SeatId};
 use crate::layout::Layout;
+use crate::level::Level;
 use crate::node::{FromShard, ToShard};
-use crate::raft::{Index, Seats};
+use crate::planted::PlantedBug;
+use crate::raft::{Entry, Index, Payload, Seats};
 use crate::storage::{Storage, StorageError};
 
 impl<S: Storage> Strong<S> {
@@ -14,17 +16,43 @@ impl<S: Storage> Strong<S> {
         match event {
             ToShard::Picture(picture) => {
                 if self.picture.replace(picture).is_none() {
+                    self.report_data();
                     self.tell(FromShard::Seated { is_seated: self.seat.is_some() });
                 }
                 self.follow_layout()
             }
             ToShard::Founded(_) => Ok(()),
-            ToShard::Entered => self.lose_seat(),
+            ToShard::Entered => {
+                self.has_reported_data = false;
+                self.drop_retired()?;
+                self.lose_seat()
+            }
             ToShard::Reborn { actor, forgot, .. } => {
                 self.actor = actor;
                 if forgot && self.salvaged.is_none() { self.lose_seat() } else { Ok(()) }
             }
         }
+    }
+
+    /// Lets the control plane know that joining another cluster would lose strong keys or their revision.
+    pub(super) fn report_data(&mut self) {
+        if self.has_reported_data || self.start.config.has_bug(PlantedBug::JoinDropsStrongKeys) {
+            return;
+        }
+        // After a crash, acknowledged writes may be in the log only.
+        let has_data = |Seat { map, raft, .. }: &Seat| {
+            let is_command = |(_, entry): (Index, &Entry)| matches!(entry.content, Payload::Command(_));
+            map.state.revision.0 > 0 || raft.log().from(map.state.applied.index.next()).any(is_command)
+        };
+        if self.seat.as_ref().is_some_and(has_data) || self.unreadable.is_some() || self.retired.is_some() {
+            self.has_reported_data = true;
+            self.tell(FromShard::HoldsData);
+        }
+    }
+
+    /// The leader reports that a member is not in the group as of a committed entry. A later entry may have added it.
+    pub(super) fn on_removed(&mut self, group: GroupId, id: SeatId, committed: Index) -> Result<(), StorageError> {
+        if self.has_seat(group, id) && committed >= self.row.since { self.lose_seat() } else { Ok(()) }
     }
 
     /// Takes a first seat if the layout names this store, and drops the seat of a group that was replaced.
@@ -37,15 +65,23 @@ impl<S: Storage> Strong<S> {
         let is_first = group.first.get(&self.start.node) == Some(&self.actor);
         match &self.seat {
             Some(seat) if seat.group == group.id => return self.note_opening(group.is_open),
-            Some(seat) if is_first && group.heir_of == Some(seat.group) => return self.inherit(group.id),
-            Some(_) => self.lose_seat()?,
+            Some(seat) if is_first && group.heir_of == Some(seat.group) && self.retired_copy().is_none() => {
+                return self.inherit(group.id);
+            }
+            Some(_) => self.retire()?,
             None if is_first && self.salvaged.is_some() && group.heir_of == Some(self.row.group) => {
                 return self.inherit_salvaged(group.id);
+            }
+            None if self.salvaged.is_some() && self.row.group != group.id && self.level() >= Level::STRONG_BOUNDS => {
+                self.retire()?;
             }
             None => {}
         }
         if group.is_open || !is_first || self.row.group == group.id {
             return Ok(());
+        }
+        if group.heir_of.is_some() && self.retired.is_some() {
+            return self.inherit_retired(group.id);
         }
         // All first seats follow from the layout, so each of them knows the others.
         let name = |store: ActorId| SeatId(group.id.0 ^ store.0);

@@ -23,11 +23,8 @@ impl<S: Storage> Strong<S> {
             }
             StrongMessage::Seat { group, seat, store, since } => return self.on_seat(group, seat, store, since),
             StrongMessage::NoSeat { group, seat } => self.on_no_seat(group, seat),
-            StrongMessage::Dismissed { group, seat } => {
-                if self.has_seat(group, seat) {
-                    return self.lose_seat();
-                }
-            }
+            StrongMessage::Dismissed { group, seat } => return self.on_removed(group, seat, self.row.since),
+            StrongMessage::Removed { group, seat, committed } => return self.on_removed(group, seat, committed),
             StrongMessage::Seated { group, seat } => _ = self.dismisses(from, group, seat),
             StrongMessage::Snapshot(page) => return self.on_snapshot(from, page),
             StrongMessage::SnapshotStored { group, seat, snapshot, number, complete } => {

@@ -40,6 +40,7 @@ mod reads;
 mod repair;
 mod replies;
 mod requests;
+mod retired;
 mod room;
 mod rows;
 mod salvaged;
@@ -53,6 +54,7 @@ mod tests;
 mod tidying;
 mod transact;
 mod transfer;
+mod voters;
 #[cfg(feature = "sim")]
 mod witness;
 
@@ -70,6 +72,7 @@ use self::maintenance::Maintenance;
 use self::names::Names;
 use self::reads::Reads;
 use self::requests::{Caller, Requests};
+use self::retired::Retired;
 use self::rows::Generation;
 use self::salvaged::Salvaged;
 pub(crate) use self::salvaged::demote;
@@ -117,6 +120,8 @@ pub struct Strong<S> {
     unreadable: Option<String>,
     /// The copy that these rows still are, after a salvage.
     salvaged: Option<Salvaged>,
+    retired: Option<Retired>,
+    has_reported_data: bool,
     leader: Leader,
     requests: Requests,
     reads: Reads,
@@ -154,6 +159,7 @@ impl<S: Storage> Strong<S> {
         };
         let salvaged = Salvaged::read(&storage, &row, bugs)?;
         let unreadable = unreadable.or_else(|| salvaged.as_ref().map(|_| salvaged::ADVICE.into()));
+        let retired = Retired::read(&storage, bugs)?;
         let names = Names::new(rng.u128());
         let reads = Reads::new(rng.u64() >> 1);
         Ok(Self {
@@ -169,6 +175,8 @@ impl<S: Storage> Strong<S> {
             seat,
             unreadable,
             salvaged,
+            retired,
+            has_reported_data: false,
             leader: Leader::default(),
             reads,
             seating: Seating::default(),
@@ -259,6 +267,9 @@ impl<S: Storage> Strong<S> {
             ));
         }
         self.save()?;
+        if self.picture.is_some() {
+            self.report_data();
+        }
         self.apply()?;
         self.note_own_leadership();
         self.continue_maintenance()?;

@@ -15,7 +15,7 @@ use super::seat::{self, Seat, SeatRow};
 use crate::id::{GroupId, SeatId};
 use crate::message::StrongCopy;
 use crate::planted::Planted;
-use crate::raft::{Index, Point, Term};
+use crate::raft::{Index, Point, Seats, Term};
 use crate::storage::{Batch, Space, Storage, StorageError};
 
 const SALVAGED: &[u8] = b"strong/salvaged";
@@ -28,17 +28,23 @@ pub(super) const ADVICE: &str = "a salvage may have lost Raft state of the stron
 /// The membership that a salvage has ended. The row is void once the store has another group or generation.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct SalvagedRow {
-    group: GroupId,
-    generation: Generation,
+    pub(super) group: GroupId,
+    pub(super) generation: Generation,
     seat: SeatId,
     /// True if keys may be missing.
     has_gaps: bool,
 }
 
+impl SalvagedRow {
+    pub(super) const fn of(seat: &Seat) -> Self {
+        Self { group: seat.group, generation: seat.map.generation, seat: seat.raft.seat(), has_gaps: false }
+    }
+}
+
 /// A copy without a vote.
 #[derive(Clone, Debug)]
 pub(super) struct Salvaged {
-    seat: SeatId,
+    pub(super) row: SalvagedRow,
     /// The entry after which the log must restart, if it does not continue the applied entries.
     restart_log: Option<Point>,
     pub(super) copy: StrongCopy,
@@ -46,6 +52,9 @@ pub(super) struct Salvaged {
 
 /// Adds the changes to a batch that turn a Raft member into a copy without a vote.
 pub(crate) fn demote<S: Storage>(storage: &S, has_gaps: bool, batch: &mut Batch) {
+    if has_gaps {
+        batch.remove(Space::Meta, super::retired::RETIRED);
+    }
     let (Ok(row), Ok(generation)) = (seat::read_row(storage), seat::read_copy(storage)) else { return };
     let earlier = read_row(storage, &row).ok().flatten();
     let Some(seat) = row.seat.or_else(|| earlier.map(|earlier| earlier.seat)) else { return };
@@ -64,7 +73,7 @@ fn read_row<S: Storage>(storage: &S, row: &SeatRow) -> Result<Option<SalvagedRow
 }
 
 /// Turns corruption into an absence, for rows that the caller can do without.
-fn if_readable<T>(read: Result<T, StorageError>) -> Result<Option<T>, StorageError> {
+pub(super) fn if_readable<T>(read: Result<T, StorageError>) -> Result<Option<T>, StorageError> {
     match read {
         Err(StorageError::Corrupt(_)) => Ok(None),
         read => read.map(Some),
@@ -74,11 +83,19 @@ fn if_readable<T>(read: Result<T, StorageError>) -> Result<Option<T>, StorageErr
 impl Salvaged {
     /// Reads the copy, if the store has a usable one.
     pub(super) fn read<S: Storage>(storage: &S, row: &SeatRow, bugs: Planted) -> Result<Option<Self>, StorageError> {
-        let Some(SalvagedRow { group, generation, seat, has_gaps }) = if_readable(read_row(storage, row))?.flatten()
-        else {
-            return Ok(None);
-        };
-        let Some(Map { state, .. }) = if_readable(Map::read(storage, generation, row.first.clone(), bugs))? else {
+        let Some(salvaged) = if_readable(read_row(storage, row))?.flatten() else { return Ok(None) };
+        Self::of(storage, salvaged, &row.first, bugs)
+    }
+
+    /// Reads the copy that a row describes, if it is usable. `first` are the first members of its group.
+    pub(super) fn of<S: Storage>(
+        storage: &S,
+        row: SalvagedRow,
+        first: &Seats,
+        bugs: Planted,
+    ) -> Result<Option<Self>, StorageError> {
+        let SalvagedRow { group, generation, seat, has_gaps } = row;
+        let Some(Map { state, .. }) = if_readable(Map::read(storage, generation, first.clone(), bugs))? else {
             return Ok(None);
         };
         let log = if_readable(LogRows::read(storage, seat, state.seats.clone(), state.applied))?.map(|(_, log)| log);
@@ -90,14 +107,16 @@ impl Salvaged {
         // Any key may be missing from a copy with gaps, so it ranks below all others.
         let last = if has_gaps { Point { term: Term(0), ..last } } else { last };
         let copy = StrongCopy { group, last, revision: state.revision, leader: None };
-        Ok(Some(Self { seat, restart_log: end.is_none().then_some(state.applied), copy }))
+        Ok(Some(Self { row, restart_log: end.is_none().then_some(state.applied), copy }))
     }
 }
 
 impl<S: Storage> Strong<S> {
     /// Makes the copy the only voter of the group that an operator has created from it.
     pub(super) fn inherit_salvaged(&mut self, group: GroupId) -> Result<(), StorageError> {
-        let Some(Salvaged { seat, restart_log, .. }) = self.salvaged.take() else { return Ok(()) };
+        let Some(Salvaged { row: SalvagedRow { seat, .. }, restart_log, .. }) = self.salvaged.take() else {
+            return Ok(());
+        };
         if let Some(applied) = restart_log {
             LogRows::restart(&mut self.storage, seat, applied)?;
         }
@@ -111,6 +130,7 @@ impl<S: Storage> Strong<S> {
     /// Drops the copy if a leader, which has named itself, has all that is committed in it. What others say of a leader
     /// proves nothing: they remember one that is dead.
     pub(super) fn drop_salvaged(&mut self, group: GroupId, term: Term) -> Result<(), StorageError> {
+        self.note_successor(group)?;
         let is_superseded = |Salvaged { copy, .. }: &Salvaged| copy.group != group || term >= copy.last.term;
         if self.salvaged.as_ref().is_some_and(is_superseded) { self.lose_seat() } else { Ok(()) }
     }
@@ -120,7 +140,7 @@ impl<S: Storage> Strong<S> {
 mod tests {
     use super::super::map::State;
     use super::*;
-    use crate::raft::{Entry, Log, Payload, Seats, Unsaved};
+    use crate::raft::{Entry, Log, Payload, Unsaved};
     use crate::storage::MemoryStore;
 
     const SEAT: SeatId = SeatId(7);

@@ -6,8 +6,11 @@ use core::time::Duration;
 
 use super::Strong;
 use super::seat::Seat;
+use super::voters::{Member, next_voters};
 use crate::id::{GroupId, NodeId, SeatId};
+use crate::level::Level;
 use crate::message::StrongMessage;
+use crate::node::Picture;
 use crate::planted::PlantedBug;
 use crate::raft::{Index, Payload, Seats};
 use crate::sorted::{SortedMap, SortedSet};
@@ -94,14 +97,23 @@ impl<S: Storage> Strong<S> {
         }
     }
 
-    /// Tells the store of a seat that the group no longer has it, if that is so.
+    /// Notifies a member of its removal, if that is committed. It then drops its replica, which cannot be undone.
     pub(super) fn dismisses(&mut self, node: &NodeId, group: GroupId, id: SeatId) -> bool {
-        let is_known = |seat: &Seat| seat.group != group || seat.raft.log().seats().node(id).is_some();
-        let dismisses = self.leads() && !self.seat.iter().any(is_known);
-        if dismisses {
-            self.send(node.clone(), StrongMessage::Dismissed { group, seat: id });
+        let Some(Seat { raft, .. }) = self.seat.as_ref().filter(|seat| seat.group == group && self.leads()) else {
+            return false;
+        };
+        let is_hasty = self.start.config.has_bug(PlantedBug::RemoveBeforeCommit);
+        let committed = if is_hasty { raft.log().last().index } else { raft.commit_index() };
+        if raft.log().seats_from(committed).any(|seats| seats.node(id).is_some()) {
+            return false;
         }
-        dismisses
+        let message = if self.level() >= Level::STRONG_BOUNDS {
+            StrongMessage::Removed { group, seat: id, committed }
+        } else {
+            StrongMessage::Dismissed { group, seat: id }
+        };
+        self.send(node.clone(), message);
+        true
     }
 
     /// A removed seat does not get the entry that removes it. So one that hears no leader asks.
@@ -151,55 +163,70 @@ impl<S: Storage> Strong<S> {
         }
     }
 
+    /// The nodes that should vote, as far as they are usable.
+    fn wanted_nodes(&self, seats: &Seats, picture: &Picture) -> Vec<NodeId> {
+        let (now, layout) = (self.effects.now, picture.rings.layout());
+        let is_member = |node: &NodeId| seats.all().any(|(id, other)| other == node && !self.seating.is_lost(id));
+        // A dead member is waited for, unless some voter has to go anyway.
+        let has_surplus = seats.voters().count() > layout.voter_count();
+        let is_awaited = |since: &Time| now.since(*since) < MOVE_AFTER && !has_surplus;
+        let is_usable =
+            |node: &NodeId| self.seating.dead_since.get(node).is_none_or(|since| is_member(node) && is_awaited(since));
+        layout.preferred_seats(is_usable, is_member)
+    }
+
+    /// The members, the leader first.
+    fn members(&self, seat: &Seat, picture: &Picture, wanted: &[NodeId]) -> Vec<Member> {
+        let (raft, own) = (&seat.raft, seat.raft.seat());
+        let (seats, last) = (raft.log().seats(), raft.log().last().index);
+        let responsive: Vec<SeatId> = raft.responsive(self.effects.now).collect();
+        let member = |(id, node): (SeatId, &NodeId)| {
+            let (is_voter, is_lost) = (seats.may_vote(id), self.seating.is_lost(id));
+            let is_up = id == own || responsive.contains(&id) && !is_lost;
+            let has_caught_up = raft.match_index(id).is_some_and(|index| index.0 > 0 && index.0 + BEHIND_MAX >= last.0);
+            let is_chosen = wanted.contains(node) && !is_lost && (is_voter || is_up && has_caught_up);
+            Member {
+                id,
+                node: node.clone(),
+                is_voter,
+                is_owner: picture.rings.layout().is_owner(node),
+                is_up,
+                is_chosen,
+            }
+        };
+        let mut members: Vec<Member> = seats.all().map(member).collect();
+        members.sort_by_key(|member| member.id != own);
+        members
+    }
+
     fn next_seats(&mut self) -> Option<Seats> {
-        let (now, picture) = (self.effects.now, self.picture.clone()?);
+        let picture = self.picture.clone()?;
         let seat = self.seat.as_ref().filter(|seat| seat.raft.may_change_seats())?;
-        let (seats, last) = (seat.raft.log().seats().clone(), seat.raft.log().last().index);
-        let lost = &self.seating.lost;
-        let stays =
-            |node: &NodeId| self.seating.dead_since.get(node).is_none_or(|since| now.since(*since) < MOVE_AFTER);
-        let healthy = |node: &NodeId| seats.all().any(|(id, other)| other == node && !lost.contains(&id));
-        // A dead node keeps its seat for a while, but gets no new one.
-        let is_usable = |node: &NodeId| stays(node) && (healthy(node) || !picture.down.contains(node));
-        let wanted = picture.rings.layout().preferred_seats(is_usable, healthy);
+        let (seats, lost) = (seat.raft.log().seats(), &self.seating.lost);
+        let wanted = self.wanted_nodes(seats, &picture);
         if wanted.is_empty() {
             return None;
         }
-        let is_wanted = |node: &NodeId| wanted.contains(node);
+        let intact = |node: &NodeId| seats.all().find(|(id, other)| *other == node && !lost.contains(id));
         // A node that still has its vote needs no second seat.
-        let has_vote =
-            |node: &NodeId| seats.all().any(|(id, other)| other == node && seats.may_vote(id) && !lost.contains(&id));
-        let is_extra = |(id, node): &(SeatId, &NodeId)| lost.contains(id) || !is_wanted(node) || has_vote(node);
-        let extra = seats.learners().find(is_extra).map(|(id, _)| id);
-        if let Some(id) = extra {
+        let has_vote = |node: &NodeId| intact(node).is_some_and(|(id, _)| seats.may_vote(id));
+        let is_extra = |(id, node): &(SeatId, &NodeId)| lost.contains(id) || !wanted.contains(node) || has_vote(node);
+        if let Some((id, _)) = seats.learners().find(is_extra) {
             return Some(seats.without_learner(id));
         }
-        if let Some(node) = wanted.iter().find(|node| !healthy(node)) {
-            let id = SeatId(self.rng.u128());
-            return Some(seats.with_learner(id, (*node).clone()));
+        if let Some(node) = wanted.iter().find(|node| intact(node).is_none()) {
+            return Some(seats.with_learner(SeatId(self.rng.u128()), node.clone()));
         }
-        let own = seat.raft.seat();
-        let is_ready = |id: &SeatId| {
-            *id == own || seat.raft.match_index(*id).is_some_and(|index| index.0 + BEHIND_MAX >= last.0 && index.0 > 0)
-        };
-        let may_vote = |id: &SeatId| seats.may_vote(*id) || is_ready(id);
-        let chosen = seats.all().filter(|(id, node)| is_wanted(node) && !lost.contains(id) && may_vote(id));
-        let mut voters: SortedMap<SeatId, NodeId> = chosen.map(|(id, node)| (id, node.clone())).collect();
-        let is_complete = voters.len() == wanted.len();
-        if voters.len().is_multiple_of(2) {
-            // One voter more would not make the group safer. A learner stays one.
-            let spare = voters.keys().copied().filter(|id| *id != own).max_by_key(|id| !seats.may_vote(*id))?;
-            // A corrupt single voter cannot transfer leadership, so it transfers its vote.
-            let yields = seat.health.is_corrupt() && voters.len() == 2 && seat.intact_peers(now).any(|id| id == spare);
-            let spare = if yields && voters.contains_key(&own) { own } else { spare };
-            voters.remove(&spare);
-        }
-        let is_same = seats.voters().map(|(id, _)| id).eq(voters.keys().copied());
-        // A seat keeps its vote until another one can replace it. More votes wait for no node that stays away.
-        if is_same || !is_complete && voters.len() < seats.voters().count() {
+        let members = self.members(seat, &picture, &wanted);
+        let follows_live = self.start.config.has_bug(PlantedBug::VotersFollowLiveNodes);
+        let target = if follows_live { wanted.len().div_ceil(2) * 2 - 1 } else { picture.rings.layout().voter_count() };
+        let voters = next_voters(&members, target, wanted.len());
+        if seats.voters().map(|(id, _)| id).eq(voters.keys().copied()) {
             return None;
         }
+        // A change that cannot be committed would stop all writes.
         let next = seats.towards(voters);
-        Some(if self.start.config.has_bug(PlantedBug::ChangeAtOnce) { next.settled() } else { next })
+        let can_commit = next.settled().decides(|id| members.iter().any(|member| member.id == id && member.is_up));
+        can_commit.then(|| if self.start.config.has_bug(PlantedBug::ChangeAtOnce) { next.settled() } else { next })
     }
 }

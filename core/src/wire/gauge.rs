@@ -11,7 +11,7 @@ use serde::ser::{
 use crate::level::Level;
 
 /// The enums that are sent or stored and have grown: how many variants they had, and the level that brought the next ones.
-pub(super) const GROWN: [(&str, u32, Level); 11] = [
+pub(super) const GROWN: [(&str, u32, Level); 12] = [
     ("Terms", 2, Level::LAYOUT_TERMS),
     ("Terms", 3, Level::STRONG_KEYS),
     ("Message", 2, Level::STRONG_KEYS),
@@ -22,6 +22,7 @@ pub(super) const GROWN: [(&str, u32, Level); 11] = [
     ("StrongError", 9, Level::RECOVERY),
     ("StrongQuery", 5, Level::STRONG_BOUNDS),
     ("TransactionError", 3, Level::STRONG_BOUNDS),
+    ("StrongMessage", 17, Level::STRONG_BOUNDS),
     ("Action", 2, Level::STRONG_BOUNDS),
 ];
 

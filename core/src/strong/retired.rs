@@ -1,0 +1,89 @@
+//! The replica of a group that a force has replaced. The new group starts with a single replica, so the others keep their old
+//! ones, without a vote, until they have the new one. If that single replica is lost meanwhile, another force uses them.
+
+use core::time::Duration;
+
+use super::Strong;
+use super::draft::decode;
+use super::salvaged::{Salvaged, SalvagedRow, if_readable};
+use super::seat::{self, SeatRow};
+use crate::id::GroupId;
+use crate::level::Level;
+use crate::message::StrongCopy;
+use crate::planted::Planted;
+use crate::raft::Seats;
+use crate::storage::{Batch, Space, Storage, StorageError};
+use crate::time::Time;
+
+pub(super) const RETIRED: &[u8] = b"strong/retired";
+/// The time for which a node that is no member of the new group keeps its old replica, once that group has a leader.
+const KEPT_FOR: Duration = Duration::from_secs(600);
+
+/// A replica of a replaced group.
+#[derive(Clone, Debug)]
+pub(super) struct Retired {
+    replica: Salvaged,
+    /// The first time at which the leader of a later group was heard.
+    superseded_at: Option<Time>,
+}
+
+impl Retired {
+    pub(super) fn read<S: Storage>(storage: &S, bugs: Planted) -> Result<Option<Self>, StorageError> {
+        let row = storage.get(Space::Meta, RETIRED).and_then(|row| row.map(|row| decode(&row)).transpose());
+        let Some(row): Option<SalvagedRow> = if_readable(row)?.flatten() else { return Ok(None) };
+        Ok(Salvaged::of(storage, row, &Seats::default(), bugs)?.map(|replica| Self { replica, superseded_at: None }))
+    }
+}
+
+impl<S: Storage> Strong<S> {
+    /// The old replica, unless this node has a complete newer one.
+    pub(super) fn retired_copy(&self) -> Option<&StrongCopy> {
+        let has_newer = self.seat.as_ref().is_some_and(|seat| seat.was_named);
+        self.retired.as_ref().filter(|_| !has_newer).map(|retired| &retired.replica.copy)
+    }
+
+    /// Leaves a group that was replaced, and keeps its replica.
+    pub(super) fn retire(&mut self) -> Result<(), StorageError> {
+        let of_seat = self.seat.as_ref().filter(|seat| seat.map.state.revision.0 > 0 || self.row.was_open);
+        let row = of_seat.map(SalvagedRow::of).or_else(|| self.salvaged.as_ref().map(|salvaged| salvaged.row));
+        if let Some(row) = row.filter(|_| self.level() >= Level::STRONG_BOUNDS && self.retired_copy().is_none()) {
+            self.save()?;
+            let mut batch = Batch::default();
+            batch.put(Space::Meta, RETIRED, seat::encode(&row));
+            self.storage.apply(batch)?;
+            self.retired = Retired::read(&self.storage, self.start.config.planted_bug())?;
+        }
+        self.lose_seat()
+    }
+
+    /// Makes the old replica the only voter of the group that an operator has created from it.
+    pub(super) fn inherit_retired(&mut self, group: GroupId) -> Result<(), StorageError> {
+        let Some(Retired { replica, .. }) = self.retired.clone() else { return Ok(()) };
+        self.row = SeatRow { group: replica.row.group, ..SeatRow::default() };
+        seat::save_row(&mut self.storage, &self.row, replica.row.generation)?;
+        self.salvaged = Some(replica);
+        self.inherit_salvaged(group)?;
+        self.drop_retired()
+    }
+
+    /// Notes that the leader of a group has named itself.
+    pub(super) fn note_successor(&mut self, group: GroupId) -> Result<(), StorageError> {
+        let now = self.effects.now;
+        let Some(retired) = self.retired.as_mut().filter(|retired| retired.replica.copy.group != group) else {
+            return Ok(());
+        };
+        let is_old = now.since(*retired.superseded_at.get_or_insert(now)) >= KEPT_FOR;
+        if is_old && self.seat.is_none() { self.drop_retired() } else { Ok(()) }
+    }
+
+    /// Lets the rows of the old replica be removed.
+    pub(super) fn drop_retired(&mut self) -> Result<(), StorageError> {
+        if self.retired.take().is_none() {
+            return Ok(());
+        }
+        let mut batch = Batch::default();
+        batch.remove(Space::Meta, RETIRED);
+        self.is_unclean = true;
+        self.storage.apply(batch).map(drop)
+    }
+}
