@@ -342,6 +342,18 @@ tests:
         exp_samples: [{ labels: '{alertname="QuorateStrongReplicationLag", node="b"}', value: 1 }]
       - { expr: ALERTS, eval_time: 20m, exp_samples: [] }
 
+  - name: a follower that acknowledges none of a few writes, beside one whose lag varies
+    interval: 1m
+    input_series:
+      - { series: 'quorate_strong_replication_lag_entries{job="quorate", instance="a", node="b"}', values: "0x9 1x4 2x9 0x9" }
+      - { series: 'quorate_strong_replication_lag_entries{job="quorate", instance="a", node="c"}', values: "1 3 2 1 1 4 2 2 5 1 2 3 3 4 1 2 2 3 1 5 6 2 1 1 3 2" }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 16m, exp_samples: [] }
+      - expr: count by (alertname, node) (ALERTS{alertstate="firing"})
+        eval_time: 17m
+        exp_samples: [{ labels: '{alertname="QuorateStrongReplicationLag", node="b"}', value: 1 }]
+      - { expr: ALERTS, eval_time: 26m, exp_samples: [] }
+
   - name: a replica that misses a single write
     interval: 1m
     input_series:

@@ -234,12 +234,22 @@ groups:
           manual: docs/monitoring.md#strong-keys
 
       - alert: QuorateStrongReplicationLag
-        expr: max by (job, cluster, namespace, node) (quorate_strong_replication_lag_entries) > 1000
+        # The second part finds a node that acknowledges nothing, in a cluster with few writes: its lag only grows.
+        expr: |
+          max by (job, cluster, namespace, node) (
+            quorate_strong_replication_lag_entries > 1000
+            or (
+              quorate_strong_replication_lag_entries > 0
+              and resets(quorate_strong_replication_lag_entries[15m]) == 0
+              and delta(quorate_strong_replication_lag_entries[15m]) > 0
+              and quorate_strong_replication_lag_entries offset 2m > 0
+            )
+          )
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.node }} is {{ $value }} Raft log entries behind the leader"
-          description: "The node is down, or its disk or network is too slow for the write load."
+          description: "The node is down, or its disk is stalled or full, or it is too slow for the write load."
           manual: docs/monitoring.md#strong-keys
 
       - alert: QuorateStrongReplicaStale
