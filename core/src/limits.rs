@@ -69,6 +69,8 @@ pub const TAGS_MAX: usize = 16;
 pub const TAG_BYTES_MAX: usize = 128;
 /// Client requests that one shard has under way; the next one is refused as overloaded.
 pub const REQUESTS_MAX: usize = 4_096;
+/// Forwarded writes of strong keys that a node remembers as rejected, and as proposed, to recognize their duplicates.
+pub const STRONG_FORWARDED_MAX: usize = 16_384;
 /// Bytes of values that one shard holds for requests under way: those that clients sent and those that replicas answered.
 /// While there are as many, the next request is refused as overloaded; reads that are under way already may go beyond.
 pub const VALUE_BYTES_UNDER_WAY_MAX: u64 = 64 * 1_024 * 1_024;

@@ -22,6 +22,7 @@ mod closed;
 mod draft;
 mod driver;
 mod expiry;
+mod forwarded;
 mod history;
 mod idempotency;
 mod interface;
@@ -55,6 +56,7 @@ mod tidying;
 mod transact;
 mod transfer;
 mod voters;
+mod watches;
 #[cfg(feature = "sim")]
 mod witness;
 
@@ -166,7 +168,7 @@ impl<S: Storage> Strong<S> {
             // Shards have the numbers below.
             effects: Effects::new(start.node.clone(), start.boot, u64::MAX, start.config.trace),
             actor: start.actor,
-            requests: Requests::new(rng.u64() >> 1, names, start.config.request_timeout),
+            requests: Requests::new(rng.u64() >> 1, names, start.config.request_timeout, bugs),
             start,
             storage,
             rng,

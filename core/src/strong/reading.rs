@@ -41,7 +41,10 @@ impl<S: Storage> Strong<S> {
                 Moment::At(revision) => *revision <= map.state.revision,
             },
             StrongQuery::Watch { since, .. } => since.is_some_and(|since| since <= map.state.revision),
-            StrongQuery::Transact { .. } | StrongQuery::Advance { .. } | StrongQuery::FoundAgain { .. } => false,
+            StrongQuery::Transact { .. }
+            | StrongQuery::Advance { .. }
+            | StrongQuery::FoundAgain { .. }
+            | StrongQuery::Events { .. } => false,
         };
         if is_here {
             return self.answer_read(number);
@@ -116,7 +119,10 @@ impl<S: Storage> Strong<S> {
                 }
                 return self.look_for_changes(number);
             }
-            StrongQuery::Transact { .. } | StrongQuery::Advance { .. } | StrongQuery::FoundAgain { .. } => {
+            StrongQuery::Transact { .. }
+            | StrongQuery::Advance { .. }
+            | StrongQuery::FoundAgain { .. }
+            | StrongQuery::Events { .. } => {
                 return Ok(());
             }
         };

@@ -4,32 +4,36 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use super::closed::Closed;
-use super::map::Map;
 use super::requests::{Caller, Number, Open, State};
-use super::seat::Seat;
 use super::{Output, Strong};
 use crate::id::RequestId;
 use crate::level::Level;
 use crate::limits;
 use crate::message::StrongMessage;
+use crate::planted::PlantedBug;
 use crate::storage::{PageLimit, Storage, StorageError};
-use crate::transaction::{
-    Changed, Found, Revision, StrongAnswer, StrongError, StrongQuery, StrongReply, StrongRequest,
-};
+use crate::transaction::{Found, StrongAnswer, StrongError, StrongQuery, StrongReply, StrongRequest};
 
 /// Most rows and bytes of one page of keys, or of changes.
 pub(super) const PAGE: PageLimit = PageLimit { rows: 256, bytes: 1_024 * 1_024 };
 
 impl<S: Storage> Strong<S> {
     pub(super) fn on_request(&mut self, caller: Caller, request: StrongRequest) {
+        if let (Caller::Node(node, _), true) = (&caller, self.requests.is_open_for(&caller)) {
+            // The reply to the first copy answers this one.
+            if !self.is_elected() {
+                self.refuse_to_lead(node.clone());
+            }
+            return;
+        }
+        if let Some(error) = self.requests.earlier_rejection(&caller) {
+            return self.reply(caller, Box::new(Err(error)));
+        }
         let refusal = match &request.query {
-            _ if self.requests.is_full() => Some(StrongError::Overloaded),
+            query if self.requests.is_full(query) => Some(StrongError::Overloaded),
             StrongQuery::Transact { transaction, .. } => transaction.validate().err().map(StrongError::Transaction),
             StrongQuery::Advance { beyond } => self.rejects_advance(*beyond),
-            StrongQuery::Get { .. }
-            | StrongQuery::List { .. }
-            | StrongQuery::Watch { .. }
-            | StrongQuery::FoundAgain { .. } => None,
+            _ => None,
         };
         let needs_group = !matches!(request.query, StrongQuery::FoundAgain { .. });
         let closed = || self.closed().filter(|closed| needs_group && !closed.opens_soon);
@@ -38,7 +42,10 @@ impl<S: Storage> Strong<S> {
         let refusal = refusal.or_else(|| closed().map(Closed::error));
         let refusal = refusal.or_else(|| is_lost.then_some(StrongError::Corrupt { key: None }));
         match refusal {
-            Some(error) => self.reply(caller, Box::new(Err(error))),
+            Some(error) => {
+                let error = self.requests.reject(&caller, &request.query, error);
+                self.reply(caller, Box::new(Err(error)));
+            }
             None => self.requests.add(self.effects.now, caller, request),
         }
     }
@@ -59,6 +66,7 @@ impl<S: Storage> Strong<S> {
     pub(super) fn dispatch(&mut self) -> Result<(), StorageError> {
         let now = self.effects.now;
         let is_closed = self.closed().is_some();
+        self.tend_watches()?;
         self.requests.go_on();
         for number in core::mem::take(&mut self.requests.new) {
             let Some(Open { query, caller, .. }) = self.requests.open.get(&number) else { continue };
@@ -86,7 +94,7 @@ impl<S: Storage> Strong<S> {
                 // It leads as soon as its first entry is committed.
                 self.requests.waiting.push(number);
             } else if let Some(leader) = self.leader.node.clone().filter(|node| *node != self.start.node) {
-                let Some(body) = self.requests.for_another(now, number) else { continue };
+                let Some(body) = self.requests.for_another(now, number, self.level()) else { continue };
                 self.send(leader, StrongMessage::Ask { request: RequestId(number), body: Box::new(body) });
             } else {
                 self.requests.waiting.push(number);
@@ -106,82 +114,49 @@ impl<S: Storage> Strong<S> {
         Ok(())
     }
 
-    /// Answers clients that wait for changes, if there are any for them.
-    pub(super) fn watch(&mut self) -> Result<(), StorageError> {
-        let waiting = self.requests.open.iter().filter(|(_, open)| matches!(open.state, State::Watching { .. }));
-        let waiting: Vec<Number> = waiting.map(|(number, _)| *number).collect();
-        for number in waiting {
-            if let Err(error) = self.look_for_changes(number) {
-                self.fail_over(number, error, None)?;
-            }
-        }
-        Ok(())
-    }
-
-    pub(super) fn look_for_changes(&mut self, number: Number) -> Result<(), StorageError> {
-        let Some(Seat { map, .. }) = &self.seat else { return Ok(()) };
-        let Some(Open { query: StrongQuery::Watch { range, .. }, state: State::Watching { since }, .. }) =
-            self.requests.open.get_mut(&number)
-        else {
-            return Ok(());
-        };
-        if *since >= map.state.revision {
-            return Ok(());
-        }
-        if *since < map.state.floor {
-            let (revision, floor) = (*since, map.state.floor);
-            self.finish(number, Err(StrongError::Compacted { revision, floor }));
-            return Ok(());
-        }
-        let (changes, upto) = map.changes(&self.storage, range, *since, PAGE)?;
-        *since = upto;
-        if !changes.is_empty() {
-            let answer = answer_of(map, upto, changes);
-            self.finish(number, Ok(answer));
-        }
-        Ok(())
-    }
-
     /// The time of a request is over.
     pub(super) fn give_up(&mut self, number: Number) {
         let Some(open) = self.requests.open.get(&number) else { return };
         let closed = self.closed();
-        let reply = match (&open.state, &open.query, &self.seat) {
-            (State::Watching { since }, _, Some(seat)) => Ok(answer_of(&seat.map, *since, Vec::new())),
-            (State::Asked { .. }, StrongQuery::Watch { since: Some(since), .. }, _) => {
-                Ok(StrongAnswer { revision: *since, clock_ms: 0, found: Found::Changes(Vec::new()) })
+        let reply = match (&open.state, &open.query) {
+            (State::Asked { .. }, StrongQuery::Watch { since: Some(since), .. })
+                if self.start.config.has_bug(PlantedBug::WatchWithoutLeader) =>
+            {
+                return self.answer_watch(number, *since, Vec::new(), Vec::new());
             }
-            (_, StrongQuery::FoundAgain { nodes, .. }, _) => self.failed_founding(nodes),
+            (_, StrongQuery::FoundAgain { nodes, .. }) => self.failed_founding(nodes),
             (State::New, ..) if let Some(closed) = closed => Err(closed.error()),
-            (_, StrongQuery::Transact { transaction, .. }, _) => {
-                Err(StrongError::NoMajority { write: !transaction.is_read() })
-            }
-            (_, query, _) => Err(StrongError::NoMajority { write: query.is_proposal() }),
+            (_, query) => Err(StrongError::NoMajority { write: query.writes() }),
         };
         self.finish(number, reply);
     }
 
-    /// Another node has answered.
-    pub(super) fn on_answer(&mut self, RequestId(number): RequestId, reply: StrongReply) {
-        let is_asked = self.requests.open.get(&number).is_some_and(|open| matches!(open.state, State::Asked { .. }));
-        if is_asked {
-            self.finish(number, reply);
+    /// Another node has answered. A success counts even if the request is about to be retried.
+    pub(super) fn on_answer(&mut self, RequestId(number): RequestId, mut reply: StrongReply) {
+        match self.requests.open.get(&number).map(|open| &open.state) {
+            Some(State::Asked { .. }) => {}
+            Some(State::New) if reply.is_ok() => {}
+            _ => return,
         }
+        // Below level 8 the leader was asked for plain changes.
+        if let (Ok(StrongAnswer { found, .. }), Some(watch)) = (&mut reply, self.requests.watches.get(&number))
+            && let Found::Changes(changes) = found
+        {
+            *found = watch.form.found(core::mem::take(changes), Vec::new());
+        }
+        self.finish(number, reply);
     }
 
+    /// Ends a request with a reply.
     pub(super) fn finish(&mut self, number: Number, reply: StrongReply) {
-        if let Some(open) = self.requests.end(number) {
-            self.reply(open.caller, Box::new(reply));
+        if let Some((caller, reply)) = self.requests.conclude(number, reply) {
+            self.reply(caller, Box::new(reply));
         }
     }
 
     pub(super) fn level(&self) -> Level {
         self.picture.as_ref().map_or(Level::STRONG_KEYS, |picture| picture.rings.layout().level())
     }
-}
-
-fn answer_of(map: &Map, revision: Revision, changes: Vec<Changed>) -> StrongAnswer {
-    StrongAnswer { revision, clock_ms: map.state.clock_ms, found: Found::Changes(changes) }
 }
 
 const _: () = assert!(PAGE.rows <= limits::STEP_ROWS_MAX);

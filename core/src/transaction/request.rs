@@ -45,7 +45,7 @@ pub enum StrongQuery {
         /// The transaction.
         transaction: Transaction,
     },
-    /// Waits for changes. The answer comes with the next one, or without any after a while.
+    /// Waits for changes. The answer comes with the next one, or without any once a leader has confirmed that there is none.
     Watch {
         /// The keys.
         range: KeyRange,
@@ -64,6 +64,15 @@ pub enum StrongQuery {
         /// The last revision that is known to have been used.
         beyond: Revision,
     },
+    /// As [`Self::Watch`], answered with [`Found::Events`]. The answer also comes without changes, to report progress.
+    Events {
+        /// The keys.
+        range: KeyRange,
+        /// The last revision that the client knows.
+        since: Revision,
+        /// False to learn only which keys have changed: values and expiries may then be left out.
+        values: bool,
+    },
 }
 
 impl StrongQuery {
@@ -71,6 +80,15 @@ impl StrongQuery {
     #[must_use]
     pub const fn is_proposal(&self) -> bool {
         matches!(self, Self::Transact { .. } | Self::Advance { .. })
+    }
+
+    /// True if it is a proposal that may change something.
+    #[must_use]
+    pub fn writes(&self) -> bool {
+        match self {
+            Self::Transact { transaction, .. } => !transaction.is_read(),
+            query => query.is_proposal(),
+        }
     }
 }
 
@@ -158,6 +176,13 @@ pub enum Found {
         node: NodeId,
         /// The revision of each copy that was found.
         copies: Vec<(NodeId, Revision)>,
+    },
+    /// As [`Self::Changes`], with expiry told from deletion.
+    Events {
+        /// The changes.
+        changes: Vec<Changed>,
+        /// The removals among them that are expiries, in order. Below level 8 a node without a replica knows of none.
+        expired: Vec<(Revision, StrongKey)>,
     },
 }
 

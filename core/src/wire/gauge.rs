@@ -11,7 +11,7 @@ use serde::ser::{
 use crate::level::Level;
 
 /// The enums that are sent or stored and have grown: how many variants they had, and the level that brought the next ones.
-pub(super) const GROWN: [(&str, u32, Level); 12] = [
+pub(super) const GROWN: [(&str, u32, Level); 13] = [
     ("Terms", 2, Level::LAYOUT_TERMS),
     ("Terms", 3, Level::STRONG_KEYS),
     ("Message", 2, Level::STRONG_KEYS),
@@ -20,6 +20,7 @@ pub(super) const GROWN: [(&str, u32, Level); 12] = [
     ("RequestError", 10, Level::DEADLINES),
     ("ShardMessage", 14, Level::DEADLINES),
     ("StrongError", 9, Level::RECOVERY),
+    ("Found", 5, Level::STRONG_BOUNDS),
     ("StrongQuery", 5, Level::STRONG_BOUNDS),
     ("TransactionError", 3, Level::STRONG_BOUNDS),
     ("StrongMessage", 17, Level::STRONG_BOUNDS),

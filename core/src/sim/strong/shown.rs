@@ -43,6 +43,7 @@ fn operation_of(query: &StrongQuery) -> Option<(OperationKind, &StrongKey, Optio
         },
         StrongQuery::List { .. }
         | StrongQuery::Watch { .. }
+        | StrongQuery::Events { .. }
         | StrongQuery::FoundAgain { .. }
         | StrongQuery::Advance { .. } => None,
     }
@@ -65,7 +66,9 @@ fn outcome_of(reply: &StrongReply) -> OutcomeView {
             let message = format!("the key has changed since this client saw it: it {there}");
             OutcomeView::Failed { code: "precondition_failed".into(), message }
         }
-        Found::Outcome(_) | Found::Keys(_) | Found::Changes(_) | Found::Founded { .. } => OutcomeView::Written,
+        Found::Outcome(_) | Found::Keys(_) | Found::Changes(_) | Found::Events { .. } | Found::Founded { .. } => {
+            OutcomeView::Written
+        }
     }
 }
 

@@ -1,0 +1,50 @@
+//! Recognizes requests that another node has forwarded before. It retries them, and the network may duplicate them.
+
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use crate::id::{NodeId, RequestId};
+use crate::limits;
+use crate::transaction::StrongError;
+
+/// The sender of a request, and its id there.
+pub(super) type Origin = (NodeId, RequestId);
+
+/// The forwarded requests that are open, and the most recent writes that have ended.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Forwarded {
+    pub(super) open: BTreeSet<Origin>,
+    /// Their clients may have been told that nothing was changed, so a duplicate is rejected as well.
+    pub(super) rejected: Recent<StrongError>,
+    /// They may have been applied, so the rejection of a duplicate proves nothing.
+    pub(super) proposed: Recent<()>,
+}
+
+/// A map that forgets its oldest entries.
+#[derive(Clone, Debug)]
+pub(super) struct Recent<T> {
+    entries: BTreeMap<Origin, T>,
+    order: VecDeque<Origin>,
+}
+
+impl<T> Default for Recent<T> {
+    fn default() -> Self {
+        Self { entries: BTreeMap::new(), order: VecDeque::new() }
+    }
+}
+
+impl<T> Recent<T> {
+    pub(super) fn get(&self, origin: &Origin) -> Option<&T> {
+        self.entries.get(origin)
+    }
+
+    pub(super) fn insert(&mut self, origin: &Origin, value: T) {
+        if self.entries.insert(origin.clone(), value).is_none() {
+            self.order.push_back(origin.clone());
+        }
+        if self.order.len() > limits::STRONG_FORWARDED_MAX
+            && let Some(oldest) = self.order.pop_front()
+        {
+            self.entries.remove(&oldest);
+        }
+    }
+}

@@ -1,0 +1,152 @@
+//! Watch requests. One is answered with its first changes. If there are none for a second, a linearizable read confirms that
+//! this replica is current, and the answer is empty. Without that confirmation the request fails, so silence never hides a
+//! lost leader.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::Strong;
+use super::replies::PAGE;
+use super::requests::{Number, Open, State};
+use crate::planted::PlantedBug;
+use crate::storage::{Storage, StorageError};
+use crate::time::Time;
+use crate::transaction::{Changed, Found, Revision, StrongAnswer, StrongError, StrongKey, StrongQuery};
+
+/// The longest time that a watch request stays open.
+pub(super) const TIMEOUT_MAX: Duration = Duration::from_secs(4);
+/// The time without a change after which the leader is confirmed.
+pub(super) const IDLE_AFTER: Duration = Duration::from_secs(1);
+/// The time after which [`StrongQuery::Events`] reports how far it has come.
+const REPORT_AFTER: Duration = Duration::from_millis(100);
+/// The pages of history that watches read at a time.
+const PAGES_MAX: usize = 2;
+
+/// The form of the answer to a watch request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Form {
+    Changes,
+    Events { values: bool },
+}
+
+impl Form {
+    pub(super) fn found(self, changes: Vec<Changed>, expired: Vec<(Revision, StrongKey)>) -> Found {
+        match self {
+            Self::Changes => Found::Changes(changes),
+            Self::Events { .. } => Found::Events { changes, expired },
+        }
+    }
+}
+
+/// What a watch request has beside its query, which is always [`StrongQuery::Watch`].
+#[derive(Clone, Debug)]
+pub(super) struct Watch {
+    pub(super) form: Form,
+    report_at: Time,
+    idle_at: Time,
+    /// True while it waits for the read that confirms the leader.
+    pub(super) is_confirming: bool,
+}
+
+impl Watch {
+    pub(super) fn new(now: Time, form: Form, idle_after: Duration) -> Self {
+        Self { form, report_at: now + REPORT_AFTER, idle_at: now + idle_after, is_confirming: false }
+    }
+}
+
+impl<S: Storage> Strong<S> {
+    /// Lets watches that are behind this replica read on, a few at a time and in turn.
+    pub(super) fn watch(&mut self) -> Result<(), StorageError> {
+        self.requests.has_backlog = false;
+        let Some(last) = self.seat.as_ref().map(|seat| seat.map.state.revision) else { return Ok(()) };
+        let mut behind: Vec<Number> =
+            self.requests.watching().filter(|(_, since)| *since < last).map(|(number, _)| number).collect();
+        let served = behind.partition_point(|number| *number <= self.requests.watched_last);
+        behind.rotate_left(served);
+        self.requests.has_backlog = behind.len() > PAGES_MAX && self.reads_on();
+        for number in behind.into_iter().take(PAGES_MAX) {
+            self.requests.watched_last = number;
+            if let Err(error) = self.read_changes(number) {
+                self.fail_over(number, error, None)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Does for watches what no write triggers: catching up, and confirming the leader.
+    pub(super) fn tend_watches(&mut self) -> Result<(), StorageError> {
+        if self.reads_on() {
+            self.watch()?;
+        }
+        let now = self.effects.now;
+        for (number, since) in self.requests.watching().collect::<Vec<_>>() {
+            let Some(watch) = self.requests.watches.get_mut(&number) else { continue };
+            if self.seat.is_none() {
+                self.requests.postpone(number);
+            } else if now >= watch.idle_at && self.start.config.has_bug(PlantedBug::WatchWithoutLeader) {
+                self.answer_watch(number, since, Vec::new(), Vec::new());
+            } else if now >= watch.idle_at && !core::mem::replace(&mut watch.is_confirming, true) {
+                self.reads.add(number);
+            }
+        }
+        Ok(())
+    }
+
+    fn reads_on(&self) -> bool {
+        !self.start.config.has_bug(PlantedBug::WatchCatchesUpSlowly)
+    }
+
+    /// A watch begins at this replica, or the read that confirms its leader has ended.
+    pub(super) fn look_for_changes(&mut self, number: Number) -> Result<(), StorageError> {
+        self.read_changes(number)?;
+        if let Some(Open { state: State::Watching { since }, .. }) = self.requests.open.get(&number)
+            && self.requests.watches.get(&number).is_some_and(|watch| watch.is_confirming)
+        {
+            self.answer_watch(number, *since, Vec::new(), Vec::new());
+        }
+        Ok(())
+    }
+
+    /// Reads one page of the history for a watch, and answers it if there is something to report.
+    fn read_changes(&mut self, number: Number) -> Result<(), StorageError> {
+        let (Some(seat), Some(watch)) = (&self.seat, self.requests.watches.get(&number)) else { return Ok(()) };
+        let Some(Open { query: StrongQuery::Watch { range, since: resume }, state: State::Watching { since }, .. }) =
+            self.requests.open.get_mut(&number)
+        else {
+            return Ok(());
+        };
+        let (map, last, floor) = (&seat.map, seat.map.state.revision, seat.map.state.floor);
+        *resume = Some(*since);
+        if *since >= last {
+            return Ok(());
+        }
+        if *since < floor {
+            let revision = *since;
+            self.finish(number, Err(StrongError::Compacted { revision, floor }));
+            return Ok(());
+        }
+        let values = watch.form != Form::Events { values: false };
+        let page = map.events(&self.storage, range, *since, PAGE, values)?;
+        (*since, *resume) = (page.upto, Some(page.upto));
+        let reports = watch.form != Form::Changes && (page.upto >= last || self.effects.now >= watch.report_at);
+        if reports || !page.changes.is_empty() {
+            self.answer_watch(number, page.upto, page.changes, page.expired);
+        } else if page.upto < last && self.reads_on() {
+            self.requests.has_backlog = true;
+        }
+        Ok(())
+    }
+
+    pub(super) fn answer_watch(
+        &mut self,
+        number: Number,
+        revision: Revision,
+        changes: Vec<Changed>,
+        expired: Vec<(Revision, StrongKey)>,
+    ) {
+        let Some(watch) = self.requests.watches.get(&number) else { return };
+        let clock_ms = self.clock_ms();
+        let found = watch.form.found(changes, expired);
+        self.finish(number, Ok(StrongAnswer { revision, clock_ms, found }));
+    }
+}
