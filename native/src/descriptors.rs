@@ -8,7 +8,7 @@ const RESERVED: u64 = 3_072;
 /// Most tables that the store keeps open; part of the reserve.
 pub(crate) const TABLES_MAX: usize = 512;
 /// Most connections of clients and nodes together, whatever the system allows.
-const CONNECTIONS_MAX: u64 = 8_192;
+const CONNECTIONS_MAX: u64 = 24_576;
 /// Fewest: a system that allows fewer descriptors than the reserve is not worth refusing to start.
 const CONNECTIONS_MIN: u64 = 64;
 
@@ -27,6 +27,11 @@ pub(crate) fn raise_limit() -> usize {
     connections
 }
 
+/// How many watches may be open: a third of the connections stays for other requests and for nodes.
+pub(crate) fn watches_max() -> usize {
+    connections_below(getrlimit(Resource::Nofile).current) / 3 * 2
+}
+
 /// How many connections fit below a limit; none is no limit.
 fn connections_below(limit: Option<u64>) -> usize {
     let free = limit.map_or(CONNECTIONS_MAX, |limit| limit.saturating_sub(RESERVED));
@@ -40,7 +45,7 @@ mod tests {
     #[test]
     fn connections_leave_the_reserve_alone() {
         for (limit, connections) in
-            [(Some(1_024), 64), (Some(4_096), 1_024), (Some(20_000), 8_192), (Some(u64::MAX), 8_192), (None, 8_192)]
+            [(Some(1_024), 64), (Some(4_096), 1_024), (Some(20_000), 16_928), (Some(u64::MAX), 24_576), (None, 24_576)]
         {
             assert_eq!(connections_below(limit), connections, "{limit:?}");
         }

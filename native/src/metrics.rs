@@ -128,6 +128,7 @@ pub(crate) struct StrongGauges {
     pub(crate) seats: IntGaugeVec,
     pub(crate) revision: IntGauge,
     pub(crate) lag: IntGauge,
+    pub(crate) watches: IntGauge,
     pub(crate) voters_wanted: IntGauge,
     pub(crate) voters_reachable: IntGauge,
     pub(crate) replication_lag: IntGaugeVec,
@@ -421,6 +422,7 @@ impl StrongGauges {
                 "strong_lag_entries",
                 "Decided changes of strong keys that this node has not carried out yet.",
             ),
+            watches: names.gauge("strong_watches", "Open watches of strong keys on this node."),
             voters_wanted: names.gauge(
                 "strong_voters_wanted",
                 "Raft voters that the layout calls for; 0 if the cluster version has no strong keys.",

@@ -14,7 +14,7 @@ use super::answer::{print_json, show, text};
 use super::arguments::ClientArguments;
 use super::error::ClientError;
 use super::keys;
-use super::library::strong::{Change, Condition, Entry, KeyChange, Outcome, Step, StepResult, Transaction};
+use super::library::strong::{Condition, Entry, Event, KeyEvent, Outcome, Step, StepResult, Transaction};
 use super::ownership::{ChangeMode, confirm, post};
 use super::progress::{Progress, Story};
 use super::table;
@@ -307,11 +307,12 @@ async fn watch(
         if client.json {
             writeln!(out, "{}", one_line(&changes.next_text().await?))?;
         } else {
-            let Change { revision, keys } = changes.next().await?;
+            let Event { revision, keys } = changes.next_event().await?;
             for change in keys {
                 match change {
-                    KeyChange::Put(entry) => writeln!(out, "{revision}  put     {}", entry_text(&entry))?,
-                    KeyChange::Deleted(key) => writeln!(out, "{revision}  delete  {}", keys::line(&key, false))?,
+                    KeyEvent::Put(entry) => writeln!(out, "{revision}  put     {}", entry_text(&entry))?,
+                    KeyEvent::Expired(key) => writeln!(out, "{revision}  expire  {}", keys::line(&key, false))?,
+                    KeyEvent::Deleted(key) => writeln!(out, "{revision}  delete  {}", keys::line(&key, false))?,
                 }
             }
         }

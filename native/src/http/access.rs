@@ -21,7 +21,7 @@ use quorate_core::id::Key;
 use super::error::ApiError;
 use super::origin::Sender;
 use super::route::{Access, Route};
-use super::{App, UnderWay, names, request_id};
+use super::{App, UnderWay, names, request_id, strong};
 use crate::tokens::{Grant, Prefixes, Role, Tokens};
 
 /// Headers of answers that pages may see.
@@ -53,7 +53,14 @@ impl Gate {
         let method = request.method().clone();
         let name = request_id::name(request.headers());
         request.extensions_mut().insert(name);
+        let event_source = strong::is_event_source(&request).then(|| request.headers().get(ORIGIN).cloned());
         let mut response = self.pass(request, answer).await;
+        if let Some(origin) = event_source
+            && let Some(reconnect) = strong::reconnect_instead_of(response.status())
+        {
+            response = reconnect;
+            share(response.headers_mut(), origin);
+        }
         request_id::insert(response.headers_mut(), name);
         // A cache that is told nothing may answer with what was true a while ago.
         response.headers_mut().entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
@@ -87,7 +94,11 @@ impl Gate {
         let admitted = admitted.and_then(|prefixes| limit(route, prefixes, &mut request));
         let mut response = match admitted.and_then(|()| names::check(route, &mut request)) {
             Ok(ignored) => {
-                let mut response = app.answers.lend(answer(request).await).unwrap_or_else(ApiError::into_response);
+                let may_write = route.access == Access::Write || route.path == "/api/v1/strong/transaction";
+                let response = answer(request).await;
+                let has_written = may_write && response.status().is_success();
+                let dropped = |error| if has_written { ApiError::response_dropped() } else { error };
+                let mut response = app.answers.lend(response).unwrap_or_else(|error| dropped(error).into_response());
                 ignored.tell(response.headers_mut());
                 response
             }

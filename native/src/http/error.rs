@@ -121,6 +121,20 @@ impl ApiError {
         Self::from(RequestError::Overloaded)
     }
 
+    /// No further watch can be opened.
+    pub(crate) fn too_many_watches(limit: usize) -> Self {
+        let message =
+            format!("this node has reached its limit of {limit} open watches: use another node, or retry later");
+        Self { retryable: true, ..Self::new(Failure::Overloaded, message) }
+    }
+
+    /// There is no memory for the response to a request that was executed. A rejection would say that nothing was changed.
+    pub(crate) fn response_dropped() -> Self {
+        let message = "the request may have been applied, but this node has no memory for its response: retry with the same \
+                       Idempotency-Key";
+        Self { retryable: true, ..Self::new(Failure::Timeout, message) }
+    }
+
     /// The node stops.
     pub(crate) fn shutting_down() -> Self {
         let message = "this node is stopping: ask another one";

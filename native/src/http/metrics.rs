@@ -170,6 +170,7 @@ impl App {
         to.keys.set(gauged(store.keys()));
         to.disk_used.set(gauged(store.disk_bytes()));
         to.disk_free.set(gauged(store.free_bytes().unwrap_or(0)));
+        to.strong.watches.set(gauged(self.strong_watchers.count()));
         to.http_under_way.set(gauged(self.requests_under_way()));
         for (thread, length) in self.runtime.queue_lengths() {
             to.queues.with_label_values(&[thread.as_str()]).set(gauged(length));

@@ -53,7 +53,7 @@ use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse as _, Response};
 use hyper::http::request::Parts;
-use tokio::sync::{Mutex, Notify, OwnedSemaphorePermit, Semaphore, watch as shared};
+use tokio::sync::{Mutex, Notify, OwnedSemaphorePermit, watch as shared};
 use tokio::time::timeout;
 
 use self::body::{BodyRoom, HeldBody};
@@ -65,15 +65,13 @@ pub use self::server::Server;
 #[cfg(any(test, fuzzing))]
 pub(crate) use self::untrusted::{read_body, read_target};
 use crate::config::Settings;
+use crate::descriptors;
 use crate::metrics::Metrics;
 use crate::operations::OperationLog;
 use crate::peer::UPGRADE;
 use crate::runtime::Runtime;
 use crate::tls::TlsClient;
 use crate::tokens::Tokens;
-
-/// Clients that watch strong keys at one time; the next one is refused.
-const STRONG_WATCHERS_MAX: usize = 1_024;
 
 /// What every request shares.
 pub struct App {
@@ -89,8 +87,7 @@ pub struct App {
     profiling: Mutex<()>,
     bodies: BodyRoom,
     answers: BodyRoom,
-    /// Held by each client that watches strong keys.
-    strong_watchers: Arc<Semaphore>,
+    strong_watchers: Arc<strong::Watchers>,
     stopping: shared::Sender<bool>,
     under_way: AtomicUsize,
     /// A request has ended.
@@ -126,6 +123,7 @@ impl App {
     ) -> Arc<Self> {
         Arc::new(Self {
             origins: Origins::new(&settings),
+            strong_watchers: strong::Watchers::new(runtime.clone(), descriptors::watches_max()),
             settings,
             runtime,
             operations,
@@ -135,7 +133,6 @@ impl App {
             profiling: Mutex::default(),
             bodies: BodyRoom::new(),
             answers: BodyRoom::new(),
-            strong_watchers: Arc::new(Semaphore::new(STRONG_WATCHERS_MAX)),
             stopping: shared::Sender::new(false),
             under_way: AtomicUsize::new(0),
             ended: Notify::new(),

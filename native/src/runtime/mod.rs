@@ -256,8 +256,10 @@ impl Runtime {
     /// Carries out a request for strong keys. Returns `None` if this node is stopping.
     pub async fn strong(&self, request: StrongRequest) -> Option<StrongReply> {
         let (reply, answered) = oneshot::channel();
+        // A write that the machine has taken may be applied although it stops before the reply.
+        let unknown = request.query.writes().then_some(Err(StrongError::NoMajority { write: true }));
         match self.strong.try_send(StrongInput::Request { request, reply }) {
-            Ok(()) => answered.await.ok(),
+            Ok(()) => answered.await.ok().or(unknown),
             Err(mpsc::error::TrySendError::Full(_)) => Some(Err(StrongError::Overloaded)),
             Err(mpsc::error::TrySendError::Closed(_)) => None,
         }

@@ -33,6 +33,7 @@ mod start;
 mod storage;
 mod strong;
 mod strong_prefix;
+mod strong_watch;
 mod supervisor;
 mod support;
 mod traces;

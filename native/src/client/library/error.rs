@@ -120,7 +120,11 @@ impl Error {
         let Some(earlier) = earlier else { return self };
         let may_appear = self.may_appear || earlier.may_appear;
         let says_more = earlier.kind != ErrorKind::Unreachable && self.kind == ErrorKind::Unreachable;
-        Self { may_appear, ..if says_more { earlier } else { self } }
+        let mut told = if says_more { earlier } else { self };
+        if may_appear && !told.may_appear {
+            told.message += "; the outcome of another attempt is unknown, so the write may have been applied";
+        }
+        Self { may_appear, ..told }
     }
 
     /// What a node said that did not do what it was asked.
@@ -140,7 +144,9 @@ impl Error {
         let Ok(Body { error: ErrorText { code, message, retryable, key, skip_to } }) =
             serde_json::from_slice(&answer.body)
         else {
-            return Self::not_understood(format!("what answers is no node of quorate: {}", answer.told()));
+            // A proxy may have passed the request on before it failed.
+            let error = Self::not_understood(format!("what answers is no node of quorate: {}", answer.told()));
+            return Self { may_appear: answer.status.is_server_error(), ..error };
         };
         let kind = match (code.as_str(), answer.status) {
             ("compacted", _) => ErrorKind::Compacted,
@@ -157,7 +163,8 @@ impl Error {
             _ => ErrorKind::NotUnderstood,
         };
         // What these say of a write is that it was begun.
-        let may_appear = matches!(code.as_str(), "quorum_not_met" | "timeout" | "disk_full" | "storage_failed");
+        let may_appear =
+            matches!(code.as_str(), "quorum_not_met" | "timeout" | "disk_full" | "storage_failed" | "internal");
         let message = format!("{message} ({code})");
         Self {
             kind,
@@ -178,5 +185,37 @@ impl From<TryError> for Error {
             TryError::Timeout { .. } => true,
         };
         Self { may_appear, ..Self::broken(error.to_string()) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn error(status: u16, code: &str) -> Error {
+        let body = match code {
+            "" => "<html>".into(),
+            code => format!(r#"{{"error":{{"code":"{code}","message":"no","retryable":true}}}}"#).into(),
+        };
+        let status = StatusCode::from_u16(status).expect("a status");
+        Error::of_answer(&Answer { status, headers: hyper::HeaderMap::new(), body })
+    }
+
+    #[test]
+    fn a_write_may_appear_if_any_attempt_has_an_unknown_outcome() {
+        let (rejected, unknown, proxy) = ((429, "overloaded"), (503, "quorum_not_met"), (502, ""));
+        for (attempts, may_appear, says_so) in [
+            (&[rejected, rejected][..], false, 0),
+            (&[unknown, rejected], true, 1),
+            (&[unknown, rejected, (400, "invalid_argument")], true, 1),
+            (&[rejected, unknown], true, 0),
+            (&[proxy], true, 0),
+            (&[(404, "")], false, 0),
+        ] {
+            let last = attempts.iter().fold(None, |earlier, (status, code)| Some(error(*status, code).after(earlier)));
+            let last = last.expect("one attempt at least");
+            assert_eq!(last.may_appear(), may_appear, "{attempts:?}");
+            assert_eq!(last.message.matches("may have been applied").count(), says_so, "{attempts:?}");
+        }
     }
 }

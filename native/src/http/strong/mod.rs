@@ -35,7 +35,7 @@ pub(crate) use self::status::{lag, log, status};
 #[cfg(any(test, fuzzing))]
 pub(crate) use self::transaction::read_body;
 pub(crate) use self::transaction::{CONDITIONS, DEEDS, transact};
-pub(crate) use self::watch::{WATCH, watch};
+pub(crate) use self::watch::{WATCH, Watchers, is_event_source, reconnect_instead_of, watch};
 use super::access::check_key;
 use super::data;
 use super::error::ApiError;

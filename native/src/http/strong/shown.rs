@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use quorate_core::transaction::{Changed, Done, Outcome, Revision, Stored, StrongKey};
+use quorate_core::transaction::{Done, Outcome, Revision, Stored, StrongKey};
 use serde::Serialize;
 use serde_json::value::RawValue;
 
@@ -100,26 +100,17 @@ impl<'a> OutcomeText<'a> {
     }
 }
 
-/// The changes of one revision.
+/// The removal of a key, in an event.
 #[derive(Debug, Serialize)]
-pub(super) struct ChangesText<'a> {
-    revision: u64,
-    changes: Vec<ChangeText<'a>>,
+pub(super) struct RemovalText<'a> {
+    key: Cow<'a, str>,
+    deleted: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    expired: bool,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(untagged)]
-enum ChangeText<'a> {
-    Put(KeyText<'a>),
-    Deleted { key: Cow<'a, str>, deleted: bool },
-}
-
-impl<'a> ChangesText<'a> {
-    pub(super) fn of((revision, changes): &'a Changed, clock_ms: u64) -> Self {
-        let text = |(key, stored): &'a (StrongKey, Option<Stored>)| match stored {
-            Some(stored) => ChangeText::Put(KeyText::of(key, stored, clock_ms)),
-            None => ChangeText::Deleted { key: text_of(key), deleted: true },
-        };
-        Self { revision: revision.0, changes: changes.iter().map(text).collect() }
+impl<'a> RemovalText<'a> {
+    pub(super) fn of(key: &'a StrongKey, expired: bool) -> Self {
+        Self { key: text_of(key), deleted: true, expired }
     }
 }

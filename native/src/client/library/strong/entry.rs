@@ -38,8 +38,40 @@ pub struct Change {
 pub enum KeyChange {
     /// It was written.
     Put(Entry),
-    /// It was deleted, or has come to its end.
+    /// It was deleted, or has expired. [`KeyEvent`] tells which.
     Deleted(String),
+}
+
+/// The changes of one revision, with expiry told from deletion.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Event {
+    /// The revision.
+    pub revision: u64,
+    /// The keys that it changed.
+    pub keys: Vec<KeyEvent>,
+}
+
+/// What happened to a key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum KeyEvent {
+    /// It was written.
+    Put(Entry),
+    /// A client deleted it.
+    Deleted(String),
+    /// Its TTL has passed.
+    Expired(String),
+}
+
+impl From<Event> for Change {
+    fn from(Event { revision, keys }: Event) -> Self {
+        let change = |event| match event {
+            KeyEvent::Put(entry) => KeyChange::Put(entry),
+            KeyEvent::Deleted(key) | KeyEvent::Expired(key) => KeyChange::Deleted(key),
+        };
+        Self { revision, keys: keys.into_iter().map(change).collect() }
+    }
 }
 
 /// A key or its deletion as JSON. Raw JSON cannot be flattened, so the fields of a value are written out.
@@ -56,6 +88,8 @@ pub(super) struct KeyText {
     ttl_s: Option<u64>,
     #[serde(default)]
     deleted: bool,
+    #[serde(default)]
+    expired: bool,
 }
 
 impl KeyText {
@@ -78,15 +112,17 @@ pub(super) fn read(json: &[u8]) -> Result<Entry, Error> {
 }
 
 /// Reads the changes of a revision.
-pub(super) fn read_change(json: &[u8]) -> Result<Change, Error> {
+pub(super) fn read_event(json: &[u8]) -> Result<Event, Error> {
     #[derive(Deserialize)]
     struct ChangeText {
         revision: u64,
         changes: Vec<KeyText>,
     }
     let ChangeText { revision, changes } = parse(json)?;
-    let change = |text: KeyText| {
-        if text.deleted { Ok(KeyChange::Deleted(text.key)) } else { text.entry().map(KeyChange::Put) }
+    let change = |text: KeyText| match (text.deleted, text.expired) {
+        (true, true) => Ok(KeyEvent::Expired(text.key)),
+        (true, false) => Ok(KeyEvent::Deleted(text.key)),
+        (false, _) => text.entry().map(KeyEvent::Put),
     };
-    Ok(Change { revision, keys: changes.into_iter().map(change).collect::<Result<_, _>>()? })
+    Ok(Event { revision, keys: changes.into_iter().map(change).collect::<Result<_, _>>()? })
 }

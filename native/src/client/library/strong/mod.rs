@@ -15,7 +15,7 @@ use hyper::{Method, StatusCode};
 use percent_encoding::utf8_percent_encode;
 use serde::Deserialize;
 
-pub use self::entry::{Change, Entry, KeyChange};
+pub use self::entry::{Change, Entry, Event, KeyChange, KeyEvent};
 pub(crate) use self::group::Group;
 pub(super) use self::group::Known;
 pub use self::list::Entries;

@@ -8,7 +8,7 @@ use percent_encoding::utf8_percent_encode;
 use tokio::time::{sleep, timeout};
 
 use super::ROOT;
-use super::entry::{Change, read_change};
+use super::entry::{self, Change, read_event};
 use crate::call::{Call, Streamed};
 use crate::client::library::Client;
 use crate::client::library::ask::RESERVED;
@@ -17,6 +17,8 @@ use crate::client::library::session::Answer;
 
 /// The time after which a node is taken for dead. It tells at least its revision each 10 s.
 const SILENCE_MAX: Duration = Duration::from_secs(25);
+/// The time in which a node opens a watch, or rejects it for lack of a leader.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(6);
 /// The pause between two tries to find a node that answers.
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -62,7 +64,15 @@ impl Changes {
     /// # Errors
     /// [`crate::client::ErrorKind::Compacted`] if changes were forgotten before they were read, and errors that no other try would mend.
     pub async fn next(&mut self) -> Result<Change, Error> {
-        read_change(self.next_text().await?.as_bytes())
+        self.next_event().await.map(Change::from)
+    }
+
+    /// As [`Self::next`], but tells keys that have expired from those that were deleted.
+    ///
+    /// # Errors
+    /// As [`Self::next`].
+    pub async fn next_event(&mut self) -> Result<entry::Event, Error> {
+        read_event(self.next_text().await?.as_bytes())
     }
 
     /// The next change as JSON.
@@ -110,7 +120,8 @@ impl Changes {
         let access = self.client.0.nodes.access();
         call.headers.extend(access.token.as_ref().map(|token| ("authorization", format!("Bearer {token}"))));
         let broken = |error: crate::call::ConnectionError| Error::broken(error.to_string());
-        let stream = call.stream(&endpoints, access.tls.as_ref()).await.map_err(broken)?;
+        let opened = timeout(OPEN_TIMEOUT, call.stream(&endpoints, access.tls.as_ref())).await;
+        let stream = opened.map_err(|_| Error::broken("no node has opened the watch in time"))?.map_err(broken)?;
         if stream.status.is_success() {
             return Ok(stream);
         }
@@ -142,12 +153,13 @@ impl Events {
         self.0.extend_from_slice(bytes);
         let mut events = Vec::new();
         // A long event comes in many pieces, and its end is in the last one.
-        let mut searched = self.0.len().saturating_sub(bytes.len() + 1);
+        let (mut taken, mut searched) = (0, self.0.len().saturating_sub(bytes.len() + 1));
         while let Some(end) = self.0[searched..].windows(2).position(|pair| pair == b"\n\n") {
-            let event: Vec<u8> = self.0.drain(..searched + end + 2).collect();
-            events.extend(event_of(&String::from_utf8_lossy(&event)));
-            searched = 0;
+            searched += end + 2;
+            events.extend(event_of(&String::from_utf8_lossy(&self.0[taken..searched])));
+            taken = searched;
         }
+        self.0.drain(..taken);
         events
     }
 }
