@@ -128,7 +128,7 @@ impl<R: Receive> Dialer<R> {
             node: self.shared.identity.node.clone(),
             instance: self.shared.identity.instance,
             address: self.shared.identity.address.clone(),
-            lane: self.lane,
+            lane: self.lane.announced(),
             nonce: handshake::nonce()?,
             has_secret: self.shared.identity.secret.is_some(),
         });

@@ -34,15 +34,33 @@ pub enum Lane {
     Data,
     /// What somebody who watches is shown.
     View,
+    /// Raft's heartbeats, votes and responses, which are small and must not wait.
+    Raft,
+    /// Raft's entries and snapshots.
+    Log,
+    /// Forwarded requests for strong keys, and their responses.
+    Strong,
 }
 
 impl Lane {
+    /// All lanes.
+    pub(super) const ALL: [Self; 6] = [Self::Membership, Self::Data, Self::View, Self::Raft, Self::Log, Self::Strong];
+
+    /// The lane that a handshake names. Every release accepts several data connections from one peer, and routes each
+    /// message by its content, so the lanes of the strong keys need no name of their own.
+    pub(super) const fn announced(self) -> Self {
+        match self {
+            Self::Raft | Self::Log | Self::Strong => Self::Data,
+            Self::Membership | Self::Data | Self::View => self,
+        }
+    }
+
     /// Longest frame, in bytes.
     pub(super) const fn frame_bytes_max(self) -> u32 {
         match self {
             Self::Membership => 4 * 1_024 * 1_024,
             // One object may have many siblings of the largest value.
-            Self::Data => 256 * 1_024 * 1_024,
+            Self::Data | Self::Raft | Self::Log | Self::Strong => 256 * 1_024 * 1_024,
             Self::View => 1_024 * 1_024,
         }
     }

@@ -241,7 +241,7 @@ impl<R> Shared<R> {
     /// A node at this address has opened a connection: it lives, so links to it need not pause.
     fn wake_links(&self, address: &Address) {
         let links = locked(&self.links);
-        for lane in [Lane::Membership, Lane::Data] {
+        for lane in Lane::ALL {
             if let Some(link) = links.get(&(address.clone(), lane)) {
                 link.wake();
             }

@@ -13,15 +13,19 @@ use tokio::time::timeout;
 
 use super::*;
 
-/// Hands on whatever comes; the word `bad` is a message it cannot read.
+/// Hands on whatever comes; the word `bad` is a message it cannot read, and `stuck` blocks its connection.
 struct Collector {
     messages: mpsc::Sender<(NodeId, Bytes)>,
     refusals: mpsc::Sender<String>,
 }
 
 impl Receive for Collector {
-    async fn receive(&self, from: &NodeId, _: Lane, frames: Vec<Bytes>, _: &Objection) -> Result<(), String> {
+    async fn receive(&self, from: &NodeId, lane: Lane, frames: Vec<Bytes>, _: &Objection) -> Result<(), String> {
+        assert!(matches!(lane, Lane::Membership | Lane::Data | Lane::View), "earlier releases know no other lane");
         for frame in frames {
+            if frame == "stuck" {
+                std::future::pending::<()>().await;
+            }
             if frame == "bad" {
                 return Err("bad is no message".into());
             }
@@ -98,6 +102,16 @@ async fn messages_come_in_order_on_both_lanes_and_both_ways() {
     assert_eq!(other.next().await, (one.id.clone(), "hello".into()));
     other.peers.contact(one.address.clone(), "stranger".into());
     assert_eq!(one.next().await, (other.id.clone(), "stranger".into()));
+}
+
+#[tokio::test]
+async fn a_blocked_lane_delays_no_other() {
+    let (one, mut other) = (TestNode::start("a", "c").await, TestNode::start("b", "c").await);
+    one.knows(&other);
+    for lane in [Lane::Data, Lane::Strong, Lane::Log, Lane::Raft] {
+        one.peers.send(&other.id, lane, vec!["passes".into(), "stuck".into()]);
+        assert_eq!(other.next().await.1, "passes", "{lane:?}");
+    }
 }
 
 #[tokio::test]

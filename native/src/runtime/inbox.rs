@@ -7,7 +7,7 @@ use bytes::Bytes;
 use quorate_core::id::{Address, NodeId};
 use quorate_core::level::Level;
 use quorate_core::message::{Addressee, Envelope};
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
 use super::arrival::Arrival;
 use super::clock::Clock;
@@ -16,15 +16,36 @@ use super::shard_of;
 use crate::peer::{Lane, Objection, Receive};
 use crate::watch::Watch;
 
-/// Bytes of messages that wait for the shards and the strong keys, in all.
-const WAITING_BYTES_MAX: usize = 512 * 1_024 * 1_024;
+/// Bytes of messages that wait for the shards, in all.
+const WAITING_BYTES_MAX: u32 = 512 * 1_024 * 1_024;
+/// The same for the strong keys, which must not wait for busy shards.
+const STRONG_WAITING_BYTES_MAX: u32 = 64 * 1_024 * 1_024;
+
+/// The bytes that may wait for some machines.
+struct Budget {
+    free: Arc<Semaphore>,
+    bytes: u32,
+}
+
+impl Budget {
+    fn new(bytes: u32) -> Self {
+        Self { free: Arc::new(Semaphore::new(bytes as usize)), bytes }
+    }
+
+    /// Waits for free capacity. Messages that exceed the whole budget take all of it.
+    async fn reserve(&self, frames: &[Bytes]) -> Result<OwnedSemaphorePermit, String> {
+        let bytes = u32::try_from(frames.iter().map(Bytes::len).sum::<usize>()).unwrap_or(u32::MAX);
+        self.free.clone().acquire_many_owned(bytes.min(self.bytes)).await.map_err(|_| stopping())
+    }
+}
 
 /// Hands messages on.
 pub(super) struct Inbox {
     control: mpsc::Sender<ControlInput>,
     shards: Vec<mpsc::Sender<ShardInput>>,
     strong: mpsc::Sender<StrongInput>,
-    room: Arc<Semaphore>,
+    shards_budget: Budget,
+    strong_budget: Budget,
     watch: Watch,
     clock: Clock,
 }
@@ -37,12 +58,13 @@ impl Inbox {
         watch: Watch,
         clock: Clock,
     ) -> Self {
-        Self { control, shards, strong, room: Arc::new(Semaphore::new(WAITING_BYTES_MAX)), watch, clock }
+        let (shards_budget, strong_budget) = (Budget::new(WAITING_BYTES_MAX), Budget::new(STRONG_WAITING_BYTES_MAX));
+        Self { control, shards, strong, shards_budget, strong_budget, watch, clock }
     }
 
     /// Waits for room for messages that came together, and gives them to a machine.
     async fn hand_on<I>(
-        &self,
+        budget: &Budget,
         (from, objection): (&NodeId, &Objection),
         frames: Vec<Bytes>,
         machine: &mpsc::Sender<I>,
@@ -51,9 +73,7 @@ impl Inbox {
         if frames.is_empty() {
             return Ok(());
         }
-        let bytes = frames.iter().map(Bytes::len).sum::<usize>();
-        let bytes = u32::try_from(bytes).expect("what comes together is shorter than 4 GiB");
-        let room = self.room.clone().acquire_many_owned(bytes).await.map_err(|_| stopping())?;
+        let room = budget.reserve(&frames).await?;
         let arrival = Arrival { from: from.clone(), frames, objection: objection.clone(), _room: room };
         machine.send(input(arrival)).await.map_err(|_| stopping())
     }
@@ -83,9 +103,9 @@ impl Receive for Inbox {
                 }
             }
         }
-        self.hand_on((from, objection), of_strong, &self.strong, StrongInput::Messages).await?;
+        Self::hand_on(&self.strong_budget, (from, objection), of_strong, &self.strong, StrongInput::Messages).await?;
         for (shard, frames) in self.shards.iter().zip(of_shards) {
-            self.hand_on((from, objection), frames, shard, ShardInput::Messages).await?;
+            Self::hand_on(&self.shards_budget, (from, objection), frames, shard, ShardInput::Messages).await?;
         }
         Ok(())
     }

@@ -1,12 +1,13 @@
 //! The messages of a machine's turn, gathered so that each peer gets one parcel. They leave together with the turn's
-//! replies. Never looks into a message.
+//! replies. Looks into a message only to choose its lane.
 
 use std::mem::take;
 use std::ops::Range;
 
 use bytes::Bytes;
 use quorate_core::id::NodeId;
-use quorate_core::message::Envelope;
+use quorate_core::message::{Envelope, Message, StrongMessage};
+use quorate_core::raft::{self, Point};
 
 use super::inbox::Inbox;
 use super::wake::Relay;
@@ -44,7 +45,7 @@ impl Outbox {
     }
 
     pub(super) fn add(&mut self, to: NodeId, envelope: &Envelope) {
-        let lane = if envelope.message.is_urgent() { Lane::Membership } else { Lane::Data };
+        let lane = lane_of(&envelope.message);
         let known = self.waiting.iter().position(|other| other.to == to && other.lane == lane);
         let index = known.unwrap_or_else(|| {
             self.waiting.push(Gathered { to, lane, buffer: Vec::with_capacity(USUAL_BYTES), frames: Vec::new() });
@@ -60,7 +61,7 @@ impl Outbox {
         }
     }
 
-    /// Sends all messages, those to one peer in their order.
+    /// Sends all messages, those on one connection in their order.
     pub(super) fn hand_over(&mut self) {
         self.hand_over_with(None::<fn()>);
     }
@@ -85,5 +86,23 @@ impl Outbox {
             Some(relay) => relay.run(job),
             None => job(),
         }
+    }
+}
+
+/// Keeps heartbeats apart from everything large, and strong keys apart from eventual ones.
+fn lane_of(message: &Message) -> Lane {
+    let Message::Strong(message) = message else {
+        return if message.is_urgent() { Lane::Membership } else { Lane::Data };
+    };
+    match &**message {
+        // A heartbeat that names an entry must stay behind it, or the follower would ask for the entry again.
+        StrongMessage::Raft { message: raft::Message::AppendEntries(append), .. }
+            if append.previous != Point::default() || !append.entries.is_empty() =>
+        {
+            Lane::Log
+        }
+        StrongMessage::Snapshot(_) => Lane::Log,
+        StrongMessage::Ask { .. } | StrongMessage::Answer { .. } => Lane::Strong,
+        _ => Lane::Raft,
     }
 }
