@@ -70,6 +70,19 @@ pub enum Room {
     Values,
 }
 
+/// The free space of a disk, from the least to the most.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum FreeSpace {
+    /// Enough only for votes and the like.
+    Exhausted,
+    /// Too little for [`Room::Tombstones`], but enough for the next entries of the Raft log.
+    Low,
+    /// Too little for [`Room::Values`].
+    Reserve,
+    /// Enough for everything.
+    Ample,
+}
+
 /// Changes that become visible together, and durable together, or not at all.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Batch {
@@ -194,6 +207,11 @@ pub trait Storage {
     /// True if the disk has room for values. A batch without values is taken in any case.
     fn has_room(&self) -> bool {
         true
+    }
+
+    /// The free space, for writers whose batches cannot be refused: a committed entry must be applied.
+    fn free_space(&self) -> FreeSpace {
+        if self.has_room() { FreeSpace::Ample } else { FreeSpace::Reserve }
     }
 }
 

@@ -7,7 +7,7 @@ use std::thread;
 
 use bytes::Bytes;
 use quorate_core::level::Level;
-use quorate_core::storage::{Batch, Page, PageLimit, Room, Space, StorageError};
+use quorate_core::storage::{Batch, FreeSpace, Page, PageLimit, Room, Space, StorageError};
 
 use super::barrier::Barrier;
 use super::directory::DataDirectory;
@@ -28,6 +28,8 @@ const UNALLOCATED_RESERVE_BYTES: u64 = 128 * 1_024 * 1_024;
 /// Free bytes on the file system below which deletions are refused too. Until then they are accepted, because they free
 /// space, though not at once.
 const LAST_RESERVE_BYTES: u64 = 96 * 1_024 * 1_024;
+/// Free bytes on the file system below which the strong keys take no more commands, and apply none.
+const EXHAUSTED_BYTES: u64 = 16 * 1_024 * 1_024;
 /// Free bytes above the reserve that reclaiming aims at. While it runs, objects leave it this much to work with.
 const RECLAIM_BYTES: u64 = 256 * 1_024 * 1_024;
 
@@ -140,6 +142,21 @@ impl Disk {
         self.check_room(room).is_ok()
     }
 
+    /// The free space. Starts reclaiming if there is too little for values. It ignores the working space of that run: a
+    /// caller that polls would otherwise start the next one for ever.
+    pub(super) fn free_space(&self) -> FreeSpace {
+        let free = self.free_bytes().unwrap_or(0);
+        if self.keeps_reserve(free) {
+            return FreeSpace::Ample;
+        }
+        self.reclaim();
+        match free {
+            ..EXHAUSTED_BYTES => FreeSpace::Exhausted,
+            EXHAUSTED_BYTES..LAST_RESERVE_BYTES => FreeSpace::Low,
+            LAST_RESERVE_BYTES.. => FreeSpace::Reserve,
+        }
+    }
+
     /// Refuses a batch that has no room. Batches that remove rows or save a machine's own state always fit into the
     /// reserve.
     fn check_room(&self, room: Room) -> Result<(), StorageError> {
@@ -156,7 +173,11 @@ impl Disk {
 
     fn takes_values(&self, free: u64) -> bool {
         let working = if self.reclaiming.is_running() { RECLAIM_BYTES } else { 0 };
-        let left = free.saturating_sub(self.engine.spare_bytes() + working);
+        self.keeps_reserve(free.saturating_sub(working))
+    }
+
+    fn keeps_reserve(&self, free: u64) -> bool {
+        let left = free.saturating_sub(self.engine.spare_bytes());
         left >= UNALLOCATED_RESERVE_BYTES && left.saturating_add(self.engine.reusable_bytes()) >= RESERVE_BYTES
     }
 

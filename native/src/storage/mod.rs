@@ -31,7 +31,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use quorate_core::level::Level;
-use quorate_core::storage::{Batch, MemoryStore, Page, PageLimit, Room, Seq, Space, Storage, StorageError};
+use quorate_core::storage::{Batch, FreeSpace, MemoryStore, Page, PageLimit, Room, Seq, Space, Storage, StorageError};
 
 pub use directory::{DataDirectory, DirectoryError};
 use disk::Disk;
@@ -294,6 +294,13 @@ impl Storage for Store {
         match &self.rows {
             Rows::Disk(disk) => disk.has_room(Room::Values),
             Rows::Memory(_) => true,
+        }
+    }
+
+    fn free_space(&self) -> FreeSpace {
+        match &self.rows {
+            Rows::Disk(disk) => disk.free_space(),
+            Rows::Memory(_) => FreeSpace::Ample,
         }
     }
 }

@@ -193,6 +193,7 @@ fn a_full_disk_rejects_values_first_then_tombstones_and_never_reads_removals_or_
             let (store, new) = (subject.store(), object(number, 0, SIZES[0]));
             let expected = |is_taken: bool| if is_taken { Ok(()) } else { Err(StorageError::Full) };
             assert_eq!(store.has_room(), takes_values, "{fill:?}");
+            assert_eq!(store.free_space() == FreeSpace::Ample, takes_values, "{fill:?}");
             for space in [Space::Objects, Space::Hints] {
                 assert_eq!(put(store, space, &new).map(drop), expected(takes_values), "{fill:?}");
                 assert_eq!(store.get(space, &new.0), Ok(takes_values.then(|| new.1.clone())));
