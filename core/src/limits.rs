@@ -156,6 +156,12 @@ pub const STRONG_SHOWN_MAX: u64 = 10;
 pub const STRONG_HISTORY_MAX: u64 = 1_000_000;
 /// Most bytes of keys and replaced values that it keeps.
 pub const STRONG_HISTORY_BYTES_MAX: u64 = 256 * 1_024 * 1_024;
+/// Bytes of Raft entries that a leader has not applied, above which puts wait. Other transactions wait above half as much again.
+pub const STRONG_UNAPPLIED_BYTES_MAX: usize = 8 * 1_024 * 1_024;
+/// Bytes of one page of a snapshot of the strong keys (two rows may exceed it).
+pub const SNAPSHOT_PAGE_BYTES_MAX: usize = 512 * 1_024;
+/// Bytes of changes that a snapshot in progress buffers. With more, it starts again.
+pub const SNAPSHOT_BUFFER_BYTES_MAX: usize = 32 * 1_024 * 1_024;
 /// Longest time-out that a client may ask for.
 pub const TIMEOUT_MAX: Duration = Duration::from_secs(60);
 /// Longest name of a user event or question, in bytes.

@@ -1,9 +1,11 @@
 //! Leader election (section 5.2), with a trial before it.
 
 use alloc::vec::Vec;
+use core::time::Duration;
 
-use super::{Message, Raft, RequestVote, Role, Stage, Term, Vote};
+use super::{ELECTION_TIMEOUT, HEARTBEAT_INTERVAL, Message, Raft, RequestVote, Role, Stage, Term, Vote};
 use crate::id::SeatId;
+use crate::planted::PlantedBug;
 use crate::sorted::SortedSet;
 use crate::time::Time;
 
@@ -14,7 +16,57 @@ pub(super) struct Candidacy {
     votes: SortedSet<SeatId>,
 }
 
+/// Terms without a leader that keep the usual timeout: a split vote is no sign of slow disks or links.
+const QUICK_TERMS: u32 = 2;
+/// The election timeout doubles at most so many times.
+const DOUBLINGS_MAX: u32 = 4;
+/// The longest fsync that the election timeout allows for.
+const FSYNC_MAX: Duration = Duration::from_secs(10);
+
+/// What lengthens the election timeout until there is a leader again.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Backoff {
+    /// The terms since the last leader.
+    terms: u32,
+    /// The beginning of the current term.
+    entered_at: Time,
+    /// The time that the disk took to store a term, if that was slow.
+    fsync: Duration,
+}
+
+impl Backoff {
+    pub(super) const fn note_term(&mut self, now: Time) {
+        (self.terms, self.entered_at) = (self.terms.saturating_add(1), now);
+    }
+
+    /// The disk has the current term. Returns true if it was slow.
+    pub(super) fn note_durable(&mut self, now: Time) -> bool {
+        let took = now.since(self.entered_at);
+        self.fsync = if took > HEARTBEAT_INTERVAL { took.min(FSYNC_MAX) } else { Duration::ZERO };
+        !self.fsync.is_zero()
+    }
+
+    /// An election takes two fsyncs in a row: the candidate's, then the voter's.
+    fn timeout(self) -> Duration {
+        ELECTION_TIMEOUT * (1 << self.terms.saturating_sub(QUICK_TERMS).min(DOUBLINGS_MAX)) + self.fsync * 2
+    }
+}
+
 impl Raft {
+    /// The shortest wait before the next pre-vote. A failed pre-vote disturbs nobody, so it is retried without backoff.
+    pub(super) fn election_timeout(&self) -> Duration {
+        let is_pre_vote = matches!(self.role, Role::Candidate(Candidacy { stage: Stage::Trial, .. }));
+        let is_fixed = is_pre_vote || self.bugs.has(PlantedBug::FixedElectionTimeout);
+        if is_fixed { ELECTION_TIMEOUT } else { self.backoff.timeout() }
+    }
+
+    /// True while the disk lacks the term of an election in progress.
+    pub(super) fn is_voting(&self) -> bool {
+        self.backoff.terms > 0
+            && self.durable.term < self.current_term
+            && !self.bugs.has(PlantedBug::FixedElectionTimeout)
+    }
+
     /// The latest term that this seat will never lead from now on. A candidate may still win its term.
     #[must_use]
     pub const fn last_lost_term(&self) -> Term {

@@ -102,7 +102,10 @@ pub struct Log {
     /// The last entry that is not here any more. It is committed.
     start: Point,
     entries: VecDeque<Entry>,
-    bytes: usize,
+    /// For each entry, the bytes of all entries before it, dropped ones included.
+    offsets: VecDeque<u64>,
+    /// The offset of the next entry.
+    end: u64,
     /// The seats as of `start`, and those of each entry that changed them.
     seats: Vec<(Index, Seats)>,
     unsaved: Option<Index>,
@@ -115,7 +118,9 @@ impl Log {
     #[must_use]
     pub fn new(start: Point, seats: Seats, entries: Vec<Entry>) -> Self {
         let seats = Vec::from([(start.index, seats)]);
-        let mut log = Self { start, entries: VecDeque::new(), bytes: 0, seats, unsaved: None, saved: start.index };
+        let offsets = VecDeque::new();
+        let mut log =
+            Self { start, entries: VecDeque::new(), offsets, end: 0, seats, unsaved: None, saved: start.index };
         entries.into_iter().for_each(|entry| log.push(entry));
         (log.unsaved, log.saved) = (None, log.last().index);
         log
@@ -137,8 +142,22 @@ impl Log {
 
     /// The bytes of all entries, about.
     #[must_use]
-    pub const fn bytes(&self) -> usize {
-        self.bytes
+    pub fn bytes(&self) -> usize {
+        self.bytes_after(self.start.index)
+    }
+
+    /// The bytes of the entries after an index, about.
+    #[must_use]
+    pub fn bytes_after(&self, index: Index) -> usize {
+        let first = self.place(index.max(self.start.index).next()).and_then(|place| self.offsets.get(place));
+        first.map_or(0, |offset| usize::try_from(self.end - offset).unwrap_or(usize::MAX))
+    }
+
+    /// The first index after which the entries have at most so many bytes.
+    #[must_use]
+    pub fn start_of_last(&self, bytes: usize) -> Index {
+        let before = self.offsets.partition_point(|offset| self.end - offset > bytes as u64);
+        Index(self.start.index.0 + before as u64)
     }
 
     fn place(&self, index: Index) -> Option<usize> {
@@ -176,7 +195,8 @@ impl Log {
         if let Payload::Seats(seats) = &entry.content {
             self.seats.push((index, seats.clone()));
         }
-        self.bytes += entry.bytes();
+        self.offsets.push_back(self.end);
+        self.end += entry.bytes() as u64;
         self.entries.push_back(entry);
         self.unsaved = Some(self.unsaved.map_or(index, |from| from.min(index)));
     }
@@ -184,7 +204,8 @@ impl Log {
     /// Removes all entries from an index on, with the seats that they named.
     pub(super) fn cut(&mut self, from: Index) {
         let place = self.place(from).expect("dropped entries are committed, and never cut");
-        self.bytes -= self.entries.drain(place..).map(|entry| entry.bytes()).sum::<usize>();
+        self.entries.truncate(place);
+        self.end = self.offsets.drain(place..).next().unwrap_or(self.end);
         self.seats.retain(|(index, _)| *index < from);
         self.unsaved = Some(self.unsaved.map_or(from, |known| known.min(from)));
     }
@@ -194,7 +215,7 @@ impl Log {
         while self.start.index < upto
             && let Some(entry) = self.entries.pop_front()
         {
-            self.bytes -= entry.bytes();
+            self.offsets.pop_front();
             self.start = Point { term: entry.term, index: self.start.index.next() };
         }
         while self.seats.get(1).is_some_and(|(index, _)| *index <= self.start.index) {

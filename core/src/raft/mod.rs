@@ -16,6 +16,8 @@
 //! - **Learners** get all entries before they get a vote (4.2.1). Otherwise a new voter holds up every commit.
 //! - **Leadership is handed over** before a process stops, or if its disk is too slow (3.10).
 //! - **A follower names the place where the logs part** (5.3), so that the leader needs one question for each term.
+//! - **The election timeout grows** with a slow disk and with each further term without a leader. The first one stays short.
+//! - **A follower reports a full disk.** The caller then decides which entries it gets.
 
 mod election;
 mod log;
@@ -29,7 +31,7 @@ mod tests;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use self::election::Candidacy;
+use self::election::{Backoff, Candidacy};
 pub use self::log::{Entry, Index, Log, Payload, Point, Term, Unsaved};
 pub use self::message::{AppendEntries, Appended, Message, RequestVote, Stage, Vote};
 use self::replication::Leadership;
@@ -79,6 +81,17 @@ pub struct Start {
     pub applied: Index,
 }
 
+/// The entries that a disk has free space for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Disk {
+    /// All entries.
+    Free,
+    /// Entries use its reserve. The leader is told, and sends only those that are worth it.
+    Full,
+    /// No commands: only no-ops and configuration changes.
+    Exhausted,
+}
+
 #[derive(Clone, Debug)]
 enum Role {
     Follower,
@@ -106,9 +119,12 @@ pub struct Raft {
     heard_at: Option<Time>,
     /// The time of the next election or heartbeat.
     due: Time,
+    backoff: Backoff,
     durable: Saved,
     is_vote_saved: bool,
-    has_room: bool,
+    disk: Disk,
+    /// The time since which this follower lacks committed entries because its disk is full.
+    left_behind_since: Option<Time>,
     /// True if a leader lacks an entry that is committed here: some store has forgotten what it promised.
     is_torn: bool,
     outbox: Vec<Outgoing>,
@@ -135,9 +151,11 @@ impl Raft {
             leader: None,
             heard_at: None,
             due: now,
+            backoff: Backoff::default(),
             durable,
             is_vote_saved: true,
-            has_room: true,
+            disk: Disk::Free,
+            left_behind_since: None,
             is_torn: false,
             outbox: Vec::new(),
             #[cfg(feature = "sim")]
@@ -165,6 +183,8 @@ impl Raft {
         }
         match &self.role {
             Role::Leader(_) => self.beat(now),
+            // Its last vote is still on its way to the disk. Another election would only queue behind it.
+            Role::Follower | Role::Candidate(_) if self.is_voting() => self.wait_for_leader(now),
             Role::Follower | Role::Candidate(_) if self.may_run() => {
                 self.begin_election(now, Stage::Trial);
             }
@@ -180,7 +200,11 @@ impl Raft {
 
     /// The disk has the state that [`Self::state`] returned earlier.
     pub fn on_durable(&mut self, now: Time, saved: Saved) {
+        let was_voting = self.is_voting();
         self.durable.term = self.durable.term.max(saved.term);
+        if was_voting && !self.is_voting() && self.backoff.note_durable(now) {
+            self.wait_for_leader(now);
+        }
         // An entry that was replaced meanwhile counts for nothing.
         if self.log.has(saved.last) && saved.last.index > self.durable.last.index {
             self.durable.last = saved.last;
@@ -214,9 +238,26 @@ impl Raft {
         core::mem::take(&mut self.outbox)
     }
 
-    /// Notes if the disk has room for more entries. A follower without room refuses them.
+    /// Notes if the disk is [`Disk::Free`] or [`Disk::Full`].
     pub const fn set_room(&mut self, has_room: bool) {
-        self.has_room = has_room;
+        self.disk = if has_room { Disk::Free } else { Disk::Full };
+    }
+
+    /// Notes which entries the disk has free space for.
+    pub const fn set_disk(&mut self, disk: Disk) {
+        self.disk = disk;
+    }
+
+    /// True if the leader commits entries without this follower, because its disk is or was full.
+    #[must_use]
+    pub fn is_left_behind(&self, now: Time) -> bool {
+        let has_lasted = |since| now.since(since) >= HEARTBEAT_INTERVAL * 2;
+        !self.is_leader() && self.hears_leader(now) && self.left_behind_since.is_some_and(has_lasted)
+    }
+
+    /// True if the disk has free space for an entry.
+    fn takes(&self, content: &Payload) -> bool {
+        self.disk != Disk::Exhausted || !matches!(content, Payload::Command(_))
     }
 
     /// Drops entries that the caller has applied and every seat has.
@@ -303,6 +344,7 @@ impl Raft {
         self.current_term = term;
         self.voted_for = None;
         self.is_vote_saved = false;
+        self.backoff.note_term(now);
         self.follow(now);
     }
 
@@ -313,8 +355,9 @@ impl Raft {
     }
 
     fn wait_for_leader(&mut self, now: Time) {
-        let spread = u64::try_from(ELECTION_TIMEOUT.as_nanos()).expect("a short span");
-        self.due = now + ELECTION_TIMEOUT + Duration::from_nanos(self.rng.below(spread));
+        let timeout = self.election_timeout();
+        let spread = u64::try_from(timeout.as_nanos()).expect("a short duration");
+        self.due = now + timeout + Duration::from_nanos(self.rng.below(spread));
     }
 
     /// True if this seat may want to lead. One that was voted out may be the only one with the entry that says so, and is
@@ -343,8 +386,10 @@ impl Raft {
         }
         self.role = Role::Follower;
         (self.leader, self.heard_at) = (Some(from), Some(now));
+        self.backoff = Backoff::default();
         self.wait_for_leader(now);
-        let has_room = self.has_room;
+        let has_room = self.disk == Disk::Free;
+        self.left_behind_since = self.left_behind_since.or((!has_room).then_some(now));
         let answer = |matched| Message::Appended(Appended { term, matched, round, has_room });
         // 2. Reply false if the log has no entry at prevLogIndex whose term is prevLogTerm.
         if !self.log.has(previous) {
@@ -361,7 +406,7 @@ impl Raft {
         for entry in entries {
             let index = last.next();
             if !self.log.has(Point { term: entry.term, index }) {
-                if !self.has_room {
+                if !self.takes(&entry.content) || !has_room && self.bugs.has(PlantedBug::FullDiskRejectsDeletes) {
                     break;
                 }
                 if index <= self.commit_index {
@@ -379,6 +424,7 @@ impl Raft {
         // 5. Set commitIndex to the lesser of leaderCommit and the last new entry.
         self.commit_index = self.commit_index.max(leader_commit.min(last));
         self.everywhere = everywhere;
+        self.left_behind_since.take_if(|_| leader_commit <= self.log.last().index);
         // A heartbeat is answered at once, with what the disk has by now.
         let waits = is_new && !self.bugs.has(PlantedBug::AppendBeforeDurable);
         let matched = if is_new { last } else { last.min(self.durable.last.index) };

@@ -5,8 +5,8 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::{
-    AppendEntries, Appended, ELECTION_TIMEOUT, Entry, HEARTBEAT_INTERVAL, Index, Log, Message, Payload, Point, Raft,
-    Role,
+    AppendEntries, Appended, Backoff, Disk, ELECTION_TIMEOUT, Entry, HEARTBEAT_INTERVAL, Index, Log, Message, Payload,
+    Point, Raft, Role,
 };
 use crate::id::SeatId;
 use crate::planted::PlantedBug;
@@ -19,6 +19,12 @@ const APPEND_BYTES_MAX: usize = 1_024 * 1_024;
 const APPEND_ENTRIES_MAX: usize = 4_096;
 /// Messages with entries that a follower may have unanswered.
 const UNANSWERED_MAX: usize = 8;
+/// Bytes of entries in flight above which a heartbeat may be stuck behind them.
+const BACKLOG_BYTES: usize = 64 * 1_024;
+/// A follower that is silent for this long may have its heartbeats stuck, too.
+const SILENT_AFTER: Duration = Duration::from_millis(150);
+/// The pause before entries are retried that a full follower has rejected.
+const FULL_RETRY_AFTER: Duration = Duration::from_secs(2);
 /// The time that the leader's disk may be behind a majority of the others before another seat should lead.
 const SLOW_DISK_AFTER: Duration = Duration::from_secs(1);
 
@@ -32,6 +38,8 @@ pub(super) struct Leadership {
     successor: Option<(SeatId, Time)>,
     /// The time since which a majority has entries that the leader's own disk lacks.
     behind_since: Option<Time>,
+    /// It does not step down before this time: the first responses may take as long as the votes did.
+    patient_until: Time,
 }
 
 /// The leader's view of another seat.
@@ -48,7 +56,19 @@ struct Follower {
     refused_since: u64,
     /// The commit index that it was told last.
     told: Index,
-    has_room: bool,
+    /// Set while its disk is full.
+    full: Option<Full>,
+}
+
+/// The flow control for a follower whose disk is full.
+#[derive(Clone, Copy, Debug, Default)]
+struct Full {
+    /// The last entry that it may be sent.
+    limit: Index,
+    /// The entry that it asked for last. If it asks for it again, it has rejected it.
+    asked_for: Index,
+    /// It gets no entries before this time.
+    paused_until: Option<Time>,
 }
 
 /// The way in which a follower gets its entries.
@@ -72,7 +92,48 @@ impl Follower {
             round: 0,
             refused_since: 0,
             told: Index(0),
-            has_room: true,
+            full: None,
+        }
+    }
+
+    /// True if it has responded recently.
+    fn is_heard(&self, now: Time) -> bool {
+        now.since(self.heard_at) < ELECTION_TIMEOUT * 2
+    }
+
+    /// True if it responds, and needs no snapshot.
+    fn is_responsive(&self, now: Time) -> bool {
+        self.is_heard(now) && !matches!(self.flow, Flow::Snapshot)
+    }
+
+    /// The number of entries that its disk allows in the next message.
+    fn entries_allowed(&self) -> usize {
+        let allowed = match self.full {
+            None => u64::MAX,
+            Some(Full { paused_until: Some(_), .. }) => 0,
+            Some(Full { limit, .. }) => limit.0.saturating_sub(self.next_index.before().0),
+        };
+        usize::try_from(allowed).unwrap_or(usize::MAX)
+    }
+
+    /// True if a heartbeat that follows its entries may arrive too late.
+    fn may_miss_heartbeat(&self, now: Time, log: &Log) -> bool {
+        let in_flight = || log.bytes_after(self.match_index).saturating_sub(log.bytes_after(self.next_index.before()));
+        match self.flow {
+            Flow::Snapshot => false,
+            _ if now.since(self.heard_at) >= SILENT_AFTER => true,
+            Flow::Stream { .. } => in_flight() > BACKLOG_BYTES,
+            Flow::Probe { .. } => false,
+        }
+    }
+
+    /// Goes back to an earlier entry. A full disk that rejects the same one twice gets a pause.
+    fn rewind(&mut self, now: Time, next: Index, round: u64) {
+        (self.next_index, self.flow, self.refused_since) = (next, Flow::Probe { is_asked: false }, round);
+        if let Some(full) = &mut self.full
+            && core::mem::replace(&mut full.asked_for, next) == next
+        {
+            full.paused_until = Some(now + FULL_RETRY_AFTER);
         }
     }
 }
@@ -82,7 +143,9 @@ impl Raft {
     pub(super) fn lead(&mut self, now: Time) {
         self.leader = Some(self.seat);
         let (followers, round) = Default::default();
-        self.role = Role::Leader(Leadership { followers, round, successor: None, behind_since: None });
+        let patient_until = now + self.election_timeout() * 2;
+        self.backoff = Backoff::default();
+        self.role = Role::Leader(Leadership { followers, round, successor: None, behind_since: None, patient_until });
         self.log.push(Entry { term: self.current_term, content: Payload::Empty });
         self.meet_followers(now);
         self.beat(now);
@@ -99,9 +162,13 @@ impl Raft {
         leadership.followers.retain(|seat, _| seats.node(*seat).is_some());
     }
 
-    /// Adds an entry. [`Self::replicate`] sends it. `None` if this seat does not lead, or is handing over.
+    /// Adds an entry. [`Self::replicate`] sends it. `None` if this seat does not lead, is handing over, or has no free
+    /// space for it.
     pub fn propose(&mut self, now: Time, content: Payload) -> Option<Point> {
         let Role::Leader(Leadership { successor: None, .. }) = self.role else { return None };
+        if !self.takes(&content) {
+            return None;
+        }
         let changes_seats = matches!(content, Payload::Seats(_));
         self.log.push(Entry { term: self.current_term, content });
         if changes_seats {
@@ -136,11 +203,12 @@ impl Raft {
         self.due = now + HEARTBEAT_INTERVAL;
         let has_blind_trust = self.has_blind_trust();
         let Role::Leader(leadership) = &mut self.role else { return };
-        let is_heard = |seat: &SeatId| {
-            leadership.followers.get(seat).is_none_or(|follower| now.since(follower.heard_at) < ELECTION_TIMEOUT * 2)
-        };
-        if !self.log.seats().decides(|seat| is_heard(&seat)) && !has_blind_trust {
+        let is_heard = |seat| leadership.followers.get(&seat).is_none_or(|follower| follower.is_heard(now));
+        if !self.log.seats().decides(is_heard) && now >= leadership.patient_until && !has_blind_trust {
             return self.follow(now);
+        }
+        for full in leadership.followers.values_mut().filter_map(|follower| follower.full.as_mut()) {
+            full.paused_until.take_if(|until| *until <= now);
         }
         leadership.successor.take_if(|(_, until)| *until <= now);
         let is_behind = self.commit_index > self.durable.last.index;
@@ -155,9 +223,26 @@ impl Raft {
         let Role::Leader(leadership) = &mut self.role else { return };
         let seats: Vec<SeatId> = leadership.followers.keys().copied().collect();
         for seat in seats {
+            if is_beat && self.follower(seat).is_some_and(|follower| follower.may_miss_heartbeat(now, &self.log)) {
+                self.send(seat, Message::AppendEntries(self.bare_heartbeat()), false);
+            }
             self.append_entries(seat, is_beat);
         }
         self.advance_commit_index(now);
+    }
+
+    /// A heartbeat that every log matches, so that it may overtake entries.
+    fn bare_heartbeat(&self) -> AppendEntries {
+        let round = if let Role::Leader(leadership) = &self.role { leadership.round } else { 0 };
+        let (term, leader_commit) = (self.current_term, self.commit_index);
+        AppendEntries {
+            term,
+            previous: Point::default(),
+            entries: Vec::new(),
+            leader_commit,
+            everywhere: Index(0),
+            round,
+        }
     }
 
     /// Sends a follower what it lacks, as far as its flow allows; a heartbeat in any case.
@@ -178,10 +263,7 @@ impl Raft {
         let index = follower.next_index.before();
         let Some(previous) = self.log.term(index).map(|term| Point { term, index }) else {
             follower.flow = Flow::Snapshot;
-            // The follower must hear of the leader meanwhile. Every log has this point.
-            let (previous, entries, none) = (Point::default(), Vec::new(), Index(0));
-            let beat = AppendEntries { term, previous, entries, leader_commit: none, everywhere: none, round };
-            return is_owed.then_some(beat);
+            return is_owed.then(|| self.bare_heartbeat());
         };
         let may_send = match &mut follower.flow {
             Flow::Probe { is_asked } => !core::mem::replace(is_asked, true),
@@ -189,6 +271,7 @@ impl Raft {
             Flow::Snapshot => false,
         };
         let most = if self.bugs.has(PlantedBug::CommitOlderTerm) { 1 } else { APPEND_ENTRIES_MAX };
+        let most = most.min(follower.entries_allowed());
         let entries = if may_send { next_entries(&self.log, follower.next_index, most) } else { Vec::new() };
         // While later entries wait for their commit, the commit index goes with the next entries, heartbeat or commit.
         let tells_commit = may_send && follower.told < commit && commit == self.log.last().index;
@@ -222,7 +305,8 @@ impl Raft {
         let Some(follower) = leadership.followers.get_mut(&from).filter(|_| answer.term == self.current_term) else {
             return;
         };
-        (follower.heard_at, follower.has_room) = (now, answer.has_room);
+        follower.heard_at = now;
+        follower.full = (!answer.has_room).then(|| follower.full.unwrap_or_default());
         follower.round = follower.round.max(answer.round);
         let is_late = answer.round < follower.refused_since;
         match answer.matched {
@@ -230,7 +314,8 @@ impl Raft {
                 follower.match_index = follower.match_index.max(index);
                 match &mut follower.flow {
                     Flow::Stream { unanswered } => unanswered.retain(|last| *last > index),
-                    Flow::Probe { .. } if is_late => {}
+                    // The response to a bare heartbeat does not show where the logs agree.
+                    Flow::Probe { .. } if is_late || index == Index(0) && follower.next_index > Index(1) => {}
                     Flow::Probe { .. } => follower.flow = Flow::Stream { unanswered: Vec::new() },
                     Flow::Snapshot => {}
                 }
@@ -245,10 +330,8 @@ impl Raft {
                     // it had confirmed. The next heartbeat asks.
                     return;
                 }
-                follower.next_index = next;
-                follower.flow = Flow::Probe { is_asked: false };
                 leadership.round += 1;
-                follower.refused_since = leadership.round;
+                follower.rewind(now, next, leadership.round);
             }
         }
         let is_ready = follower.match_index == last;
@@ -312,7 +395,7 @@ impl Raft {
         self.log.seats().agreed(|seat| Index(round(seat))).0
     }
 
-    /// Lets the voter with the most entries lead. False if there is none, or this seat does not lead.
+    /// Lets the voter with the most entries lead, if possible one with free space. False if there is none, or this seat does not lead.
     pub fn hand_over(&mut self, now: Time) -> bool {
         self.hand_over_to(now, |_| true)
     }
@@ -326,13 +409,20 @@ impl Raft {
         let seats = self.log.seats();
         let followers = leadership.followers.iter().filter(|(seat, _)| seats.may_vote(**seat) && is_eligible(**seat));
         let heard = followers.filter(|(_, follower)| now.since(follower.heard_at) < ELECTION_TIMEOUT);
-        let Some((seat, follower)) = heard.max_by_key(|(_, follower)| follower.match_index) else { return false };
+        let best = heard.max_by_key(|(_, follower)| (follower.full.is_none(), follower.match_index));
+        let Some((seat, follower)) = best else { return false };
         let (seat, is_ready) = (*seat, follower.match_index == self.log.last().index);
         leadership.successor = Some((seat, now + ELECTION_TIMEOUT));
         if is_ready {
             self.send(seat, Message::TimeoutNow { term: self.current_term }, false);
         }
         true
+    }
+
+    /// True while leadership is being transferred.
+    #[must_use]
+    pub const fn is_handing_over(&self) -> bool {
+        matches!(self.role, Role::Leader(Leadership { successor: Some(_), .. }))
     }
 
     /// The seats that need a snapshot, because the log no longer has their next entry.
@@ -342,10 +432,18 @@ impl Raft {
 
     /// The followers that have responded recently, and need no snapshot.
     pub fn responsive(&self, now: Time) -> impl Iterator<Item = SeatId> {
-        let responds = move |follower: &Follower| {
-            now.since(follower.heard_at) < ELECTION_TIMEOUT * 2 && !matches!(follower.flow, Flow::Snapshot)
-        };
-        self.followers().filter(move |(_, follower)| responds(follower)).map(|(seat, _)| *seat)
+        self.followers().filter(move |(_, follower)| follower.is_responsive(now)).map(|(seat, _)| *seat)
+    }
+
+    /// True if a follower has responded recently.
+    #[must_use]
+    pub fn is_heard(&self, now: Time, seat: SeatId) -> bool {
+        self.follower(seat).is_some_and(|follower| follower.is_heard(now))
+    }
+
+    fn follower(&self, seat: SeatId) -> Option<&Follower> {
+        let Role::Leader(leadership) = &self.role else { return None };
+        leadership.followers.get(&seat)
     }
 
     fn followers(&self) -> impl Iterator<Item = (&SeatId, &Follower)> {
@@ -370,15 +468,38 @@ impl Raft {
     /// The last entry that another seat has; `None` if this seat does not lead or does not know the other one.
     #[must_use]
     pub fn match_index(&self, seat: SeatId) -> Option<Index> {
-        let Role::Leader(leadership) = &self.role else { return None };
-        leadership.followers.get(&seat).map(|follower| follower.match_index)
+        self.follower(seat).map(|follower| follower.match_index)
     }
 
-    /// True if a majority has room for more entries.
+    /// True if the disks of a majority are not known to be full.
     #[must_use]
     pub fn has_room(&self) -> bool {
-        let Role::Leader(leadership) = &self.role else { return self.has_room };
-        self.log.seats().decides(|seat| leadership.followers.get(&seat).map_or(self.has_room, |other| other.has_room))
+        let own = self.disk == Disk::Free;
+        if !self.is_leader() {
+            return own;
+        }
+        self.log.seats().decides(|seat| self.follower(seat).map_or(own, |follower| follower.full.is_none()))
+    }
+
+    /// The followers that have reported a full disk.
+    pub fn full_followers(&self) -> impl Iterator<Item = SeatId> {
+        self.followers().filter(|(_, follower)| follower.full.is_some()).map(|(seat, _)| *seat)
+    }
+
+    /// True if nothing can be committed without a follower whose disk is full.
+    #[must_use]
+    pub fn needs_full_follower(&self, now: Time) -> bool {
+        let seats = self.log.seats();
+        let helps = |seat| self.follower(seat).is_none_or(|other| other.full.is_none() && other.is_responsive(now));
+        self.full_followers().any(|seat| seats.may_vote(seat) && self.is_heard(now, seat)) && !seats.decides(helps)
+    }
+
+    /// Sets the last entry that a full follower is sent. Until the first call it gets only heartbeats.
+    pub fn limit_full_follower(&mut self, seat: SeatId, upto: Index) {
+        let Role::Leader(leadership) = &mut self.role else { return };
+        if let Some(full) = leadership.followers.get_mut(&seat).and_then(|follower| follower.full.as_mut()) {
+            full.limit = upto;
+        }
     }
 }
 

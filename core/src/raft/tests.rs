@@ -53,6 +53,10 @@ struct Group {
     cut: Vec<SeatId>,
     proposed: u64,
     broken: Option<&'static str>,
+    /// What each fsync of a seat takes beyond the usual time.
+    fsync: fn(SeatId) -> Duration,
+    /// The same for each message.
+    latency: Duration,
 }
 
 fn seat(number: u128) -> SeatId {
@@ -78,8 +82,10 @@ impl Group {
         let servers = voters.iter().chain(others).map(server).collect();
         let (flying, committed, leaders, cut) = Default::default();
         let rng = Rng::labelled(seed, "group");
+        let (now, proposed, broken, latency) = (Time::ZERO, 0, None, Duration::ZERO);
+        let fsync = |_| Duration::ZERO;
         let mut group =
-            Self { now: Time::ZERO, rng, bugs, servers, flying, committed, leaders, cut, proposed: 0, broken: None };
+            Self { now, rng, bugs, servers, flying, committed, leaders, cut, proposed, broken, fsync, latency };
         let all: Vec<SeatId> = group.servers.keys().copied().collect();
         all.into_iter().for_each(|seat| group.start(seat));
         group
@@ -108,7 +114,7 @@ impl Group {
         disk.save(raft);
         if is_news {
             let after = server.writing.last().map_or(now, |(at, ..)| *at);
-            let at = after.max(now + Duration::from_micros(self.rng.between(100, 8_000)));
+            let at = after.max(now + Duration::from_micros(self.rng.between(100, 8_000))) + (self.fsync)(seat);
             server.writing.push((at, disk, saved));
             server.writes_begun += 1;
         }
@@ -128,7 +134,7 @@ impl Group {
                 continue;
             }
             for _ in 0..=u32::from(self.rng.chance(20_000)) {
-                let at = self.now + Duration::from_micros(self.rng.between(200, 9_000));
+                let at = self.now + self.latency + Duration::from_micros(self.rng.between(200, 9_000));
                 self.flying.push((at, from, to, message.clone()));
             }
         }
@@ -483,4 +489,127 @@ fn a_read_is_confirmed_by_a_majority_and_by_no_cut_off_leader() {
     assert!(ask(&mut group));
     group.cut = Vec::from([leader]);
     assert!(!ask(&mut group));
+}
+
+/// The time from the loss of the leader to the first commit of the next one; `None` if that takes more than a minute.
+fn failover(seed: u64, voters: &[u128], (fsync, latency): Slowness, bugs: Planted) -> Option<Duration> {
+    let mut group = Group::new(seed, voters, &[], bugs);
+    assert!(group.progresses());
+    group.run(group.now + Duration::from_millis(300));
+    (group.fsync, group.latency, group.cut) = (fsync, latency, group.leader().into_iter().collect());
+    let (began, before) = (group.now, group.committed.len());
+    while group.committed.len() == before && group.now.since(began) < Duration::from_secs(60) {
+        group.step();
+    }
+    assert_eq!(group.broken, None);
+    (group.committed.len() > before).then(|| group.now.since(began))
+}
+
+/// The fsync time of each seat, and the one-way latency.
+type Slowness = (fn(SeatId) -> Duration, Duration);
+
+#[test]
+fn a_leader_is_elected_on_slow_disks_and_links_and_quickly_on_fast_ones() {
+    const fn ms(ms: u64) -> Duration {
+        Duration::from_millis(ms)
+    }
+    let cases: [(Slowness, u64); 6] = [
+        ((|_| ms(0), ms(0)), 1_000),
+        ((|_| ms(600), ms(0)), 8_000),
+        ((|_| ms(2_000), ms(0)), 20_000),
+        ((|seat| ms(if seat.0 == 1 { 0 } else { 1_500 }), ms(0)), 20_000),
+        ((|_| ms(0), ms(150)), 3_000),
+        ((|_| ms(0), ms(600)), 20_000),
+    ];
+    for (number, (slowness, median_ms)) in cases.into_iter().enumerate() {
+        for voters in [&[1, 2, 3][..], &[1, 2, 3, 4, 5]] {
+            let mut times: Vec<_> = (0..9).map(|seed| failover(seed, voters, slowness, Planted::default())).collect();
+            times.sort_unstable();
+            assert!(times[0].is_some() && times[4] <= Some(ms(median_ms)), "case {number}, {voters:?}: {times:?}");
+        }
+    }
+    #[cfg(feature = "planted")]
+    for seed in 0..3 {
+        let fixed =
+            |case: usize| failover(seed, &[1, 2, 3], cases[case].0, Planted(Some(PlantedBug::FixedElectionTimeout)));
+        assert_eq!((fixed(0), fixed(1)), (failover(seed, &[1, 2, 3], cases[0].0, Planted::default()), None));
+    }
+}
+
+/// The `AppendEntries` that a leader has for seat 2.
+fn appends(raft: &mut Raft) -> Vec<AppendEntries> {
+    let append = |sent: Outgoing| match sent.message {
+        Message::AppendEntries(append) if sent.to == seat(2) => Some(append),
+        _ => None,
+    };
+    raft.take_messages().into_iter().filter_map(append).collect()
+}
+
+#[test]
+fn a_full_follower_gets_only_the_entries_that_it_is_allowed_and_a_pause_if_it_rejects_them() {
+    let mut raft = new_leader(Planted::default());
+    let respond = |raft: &mut Raft, matched, round, has_room| {
+        raft.take_messages();
+        raft.handle(raft.next_wake(), seat(2), Message::Appended(Appended { term: Term(2), matched, round, has_room }));
+        appends(raft).iter().map(|append| append.entries.len()).sum::<usize>()
+    };
+    assert_eq!(respond(&mut raft, Ok(Index(2)), 0, false), 0);
+    (0..5).for_each(|_| _ = raft.propose(Time::ZERO, Payload::Command("put".into())));
+    assert_eq!(respond(&mut raft, Ok(Index(2)), 0, false), 0);
+    raft.limit_full_follower(seat(2), Index(4));
+    for (matched, round, has_room, entries) in [
+        (Ok(Index(2)), 0, false, 2),
+        (Err(Index(3)), 0, false, 2),
+        (Ok(Index(2)), 1, false, 2),
+        (Err(Index(3)), 1, false, 0),
+        (Ok(Index(2)), 2, false, 0),
+        (Ok(Index(2)), 2, true, 5),
+    ] {
+        assert_eq!(respond(&mut raft, matched, round, has_room), entries, "{matched:?} in round {round}");
+    }
+}
+
+#[test]
+fn an_exhausted_disk_takes_the_no_op_of_a_new_leader_and_no_command() {
+    for (disk, last) in [(super::Disk::Free, 3), (super::Disk::Full, 3), (super::Disk::Exhausted, 1)] {
+        let mut raft = voter((Term(1), None), Vec::new(), Planted::default());
+        raft.set_disk(disk);
+        let entries = [Payload::Empty, Payload::Command("put".into()), Payload::Empty];
+        let entries = entries.map(|content| Entry { term: Term(1), content }).into();
+        let (previous, leader_commit, everywhere) = Default::default();
+        let append = AppendEntries { term: Term(1), previous, entries, leader_commit, everywhere, round: 0 };
+        raft.handle(Time::ZERO, seat(2), Message::AppendEntries(append));
+        assert_eq!(raft.log().last().index, Index(last), "{disk:?}");
+    }
+}
+
+#[test]
+fn large_entries_in_flight_add_a_heartbeat_that_may_overtake_them() {
+    for (bytes, bare) in [(1_000, 0), (1_000_000, 1)] {
+        let mut raft = new_leader(Planted::default());
+        raft.propose(Time::ZERO, Payload::Command(alloc::vec![7; bytes].into()));
+        raft.replicate(Time::ZERO);
+        raft.take_messages();
+        raft.on_time(raft.next_wake());
+        assert_eq!(appends(&mut raft).iter().filter(|append| append.previous == Point::default()).count(), bare);
+    }
+}
+
+#[test]
+fn the_log_knows_the_bytes_after_each_entry() {
+    let mut log = Log::new(Point::default(), Seats::default(), Vec::new());
+    let mut rng = Rng::labelled(1, "log");
+    for _ in 0..300 {
+        let place = Index(rng.between(log.start().index.0, log.last().index.0));
+        match rng.below(12) {
+            0 => log.cut(place.next()),
+            1 => log.drop_upto(place),
+            size => {
+                log.push(Entry { term: Term(1), content: Payload::Command(alloc::format!("{}", 1 << size).into()) })
+            }
+        }
+        let bytes = log.from(place.next()).map(|(_, entry)| entry.bytes()).sum();
+        assert_eq!(log.bytes_after(place), bytes);
+        assert_eq!(log.start_of_last(bytes), place.clamp(log.start().index, log.last().index));
+    }
 }

@@ -1,11 +1,17 @@
 //! Drives Raft: passes messages in, persists its state, and sends its messages once the disk has what they depend on.
 
 use super::seat::SeatRow;
-use super::{LOG_BYTES_MAX, Output, Strong};
+use super::{Output, Strong};
 use crate::id::{GroupId, NodeId, SeatId};
 use crate::message::StrongMessage;
 use crate::planted::PlantedBug;
 use crate::storage::{Seq, Storage, StorageError};
+
+/// The cause and the recovery steps for a follower whose committed entries the leader lacks.
+pub(super) const TORN: &str = "the leader of the strong keys lacks entries that this node knows as committed, so other \
+    nodes have lost data. This node's data is unchanged. To go on without those entries, move this node's data directory \
+    aside and start it with an empty one. To keep them and lose the strong writes since then, stop the other voters, start \
+    this node, and recover from it as if they were lost: `quorate layout force`, then `quorate strong force`";
 
 impl<S: Storage> Strong<S> {
     pub(super) fn on_raft(
@@ -26,15 +32,12 @@ impl<S: Storage> Strong<S> {
         if self.dismisses(node, group, from) {
             return Ok(());
         }
-        let has_room = self.storage.has_room();
+        self.measure_space();
         let now = self.effects.now;
         // A store that speaks for a seat has it. What it said before it took the seat may have arrived late.
         self.seating.found(from);
         if let Some(seat) = &mut self.seat {
             seat.sender = Some((from, node.clone()));
-            // A replica that cannot apply its log cannot compact it either.
-            let is_clogged = seat.health.stalled_until.is_some() && seat.raft.log().bytes() > LOG_BYTES_MAX;
-            seat.raft.set_room(has_room && !is_clogged);
             seat.raft.handle(now, from, message);
         }
         Ok(())

@@ -2,10 +2,9 @@
 
 use core::time::Duration;
 
-use super::seat::{Seat, clean};
-use super::{Generation, Leader, Strong};
+use super::seat::Seat;
+use super::{Leader, Strong};
 use crate::id::{GroupId, NodeId};
-use crate::limits;
 use crate::message::StrongMessage;
 use crate::node::FromShard;
 use crate::planted::PlantedBug;
@@ -107,21 +106,7 @@ impl<S: Storage> Strong<S> {
         if self.retired_copy().is_none() {
             self.drop_retired()?;
         }
-        if self.is_unclean && self.unreadable.is_none() && self.retired.is_none() {
-            let seat = self.seat.as_ref();
-            let own = seat.map(|seat| seat.raft.seat());
-            let copies: alloc::vec::Vec<Generation> = match seat {
-                Some(seat) => {
-                    seat.receiving.iter().map(|receiving| receiving.copy).chain([seat.map.generation]).collect()
-                }
-                None => alloc::vec::Vec::new(),
-            };
-            self.is_unclean = match clean(&mut self.storage, own, &copies, limits::STRONG_DROPPED_MAX) {
-                // No request reads these rows. The next start tries again.
-                Err(StorageError::Corrupt(_)) => false,
-                cleaned => cleaned?,
-            };
-        }
+        self.clean()?;
         if self.start.config.has_bug(PlantedBug::CompactAlone)
             && let Some(Seat { map, .. }) = &mut self.seat
         {

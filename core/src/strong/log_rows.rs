@@ -8,18 +8,18 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use super::draft::decode;
-use super::map::rows;
 use super::seat::encode;
 use crate::id::SeatId;
+use crate::limits;
 use crate::raft::{Entry, Index, Log, Payload, Point, Seats, Term, Unsaved};
-use crate::storage::{Batch, Space, Storage, StorageError};
+use crate::storage::{Batch, PageLimit, Space, Storage, StorageError};
 
 /// The beginning of the keys of all logs.
 pub(super) const LOG: &[u8] = b"strong/log/";
 /// The end of all rows of logs: `0` follows `/` in ASCII.
 pub(super) const LOG_END: &[u8] = b"strong/log0";
 /// Rows that are read at once when a store is opened.
-const ROWS_AT_START: u32 = 100;
+const PAGE: PageLimit = PageLimit { rows: 100, bytes: limits::PAGE_BYTES_MAX };
 /// The size from which on a row gets no more entries. A row that is cut short is written once more.
 const ROW_BYTES: usize = 64 * 1_024;
 
@@ -129,7 +129,7 @@ impl LogRows {
         let mut from = log_key(seat, Index(0));
         let mut reading = Reading { applied, ..Reading::default() };
         loop {
-            let page = storage.scan(Space::Meta, &from, Some(&end), rows(ROWS_AT_START))?;
+            let page = storage.scan(Space::Meta, &from, Some(&end), PAGE)?;
             for (key, row) in &page.rows {
                 let first = Index(key.last_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes)));
                 reading.add(first, row)?;
@@ -203,7 +203,7 @@ impl LogRows {
         let (mut from, end) = (log_key(seat, Index(0)), log_key(seat, Index(u64::MAX)));
         let mut batch = Batch::default();
         loop {
-            let page = storage.scan(Space::Meta, &from, Some(&end), rows(ROWS_AT_START))?;
+            let page = storage.scan(Space::Meta, &from, Some(&end), PAGE)?;
             for (key, _) in page.rows {
                 from = [&key[..], &[0]].concat();
                 batch.remove(Space::Meta, key);

@@ -9,6 +9,7 @@
 //! seat                      the rows of this store's seat: vote, log, copy in use
 //! map  draft  history       the keys, their changes, and reads of the past
 //! seating  snapshot         the leader gives nodes seats, and copies of all keys
+//! room  cleaning            full disks and admission control; the removal of unused replicas
 //! repair                    finds corrupt rows, and replaces them from an intact replica
 //! salvaged                  the copy of a store that has lost its vote to corruption
 //! closed  again             why clients wait for the founding; an operator founds the group again from what is left
@@ -17,6 +18,7 @@
 mod again;
 mod applying;
 mod changes;
+mod cleaning;
 mod clock;
 mod closed;
 mod draft;
@@ -69,13 +71,13 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use self::again::Founding;
+use self::cleaning::Cleaning;
 pub use self::interface::{Input, Output, Start};
 use self::maintenance::Maintenance;
 use self::names::Names;
 use self::reads::Reads;
 use self::requests::{Caller, Requests};
 use self::retired::Retired;
-use self::rows::Generation;
 use self::salvaged::Salvaged;
 pub(crate) use self::salvaged::demote;
 #[cfg(feature = "sim")]
@@ -137,8 +139,9 @@ pub struct Strong<S> {
     /// The last batch that messages may depend on.
     saved: Seq,
     upkeep_due: Time,
-    /// True while rows of former seats or copies may be left.
+    /// True if rows of former seats or copies may be left that `cleaning` does not know of.
     is_unclean: bool,
+    cleaning: Cleaning,
     is_stopping: bool,
     /// The group that this node has said it leads, and whether that was open then.
     told_leading: Option<(GroupId, bool)>,
@@ -163,7 +166,7 @@ impl<S: Storage> Strong<S> {
         let unreadable = unreadable.or_else(|| salvaged.as_ref().map(|_| salvaged::ADVICE.into()));
         let retired = Retired::read(&storage, bugs)?;
         let names = Names::new(rng.u128());
-        let reads = Reads::new(rng.u64() >> 1);
+        let reads = Reads::new(rng.u64() >> 1, bugs);
         Ok(Self {
             // Shards have the numbers below.
             effects: Effects::new(start.node.clone(), start.boot, u64::MAX, start.config.trace),
@@ -190,6 +193,7 @@ impl<S: Storage> Strong<S> {
             saved: Seq::default(),
             upkeep_due: now,
             is_unclean: true,
+            cleaning: Cleaning::default(),
             is_stopping: false,
             told_leading: None,
             #[cfg(feature = "sim")]
@@ -251,6 +255,7 @@ impl<S: Storage> Strong<S> {
         }
         let now = self.effects.now;
         self.seat.iter_mut().for_each(|seat| seat.raft.on_time(now));
+        self.manage_space();
         if now >= self.upkeep_due {
             self.upkeep_due = now + UPKEEP_INTERVAL;
             self.look_after()?;
@@ -264,14 +269,13 @@ impl<S: Storage> Strong<S> {
     /// Applies what is committed, writes what has changed, and sends what follows.
     fn settle(&mut self) -> Result<(), StorageError> {
         if self.seat.as_ref().is_some_and(|seat| seat.raft.is_torn()) {
-            return Err(StorageError::Corrupt(
-                "the leader of the strong keys lacks entries that were committed".into(),
-            ));
+            return Err(StorageError::Corrupt(driver::TORN.into()));
         }
         self.save()?;
         if self.picture.is_some() {
             self.report_data();
         }
+        self.guard_last_bytes();
         self.apply()?;
         self.note_own_leadership();
         self.continue_maintenance()?;

@@ -56,7 +56,7 @@ impl<S: Storage> Strong<S> {
             self.finish(number, Err(StrongError::Full));
             return Ok(None);
         }
-        if self.seat.as_ref().is_none_or(|seat| seat.health.stalled_until.is_some()) {
+        if self.seat.as_ref().is_none_or(|seat| seat.health.stalled_until.is_some()) || self.must_wait(&transaction) {
             self.requests.waiting.push(number);
             return Ok(None);
         }

@@ -12,13 +12,13 @@ use crate::transaction::{Found, Moment, StrongAnswer, StrongError, StrongQuery};
 
 impl<S: Storage> Strong<S> {
     /// True if this node answers a query from its own replica. A follower forwards it to the leader while its replica is
-    /// corrupt or still being filled, and while a snapshot replaces it unless stale data will do.
+    /// corrupt or still being filled, and, unless stale data will do, while a snapshot replaces it or its disk is full.
     pub(super) fn serves_read(&self, query: &StrongQuery) -> bool {
         let Some(seat) = self.seat.as_ref().filter(|_| !query.is_proposal()) else { return false };
         let is_stale =
             matches!(query, StrongQuery::Get { at: Moment::Stale, .. } | StrongQuery::List { at: Moment::Stale, .. });
         let is_replaced = seat.receiving.as_ref().is_some_and(|receiving| receiving.copy != seat.map.generation);
-        let is_current = is_stale || !is_replaced;
+        let is_current = is_stale || !is_replaced && !self.is_left_behind();
         self.is_elected() || seat.was_named && !self.is_corrupt() && is_current
     }
 

@@ -1,19 +1,302 @@
-//! What full disks allow.
+//! Admission control for the log: what a full disk still takes, and which transactions wait for those before them.
+//!
+//! A committed entry must be applied, so the leader decides before it proposes. Puts need free space at the leader and at a
+//! majority. Everything else may use the reserve, because deletes, expiry and elections are the way out of a full disk.
 
-use super::Strong;
-use crate::storage::Storage;
-use crate::transaction::Transaction;
+use alloc::vec::Vec;
+use core::time::Duration;
 
-impl<S: Storage> Strong<S> {
-    /// True if this leader must reject a transaction because disks are full.
-    pub(super) fn lacks_room_for(&mut self, _: &Transaction) -> bool {
-        let has_room = self.storage.has_room();
-        self.seat.iter_mut().for_each(|seat| seat.raft.set_room(has_room));
-        self.is_short_of_space()
+use super::draft::decode;
+use super::map::Command;
+use super::seat::Seat;
+use super::{LOG_BYTES_MAX, Strong};
+use crate::id::SeatId;
+use crate::level::Level;
+use crate::limits;
+use crate::planted::PlantedBug;
+use crate::raft::{Disk, Entry, Index, Log, Payload};
+use crate::sorted::SortedMap;
+use crate::storage::{FreeSpace, Space, Storage};
+use crate::time::Time;
+use crate::transaction::{Deed, Transaction};
+
+/// A transaction is large if it writes more bytes than this. Deletes and renewals write the stored value once more.
+const SMALL_BYTES: usize = 64 * 1_024;
+/// The bytes of puts that a full follower is sent so that it can apply the deletes behind them.
+const RATION_BYTES: usize = 16 * 1_024 * 1_024;
+/// The least that a put takes on a disk, with its history.
+const PUT_BYTES_MIN: usize = 512;
+/// The entries that one step examines.
+const ENTRIES_MAX: usize = 512;
+/// The bytes by which puts may be ahead of a snapshot. Other transactions may be three times as far.
+const SNAPSHOT_DEBT_BYTES: usize = limits::SNAPSHOT_BUFFER_BYTES_MAX / 4;
+
+/// The interval at which entries are retried that found no free space.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// What an entry does to the used space.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Effect {
+    Keeps,
+    Frees,
+    Adds,
+}
+
+impl Effect {
+    fn of(transaction: &Transaction) -> Self {
+        let of = |deed: &Deed| match deed {
+            Deed::Get(_) | Deed::Renew { .. } => Self::Keeps,
+            Deed::Delete(_) => Self::Frees,
+            Deed::Put { .. } | Deed::Add { .. } => Self::Adds,
+        };
+        deeds(transaction).map(of).max().unwrap_or(Self::Keeps)
+    }
+}
+
+fn deeds(transaction: &Transaction) -> impl Iterator<Item = &Deed> {
+    transaction.then.iter().chain(&transaction.otherwise)
+}
+
+fn transaction_of(entry: &Entry) -> Option<Transaction> {
+    let Payload::Command(command) = &entry.content else { return None };
+    decode::<Command>(command).ok()?.action.transaction().cloned()
+}
+
+/// The entries for a full follower that the quorum does not need: all up to the next put, and puts only on the way to a delete.
+#[derive(Clone, Copy, Debug, Default)]
+struct Ration {
+    /// The last entry that it may be sent.
+    upto: Index,
+    /// The last entry that was examined.
+    examined: Index,
+    /// The bytes of the puts between the two.
+    withheld: usize,
+    /// The bytes of the puts that it was sent since its disk is full.
+    spent: usize,
+}
+
+impl Ration {
+    /// Examines the entries after those that the follower has. Returns the last one that it may be sent.
+    fn extend(&mut self, log: &Log, matched: Index) -> Index {
+        if matched > self.upto {
+            *self = Self { upto: matched, examined: matched, withheld: 0, ..*self };
+        }
+        for (index, entry) in log.from(self.examined.next()).take(ENTRIES_MAX) {
+            if self.spent + self.withheld > RATION_BYTES {
+                break;
+            }
+            match transaction_of(entry).as_ref().map_or(Effect::Keeps, Effect::of) {
+                Effect::Adds => self.withheld += entry.bytes().max(PUT_BYTES_MIN),
+                Effect::Frees => self.spent += core::mem::take(&mut self.withheld),
+                Effect::Keeps => {}
+            }
+            self.examined = index;
+            if self.withheld == 0 {
+                self.upto = index;
+            }
+        }
+        self.upto
+    }
+}
+
+/// What a leader has let into the reserves of full disks.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Rations {
+    followers: SortedMap<SeatId, Ration>,
+    /// The entry of the last large transaction. The next one waits until the free space shows it.
+    last_large: Index,
+    /// True if this replica's reads were handed to the leader, because its disk is full.
+    is_left_behind: bool,
+}
+
+impl Seat {
+    /// Sets the entries that each full follower is sent.
+    fn ration_followers(&mut self, now: Time, is_unlimited: bool) {
+        let Self { raft, rations, .. } = self;
+        let mut earlier = core::mem::take(&mut rations.followers);
+        rations.followers = raft.full_followers().map(|id| (id, earlier.remove(&id).unwrap_or_default())).collect();
+        let is_unlimited = is_unlimited || raft.needs_full_follower(now);
+        for (id, ration) in &mut rations.followers {
+            let upto = if is_unlimited && raft.log().seats().may_vote(*id) {
+                Index(u64::MAX)
+            } else {
+                ration.extend(raft.log(), raft.match_index(*id).unwrap_or_default())
+            };
+            raft.limit_full_follower(*id, upto);
+        }
     }
 
-    /// True if this leader should free space by compacting the history.
+    /// Transfers leadership to an up-to-date, intact voter with free space, if there is one.
+    fn yield_to_free_disk(&mut self, now: Time) {
+        let raft = &self.raft;
+        let is_fit = |id: &SeatId| {
+            raft.match_index(*id) >= Some(raft.commit_index()) && raft.full_followers().all(|full| full != *id)
+        };
+        let fit: Vec<SeatId> = self.intact_peers(now).filter(is_fit).collect();
+        if raft.has_committed_in_term() {
+            self.raft.hand_over_to(now, |id| fit.contains(&id));
+        }
+    }
+
+    /// True if a transaction writes more than [`SMALL_BYTES`].
+    fn is_large<S: Storage>(&self, storage: &S, transaction: &Transaction) -> bool {
+        let stored = |deed: &Deed| {
+            let row = storage.get(Space::Strong, &self.map.generation.now(deed.key()));
+            row.ok().flatten().map_or(0, |row| row.len())
+        };
+        let mut bytes = 0;
+        deeds(transaction).any(|deed| {
+            bytes += match deed {
+                Deed::Get(_) => 0,
+                Deed::Put { value, .. } => value.bytes.len() + stored(deed),
+                Deed::Add { .. } | Deed::Renew { .. } | Deed::Delete(_) => stored(deed),
+            };
+            bytes > SMALL_BYTES
+        })
+    }
+}
+
+impl<S: Storage> Strong<S> {
+    /// Reports the free space to Raft, and returns it.
+    pub(super) fn measure_space(&mut self) -> FreeSpace {
+        let free = self.storage.free_space();
+        // A leader of an earlier release sends a full follower everything.
+        let is_flooded = self.level() < Level::STRONG_BOUNDS && !self.is_elected();
+        let least = if is_flooded { FreeSpace::Reserve } else { FreeSpace::Low };
+        let Some(Seat { raft, health, .. }) = &mut self.seat else { return free };
+        // A replica that cannot apply its log cannot compact it either.
+        let is_clogged = health.stalled_until.is_some() && raft.log().bytes() > LOG_BYTES_MAX;
+        raft.set_disk(match free {
+            _ if is_clogged || free < least => Disk::Exhausted,
+            FreeSpace::Ample => Disk::Free,
+            FreeSpace::Reserve | FreeSpace::Low | FreeSpace::Exhausted => Disk::Full,
+        });
+        free
+    }
+
+    /// Reacts to full disks, this node's and those of its followers. Runs before new requests are dispatched.
+    pub(super) fn manage_space(&mut self) {
+        let (now, free) = (self.effects.now, self.measure_space());
+        self.drop_stale_snapshot(free);
+        let is_naive = self.start.config.has_bug(PlantedBug::FullDiskRejectsDeletes);
+        let Some(seat) = &mut self.seat else { return };
+        seat.ration_followers(now, is_naive);
+        if free < FreeSpace::Ample && seat.raft.is_leader() {
+            seat.yield_to_free_disk(now);
+        }
+        let is_left_behind = seat.raft.is_left_behind(now);
+        if !core::mem::replace(&mut seat.rations.is_left_behind, is_left_behind) && is_left_behind {
+            self.requests.postpone_local();
+        }
+    }
+
+    /// True if this replica misses entries because its disk is full. It forwards its reads.
+    pub(super) fn is_left_behind(&self) -> bool {
+        self.seat.as_ref().is_some_and(|seat| seat.rations.is_left_behind)
+    }
+
+    /// True if this leader rejects puts: its disk is full and no other voter takes over, or the quorum needs a full disk.
     pub(super) fn is_short_of_space(&self) -> bool {
-        !self.storage.has_room() || self.seat.as_ref().is_some_and(|seat| !seat.raft.has_room())
+        let Some(Seat { raft, .. }) = self.seat.as_ref().filter(|seat| !seat.raft.is_handing_over()) else {
+            return false;
+        };
+        self.storage.free_space() < FreeSpace::Ample || raft.needs_full_follower(self.effects.now)
+    }
+
+    /// True if a transaction must be rejected for lack of free space.
+    pub(super) fn lacks_room_for(&self, transaction: &Transaction) -> bool {
+        let Some(seat) = self.seat.as_ref().filter(|_| self.is_short_of_space()) else { return false };
+        if Effect::of(transaction) == Effect::Adds || self.start.config.has_bug(PlantedBug::FullDiskRejectsDeletes) {
+            return true;
+        }
+        match self.storage.free_space() {
+            FreeSpace::Ample | FreeSpace::Reserve => false,
+            FreeSpace::Low => seat.is_large(&self.storage, transaction),
+            FreeSpace::Exhausted => true,
+        }
+    }
+
+    /// True if a transaction must wait for earlier entries or for a snapshot. Otherwise it is expected to be the next entry.
+    pub(super) fn must_wait(&mut self, transaction: &Transaction) -> bool {
+        let (now, is_short) = (self.effects.now, self.is_short_of_space());
+        let Some(seat) = &mut self.seat else { return false };
+        let (applied, last) = (seat.map.state.applied.index, seat.raft.log().last().index);
+        let unapplied = seat.raft.log().bytes_after(applied);
+        // Renewals and deletes pass puts that wait, so that no lock is lost to a burst of them.
+        let (unapplied_max, debt_max) = match Effect::of(transaction) {
+            Effect::Adds => (limits::STRONG_UNAPPLIED_BYTES_MAX, SNAPSHOT_DEBT_BYTES),
+            Effect::Keeps | Effect::Frees => (limits::STRONG_UNAPPLIED_BYTES_MAX / 2 * 3, SNAPSHOT_DEBT_BYTES * 3),
+        };
+        // An entry changes rows of twice its size: the key, and its history.
+        let is_ahead = |debt: usize| debt + 2 * unapplied > debt_max;
+        if unapplied > unapplied_max || seat.sending.values().filter_map(|sending| sending.debt(now)).any(is_ahead) {
+            return true;
+        }
+        if is_short && seat.is_large(&self.storage, transaction) {
+            if applied < seat.rations.last_large.min(last) {
+                return true;
+            }
+            seat.rations.last_large = last.next();
+        }
+        false
+    }
+
+    /// Pauses applying while the next entries could take the last free bytes.
+    pub(super) fn guard_last_bytes(&mut self) {
+        let now = self.effects.now;
+        let may_apply = |seat: &&mut Seat| seat.health.stalled_until.is_none_or(|until| until <= now);
+        let Some(seat) = self.seat.as_mut().filter(may_apply) else { return };
+        let (applied, commit) = (seat.map.state.applied.index, seat.raft.commit_index());
+        if applied >= commit || self.storage.free_space() > FreeSpace::Exhausted {
+            return;
+        }
+        let next = seat.raft.log().from(applied.next()).take_while(|(index, _)| *index <= commit).take(ENTRIES_MAX);
+        if next.filter_map(|(_, entry)| transaction_of(entry)).any(|next| seat.is_large(&self.storage, &next)) {
+            seat.health.stalled_until = Some(now + RETRY_AFTER);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec;
+
+    use bytes::Bytes;
+
+    use super::super::map::Action;
+    use super::*;
+    use crate::raft::{Point, Seats, Term};
+    use crate::transaction::StrongKey;
+    use crate::value::Value;
+
+    /// `p` is a small put, `P` one of more than half the ration, `d` a delete, and `r` a renewal.
+    fn entry(kind: char) -> Entry {
+        let key = StrongKey::new("key").expect("a good key");
+        let put = |key, bytes| Deed::Put {
+            key,
+            value: Value { bytes: Bytes::from(vec![7; bytes]), ..Value::json("1") },
+            ttl_ms: None,
+        };
+        let deed = match kind {
+            'p' => put(key, 1),
+            'P' => put(key, RATION_BYTES / 2),
+            'd' => Deed::Delete(key),
+            _ => Deed::Renew { key, ttl_ms: Some(1) },
+        };
+        let action = Action::Transact { name: None, transaction: Transaction::of(vec![deed]) };
+        let command = Command { level: Level::NEWEST, clock_ms: 0, action };
+        Entry { term: Term(1), content: Payload::Command(crate::wire::encode(&command).into()) }
+    }
+
+    #[test]
+    fn a_full_follower_gets_puts_only_before_a_delete_and_within_its_ration() {
+        for (entries, matched, upto) in
+            [("rdr", 0, 3), ("rpr", 0, 1), ("rprdrp", 0, 5), ("PPd", 0, 0), ("PdPd", 0, 2), ("PPr", 2, 3)]
+        {
+            let log = Log::new(Point::default(), Seats::default(), entries.chars().map(entry).collect());
+            let mut ration = Ration::default();
+            ration.extend(&log, Index(0));
+            assert_eq!(ration.extend(&log, Index(matched)), Index(upto), "{entries}");
+        }
     }
 }

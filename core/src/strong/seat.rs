@@ -8,11 +8,13 @@ use serde::{Deserialize, Serialize};
 use super::LOG_BYTES_MAX;
 use super::clock::Clock;
 use super::draft::decode;
-use super::log_rows::{LOG, LOG_END, LogRows, log_key};
-use super::map::{Map, rows};
+use super::log_rows::LogRows;
+use super::map::Map;
 use super::repair::Health;
+use super::room::Rations;
 use super::rows::Generation;
 use super::snapshot::{Receiving, Sending};
+use super::transfer::Pause;
 use crate::id::{GroupId, NodeId, SeatId};
 use crate::limits;
 use crate::planted::Planted;
@@ -53,6 +55,8 @@ pub(super) struct Seat {
     pub(super) was_named: bool,
     pub(super) clock: Clock,
     pub(super) sending: SortedMap<SeatId, Sending>,
+    pub(super) pauses: SortedMap<SeatId, Pause>,
+    pub(super) rations: Rations,
     pub(super) receiving: Option<Receiving>,
     /// The sender of the last message. A learner has no log yet that names its leader.
     pub(super) sender: Option<(SeatId, NodeId)>,
@@ -125,6 +129,8 @@ impl Seat {
             saves: VecDeque::new(),
             was_named,
             sending: SortedMap::new(),
+            pauses: SortedMap::new(),
+            rations: Rations::default(),
             receiving: None,
             sender: None,
             health: Health::default(),
@@ -152,7 +158,8 @@ impl Seat {
     /// The entry up to which the log may be compacted.
     pub(super) fn compaction_point(&self) -> Index {
         if self.raft.log().bytes() > LOG_BYTES_MAX {
-            self.map.state.applied.index
+            // The newest entries stay: a member that has just installed a snapshot needs them.
+            self.raft.log().start_of_last(LOG_BYTES_MAX / 4 * 3)
         } else if self.health.is_corrupt() && !self.raft.is_leader() {
             // The snapshot that repairs this replica may be older than it.
             Index(0)
@@ -183,43 +190,4 @@ impl Seat {
         }
         storage.apply(batch)
     }
-}
-
-/// Removes some rows of former seats, and of copies that are not in use. Returns false once there are none.
-pub(super) fn clean<S: Storage>(
-    storage: &mut S,
-    seat: Option<SeatId>,
-    copies: &[Generation],
-    limit: u32,
-) -> Result<bool, StorageError> {
-    let mut batch = Batch::default();
-    let own = seat.map(|seat| (log_key(seat, Index(0)), log_key(seat, Index(u64::MAX))));
-    let parts = match &own {
-        Some((first, last)) => [(LOG, &first[..]), (last, LOG_END)].to_vec(),
-        None => [(LOG, LOG_END)].to_vec(),
-    };
-    for (from, to) in parts {
-        let left = limit.saturating_sub(u32::try_from(batch.changes.len()).unwrap_or(u32::MAX));
-        if left > 0 && from < to {
-            let page = storage.scan(Space::Meta, from, Some(to), rows(left))?;
-            page.rows.into_iter().for_each(|(key, _)| batch.index(key, None));
-        }
-    }
-    let mut from = Vec::new();
-    let mut ends: Vec<Option<Generation>> = copies.iter().copied().map(Some).collect();
-    ends.sort_unstable();
-    for copy in ends.into_iter().chain([None]) {
-        let to = copy.map(Generation::first);
-        let left = limit.saturating_sub(u32::try_from(batch.changes.len()).unwrap_or(u32::MAX));
-        if left > 0 && to.as_ref().is_none_or(|to| from < *to) {
-            let page = storage.scan(Space::Strong, &from, to.as_deref(), rows(left))?;
-            page.rows.into_iter().for_each(|(key, _)| batch.remove(Space::Strong, key));
-        }
-        from = copy.map_or_else(Vec::new, Generation::after);
-    }
-    if batch.changes.is_empty() {
-        return Ok(false);
-    }
-    storage.apply(batch)?;
-    Ok(true)
 }

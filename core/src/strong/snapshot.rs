@@ -3,21 +3,37 @@
 //! Writes go on meanwhile. Rows that change after their page was sent are sent again with a later one. So the copy is exact
 //! when the last page arrives: it shows the keys as of the last entry that the sender had applied then. No history has to be
 //! kept for it.
+//!
+//! Writes could outrun the pages. So they may add only half as much as the pages carry, and wait while they are further
+//! ahead than a fixed allowance. That bounds the buffer of changes, and the snapshot completes.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use bytes::Bytes;
 
 use super::draft::{Change, corrupt_row};
 use super::rows::Generation;
 use crate::id::{GroupId, SeatId};
+use crate::limits;
 use crate::message::SnapshotPage;
-use crate::storage::{Batch, PageLimit, Space, Storage, StorageError};
+use crate::planted::{Planted, PlantedBug};
+use crate::storage::{Batch, Page, PageLimit, Space, Storage, StorageError};
 use crate::time::Time;
 
-/// The size of one page.
-const PAGE: PageLimit = PageLimit { rows: 512, bytes: 512 * 1_024 };
+/// Most rows that one page reads from the store.
+const PAGE_ROWS: u32 = 512;
+/// The bytes that a buffered change takes beside its key and row.
+const CHANGE_BYTES: usize = 64;
+/// The first interval at which a page without a response is retried. It doubles with each retry.
+const RETRY_AFTER: Duration = Duration::from_secs(2);
+/// The longest such interval.
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(8);
+/// Writes do not wait for a receiver that has stored no page for this long.
+const STALLED_AFTER: Duration = Duration::from_secs(3);
+/// Both sides abandon a snapshot that has made no progress for this long.
+pub(super) const ABANDONED_AFTER: Duration = Duration::from_secs(30);
 
 /// A snapshot on its way to another seat.
 #[derive(Clone, Debug)]
@@ -28,9 +44,18 @@ pub(super) struct Sending {
     after: Vec<u8>,
     /// Rows that have changed since they were sent.
     news: BTreeMap<Bytes, Option<Bytes>>,
+    news_bytes: usize,
+    /// True once `news` has outgrown its bound and was dropped. No further page may be sent then.
+    has_overflowed: bool,
+    /// The bytes by which writes are ahead of their share of the pages.
+    debt: usize,
     /// The page that was sent last. It is sent again if no answer comes.
     page: Option<SnapshotPage>,
-    pub(super) sent_at: Time,
+    sent_at: Time,
+    retry_after: Duration,
+    /// The time at which the receiver last stored a page, or the snapshot began.
+    progressed_at: Time,
+    is_unbounded: bool,
 }
 
 /// A snapshot that arrives here.
@@ -39,6 +64,8 @@ pub(super) struct Receiving {
     pub(super) id: u64,
     pub(super) copy: Generation,
     pub(super) next: u32,
+    /// The time of the last page.
+    pub(super) heard_at: Time,
 }
 
 /// The part of a row's key behind its generation.
@@ -46,55 +73,147 @@ fn without_generation(key: &Bytes) -> Bytes {
     key.slice(size_of::<Generation>()..)
 }
 
+/// The part of a page that a buffered change takes.
+fn change_bytes(key: &[u8], row: Option<&Bytes>) -> usize {
+    CHANGE_BYTES + key.len() + row.map_or(0, Bytes::len)
+}
+
+/// The part of a page that a row from the store takes. Small rows fill it by their number.
+fn scanned_bytes(key: &[u8], row: &[u8]) -> usize {
+    (key.len() + row.len()).max(limits::SNAPSHOT_PAGE_BYTES_MAX / PAGE_ROWS as usize)
+}
+
 impl Sending {
-    pub(super) const fn new(id: u64, now: Time) -> Self {
-        Self { id, number: 0, after: Vec::new(), news: BTreeMap::new(), page: None, sent_at: now }
+    pub(super) fn new(id: u64, now: Time, bugs: Planted) -> Self {
+        Self {
+            id,
+            number: 0,
+            after: Vec::new(),
+            news: BTreeMap::new(),
+            news_bytes: 0,
+            has_overflowed: false,
+            debt: 0,
+            page: None,
+            sent_at: now,
+            retry_after: RETRY_AFTER,
+            progressed_at: now,
+            is_unbounded: bugs.has(PlantedBug::UnboundedSnapshot),
+        }
     }
 
     pub(super) const fn is(&self, id: u64) -> bool {
         self.id == id
     }
 
+    /// The bytes of the buffered changes.
+    pub(super) const fn buffer_bytes(&self) -> usize {
+        self.news_bytes
+    }
+
+    /// The bytes by which writes are ahead of the snapshot; `None` if waiting would not help it.
+    pub(super) fn debt(&self, now: Time) -> Option<usize> {
+        let progresses = now.since(self.progressed_at) < STALLED_AFTER && !self.has_overflowed;
+        (progresses && !self.is_unbounded).then_some(self.debt)
+    }
+
+    /// True if the snapshot cannot complete, or its receiver seems gone.
+    pub(super) fn is_abandoned(&self, now: Time) -> bool {
+        self.has_overflowed || now.since(self.progressed_at) >= ABANDONED_AFTER && !self.is_unbounded
+    }
+
+    /// True if the current page should be sent again.
+    pub(super) fn is_due(&self, now: Time) -> bool {
+        now.since(self.sent_at) >= self.retry_after
+    }
+
     /// Notes rows that have changed.
     pub(super) fn note(&mut self, changes: &[Change]) {
+        if self.has_overflowed || self.page.as_ref().is_some_and(|page| page.is_last) {
+            return;
+        }
         for (key, row) in changes {
             if **key <= *self.after {
-                self.news.insert(without_generation(key), row.clone());
+                self.buffer(&without_generation(key), row.as_ref());
+            } else if let Some(row) = row {
+                self.debt += scanned_bytes(key, row);
             }
+        }
+        self.debt = self.debt.min(limits::SNAPSHOT_BUFFER_BYTES_MAX);
+        if self.news_bytes > limits::SNAPSHOT_BUFFER_BYTES_MAX && !self.is_unbounded {
+            (self.news, self.news_bytes, self.has_overflowed) = (BTreeMap::new(), 0, true);
         }
     }
 
-    /// The page to send now: the next one, or once more the last one if it has no answer.
+    /// Buffers a copy: the original is a slice of a buffer that may be much larger.
+    fn buffer(&mut self, key: &[u8], row: Option<&Bytes>) {
+        let bytes = change_bytes(key, row);
+        let replaced = self.news.insert(Bytes::copy_from_slice(key), row.map(|row| Bytes::copy_from_slice(row)));
+        let replaced = replaced.map_or(0, |row| change_bytes(key, row.as_ref()));
+        self.news_bytes = self.news_bytes + bytes - replaced;
+        self.debt += bytes.saturating_sub(replaced);
+    }
+
+    /// The page to send now: the next one, or once more the last one if it has no answer. Buffered changes come first, so
+    /// none is left when the scan ends.
     pub(super) fn page<S: Storage>(
         &mut self,
+        now: Time,
         storage: &S,
         copy: Generation,
         (group, seat): (GroupId, SeatId),
         is_corrupt: impl Fn(&Bytes, &[u8]) -> bool,
     ) -> Result<SnapshotPage, StorageError> {
+        self.sent_at = now;
         if let Some(page) = &self.page {
+            self.retry_after = (self.retry_after * 2).min(RETRY_AFTER_MAX);
             return Ok(page.clone());
         }
-        let from = if self.after.is_empty() { copy.first() } else { [&self.after[..], &[0]].concat() };
-        let end = copy.after();
-        let found = storage.scan(Space::Strong, &from, Some(&end), PAGE)?;
-        if found.rows.iter().any(|(key, row)| is_corrupt(key, row)) {
-            return Err(corrupt_row());
+        let most = if self.is_unbounded { usize::MAX } else { limits::SNAPSHOT_PAGE_BYTES_MAX };
+        let found = if self.news_bytes < most { Some(self.scan(storage, copy, is_corrupt)?) } else { None };
+        let (mut rows, mut bytes) = (Vec::new(), 0);
+        while bytes < most
+            && let Some((key, row)) = self.news.pop_first()
+        {
+            bytes += change_bytes(&key, row.as_ref());
+            rows.push((key, row));
         }
-        self.after = found.rows.last().map_or(from, |(key, _)| key.to_vec());
-        let news = core::mem::take(&mut self.news);
-        let rows = found.rows.into_iter().map(|(key, row)| (without_generation(&key), Some(row)));
-        let rows = news.into_iter().chain(rows).collect();
-        let page = SnapshotPage { group, seat, snapshot: self.id, number: self.number, rows, is_last: !found.more };
+        self.news_bytes -= bytes;
+        let is_last = found.as_ref().is_some_and(|found| !found.more);
+        for (key, row) in found.into_iter().flat_map(|found| found.rows) {
+            bytes += scanned_bytes(&key, &row);
+            rows.push((without_generation(&key), Some(row)));
+        }
+        self.debt = self.debt.saturating_sub(bytes / 2);
+        let page = SnapshotPage { group, seat, snapshot: self.id, number: self.number, rows, is_last };
         self.page = Some(page.clone());
         Ok(page)
     }
 
-    /// The receiver has a page. Returns true if it was the last one that was sent.
-    pub(super) fn stored(&mut self, id: u64, number: u32) -> bool {
-        let is_last_sent = id == self.id && number == self.number && self.page.take().is_some();
-        self.number += u32::from(is_last_sent);
-        is_last_sent
+    /// Reads the next rows, as many as fit a page beside the buffered changes.
+    fn scan<S: Storage>(
+        &mut self,
+        storage: &S,
+        copy: Generation,
+        is_corrupt: impl Fn(&Bytes, &[u8]) -> bool,
+    ) -> Result<Page, StorageError> {
+        let from = if self.after.is_empty() { copy.first() } else { [&self.after[..], &[0]].concat() };
+        let bytes = u32::try_from(limits::SNAPSHOT_PAGE_BYTES_MAX.saturating_sub(self.news_bytes)).unwrap_or(u32::MAX);
+        let found = storage.scan(Space::Strong, &from, Some(&copy.after()), PageLimit { rows: PAGE_ROWS, bytes })?;
+        if found.rows.iter().any(|(key, row)| is_corrupt(key, row)) {
+            return Err(corrupt_row());
+        }
+        self.after = found.rows.last().map_or(from, |(key, _)| key.to_vec());
+        Ok(found)
+    }
+
+    /// The receiver has a page. Returns true if it was the last one that was sent, and the snapshot can go on.
+    pub(super) fn stored(&mut self, now: Time, id: u64, number: u32) -> bool {
+        if self.has_overflowed || id != self.id || number != self.number || self.page.take().is_none() {
+            return false;
+        }
+        self.retry_after = (now.since(self.progressed_at) * 2).clamp(RETRY_AFTER, RETRY_AFTER_MAX);
+        (self.number, self.progressed_at) = (number + 1, now);
+        true
     }
 }
 
@@ -111,5 +230,86 @@ impl Receiving {
         }
         self.next += 1;
         storage.apply(batch).map(drop)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec;
+
+    use super::*;
+    use crate::rng::Rng;
+    use crate::storage::MemoryStore;
+
+    /// The bytes by which the writer of these tests may be ahead.
+    const ALLOWANCE: usize = 2 * limits::SNAPSHOT_PAGE_BYTES_MAX;
+
+    fn write(storage: &mut MemoryStore, number: u64, row: Option<Bytes>) -> [Change; 1] {
+        let key = Bytes::from([&Generation::default().first()[..], &number.to_be_bytes()].concat());
+        let mut batch = Batch::default();
+        match row.clone() {
+            Some(row) => batch.put(Space::Strong, key.clone(), row),
+            None => batch.remove(Space::Strong, key.clone()),
+        }
+        storage.apply(batch).expect("writes");
+        [(key, row)]
+    }
+
+    fn next_page(sending: &mut Sending, storage: &MemoryStore) -> SnapshotPage {
+        let to = (GroupId::default(), SeatId(1));
+        sending.page(Time::ZERO, storage, Generation::default(), to, |_, _| false).expect("reads")
+    }
+
+    /// A writer that never pauses by itself changes random rows, adds rows before the scan, or adds rows behind it.
+    #[test]
+    fn a_snapshot_completes_in_bounded_pages_under_sustained_writes_and_is_exact() {
+        let places: [fn(&mut Rng, u64) -> u64; 3] =
+            [|rng, _| 1_000_000 + rng.below(3_000), |_, count| 1_000_000 - count, |_, count| 2_000_000 + count];
+        for (place, row_bytes) in places.into_iter().flat_map(|place| [(place, 300), (place, 100_000)]) {
+            let (mut source, mut target) = (MemoryStore::default(), MemoryStore::default());
+            let mut rng = Rng::labelled(1, "writes");
+            (0..2_000).for_each(|number| _ = write(&mut source, 1_000_000 + number, Some("first".into())));
+            let mut sending = Sending::new(1, Time::ZERO, Planted::default());
+            let mut receiving = Receiving { id: 1, copy: Generation::default(), next: 0, heard_at: Time::ZERO };
+            let mut count = 0_u64;
+            loop {
+                let page = next_page(&mut sending, &source);
+                let bytes: usize =
+                    page.rows.iter().map(|(key, row)| change_bytes(key, row.as_ref()) - CHANGE_BYTES).sum();
+                assert!(bytes <= limits::SNAPSHOT_PAGE_BYTES_MAX + 2 * row_bytes && page.number < 100, "{bytes} bytes");
+                let (number, is_last) = (page.number, page.is_last);
+                receiving.store(&mut target, page).expect("writes");
+                if is_last {
+                    break;
+                }
+                for _ in 0..5_000 {
+                    if sending.debt(Time::ZERO).expect("it progresses") <= ALLOWANCE {
+                        count += 1;
+                        let row = rng.chance(900_000).then(|| vec![count.to_le_bytes()[0]; row_bytes].into());
+                        sending.note(&write(&mut source, place(&mut rng, count), row));
+                    }
+                }
+                assert!(sending.buffer_bytes() <= 2 * ALLOWANCE, "{} bytes", sending.buffer_bytes());
+                assert!(sending.stored(Time::ZERO, 1, number));
+            }
+            assert!(count > 10 && source.rows(Space::Strong).eq(target.rows(Space::Strong)));
+        }
+    }
+
+    #[test]
+    fn a_silent_receiver_holds_up_no_write_and_costs_bounded_memory() {
+        let mut storage = MemoryStore::default();
+        (0..=u64::from(PAGE_ROWS)).for_each(|number| _ = write(&mut storage, number, Some("first".into())));
+        let mut sending = Sending::new(1, Time::ZERO, Planted::default());
+        assert!(!next_page(&mut sending, &storage).is_last);
+        assert_eq!(sending.debt(Time::ZERO + STALLED_AFTER), None);
+        assert!(sending.is_abandoned(Time::ZERO + ABANDONED_AFTER) && !sending.is_abandoned(Time::ZERO));
+        let large = Bytes::from(vec![7; 1_024 * 1_024]);
+        for number in 0..40 {
+            sending.note(&write(&mut storage, number, Some(large.clone())));
+            assert!(sending.buffer_bytes() <= limits::SNAPSHOT_BUFFER_BYTES_MAX);
+        }
+        assert!(sending.is_abandoned(Time::ZERO));
+        assert!(!sending.stored(Time::ZERO, 1, 0), "the next page would lack changes");
     }
 }

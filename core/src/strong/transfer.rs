@@ -1,36 +1,93 @@
 //! Sends snapshots to members that need one, and installs those that arrive.
 
+use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::Strong;
 use super::repair::{Health, OWN_REPLICA};
 use super::rows::Generation;
-use super::snapshot::{Receiving, Sending};
+use super::seat::Seat;
+use super::snapshot::{ABANDONED_AFTER, Receiving, Sending};
 use crate::id::{GroupId, NodeId, SeatId};
 use crate::level::Level;
 use crate::message::{SnapshotPage, StrongMessage};
+use crate::planted::PlantedBug;
 use crate::raft::Index;
-use crate::storage::{Storage, StorageError};
+use crate::storage::{FreeSpace, Storage, StorageError};
+use crate::time::Time;
 
-/// The interval at which a page of a snapshot without an answer is sent again.
-const PAGE_AGAIN_AFTER: Duration = Duration::from_secs(2);
+/// The first pause after a snapshot that did not fit its receiver's disk. It doubles with each further one.
+const FULL_PAUSE: Duration = Duration::from_secs(10);
+/// The longest such pause.
+const FULL_PAUSE_MAX: Duration = Duration::from_secs(60);
+/// A full disk drops an incomplete snapshot after this long without a page.
+const FULL_ABANDONED_AFTER: Duration = Duration::from_secs(5);
+/// The pages that a disk with [`FreeSpace::Low`] takes: enough for a small snapshot that the quorum waits for.
+const LOW_PAGES_MAX: u32 = 8;
+
+/// The pause before the next snapshot for a member.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Pause {
+    since: Time,
+    duration: Duration,
+}
+
+impl Seat {
+    /// Ends the snapshots of members whose disks are full, unless the quorum needs them. Returns those members.
+    fn pause_full_members(&mut self, now: Time) -> Vec<SeatId> {
+        let is_needed = |id| self.raft.needs_full_follower(now) && self.raft.log().seats().may_vote(id);
+        let full: Vec<SeatId> = self.raft.full_followers().filter(|id| !is_needed(*id)).collect();
+        for (id, _) in self.sending.extract_if(|id, _| full.contains(id)) {
+            let duration = self.pauses.get(&id).map_or(FULL_PAUSE, |last| (last.duration * 2).min(FULL_PAUSE_MAX));
+            self.pauses.insert(id, Pause { since: now, duration });
+        }
+        full
+    }
+}
 
 impl<S: Storage> Strong<S> {
-    /// Begins a snapshot that is needed, or sends a page again that has no answer.
+    /// The number of snapshots that this node is sending.
+    #[must_use]
+    pub fn snapshots_in_progress(&self) -> usize {
+        self.seat.as_ref().map_or(0, |seat| seat.sending.len())
+    }
+
+    /// The most bytes of changes that one of them has buffered.
+    #[must_use]
+    pub fn snapshot_buffer_bytes(&self) -> usize {
+        self.seat.iter().flat_map(|seat| seat.sending.values()).map(Sending::buffer_bytes).max().unwrap_or(0)
+    }
+
+    /// Begins a snapshot for a member that needs one and responds, or retries a page.
     pub(super) fn send_snapshots(&mut self) -> Result<(), StorageError> {
-        let now = self.effects.now;
+        let (now, bugs) = (self.effects.now, self.start.config.planted_bug());
         let Some(seat) = &mut self.seat else { return Ok(()) };
+        let full = seat.pause_full_members(now);
         let waiting = seat.raft.waiting_for_snapshot().chain(seat.health.corrupt_peers());
         let can_send = |id: &SeatId| !seat.health.is_corrupt() || seat.may_send_corrupt_rows(*id, &self.seating);
-        let waiting: alloc::vec::Vec<SeatId> = waiting.filter(can_send).collect();
-        seat.sending.retain(|id, _| waiting.contains(id));
-        let is_due =
-            |id: &SeatId| seat.sending.get(id).is_none_or(|sending| now.since(sending.sent_at) >= PAGE_AGAIN_AFTER);
+        let waiting: Vec<SeatId> = waiting.filter(can_send).collect();
+        seat.sending.retain(|id, sending| waiting.contains(id) && !sending.is_abandoned(now));
+        seat.pauses.retain(|id, _| waiting.contains(id));
+        let is_due = |id: &SeatId| {
+            (seat.raft.is_heard(now, *id) || bugs.has(PlantedBug::UnboundedSnapshot))
+                && !full.contains(id)
+                && seat.pauses.get(id).is_none_or(|pause| now.since(pause.since) >= pause.duration)
+                && seat.sending.get(id).is_none_or(|sending| sending.is_due(now))
+        };
         // One at a time, since each reads many rows.
         let Some(id) = waiting.into_iter().find(is_due) else { return Ok(()) };
         let number = self.rng.u64().max(OWN_REPLICA + 1);
-        seat.sending.entry(id).or_insert_with(|| Sending::new(number, now));
+        seat.sending.entry(id).or_insert_with(|| Sending::new(number, now, bugs));
         self.send_page(id)
+    }
+
+    /// Frees the rows of a snapshot whose pages have stopped.
+    pub(super) fn drop_stale_snapshot(&mut self, free: FreeSpace) {
+        let now = self.effects.now;
+        let timeout = if free == FreeSpace::Ample { ABANDONED_AFTER } else { FULL_ABANDONED_AFTER };
+        let is_stale = |receiving: &mut Receiving| now.since(receiving.heard_at) >= timeout;
+        let Some(seat) = &mut self.seat else { return };
+        self.is_unclean |= seat.receiving.take_if(is_stale).is_some_and(|stale| stale.copy != seat.map.generation);
     }
 
     /// Sends the current page of a snapshot. A corrupt row stops the snapshot: its receiver may have the row intact.
@@ -39,9 +96,8 @@ impl<S: Storage> Strong<S> {
         let Some(seat) = &mut self.seat else { return Ok(()) };
         let may_be_corrupt = knows_corrupt_rows && seat.may_send_corrupt_rows(id, &self.seating);
         let Some(sending) = seat.sending.get_mut(&id) else { return Ok(()) };
-        sending.sent_at = self.effects.now;
         let is_corrupt = |row: &_, content: &_| !may_be_corrupt && seat.map.is_corrupt(row, content);
-        match sending.page(&self.storage, seat.map.generation, (seat.group, id), is_corrupt) {
+        match sending.page(self.effects.now, &self.storage, seat.map.generation, (seat.group, id), is_corrupt) {
             Ok(page) => self.send_to_seat(id, StrongMessage::Snapshot(page)),
             Err(error) => self.note_corruption(error, None)?,
         }
@@ -57,18 +113,22 @@ impl<S: Storage> Strong<S> {
     /// A page of a snapshot arrives. The answer waits for the disk.
     pub(super) fn on_snapshot(&mut self, from: &NodeId, page: SnapshotPage) -> Result<(), StorageError> {
         let SnapshotPage { group, seat: id, snapshot, number, is_last, .. } = page;
-        if !self.has_seat(group, id) {
+        let (now, free) = (self.effects.now, self.storage.free_space());
+        let fits = free >= FreeSpace::Reserve || free == FreeSpace::Low && number < LOW_PAGES_MAX;
+        if !self.has_seat(group, id) || !fits {
             return Ok(());
         }
         let Some(seat) = &mut self.seat else { return Ok(()) };
         if number == 0 && seat.receiving.as_ref().is_none_or(|receiving| receiving.id != snapshot) {
-            seat.receiving = Some(Receiving { id: snapshot, copy: Generation::random(&mut self.rng), next: 0 });
+            let copy = Generation::random(&mut self.rng);
+            seat.receiving = Some(Receiving { id: snapshot, copy, next: 0, heard_at: now });
             self.is_unclean = true;
         }
         let Some(receiving) = seat.receiving.as_mut().filter(|receiving| receiving.id == snapshot) else {
             self.send(from.clone(), StrongMessage::SnapshotLost { group, seat: id, snapshot });
             return Ok(());
         };
+        receiving.heard_at = now;
         if number > receiving.next {
             return Ok(());
         }
@@ -105,6 +165,8 @@ impl<S: Storage> Strong<S> {
                 (seat.map, seat.health) = (map, Health::default());
                 self.requests.skipped(last.index);
                 self.note_save(seq);
+            } else {
+                seat.receiving = None;
             }
             self.is_unclean = true;
         }
@@ -126,7 +188,7 @@ impl<S: Storage> Strong<S> {
         complete: Option<Index>,
     ) -> Result<(), StorageError> {
         let Some(seat) = self.seat.as_mut().filter(|seat| seat.group == group) else { return Ok(()) };
-        if !seat.sending.get_mut(&id).is_some_and(|sending| sending.stored(snapshot, number)) {
+        if !seat.sending.get_mut(&id).is_some_and(|sending| sending.stored(self.effects.now, snapshot, number)) {
             return Ok(());
         }
         let Some(index) = complete else { return self.send_page(id) };

@@ -1,5 +1,7 @@
 //! The strong keys while the layout changes below them.
 
+mod disks;
+
 use std::mem;
 use std::time::Duration;
 

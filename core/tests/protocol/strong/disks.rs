@@ -1,0 +1,121 @@
+//! The strong keys on full disks and slow links.
+
+use std::time::Duration;
+
+use quorate_core::sim::{Action, DiskFate, DiskFault, Setting, StrongOperation, World};
+use quorate_core::strong::StrongStatus;
+use quorate_core::view::OutcomeView;
+use quorate_protocol::node;
+
+use super::{has_vote, insist, wait_for_seat};
+
+const ALL: [&str; 3] = ["A", "B", "C"];
+
+fn put(key: &str) -> StrongOperation {
+    StrongOperation::Put { key: key.into(), value: "value".into(), informed: false, ttl_ms: None }
+}
+
+fn get(key: &str) -> StrongOperation {
+    StrongOperation::Get { key: key.into() }
+}
+
+fn delete(key: &str) -> StrongOperation {
+    StrongOperation::Delete { key: key.into() }
+}
+
+fn found() -> OutcomeView {
+    OutcomeView::Found(vec!["value".into()])
+}
+
+fn status(world: &World, of: &str) -> StrongStatus {
+    world.strong_states().find(|(name, _)| **name == node(of)).expect("it runs").1
+}
+
+/// Three voters with the key `kept`. The leader comes first.
+fn three_voters() -> (World, [&'static str; 3]) {
+    let mut world = World::new(&Setting { nodes: 3, strong: true, ..Setting::default() });
+    ALL.iter().for_each(|name| wait_for_seat(&mut world, name, has_vote));
+    assert_eq!(insist(&mut world, "A", &put("kept")), OutcomeView::Written);
+    let mut names = ALL;
+    names.sort_by_key(|name| !status(&world, name).leads);
+    (world, names)
+}
+
+fn set_disks(world: &mut World, names: &[&str], fault: DiskFault) {
+    names.iter().for_each(|name| world.apply(&Action::Disk { node: node(name), fault }));
+    world.run_until(world.now() + Duration::from_millis(300));
+}
+
+/// The outcome of a single attempt.
+fn ask(world: &mut World, at: &str, operation: StrongOperation) -> OutcomeView {
+    world.apply(&Action::Strong { client: "alice".into(), node: node(at), operation, retry: Vec::new() });
+    loop {
+        world.run_until(world.now() + Duration::from_millis(500));
+        if let Some(outcome) = world.view().operations.last().and_then(|asked| asked.outcome.clone()) {
+            return outcome;
+        }
+    }
+}
+
+#[track_caller]
+fn assert_full(outcome: &OutcomeView) {
+    assert!(matches!(outcome, OutcomeView::Failed { code, .. } if code == "disk_full"), "{outcome:?}");
+}
+
+#[test]
+fn full_disks_reject_puts_and_serve_reads_deletes_and_elections() {
+    let (mut world, [leader, follower, _]) = three_voters();
+    assert_eq!(ask(&mut world, follower, put("deleted")), OutcomeView::Written);
+    set_disks(&mut world, &ALL, DiskFault::Full);
+    assert_full(&ask(&mut world, follower, put("new")));
+    world.apply(&Action::Crash { node: node(leader), disk: DiskFate::Kept });
+    assert_eq!(insist(&mut world, follower, &delete("deleted")), OutcomeView::Written);
+    world.apply(&Action::Restart { node: node(leader) });
+    for name in ALL {
+        assert_eq!(insist(&mut world, name, &get("kept")), found());
+        assert_eq!(insist(&mut world, name, &get("deleted")), OutcomeView::Found(Vec::new()));
+    }
+    set_disks(&mut world, &ALL, DiskFault::Healthy);
+    assert_eq!(ask(&mut world, follower, put("new")), OutcomeView::Written);
+    assert_eq!(world.conclude().violations, []);
+}
+
+#[test]
+fn a_full_leader_hands_over_then_gets_puts_only_on_the_way_to_a_delete_or_for_the_quorum() {
+    let (mut world, [full, ..]) = three_voters();
+    set_disks(&mut world, &[full], DiskFault::Full);
+    let before = status(&world, full);
+    assert!(!before.leads);
+    assert_eq!(ask(&mut world, full, put("first")), OutcomeView::Written);
+    assert_eq!(ask(&mut world, full, get("first")), found());
+    assert_eq!(status(&world, full).revision, before.revision, "the read was forwarded");
+
+    assert_eq!(ask(&mut world, full, delete("first")), OutcomeView::Written);
+    assert_eq!(status(&world, full).revision, before.revision.next().next());
+
+    assert_eq!(ask(&mut world, full, put("second")), OutcomeView::Written);
+    let leader = status(&world, full).leader.expect("another node leads");
+    world.apply(&Action::Crash { node: leader.clone(), disk: DiskFate::Kept });
+    assert_eq!(insist(&mut world, full, &get("second")), found());
+    world.run_until(world.now() + Duration::from_secs(1));
+    assert_full(&ask(&mut world, full, put("third")));
+    world.apply(&Action::Restart { node: leader });
+    set_disks(&mut world, &[full], DiskFault::Healthy);
+    assert_eq!(world.conclude().violations, []);
+}
+
+#[test]
+fn a_follower_serves_reads_over_slow_links() {
+    for round_trip_ms in [300, 1_000] {
+        let (mut world, _) = three_voters();
+        for (from, to) in ALL.into_iter().flat_map(|from| ALL.map(|to| (node(from), node(to)))) {
+            let latency = Duration::from_millis(round_trip_ms / 2);
+            world.apply(&Action::Link { from, to, cut: false, loss_per_million: 0, latency });
+        }
+        // The sudden delay may cost an election.
+        world.run_until(world.now() + Duration::from_secs(20));
+        for name in ALL {
+            assert_eq!(ask(&mut world, name, get("kept")), found(), "at {name}, {round_trip_ms} ms");
+        }
+    }
+}
