@@ -13,7 +13,7 @@ pub(super) type Origin = (NodeId, RequestId);
 #[derive(Clone, Debug, Default)]
 pub(super) struct Forwarded {
     pub(super) open: BTreeSet<Origin>,
-    /// Their clients may have been told that nothing was changed, so a duplicate is rejected as well.
+    /// Their clients may have received the rejection, so a duplicate is rejected as well.
     pub(super) rejected: Recent<StrongError>,
     /// They may have been applied, so the rejection of a duplicate proves nothing.
     pub(super) proposed: Recent<()>,

@@ -16,9 +16,11 @@ use crate::runtime::Runtime;
 
 /// The longest time without an event. The one that comes then only advances the client's last id.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
+/// With more watchers than this the silence is twice as long, for these events are all that idle ones cost. Clients wait 25 s.
+const MANY_WATCHERS: usize = 2_048;
 /// The time that a read may take, with its retries. It bounds how long a watch outlives the leader.
 const READ_TIMEOUT: Duration = Duration::from_secs(4);
-/// The pause before a retry, and after changes that concern nobody: one read then covers many writes.
+/// The pause before a retry, and after changes that concern no watcher: one read then covers many writes.
 const PAUSE: Duration = Duration::from_millis(10);
 /// A page with so many revisions may not be the last one, so no pause follows it.
 const LONG_PAGE: usize = 128;
@@ -162,7 +164,8 @@ impl Subscription {
             if let Some(event) = this.take(is_silent) {
                 return Some((event, Some(this)));
             }
-            is_silent = timeout(SILENCE_MAX, this.signal.changed.notified()).await.is_err();
+            let silence = if this.watchers.count() > MANY_WATCHERS { SILENCE_MAX * 2 } else { SILENCE_MAX };
+            is_silent = timeout(silence, this.signal.changed.notified()).await.is_err();
         }
     }
 
