@@ -53,7 +53,7 @@ impl Backoff {
 }
 
 impl Raft {
-    /// The shortest wait before the next pre-vote. A failed pre-vote disturbs nobody, so it is retried without backoff.
+    /// The shortest wait before the next pre-vote. A failed pre-vote changes no term, so it is retried without backoff.
     pub(super) fn election_timeout(&self) -> Duration {
         let is_pre_vote = matches!(self.role, Role::Candidate(Candidacy { stage: Stage::Trial, .. }));
         let is_fixed = is_pre_vote || self.bugs.has(PlantedBug::FixedElectionTimeout);

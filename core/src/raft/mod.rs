@@ -86,7 +86,7 @@ pub struct Start {
 pub enum Disk {
     /// All entries.
     Free,
-    /// Entries use its reserve. The leader is told, and sends only those that are worth it.
+    /// Entries use its reserve. It reports that; the leader sends only those that are worth it.
     Full,
     /// No commands: only no-ops and configuration changes.
     Exhausted,

@@ -1,4 +1,4 @@
-//! Removes the logs of former seats, and the rows of replicas that are not in use, one page a step.
+//! Removes the logs of former Raft members, and the rows of replicas that are not in use, one page a step.
 
 use alloc::vec::Vec;
 
@@ -13,7 +13,7 @@ use crate::storage::{Batch, PageLimit, Space, Storage, StorageError};
 /// The rows that one step removes.
 const PAGE: PageLimit = PageLimit { rows: limits::STRONG_DROPPED_MAX, bytes: 4 * limits::PAGE_BYTES_MAX };
 
-/// Keys whose rows nobody needs.
+/// Keys whose rows are not in use.
 #[derive(Clone, Debug)]
 struct Range {
     space: Space,
@@ -25,13 +25,13 @@ struct Range {
 /// The ranges that are left to remove.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Cleaning {
-    /// The seat and the replicas that the ranges leave out.
+    /// The member and the replicas that the ranges leave out.
     kept: (Option<SeatId>, Vec<Generation>),
     ranges: Vec<Range>,
 }
 
 impl Cleaning {
-    /// Plans to remove all but the log of a seat, and some replicas in ascending order.
+    /// Plans to remove all but the log of one member, and some replicas in ascending order.
     fn new(kept: (Option<SeatId>, Vec<Generation>)) -> Self {
         let (seat, copies) = &kept;
         let log = |from: &[u8], to: &[u8]| Range { space: Space::Meta, from: from.into(), to: Some(to.into()) };

@@ -121,7 +121,7 @@ impl Sending {
         self.has_overflowed || now.since(self.progressed_at) >= ABANDONED_AFTER && !self.is_unbounded
     }
 
-    /// True if the current page should be sent again.
+    /// True if the current page should be retried.
     pub(super) fn is_due(&self, now: Time) -> bool {
         now.since(self.sent_at) >= self.retry_after
     }
