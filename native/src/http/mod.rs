@@ -46,7 +46,7 @@ mod upgrade;
 mod watch;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use axum::body::Body;
@@ -88,6 +88,8 @@ pub struct App {
     bodies: BodyRoom,
     answers: BodyRoom,
     strong_watchers: Arc<strong::Watchers>,
+    /// True once the idempotency keys of strong keys are scoped by token.
+    separates_callers: AtomicBool,
     stopping: shared::Sender<bool>,
     under_way: AtomicUsize,
     /// A request has ended.
@@ -129,6 +131,7 @@ impl App {
             operations,
             trust,
             metrics,
+            separates_callers: AtomicBool::new(false),
             scraping: Mutex::default(),
             profiling: Mutex::default(),
             bodies: BodyRoom::new(),

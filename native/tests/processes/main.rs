@@ -32,6 +32,7 @@ mod simulate;
 mod start;
 mod storage;
 mod strong;
+mod strong_data;
 mod strong_prefix;
 mod strong_watch;
 mod supervisor;

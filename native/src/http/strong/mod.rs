@@ -4,6 +4,7 @@ mod advance;
 mod conditions;
 mod delete;
 mod force;
+mod idempotency;
 mod list;
 mod shown;
 mod status;
@@ -16,14 +17,14 @@ use std::time::{Duration, Instant};
 use axum::extract::{Request, State};
 use axum::response::Response;
 use hyper::HeaderMap;
-use hyper::header::{ETAG, HeaderName, HeaderValue};
+use hyper::header::{ETAG, HeaderValue};
 use hyper::http::request::Parts;
 use quorate_core::error::RequestError;
 use quorate_core::id::Key;
 use quorate_core::limits;
 use quorate_core::transaction::{
     Deed, Done, Found, Moment, Outcome, Revision, StrongAnswer, StrongError, StrongKey, StrongQuery, StrongRequest,
-    Transaction, TransactionName,
+    Transaction, TransactionError,
 };
 
 pub(crate) use self::advance::{ADVANCE, advance};
@@ -46,8 +47,6 @@ use super::{App, answer};
 pub(crate) const PREFIX: &str = "/api/v1/strong/data/";
 /// The most bytes of a body beyond the largest value: JSON around it.
 const BODY_OVERHEAD_BYTES: usize = 64 * 1_024;
-/// The header that counts the requests of a session.
-const IDEMPOTENCY_NUMBER: HeaderName = HeaderName::from_static("idempotency-number");
 
 /// A kind of request, for the metrics.
 #[derive(Clone, Copy, Debug)]
@@ -103,7 +102,7 @@ impl App {
         head: &Parts,
         query: &Query,
     ) -> Result<(Outcome, u64), ApiError> {
-        let (name, timeout) = (transaction_name(&head.headers)?, query.bounded_timeout()?);
+        let (name, timeout) = (self.transaction_name(&head.headers).await?, query.bounded_timeout()?);
         let transact = StrongQuery::Transact { name, transaction };
         let StrongAnswer { found, clock_ms, .. } = self.ask_strong(Kind::Transaction, transact, timeout).await?;
         match found {
@@ -131,22 +130,9 @@ impl App {
     }
 }
 
-/// The error for a name that another kind of request had before.
+/// The error for a name that another kind of request had before. Older levels have no fingerprint that would find it.
 fn other_request() -> ApiError {
-    ApiError::invalid("this Idempotency-Key was used for another request: choose a new one for each")
-}
-
-/// The name of a transaction. Requests of one session may share a name and count up a number.
-fn transaction_name(headers: &HeaderMap) -> Result<Option<TransactionName>, ApiError> {
-    let number = headers.get(IDEMPOTENCY_NUMBER).map(|value| {
-        let number = value.to_str().ok().and_then(|text| text.trim().parse().ok());
-        number.ok_or_else(|| ApiError::invalid("Idempotency-Number must be a whole number"))
-    });
-    match (data::idempotency_key(headers)?, number.transpose()?) {
-        (Some(id), number) => Ok(Some(TransactionName { id, number: number.unwrap_or(0) })),
-        (None, None) => Ok(None),
-        (None, Some(_)) => Err(ApiError::invalid("Idempotency-Number belongs to an Idempotency-Key: send both")),
-    }
+    StrongError::Transaction(TransactionError::NameReused).into()
 }
 
 fn strong(key: &Key) -> Result<StrongKey, ApiError> {
