@@ -17,6 +17,9 @@ const OPEN_WITHIN: Duration = Duration::from_secs(10);
 /// The time for which this node proposes the group that an operator wants.
 const WANTED_FOR: Duration = Duration::from_secs(30);
 
+/// The time in which the machine of the strong keys reports after a start. A program that embeds the core may not run one.
+const REPORTS_WITHIN: Duration = Duration::from_secs(1);
+
 /// This node's view of the group.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Grouping {
@@ -30,6 +33,13 @@ pub(super) struct Grouping {
     named: Option<(GroupId, Time)>,
     /// The group that an operator wants, and until when it is proposed.
     wanted: Option<(Group, Time)>,
+    started_at: Time,
+}
+
+impl Grouping {
+    pub(super) fn new(now: Time) -> Self {
+        Self { started_at: now, ..Self::default() }
+    }
 }
 
 impl<S: Storage> Node<S> {
@@ -50,8 +60,9 @@ impl<S: Storage> Node<S> {
     }
 
     /// True once it is known whether this store holds strong keys.
-    pub(super) const fn knows_own_strong_keys(&self) -> bool {
-        !self.start.config.strong_keys || self.grouping.is_seated.is_some()
+    pub(super) fn knows_own_strong_keys(&self) -> bool {
+        let Grouping { is_seated, started_at, .. } = self.grouping;
+        !self.start.config.strong_keys || is_seated.is_some() || self.effects.now.since(started_at) >= REPORTS_WITHIN
     }
 
     /// True if the group does not count on this store. If a store left before that, the others might lack a majority.
