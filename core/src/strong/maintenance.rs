@@ -14,9 +14,9 @@ use crate::raft::{Index, Payload};
 use crate::storage::{Storage, StorageError};
 use crate::transaction::Revision;
 
-/// The interval at which the clock is recorded while a key has a TTL, in milliseconds. A restart of all voters loses at most
-/// this much time.
-const TICK_MS: u64 = 500;
+/// The interval at which the clock is recorded while a key has a TTL, in milliseconds. A restart of all voters loses the time
+/// since then. That is less than the election after it takes, during which the clock runs.
+const TICK_MS: u64 = 400;
 /// The time for which the history is kept, in milliseconds.
 const HISTORY_MS: u64 = 600_000;
 /// The same while disks are full: deleted values must leave the history to free their space.

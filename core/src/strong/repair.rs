@@ -11,8 +11,6 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use bytes::Bytes;
-
 use super::Strong;
 use super::draft::{corrupt_row, is_corrupt_row};
 use super::requests::Number;
@@ -24,7 +22,7 @@ use crate::limits;
 use crate::message::StrongMessage;
 use crate::node::FromShard;
 use crate::raft::{Index, Term};
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::{PageLimit, Space, Storage, StorageError};
 use crate::time::Time;
 use crate::transaction::{Deed, Done, Outcome, StrongError, StrongKey, Transaction};
@@ -265,15 +263,22 @@ pub(super) fn unreadable(error: &StorageError) -> String {
     )
 }
 
-/// The keys of a transaction whose rows cannot be read.
+/// The keys of a transaction whose rows cannot be read, as far as its budget for reads goes.
 fn unreadable_keys<S: Storage>(seat: &Seat, storage: &S, transaction: &Transaction) -> Vec<(StrongKey, StorageError)> {
     let deeds = transaction.then.iter().chain(&transaction.otherwise).map(Deed::key);
     let keys = transaction.conditions.iter().map(|condition| &condition.key).chain(deeds);
-    let read = |key: &StrongKey| match storage.get(Space::Strong, &seat.map.generation.now(key)) {
-        Ok(row) => row.filter(Bytes::is_empty).map(|_| corrupt_row()),
-        Err(error) => Some(error),
-    };
-    keys.filter_map(|key| read(key).map(|error| (key.clone(), error))).collect()
+    let (mut seen, mut bytes, mut unreadable) = (SortedSet::new(), 0, Vec::new());
+    for key in keys.filter(|key| seen.insert(*key)) {
+        match storage.get(Space::Strong, &seat.map.generation.now(key)) {
+            Ok(Some(row)) if row.is_empty() => unreadable.push((key.clone(), corrupt_row())),
+            Ok(row) => bytes += row.map_or(0, |row| row.len()),
+            Err(error) => unreadable.push((key.clone(), error)),
+        }
+        if bytes > limits::TRANSACTION_READ_BYTES_MAX {
+            break;
+        }
+    }
+    unreadable
 }
 
 /// Rewrites a transaction so that it overwrites a corrupt key without reading it. A put keeps the key's creation revision,

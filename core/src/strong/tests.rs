@@ -1,5 +1,7 @@
 //! The strong keys against a naive model that keeps a whole map for each revision.
 
+mod rules;
+
 use alloc::vec::Vec;
 
 use bytes::Bytes;

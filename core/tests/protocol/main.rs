@@ -19,6 +19,7 @@ mod ring;
 mod strong;
 mod talk;
 mod versions;
+mod voters;
 mod voting;
 mod waiting;
 mod world;

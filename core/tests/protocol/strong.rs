@@ -15,7 +15,7 @@ use crate::versions::install;
 use crate::waiting::wait;
 
 /// Asks a node until it succeeds. `None` if it has not within that span.
-fn ask_for(world: &mut World, at: &str, operation: &StrongOperation, span: Duration) -> Option<OutcomeView> {
+pub(crate) fn ask_for(world: &mut World, at: &str, operation: &StrongOperation, span: Duration) -> Option<OutcomeView> {
     let end = world.now() + span;
     while world.now() < end {
         let (client, retry) = ("alice".into(), Vec::new());
@@ -31,14 +31,14 @@ fn ask_for(world: &mut World, at: &str, operation: &StrongOperation, span: Durat
 
 /// Asks a node until it succeeds, for a minute at most.
 #[track_caller]
-fn insist(world: &mut World, at: &str, operation: &StrongOperation) -> OutcomeView {
+pub(crate) fn insist(world: &mut World, at: &str, operation: &StrongOperation) -> OutcomeView {
     let outcome = ask_for(world, at, operation, Duration::from_secs(60));
     outcome.unwrap_or_else(|| panic!("{at} does not answer {operation:?}"))
 }
 
 /// Runs the world until a node's seat is as wanted, for a minute at most.
 #[track_caller]
-fn wait_for_seat(world: &mut World, of: &str, is_wanted: fn(Option<&SeatView>) -> bool) {
+pub(crate) fn wait_for_seat(world: &mut World, of: &str, is_wanted: fn(Option<&SeatView>) -> bool) {
     let end = world.now() + Duration::from_secs(60);
     while !is_wanted(world.view().strong.expect("this world has strong keys").seat(&node(of))) {
         assert!(world.now() < end, "the seat of {of} stays as it is: {:?}", world.view().strong);
@@ -46,7 +46,7 @@ fn wait_for_seat(world: &mut World, of: &str, is_wanted: fn(Option<&SeatView>) -
     }
 }
 
-fn has_vote(seat: Option<&SeatView>) -> bool {
+pub(crate) fn has_vote(seat: Option<&SeatView>) -> bool {
     seat.is_some_and(|seat| seat.role != SeatRole::Learner && seat.applied == seat.last)
 }
 

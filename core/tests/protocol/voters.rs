@@ -1,0 +1,142 @@
+//! Who votes for the strong keys, what a force may replace, and the clock across leaders.
+
+use std::time::Duration;
+
+use quorate_core::sim::{Action, DiskFate, LayoutChange, Setting, StrongOperation, World};
+use quorate_core::strong::StrongStatus;
+use quorate_core::view::OutcomeView;
+use quorate_protocol::node;
+
+use crate::strong::{ask_for, has_vote, insist, wait_for_seat};
+
+const NAMES: [&str; 5] = ["A", "B", "C", "D", "E"];
+
+fn put(value: &str, ttl_ms: Option<u64>) -> StrongOperation {
+    StrongOperation::Put { key: "key".into(), value: value.into(), informed: false, ttl_ms }
+}
+
+fn get(world: &mut World, at: &str) -> OutcomeView {
+    insist(world, at, &StrongOperation::Get { key: "key".into() })
+}
+
+fn found(value: &str) -> OutcomeView {
+    OutcomeView::Found(vec![value.into()])
+}
+
+fn status(world: &World, of: &str) -> StrongStatus {
+    world.strong_states().find(|(name, _)| **name == node(of)).expect("it runs").1
+}
+
+fn voters(world: &World, at: &str) -> String {
+    let seats = status(world, at).seats;
+    let mut names: Vec<&str> = seats.iter().filter(|seat| seat.votes).map(|seat| seat.node.as_str()).collect();
+    names.sort_unstable();
+    names.concat()
+}
+
+fn run(world: &mut World, seconds: u64) {
+    world.run_until(world.now() + Duration::from_secs(seconds));
+}
+
+fn crash(world: &mut World, name: &str) {
+    world.apply(&Action::Crash { node: node(name), disk: DiskFate::Kept });
+}
+
+/// A cluster whose first `voters` nodes vote, and whose key is `first`.
+fn cluster(nodes: u8, voters: usize) -> World {
+    let mut world = World::new(&Setting { nodes, strong: true, ..Setting::default() });
+    NAMES[..voters].iter().for_each(|name| wait_for_seat(&mut world, name, has_vote));
+    assert_eq!(insist(&mut world, "A", &put("first", None)), OutcomeView::Written);
+    run(&mut world, 2);
+    world
+}
+
+/// Asks for a force, and lets it end.
+fn force(world: &mut World, names: &[&str]) {
+    let operation = StrongOperation::FoundAgain { nodes: names.iter().map(|name| node(name)).collect() };
+    world.apply(&Action::Strong { client: "operator".into(), node: node(names[0]), operation, retry: Vec::new() });
+}
+
+#[test]
+fn a_dead_voter_is_replaced_or_stays() {
+    for (nodes, before, after) in [(2, "AB", "AB"), (3, "ABC", "ABC"), (4, "ABC", "ACD"), (5, "ABCDE", "ABCDE")] {
+        let mut world = cluster(nodes, before.len());
+        assert_eq!(voters(&world, "A"), before);
+        crash(&mut world, "B");
+        run(&mut world, 330);
+        assert_eq!(voters(&world, "A"), after, "of {nodes} nodes");
+        world.apply(&Action::Restart { node: node("B") });
+        if nodes > 2 {
+            crash(&mut world, "A");
+        }
+        assert_eq!(get(&mut world, "B"), found("first"), "of {nodes} nodes");
+    }
+}
+
+#[test]
+fn a_force_is_refused_while_an_unnamed_node_has_more() {
+    let mut world = cluster(5, 5);
+    let group = status(&world, "A").group;
+    crash(&mut world, "E");
+    assert_eq!(insist(&mut world, "A", &put("second", None)), OutcomeView::Written);
+    run(&mut world, 1);
+    ["A", "B", "C"].iter().for_each(|name| crash(&mut world, name));
+    world.apply(&Action::Restart { node: node("E") });
+    world.apply(&Action::Layout {
+        node: node("D"),
+        change: LayoutChange::Force { lost: ["A", "B", "C"].map(node).into() },
+    });
+    run(&mut world, 10);
+    force(&mut world, &["E"]);
+    run(&mut world, 10);
+    assert_eq!(status(&world, "D").group, group);
+    let before = status(&world, "D").revision;
+    force(&mut world, &["E", "D"]);
+    assert_eq!(get(&mut world, "E"), found("second"));
+    assert!(status(&world, "D").floor.0 > before.0 + 1_000_000, "no revision of the lost voters comes again");
+}
+
+/// The heir is lost at the moment at which the other survivor has left the old group, and has no new replica yet.
+#[test]
+fn a_second_force_uses_the_replica_from_before_the_first() {
+    let mut world = cluster(5, 5);
+    ["A", "B", "C"].iter().for_each(|name| crash(&mut world, name));
+    world.apply(&Action::Layout {
+        node: node("D"),
+        change: LayoutChange::Force { lost: ["A", "B", "C"].map(node).into() },
+    });
+    run(&mut world, 10);
+    force(&mut world, &["D"]);
+    let old = status(&world, "E").seat;
+    while status(&world, "E").seat == old || !status(&world, "E").is_open {
+        world.step().expect("nodes never rest");
+    }
+    crash(&mut world, "D");
+    crash(&mut world, "E");
+    world.apply(&Action::Restart { node: node("E") });
+    run(&mut world, 10);
+    world.apply(&Action::Layout { node: node("E"), change: LayoutChange::Force { lost: [node("D")].into() } });
+    run(&mut world, 10);
+    force(&mut world, &["E"]);
+    assert_eq!(get(&mut world, "E"), found("first"));
+}
+
+#[test]
+fn a_ttl_runs_on_while_idle_leaders_come_and_go() {
+    for nodes in [1, 3] {
+        let mut world = cluster(nodes, nodes.into());
+        let written = world.now();
+        assert_eq!(insist(&mut world, "A", &put("lock", Some(20_000))), OutcomeView::Written);
+        for _ in 0..3 {
+            run(&mut world, 5);
+            let leader = status(&world, "A").leader.expect("there is one");
+            crash(&mut world, leader.as_str());
+            world.apply(&Action::Restart { node: leader });
+        }
+        world.run_until(written + Duration::from_millis(19_400));
+        let read = StrongOperation::Get { key: "key".into() };
+        assert_eq!(ask_for(&mut world, "A", &read, Duration::from_millis(100)), Some(found("lock")), "{nodes} nodes");
+        world.run_until(written + Duration::from_secs(if nodes == 1 { 22 } else { 21 }));
+        assert_eq!(get(&mut world, "A"), OutcomeView::Found(Vec::new()), "{nodes} nodes");
+    }
+}
