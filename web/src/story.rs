@@ -284,6 +284,7 @@ pub fn deed(action: &Action) -> Option<String> {
         Action::Crash { node, disk: DiskFate::RolledBack } => {
             Some(format!("you put an old copy of {node}’s disk back"))
         }
+        Action::AddApart => Some("you started a node without seeds".into()),
         Action::Add => Some("you added a node".into()),
         Action::Layout { node, change } => Some(match change {
             LayoutChange::Leave => format!("you told {node} to leave"),
@@ -354,6 +355,8 @@ fn disk_deed(node: &NodeId, fault: DiskFault) -> Option<String> {
         | DiskFault::Slow { .. }
         | DiskFault::Rot
         | DiskFault::Fills { .. }
+        | DiskFault::AlwaysSlow { .. }
+        | DiskFault::OnlyReserve
         | DiskFault::CorruptBlock
         | DiskFault::CorruptStrong => None,
     }

@@ -37,7 +37,7 @@ const OF_LOST_NODES: [&str; 6] = [
     "no_fallback_while_rebalancing",
 ];
 /// Bugs of the strong keys.
-const OF_STRONG_KEYS: [&str; 15] = [
+const OF_STRONG_KEYS: [&str; 33] = [
     "forget_vote",
     "append_before_durable",
     "count_own_early",
@@ -53,6 +53,24 @@ const OF_STRONG_KEYS: [&str; 15] = [
     "snapshot_without_news",
     "end_by_own_clock",
     "compact_alone",
+    "voters_follow_live_nodes",
+    "remove_before_commit",
+    "join_drops_strong_keys",
+    "force_asks_named_nodes",
+    "force_reuses_revisions",
+    "idle_clock_stops",
+    "expiry_waits_in_line",
+    "scan_expiry_from_start",
+    "replay_other_request",
+    "unbounded_transaction",
+    "reject_after_forwarding",
+    "watch_without_leader",
+    "watch_catches_up_slowly",
+    "watchers_fill_requests",
+    "full_disk_rejects_deletes",
+    "fixed_election_timeout",
+    "forget_slow_read_index",
+    "unbounded_snapshot",
 ];
 
 /// How a bug was found from one first seed on.

@@ -18,7 +18,7 @@ use crate::{command, package, page, server, tools};
 
 /// What CI runs of each kind of swarm: a minute and a half on two cores.
 const SLICE: [(Option<&str>, u64); 4] =
-    [(None, 60), (Some("--liveness"), 30), (Some("--reconfigure"), 12), (Some("--strong"), 30)];
+    [(None, 60), (Some("--liveness"), 30), (Some("--reconfigure"), 12), (Some("--strong"), 60)];
 
 #[derive(Args)]
 pub(crate) struct Options {

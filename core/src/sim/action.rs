@@ -178,6 +178,13 @@ pub enum DiskFault {
     CorruptBlock,
     /// A row of the strong keys or of their log is corrupt.
     CorruptStrong,
+    /// Every fsync takes the same long time, until it is healthy again.
+    AlwaysSlow {
+        /// How long.
+        sync: Duration,
+    },
+    /// It rejects values, until it is healthy again. Its reserve for deletes and metadata does not run out.
+    OnlyReserve,
 }
 
 /// What a client asks for.
@@ -464,4 +471,6 @@ pub enum Action {
         /// The node.
         node: NodeId,
     },
+    /// A new node starts without seeds, so it bootstraps a cluster of its own. Nodes that start later have it as a seed.
+    AddApart,
 }

@@ -315,7 +315,7 @@ impl Checker {
     /// Judges the cost of a node's costliest step.
     pub(super) fn step(&mut self, now: Time, node: &NodeId, cost: StepCost) {
         if cost.rows > STEP_ROWS_MAX || cost.stack_bytes > STEP_STACK_BYTES_MAX {
-            let StepCost { rows, stack_bytes } = cost;
+            let StepCost { rows, stack_bytes, .. } = cost;
             let detail = format!("a step of {node} read {rows} rows with {stack_bytes} bytes of stack");
             self.breaks(Invariant::StepsAreBounded, now, detail);
         }

@@ -114,10 +114,12 @@ impl World {
                 return self.checker.breaks(Invariant::StrongKeysAnswer, self.now, detail);
             }
         }
+        self.wait_for(Invariant::StrongVotersAreEnough, ANSWER_WITHIN, Self::wrong_number_of_voters);
         let scrubbed = EQUAL_WITHIN + self.setting.repair.exchange_interval * INTERVALS;
         self.wait_for(Invariant::CorruptionIsRepaired, scrubbed, Self::corrupt_strong_replica);
         // The last entries reach the followers with the next heartbeat.
         self.run_until(self.now + STRIDE * 4);
+        self.judge_rejections();
         if let Some(detail) = self.strong_copies_that_differ() {
             self.checker.breaks(Invariant::StrongOrderIsOne, self.now, detail);
         }
@@ -152,6 +154,7 @@ impl World {
         let staying: Vec<HostIndex> = (0..self.hosts.len()).filter(stays).collect();
         staying.into_iter().for_each(|host| self.mend(host));
         self.note_health();
+        self.note_disturbance();
     }
 
     /// True if an operator made a node an owner again while its process was ending because it had left. Operators start such

@@ -1,6 +1,8 @@
 //! A simulated disk: a store in memory that fills up, fails and reports corruption as the real one does. It never decides
 //! when.
 
+use alloc::collections::BTreeSet;
+use core::ops::Bound;
 use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use bytes::Bytes;
@@ -15,6 +17,9 @@ const ROTTING: [Space; 3] = [Space::Objects, Space::Hints, Space::Tree];
 const CORRUPT_ROW: &[u8] = b"\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xffcorrupt row";
 /// The same for [`Corruption::Block`].
 const CORRUPT_BLOCK: &[u8] = b"\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xffcorrupt block";
+
+/// The tombstones at which a store compacts, which removes them all.
+const TOMBSTONES_MAX: usize = 16_384;
 
 /// The ways in which a store reports corruption; see [`Storage`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,12 +39,21 @@ pub(super) struct StepCost {
     pub(super) rows: usize,
     /// Bytes of stack between the call of the step and its deepest call of the store. Another build has another figure.
     pub(super) stack_bytes: usize,
+    /// Bytes of rows that were read or written.
+    pub(super) bytes: usize,
+    /// Tombstones of the strong keys that scans walked over.
+    pub(super) tombstones: usize,
 }
 
 impl StepCost {
-    /// The greater figures of two steps.
+    /// The greater figures of two steps, and the sum of their tombstones.
     pub(super) fn or_greater(self, other: Self) -> Self {
-        Self { rows: self.rows.max(other.rows), stack_bytes: self.stack_bytes.max(other.stack_bytes) }
+        Self {
+            rows: self.rows.max(other.rows),
+            stack_bytes: self.stack_bytes.max(other.stack_bytes),
+            bytes: self.bytes.max(other.bytes),
+            tombstones: self.tombstones + other.tombstones,
+        }
     }
 }
 
@@ -48,6 +62,8 @@ impl StepCost {
 struct Meter {
     rows: AtomicUsize,
     stack_bytes: AtomicUsize,
+    bytes: AtomicUsize,
+    tombstones: AtomicUsize,
 }
 
 impl Meter {
@@ -56,10 +72,17 @@ impl Meter {
         let before = self.read();
         self.rows.store(before.rows + cost.rows, Relaxed);
         self.stack_bytes.store(before.stack_bytes.max(cost.stack_bytes), Relaxed);
+        self.bytes.store(before.bytes + cost.bytes, Relaxed);
+        self.tombstones.store(before.tombstones + cost.tombstones, Relaxed);
     }
 
     fn read(&self) -> StepCost {
-        StepCost { rows: self.rows.load(Relaxed), stack_bytes: self.stack_bytes.load(Relaxed) }
+        StepCost {
+            rows: self.rows.load(Relaxed),
+            stack_bytes: self.stack_bytes.load(Relaxed),
+            bytes: self.bytes.load(Relaxed),
+            tombstones: self.tombstones.load(Relaxed),
+        }
     }
 }
 
@@ -86,6 +109,10 @@ pub struct SimStore {
     step_began_at: usize,
     pub(super) unreadable: bool,
     capacity: Option<u64>,
+    /// True if it rejects values and accepts all else, however much that is.
+    has_only_reserve: bool,
+    /// The removed rows of the strong keys. As in an LSM tree, scans walk over them until a compaction.
+    tombstones: BTreeSet<Bytes>,
 }
 
 /// A row that is about to be corrupted.
@@ -103,19 +130,47 @@ impl SimStore {
     pub const TOMBSTONES_RESERVE_BYTES: u64 = 512;
 
     /// A store with these rows.
-    pub(super) const fn of(memory: MemoryStore) -> Self {
-        Self {
-            memory,
-            meter: Meter { rows: AtomicUsize::new(0), stack_bytes: AtomicUsize::new(0) },
-            step_began_at: 0,
-            unreadable: false,
-            capacity: None,
-        }
+    pub(super) fn of(memory: MemoryStore) -> Self {
+        Self { memory, ..Self::default() }
     }
 
     /// Sets the size of the disk in bytes; `None` is unlimited. Rows that are there stay.
     pub const fn set_capacity(&mut self, bytes: Option<u64>) {
-        self.capacity = bytes;
+        (self.capacity, self.has_only_reserve) = (bytes, false);
+    }
+
+    /// Rejects values until a capacity is set, with a reserve that is large enough for everything else.
+    pub(super) const fn leave_only_reserve(&mut self) {
+        (self.capacity, self.has_only_reserve) = (None, true);
+    }
+
+    pub(super) const fn has_only_reserve(&self) -> bool {
+        self.has_only_reserve
+    }
+
+    /// The number of tombstones that scans of the strong keys can meet.
+    pub(super) fn tombstones(&self) -> usize {
+        self.tombstones.len()
+    }
+
+    fn note_tombstones(&mut self, batch: &Batch) {
+        for change in batch.changes.iter().filter(|change| change.space == Space::Strong) {
+            match change.row {
+                Some(_) => self.tombstones.remove(&change.key),
+                // A key may be a slice of a large buffer.
+                None => self.tombstones.insert(Bytes::copy_from_slice(&change.key)),
+            };
+        }
+        if self.tombstones.len() > TOMBSTONES_MAX {
+            self.tombstones.clear();
+        }
+    }
+
+    /// The tombstones that a scan of the strong keys has walked over. One that has filled its page stops there.
+    fn tombstones_before(&self, page: &Page, from: &[u8], to: Option<&[u8]>) -> usize {
+        let to = page.rows.last().filter(|_| page.more).map(|(key, _)| &key[..]).or(to);
+        let after = self.tombstones.range::<[u8], _>((Bound::Included(from), Bound::Unbounded));
+        after.take_while(|key| to.is_none_or(|to| key[..] < *to)).count()
     }
 
     /// The size of all keys and rows. Removed rows free their space at once.
@@ -128,6 +183,7 @@ impl SimStore {
         let reserve = match room {
             Room::None => 0,
             Room::Tombstones => Self::TOMBSTONES_RESERVE_BYTES,
+            Room::Values if self.has_only_reserve => return false,
             Room::Values => Self::VALUES_RESERVE_BYTES,
         };
         self.capacity.is_none_or(|capacity| capacity.saturating_sub(self.used_bytes()) >= reserve)
@@ -172,9 +228,9 @@ impl SimStore {
         self.meter.read()
     }
 
-    fn note_cost(&self, rows: usize) {
+    fn note_cost(&self, cost: StepCost) {
         let stack_bytes = self.step_began_at.abs_diff(stack_address());
-        self.meter.note(StepCost { rows, stack_bytes });
+        self.meter.note(StepCost { stack_bytes, ..cost });
     }
 
     /// Makes everything up to a batch durable; says how far durability reaches.
@@ -253,20 +309,25 @@ fn corrupt() -> StorageError {
 
 impl Storage for SimStore {
     fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
-        self.note_cost(0);
         if self.unreadable {
             return Err(failing());
         }
-        match self.memory.get(space, key)? {
+        let row = self.memory.get(space, key)?;
+        self.note_cost(StepCost { bytes: row.as_ref().map_or(0, Bytes::len), ..StepCost::default() });
+        match row {
             Some(row) if row == CORRUPT_ROW || row == CORRUPT_BLOCK => Err(corrupt()),
             found => Ok(found),
         }
     }
 
     fn scan(&self, space: Space, from: &[u8], to: Option<&[u8]>, limit: PageLimit) -> Result<Page, StorageError> {
-        let page = if self.unreadable { Err(failing()) } else { self.memory.scan(space, from, to, limit) };
-        self.note_cost(page.as_ref().map_or(0, |page| page.rows.len()));
-        let mut page = page?;
+        if self.unreadable {
+            return Err(failing());
+        }
+        let mut page = self.memory.scan(space, from, to, limit)?;
+        let bytes = page.rows.iter().map(|(_, row)| row.len()).sum();
+        let tombstones = if space == Space::Strong { self.tombstones_before(&page, from, to) } else { 0 };
+        self.note_cost(StepCost { rows: page.rows.len(), bytes, tombstones, stack_bytes: 0 });
         for (_, row) in &mut page.rows {
             if *row == CORRUPT_BLOCK {
                 return Err(corrupt());
@@ -282,6 +343,9 @@ impl Storage for SimStore {
         if !self.accepts(batch.room) {
             return Err(StorageError::Full);
         }
+        let bytes = batch.changes.iter().filter_map(|change| change.row.as_ref()).map(Bytes::len).sum();
+        self.meter.note(StepCost { bytes, ..StepCost::default() });
+        self.note_tombstones(&batch);
         self.memory.apply(batch)
     }
 
@@ -370,6 +434,23 @@ mod tests {
             left[rows] += 1;
         }
         assert!(left.iter().all(|count| *count > 50), "{left:?}");
+    }
+
+    #[test]
+    fn a_scan_pays_for_the_tombstones_that_it_walks_over() {
+        let mut store = SimStore::default();
+        let mut batch = put(Space::Strong, "c");
+        batch.put(Space::Strong, "e", "row");
+        ["a", "b", "d", "f"].into_iter().for_each(|key| batch.remove(Space::Strong, key));
+        store.apply(batch).expect("there is room");
+        for (from, to, rows, tombstones) in
+            [("", None, 9, 4), ("", None, 1, 2), ("c", Some("e"), 9, 1), ("g", None, 9, 0)]
+        {
+            store.begin_step();
+            let limit = PageLimit { rows, bytes: 99 };
+            store.scan(Space::Strong, from.as_bytes(), to.map(str::as_bytes), limit).expect("it reads");
+            assert_eq!(store.step_cost().tombstones, tombstones, "{rows} rows from {from:?} to {to:?}");
+        }
     }
 
     /// Reads a row below so many calls.

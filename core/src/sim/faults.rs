@@ -58,6 +58,7 @@ impl World {
             Action::Leader { fault } => self.fail_leader(fault),
             Action::Clients { workload } => self.let_work(*workload),
             Action::Add => self.add(),
+            Action::AddApart => self.add_apart(),
             Action::Layout { node, change } => {
                 if let Some(host) = at(self, node) {
                     self.change_layout(host, change);
@@ -97,6 +98,16 @@ impl World {
             }
         }
         self.note_health();
+        if !matches!(
+            action,
+            Action::Client { .. }
+                | Action::List { .. }
+                | Action::Strong { .. }
+                | Action::Layout { .. }
+                | Action::Clock { .. }
+        ) {
+            self.note_disturbance();
+        }
     }
 
     fn fail_leader(&mut self, fault: &LeaderFault) {
@@ -172,6 +183,7 @@ impl World {
             }
             DiskFate::RolledBack => {
                 self.hosts[host].roll_back();
+                self.excuse_replica(host);
                 (Fault::DiskRolledBack, "an old copy of the disk was put back")
             }
         };
@@ -404,6 +416,14 @@ impl World {
                 self.hosts[host].set_sync_max(sync_max);
                 self.note_disk(host, Fault::SlowDisk, format!("it takes up to {sync_max:?} for a batch"));
             }
+            DiskFault::AlwaysSlow { sync } => {
+                self.hosts[host].set_sync(sync);
+                self.note_disk(host, Fault::SlowDisk, format!("it takes {sync:?} for each batch"));
+            }
+            DiskFault::OnlyReserve => {
+                self.hosts[host].leave_only_reserve();
+                self.note_disk(host, Fault::DiskFull, "it is full but for its reserve".into());
+            }
             DiskFault::Fills { free_bytes } => {
                 self.hosts[host].limit_capacity(free_bytes.into());
                 self.note_disk(host, Fault::DiskFull, format!("it has {free_bytes} free bytes"));
@@ -420,6 +440,7 @@ impl World {
     fn rot_strong(&mut self, host: HostIndex) {
         let Some((disk, rotting)) = self.hosts[host].choose_strong_rot() else { return };
         if self.setting.unsparing || self.strong.seats.voters().count() >= 3 && self.strong_may_lose(host) {
+            self.excuse_replica(host);
             self.hosts[host].rot(disk, &rotting);
             self.note_disk(host, Fault::BitRot, "a row of its strong keys is corrupt".into());
         }

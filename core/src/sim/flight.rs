@@ -15,7 +15,7 @@ use super::world::{HELD_FOR, Item, World};
 use crate::event::{EventId, EventKind, LossReason, MessageKind};
 use crate::id::{Key, NodeId};
 use crate::level::Level;
-use crate::message::Envelope;
+use crate::message::{Envelope, Message};
 use crate::strong;
 use crate::time::Time;
 use crate::view::{Endpoint, MessageView, OperationView, ProcessState};
@@ -114,6 +114,9 @@ impl World {
             due_at: fate.due_at,
             lost: fate.lost,
         };
+        if matches!(envelope.message, Message::Strong(_)) {
+            self.judge_message(from, flight.bytes.len());
+        }
         if from != to && flight.kind.is_for_repair() {
             self.network.count_repair(from, to, flight.bytes.len());
         }

@@ -1,6 +1,8 @@
 //! One simulated machine: a process made of a control plane and shards, the disks that outlive it, and the clock on its
 //! wall. It carries what the parts say to each other, hands everything else to the world, and never decides what fails.
 
+mod drive;
+
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
@@ -28,8 +30,9 @@ use crate::time::{Time, WallTime};
 use crate::transaction::{StrongReply, StrongRequest};
 use crate::view::ProcessState;
 
+use self::drive::Drive;
 use super::action::Setting;
-use super::disk::{Corruption, Rotting, SimStore, StepCost};
+use super::disk::{SimStore, StepCost};
 
 /// Shards of every simulated process: more than one, so that routing between them is exercised.
 const SHARDS: u32 = 2;
@@ -37,8 +40,6 @@ const SHARDS: u32 = 2;
 const WALL_BEGIN_MS: u64 = 1_767_225_600_000;
 /// Between two tellings of the time of day to a shard, as natively.
 const WALL_INTERVAL: Duration = Duration::from_secs(1);
-/// The least a disk takes to make a batch durable.
-const SYNC_MIN: Duration = Duration::from_micros(500);
 
 /// The name of the node with an index: `A` to `Z`, then `A1` to `Z1`, and so on.
 ///
@@ -188,20 +189,6 @@ impl WallClock {
     }
 }
 
-/// What the disks of a machine do beside what they should.
-#[derive(Clone, Debug)]
-struct Drive {
-    rng: Rng,
-    /// The most that it takes to make a batch durable.
-    sync_max: Duration,
-    unreadable: bool,
-    /// True while its capacity is limited.
-    full: bool,
-    has_corrupt_block: bool,
-    /// What was put aside, and when; shared by the copies of the world.
-    copy: Option<(Time, Arc<Vec<MemoryStore>>)>,
-}
-
 /// A machine.
 #[derive(Clone, Debug)]
 pub(super) struct Host {
@@ -283,14 +270,7 @@ impl Host {
             ..Config::default()
         };
         let stream = |part: &str| Rng::labelled(setting.seed, &format!("{part} of {node}"));
-        let drive = Drive {
-            rng: stream("disk"),
-            sync_max: setting.sync_max,
-            unreadable: false,
-            full: false,
-            has_corrupt_block: false,
-            copy: None,
-        };
+        let drive = Drive::new(stream("disk"), setting.sync_max);
         Self {
             state: ProcessState::Crashed,
             life: 0,
@@ -468,72 +448,6 @@ impl Host {
     pub(super) fn copy_disks(&mut self, now: Time) {
         let copies = self.stores().into_iter().map(SimStore::durable_copy).collect();
         self.drive.copy = Some((now, Arc::new(copies)));
-    }
-
-    /// Chooses what rots next: which of the disks, and what on it.
-    pub(super) fn choose_rot(&mut self) -> Option<(usize, Rotting)> {
-        let mut rng = self.drive.rng.fork();
-        let shard = 1 + usize::try_from(rng.below(u64::from(SHARDS))).expect("few shards");
-        Some((shard, self.stores()[shard].choose_rot(&mut rng)?))
-    }
-
-    /// The same among the rows of the strong keys.
-    pub(super) fn choose_strong_rot(&mut self) -> Option<(usize, Rotting)> {
-        let (disk, mut rng) = (usize::try_from(STRONG).expect("few parts"), self.drive.rng.fork());
-        Some((disk, self.stores().get(disk)?.choose_strong_rot(&mut rng)?))
-    }
-
-    /// True if rows of the strong keys or of their log are corrupt.
-    pub(super) fn has_corrupt_strong_rows(&self) -> bool {
-        self.stores().get(usize::try_from(STRONG).expect("few parts")).is_some_and(|store| store.has_corrupt_rows())
-    }
-
-    pub(super) fn rot(&mut self, disk: usize, Rotting { space, key, corruption }: &Rotting) {
-        self.forgot_writes = true;
-        self.drive.has_corrupt_block |= *corruption == Corruption::Block;
-        self.stores_mut()[disk].corrupt(*space, key, *corruption);
-    }
-
-    /// Limits the capacity of each store, so that it has so many free bytes now.
-    pub(super) fn limit_capacity(&mut self, free_bytes: u64) {
-        self.set_drive(false, true);
-        self.stores_mut().into_iter().for_each(|store| store.set_capacity(Some(store.used_bytes() + free_bytes)));
-    }
-
-    pub(super) fn set_drive(&mut self, unreadable: bool, full: bool) {
-        (self.drive.unreadable, self.drive.full) = (unreadable, full);
-        self.forgot_writes |= unreadable || full;
-        for store in self.stores_mut() {
-            store.unreadable = unreadable;
-            store.set_capacity(full.then_some(0));
-        }
-    }
-
-    pub(super) const fn set_sync_max(&mut self, sync_max: Duration) {
-        self.drive.sync_max = sync_max;
-    }
-
-    /// The disks work as they should.
-    pub(super) fn mend_disks(&mut self) {
-        self.set_drive(false, false);
-        if core::mem::take(&mut self.drive.has_corrupt_block) {
-            self.stores_mut().into_iter().for_each(SimStore::repair_blocks);
-        }
-        self.drive.sync_max = self.sync_max;
-    }
-
-    pub(super) fn disk_is_healthy(&self) -> bool {
-        !self.drive.unreadable
-            && !self.drive.full
-            && !self.drive.has_corrupt_block
-            && self.drive.sync_max == self.sync_max
-    }
-
-    /// How long the disk takes this time.
-    pub(super) fn sync_takes(&mut self) -> Duration {
-        let ns = |span: Duration| u64::try_from(span.as_nanos()).expect("a short span");
-        let takes = self.drive.rng.between(ns(SYNC_MIN), ns(self.drive.sync_max.max(SYNC_MIN)));
-        Duration::from_nanos(takes)
     }
 
     /// How far its clock on the wall is ahead of the true time, in milliseconds.

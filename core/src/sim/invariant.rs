@@ -70,11 +70,27 @@ pub enum Invariant {
     StrongVotersStay,
     /// After healing no replica is corrupt.
     CorruptionIsRepaired,
+    /// The number of voters follows the owners, dead or alive.
+    StrongVotersAreEnough,
+    /// No replica is dropped that the group needs.
+    StrongReplicasAreKept,
+    /// A majority serves its clients.
+    StrongMajorityServes,
+    /// A response says what became of its own request.
+    StrongResponsesAreTrue,
+    /// Revisions never repeat or go back.
+    StrongRevisionsGrow,
+    /// Strong keys expire on time.
+    StrongTtlsAreKept,
+    /// A watch delivers promptly, or ends.
+    StrongWatchesKeepUp,
+    /// Bytes and scans of the strong keys are bounded.
+    StrongCostsAreBounded,
 }
 
 impl Invariant {
     /// All of them.
-    pub const ALL: [Self; 32] = [
+    pub const ALL: [Self; 40] = [
         Self::AcknowledgedIsKept,
         Self::DotsAreUnique,
         Self::SiblingsFollowHistory,
@@ -107,6 +123,14 @@ impl Invariant {
         Self::StrongKeysAnswer,
         Self::StrongVotersStay,
         Self::CorruptionIsRepaired,
+        Self::StrongVotersAreEnough,
+        Self::StrongReplicasAreKept,
+        Self::StrongMajorityServes,
+        Self::StrongResponsesAreTrue,
+        Self::StrongRevisionsGrow,
+        Self::StrongTtlsAreKept,
+        Self::StrongWatchesKeepUp,
+        Self::StrongCostsAreBounded,
     ];
 
     /// The promise as a sentence.
@@ -166,6 +190,30 @@ impl Invariant {
             Self::StrongVotersStay => "No node leaves the cluster while the strong keys count on its vote.",
             Self::CorruptionIsRepaired => {
                 "A corrupt replica is repaired from the others, without an operator or a read."
+            }
+            Self::StrongVotersAreEnough => {
+                "Each owner votes up to three, and five of five or more, however long one is dead."
+            }
+            Self::StrongReplicasAreKept => {
+                "A replica is dropped only after its removal is committed, and no join or force erases what a live node holds."
+            }
+            Self::StrongMajorityServes => {
+                "A connected majority serves requests: with slow disks, long links and many watchers, and reads and deletes on full disks."
+            }
+            Self::StrongResponsesAreTrue => {
+                "A rejected write is never applied, and an idempotency key that is reused for another request is refused."
+            }
+            Self::StrongRevisionsGrow => {
+                "Revisions and fencing tokens grow across a force, and a watch from before it is told that its revision is compacted."
+            }
+            Self::StrongTtlsAreKept => {
+                "A strong key never expires early, its TTL counts down, and it is gone within a second of its TTL plus the time without a leader."
+            }
+            Self::StrongWatchesKeepUp => {
+                "A watch gets each change promptly, however far behind it is, and ends within five seconds on a node without a leader."
+            }
+            Self::StrongCostsAreBounded => {
+                "A response, a message, a step and the history are bounded in bytes, and scans do not walk over the same tombstones again and again."
             }
         }
     }

@@ -131,9 +131,13 @@ impl World {
             ]);
             self.checker.queues(self.now, &host.node, &queues);
         }
-        for host in &mut self.hosts {
-            let cost = host.take_cost();
-            self.checker.step(self.now, &host.node, cost);
+        for host in 0..self.hosts.len() {
+            let cost = self.hosts[host].take_cost();
+            self.checker.step(self.now, &self.hosts[host].node, cost);
+            self.judge_cost(host, cost);
+        }
+        if self.setting.strong {
+            self.look_at_strong();
         }
         self.look_for_the_dead();
         self.note_clocks();

@@ -154,11 +154,30 @@ impl Network {
 
     /// Whether it loses, delays and repeats nothing anywhere.
     pub(super) fn is_calm(&self) -> bool {
-        let setting = &self.setting;
-        self.is_healed()
-            && setting.loss_per_million == 0
-            && setting.duplicate_per_million == 0
-            && setting.tail_per_million == 0
+        self.is_healed() && self.has_no_random_faults()
+    }
+
+    const fn has_no_random_faults(&self) -> bool {
+        self.setting.loss_per_million == 0
+            && self.setting.duplicate_per_million == 0
+            && self.setting.tail_per_million == 0
+    }
+
+    /// True if intact links deliver every message in time, also in a burst.
+    pub(super) fn is_reliable(&self) -> bool {
+        self.has_no_random_faults() && self.setting.link_messages_max >= action::Network::default().link_messages_max
+    }
+
+    /// True if a link loses nothing, and adds at most so much latency.
+    pub(super) fn delivers_within(&self, from: HostIndex, to: HostIndex, latency: Duration) -> bool {
+        self.links
+            .get(&(from, to))
+            .is_none_or(|(_, link)| !link.cut && link.loss_per_million == 0 && link.latency <= latency)
+    }
+
+    /// The most latency that any link adds.
+    pub(super) fn longest_latency(&self) -> Duration {
+        self.links.values().map(|(_, link)| link.latency).max().unwrap_or_default()
     }
 
     /// From now on it loses, delays and repeats nothing anywhere.

@@ -78,6 +78,7 @@ pub(super) fn nodes_of(action: &Action) -> Vec<&NodeId> {
         Action::Install { node, .. } => [node].into(),
         Action::PowerFailure
         | Action::Add
+        | Action::AddApart
         | Action::Message { .. }
         | Action::Heal
         | Action::Leader { .. }

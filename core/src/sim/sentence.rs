@@ -205,6 +205,7 @@ pub(super) fn of_action(action: &Action) -> Option<String> {
         Action::Leader { fault: LeaderFault::Restart { .. } } => "the leader of the strong keys was restarted".into(),
         Action::Leader { fault: LeaderFault::CutOff { .. } } => "the leader of the strong keys was cut off".into(),
         Action::PowerFailure => "the power failed everywhere".into(),
+        Action::AddApart => "a new node bootstrapped a cluster of its own".into(),
         Action::Add => "a node was added".into(),
         Action::Layout { node, change } => format!("an operator asked {node} {}", layout_change(change)),
         Action::Partition { groups } => {
@@ -280,6 +281,18 @@ pub(super) fn strong_operation(operation: &StrongOperation) -> String {
         StrongOperation::Transfer { from, to, amount } => format!("move {amount} from {from} to {to}"),
         StrongOperation::FoundAgain { .. } => "found the strong keys again".into(),
         StrongOperation::Watch => "tell all changes of strong keys".into(),
+        StrongOperation::Acquire { key, ttl_ms } => format!("acquire the lock {key} for {ttl_ms} ms"),
+        StrongOperation::Renew { keys, ttl_ms } => format!("renew {} for {ttl_ms} ms", list(keys)),
+        StrongOperation::Fill { prefix, keys, bytes, .. } => {
+            format!("write {keys} strong keys of {bytes} bytes under {prefix}")
+        }
+        StrongOperation::ReadOften { key, times } => {
+            format!("read the strong key {key} {times} times in one transaction")
+        }
+        StrongOperation::Reuse { key } => format!("set the strong key {key} with a used idempotency key"),
+        StrongOperation::Follow { prefix, watchers, .. } => format!("open {watchers} watches of the prefix {prefix:?}"),
+        StrongOperation::ForceEmpty { nodes } => format!("force a group of {}, even an empty one", names(nodes)),
+        StrongOperation::Advance { by } => format!("advance the revision by {by}"),
     }
 }
 

@@ -2,13 +2,23 @@
 //! order. The order of the log is known here, and a naive model carries it out: each answer must be the model's at that
 //! revision, and no revision may be older than one that a client had seen before it asked. Together that is strict
 //! serializability, which `tests` compares with trying every order.
+//!
+//! The other promises of the manual have a module each: `membership`, `responses`, `expiry`, `watches` and `costs`.
+//! `conditions` says when progress is promised.
 
 mod appending;
+mod conditions;
 #[cfg(test)]
 mod corruption;
+mod costs;
+mod expiry;
+mod membership;
+mod operation;
+mod responses;
 mod shown;
 #[cfg(test)]
 mod tests;
+mod watches;
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -17,10 +27,15 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
 use self::appending::{Appended, Appending};
+use self::conditions::Conditions;
+use self::costs::Costs;
+use self::expiry::Leases;
+use self::membership::Members;
+pub use self::operation::StrongOperation;
+use self::responses::{Responses, Sent, is_rejection};
 use self::shown::Told;
+use self::watches::{Sightings, watched};
 use super::Invariant;
 use super::network::HostIndex;
 use super::world::{Item, World};
@@ -30,68 +45,14 @@ use crate::strong::model::{Keys, Model};
 use crate::strong::{Strong, StrongStatus};
 use crate::time::Time;
 use crate::transaction::{
-    Changed, Condition, Deed, Found, KeyRange, Moment, Outcome, Revision, Stored, StrongAnswer, StrongError, StrongKey,
-    StrongQuery, StrongReply, StrongRequest, Test, Transaction, TransactionName,
+    Changed, Found, KeyRange, Outcome, Revision, Stored, StrongAnswer, StrongError, StrongKey, StrongQuery,
+    StrongReply, StrongRequest, TransactionName,
 };
 use crate::value::Value;
 use crate::view::ProcessState;
 
 /// The time after which a client asks the next node.
 const RETRY_AFTER: Duration = Duration::from_millis(200);
-/// Changes that a client waits for, one after the other.
-const WATCH_ROUNDS: u32 = 40;
-
-/// A client's operation on strong keys.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum StrongOperation {
-    /// Read a key.
-    Get {
-        /// The key.
-        key: String,
-    },
-    /// Read all keys in their order.
-    List,
-    /// Write a key.
-    Put {
-        /// The key.
-        key: String,
-        /// The new value.
-        value: String,
-        /// True if nothing may have changed it since this client read or wrote it last.
-        informed: bool,
-        /// The time to live in milliseconds.
-        ttl_ms: Option<u64>,
-    },
-    /// Delete a key.
-    Delete {
-        /// The key.
-        key: String,
-    },
-    /// Take from one number and add to another.
-    Transfer {
-        /// The number that gets less.
-        from: String,
-        /// The number that gets more.
-        to: String,
-        /// The difference.
-        amount: i64,
-    },
-    /// Follow all changes for a while.
-    Watch,
-    /// An operator founds the group again from the copies of these nodes.
-    FoundAgain {
-        /// The nodes.
-        nodes: Vec<NodeId>,
-    },
-    /// Add a number to the end of a list: read it, and write it unless it has changed. Nothing else may write the key.
-    Append {
-        /// The key of the list.
-        key: String,
-        /// The number, which no other operation appends.
-        number: u64,
-    },
-}
 
 /// A request on its way, or under way.
 #[derive(Clone, Debug)]
@@ -105,8 +66,9 @@ pub(super) struct StrongAsked {
     known: Revision,
     /// The number of times that the group had been founded again when this one began.
     epoch: u64,
-    /// Questions that follow this one, if it waits for changes.
-    rounds: u32,
+    /// The time until which further requests follow this one, if it is a watch.
+    until: Time,
+    sent: Sent,
     /// Its number in the picture.
     shown: Option<u64>,
     /// The state of the append that it is a part of.
@@ -142,6 +104,8 @@ pub(super) struct StrongClients {
     group: Option<GroupId>,
     /// The number of times that it was founded again.
     epoch: u64,
+    /// The groups that it has replaced.
+    replaced: Vec<GroupId>,
     logs: BTreeMap<GroupId, BTreeMap<Index, Entry>>,
     /// The last entry that the model has.
     carried_out: Index,
@@ -150,21 +114,12 @@ pub(super) struct StrongClients {
     appended: Appended,
     last_success: Option<Token>,
     told: Told,
-}
-
-fn key(name: &str) -> StrongKey {
-    StrongKey::new(String::from(name)).expect("a short name")
-}
-
-/// The write of a key, if it still has the revision that was seen; 0 stands for its absence. Else the key is read.
-fn put(key: StrongKey, json: String, seen: Option<Revision>, ttl_ms: Option<u64>) -> Transaction {
-    let test = |revision| match revision {
-        Revision(0) => Test::Exists(false),
-        revision => Test::Revision(revision),
-    };
-    let conditions = seen.map(|seen| Condition { key: key.clone(), test: test(seen) }).into_iter().collect();
-    let put = Deed::Put { key: key.clone(), value: Value::json(json), ttl_ms };
-    Transaction { conditions, then: [put].into(), otherwise: [Deed::Get(key)].into() }
+    conditions: Conditions,
+    members: Members,
+    responses: Responses,
+    leases: Leases,
+    sightings: Sightings,
+    costs: Costs,
 }
 
 impl World {
@@ -176,44 +131,31 @@ impl World {
         operation: &StrongOperation,
         retry: &[NodeId],
     ) -> Token {
-        let clients = &mut self.strong;
-        let name = clients.new_name();
-        let everything = KeyRange::with_prefix(bytes::Bytes::new());
-        let transact = |transaction| StrongQuery::Transact { name: Some(name), transaction };
-        let (query, rounds) = match operation {
-            StrongOperation::Get { key: name } | StrongOperation::Append { key: name, .. } => {
-                (StrongQuery::Get { key: key(name), at: Moment::Now }, 0)
-            }
-            StrongOperation::List => (StrongQuery::List { range: everything, at: Moment::Now, limit: 200 }, 0),
-            StrongOperation::Watch => (StrongQuery::Watch { range: everything, since: None }, WATCH_ROUNDS),
-            StrongOperation::FoundAgain { nodes } => {
-                // A group that has served clients has a copy somewhere.
-                (StrongQuery::FoundAgain { nodes: nodes.clone(), empty: clients.group.is_none() }, 0)
-            }
-            StrongOperation::Delete { key: name } => (transact(Transaction::of([Deed::Delete(key(name))].into())), 0),
-            StrongOperation::Transfer { from, to, amount } => {
-                let add = |name: &str, amount| Deed::Add { key: key(name), amount };
-                (transact(Transaction::of([add(from, -amount), add(to, *amount)].into())), 0)
-            }
-            StrongOperation::Put { key: name, value, informed, ttl_ms } => {
-                let seen = clients.seen.get(&(client.into(), name.clone())).copied().filter(|_| *informed);
-                (transact(put(key(name), value.clone(), seen, *ttl_ms)), 0)
-            }
-        };
+        let query = self.strong.query_of(self.now, client, operation);
+        if matches!(query, StrongQuery::FoundAgain { .. }) {
+            self.note_force(host);
+        }
+        let (clients, (requests, lasts)) = (&self.strong, operation.extent());
         let (retry, known, epoch) = (retry.to_vec(), clients.known, clients.epoch);
-        let (client, tries, shown) = (client.into(), 0, None);
+        let (client, tries, shown, until, sent) = (client.into(), 0, None, self.now + lasts, Sent::default());
         let appending = match operation {
-            StrongOperation::Append { key: name, number } => Some(clients.appended.begin(key(name), *number)),
+            StrongOperation::Append { key: name, number } => {
+                Some(clients.appended.begin(operation::key(name), *number))
+            }
             _ => None,
         };
-        self.ask_strong(host, StrongAsked { client, query, retry, tries, known, epoch, rounds, shown, appending })
+        let asked = StrongAsked { client, query, retry, tries, known, epoch, until, sent, shown, appending };
+        (1..requests).for_each(|_| _ = self.ask_strong(host, asked.clone()));
+        self.ask_strong(host, asked)
     }
 
     fn ask_strong(&mut self, host: HostIndex, mut asked: StrongAsked) -> Token {
         asked.shown = self.show_strong_request(host, &asked);
+        self.strong.note_attempt(self.now, &mut asked);
         self.strong.next += 1;
         let token = Token(self.strong.next);
-        let request = StrongRequest { query: asked.query.clone(), timeout: None };
+        let request =
+            StrongRequest { query: asked.query.clone(), timeout: watched(&asked.query).map(|_| watches::TIMEOUT) };
         self.strong.open.insert(token, (host, asked));
         let at = self.now + self.network.client_latency();
         self.put(at, Item::Strong(Arc::new(StrongArrival { host, token, request })));
@@ -226,7 +168,7 @@ impl World {
             return;
         }
         if self.hosts[*host].state != ProcessState::Running {
-            return self.retry_strong(*token);
+            return self.retry_strong(*token, false);
         }
         self.trace_strong_request(*host, *token);
         let wishes = self.hosts[*host].strong_request(self.now, *token, request.clone());
@@ -237,15 +179,16 @@ impl World {
     pub(super) fn miss_strong_of(&mut self, host: HostIndex) {
         let tokens = self.strong.open.iter().filter(|(_, (at, _))| *at == host).map(|(token, _)| *token);
         for token in tokens.collect::<Vec<_>>() {
-            self.retry_strong(token);
+            self.retry_strong(token, true);
         }
     }
 
-    fn retry_strong(&mut self, token: Token) {
+    fn retry_strong(&mut self, token: Token, may_be_applied: bool) {
         let Some((asked_host, mut asked)) = self.strong.open.remove(&token) else { return };
         self.show_strong_reply(asked_host, &asked, None);
         let next = asked.retry.get(asked.tries).and_then(|node| self.index(node));
         asked.tries += 1;
+        asked.sent.is_in_doubt |= may_be_applied;
         if let Some(host) = next {
             self.put(self.now + RETRY_AFTER, Item::StrongAgain(Arc::new(asked), host));
         }
@@ -261,7 +204,7 @@ impl World {
         self.put(at, Item::StrongAnswered(Arc::new(StrongAnswered { token, reply, sent_at: self.now })));
     }
 
-    pub(super) fn strong_reply_arrives(&mut self, StrongAnswered { token, reply, .. }: &StrongAnswered) {
+    pub(super) fn strong_reply_arrives(&mut self, StrongAnswered { token, reply, sent_at }: &StrongAnswered) {
         let Some((host, asked)) = self.strong.open.get(token).cloned() else { return };
         self.show_strong_reply(host, &asked, Some(reply));
         self.checker.count(match reply {
@@ -284,42 +227,64 @@ impl World {
                 self.checker.breaks(Invariant::StrongAnswersFit, self.now, detail);
             }
         }
+        self.judge_promises(host, &asked, reply, *sent_at);
         match reply {
             Ok(answer) => {
                 self.strong.learn(*token, &asked, answer);
-                if asked.rounds > 0 {
+                if asked.epoch == self.strong.epoch {
+                    self.strong.sightings.note(self.now, &asked.client, answer.revision);
+                }
+                if self.now < asked.until {
                     self.go_on_watching(&asked, host, answer.revision);
                 }
                 self.go_on_appending(&asked, host, answer);
             }
-            Err(error) if error.is_retryable() => self.retry_strong(*token),
+            Err(error) if error.is_retryable() => self.retry_strong(*token, !is_rejection(error)),
             Err(_) => _ = self.strong.open.remove(token),
         }
     }
 
     /// The client asks the next node for what comes after the changes that it has.
     fn go_on_watching(&mut self, asked: &StrongAsked, host: HostIndex, since: Revision) {
-        let StrongQuery::Watch { range, .. } = &asked.query else { return };
-        let query = StrongQuery::Watch { range: range.clone(), since: Some(since) };
+        let Some(query) = watches::resumed(&asked.query, since) else { return };
         let nodes = asked.retry.len() + 1;
-        let place = usize::try_from(asked.rounds).unwrap_or_default() % nodes;
+        let place = usize::try_from(self.strong.next).unwrap_or_default() % nodes;
         let host = asked.retry.get(place).and_then(|node| self.index(node)).unwrap_or(host);
         let StrongClients { known, epoch, .. } = self.strong;
-        let next = StrongAsked { query, known, epoch, tries: 0, rounds: asked.rounds - 1, ..asked.clone() };
+        let next = StrongAsked { query, known, epoch, tries: 0, ..asked.clone() };
         self.ask_strong(host, next);
     }
 
     /// Compares the entries that a node has applied with those of the others, and carries out the new ones.
     pub(super) fn follow_strong(&mut self, host: HostIndex) {
         for (group, index, entry) in self.hosts[host].take_applied() {
-            if let Some(before) = self.hosts[host].strong().and_then(|strong| strong.heir_of(group)) {
-                self.strong.succeed(before, group, index);
+            if let Some(before) = self.hosts[host].strong().and_then(|strong| strong.heir_of(group))
+                && self.strong.is_heir(before, group)
+            {
+                self.judge_rejections();
+                self.strong.succeed(self.now, before, group, index);
             }
+            self.judge_inheritance(group, index, &entry);
+            let seats = matches!(entry.content, Payload::Seats(_)).then(|| self.strong.seats.clone());
             if let Some(detail) = self.strong.compare(group, index, entry) {
                 let detail = format!("{}: {detail}", self.host_name(host));
                 self.checker.breaks(Invariant::StrongOrderIsOne, self.now, detail);
             }
+            if let Some(before) = seats.filter(|before| *before != self.strong.seats) {
+                self.strong.conditions.reconfigured_at = self.now;
+                self.judge_voters(before.voters().count());
+            }
         }
+        self.note_leadership(host);
+        self.judge_replica(host);
+    }
+
+    /// Judges what is measured once a second.
+    pub(super) fn look_at_strong(&mut self) {
+        self.note_conditions();
+        self.judge_slots();
+        self.judge_scans();
+        self.judge_history();
     }
 
     /// True if the group keeps a majority without what this node knows, and no other replica is corrupt.
@@ -384,7 +349,9 @@ impl StrongClients {
     }
 
     fn compare(&mut self, group: GroupId, index: Index, entry: Entry) -> Option<String> {
-        if matches!(entry.content, Payload::Command(_)) && *self.group.get_or_insert(group) != group {
+        // The nodes of a group that a force has replaced may come back, and write its clock until they learn of the force.
+        let is_command = matches!(entry.content, Payload::Command(_)) && !self.replaced.contains(&group);
+        if is_command && *self.group.get_or_insert(group) != group {
             return Some(format!("a second group {group} serves clients beside {:?}", self.group));
         }
         let log = self.logs.entry(group).or_default();
@@ -397,11 +364,17 @@ impl StrongClients {
         None
     }
 
+    /// True if a group is new, and replaces the one that serves clients.
+    fn is_heir(&self, before: GroupId, heir: GroupId) -> bool {
+        !self.logs.contains_key(&heir) && self.group.is_none_or(|group| group == before)
+    }
+
     /// A group goes on with the log of another one, which ends before this entry. Later entries of the other one are lost.
-    fn succeed(&mut self, before: GroupId, heir: GroupId, first: Index) {
-        if self.logs.contains_key(&heir) || self.group.is_some_and(|group| group != before) {
-            return;
-        }
+    fn succeed(&mut self, now: Time, before: GroupId, heir: GroupId, first: Index) {
+        self.replaced.push(before);
+        self.responses.note_force(self.known);
+        self.sightings.note_force();
+        (self.leases, self.members.forced_at) = (Leases::default(), Some(now));
         let log = self.logs.get(&before).map(|log| log.range(..first).map(|(index, entry)| (*index, entry.clone())));
         let log = log.into_iter().flatten().collect();
         self.logs.insert(heir, log);
@@ -434,10 +407,11 @@ impl StrongClients {
     /// What is wrong with an answer, if something is.
     fn judge(&self, asked: &StrongAsked, answer: &StrongAnswer) -> Option<String> {
         let StrongAnswer { revision, found, .. } = answer;
-        let Some(keys) = &self.model.visible(*revision) else {
+        if self.model.at(*revision).is_none() {
             return Some(format!("with revision {revision}, which does not exist yet"));
-        };
-        let is_late = *revision < asked.known && !matches!(asked.query, StrongQuery::Watch { .. });
+        }
+        let visible = || self.model.visible(*revision).unwrap_or_default();
+        let is_late = *revision < asked.known && watched(&asked.query).is_none();
         if is_late {
             return Some(format!("with revision {revision}, though revision {} was known before", asked.known));
         }
@@ -445,13 +419,14 @@ impl StrongClients {
             |stored: Option<&Stored>| stored.map(|stored| (stored.revision, stored.created, stored.value.clone()));
         let expected = match (&asked.query, found) {
             (StrongQuery::Get { key, .. }, Found::Key(stored)) => {
-                let expected = show(keys.get(key));
+                let expected = show(visible().get(key));
                 (show(stored.as_ref()) != expected).then(|| format!("{expected:?}"))
             }
             (StrongQuery::List { .. }, Found::Keys(page)) => {
                 let all: Keys = page.keys.iter().cloned().collect();
                 // A page ends before a corrupt key.
-                let mut listed = plain(keys);
+                let keys = visible();
+                let mut listed = plain(&keys);
                 listed.retain(|(key, ..)| page.next.as_ref().is_none_or(|next| key.as_bytes() < next));
                 (plain(&all) != listed).then(|| format!("{keys:?}"))
             }
@@ -465,7 +440,15 @@ impl StrongClients {
                 let is_it = expected.as_ref().is_none_or(|expected| same_changes(expected, changes));
                 (!is_it).then(|| format!("{expected:?}"))
             }
+            (StrongQuery::Events { range, since, .. }, Found::Events { changes, expired }) => {
+                let expected = self.changes(range, *since, *revision);
+                let keys = expected.iter().flat_map(|(at, keys)| keys.iter().map(|(key, _)| (*at, key.clone())));
+                let expiries: Vec<_> = keys.filter(|(at, key)| self.model.expires(key, *at)).collect();
+                (!same_changes(&expected, changes) || expiries != *expired)
+                    .then(|| format!("{expected:?}, {expiries:?}"))
+            }
             (StrongQuery::FoundAgain { .. }, Found::Founded { .. }) => None,
+            (StrongQuery::Advance { beyond }, _) => (revision <= beyond).then(|| format!("more than {beyond}")),
             _ => Some("an answer of another kind".into()),
         };
         expected.map(|expected| format!("{found:?} at revision {revision}, where the log says {expected}"))
@@ -473,10 +456,8 @@ impl StrongClients {
 
     fn changes(&self, range: &KeyRange, since: Revision, upto: Revision) -> Vec<Changed> {
         let mut changes = Vec::new();
-        for number in since.0 + 1..=upto.0 {
-            let (before, after) = (self.model.at(Revision(number - 1)), self.model.at(Revision(number)));
-            let (Some(before), Some(after)) = (before, after) else { break };
-            let revision = Revision(number);
+        let maps = self.model.maps.range(since..).take_while(|(revision, _)| **revision <= upto);
+        for ((_, before), (&revision, after)) in maps.clone().zip(maps.skip(1)) {
             let keys = before.keys().chain(after.keys()).filter(|key| range.has(key));
             let changed = keys.filter(|key| match (before.get(*key), after.get(*key)) {
                 (_, Some(after)) => after.revision == revision,

@@ -446,6 +446,7 @@ impl World {
         }
         self.miss_pages_of(host);
         self.miss_strong_of(host);
+        self.note_disturbance();
     }
 
     /// Starts the process of a node. One that cannot read its disk ends at once, and is started again after a while. One
@@ -469,6 +470,7 @@ impl World {
         let seeds: Vec<Address> = others.map(|(_, other)| address_of(&other.node)).collect();
         let wishes = self.hosts[host].start(self.now, seeds);
         self.fulfil(host, wishes);
+        self.note_start();
     }
 
     /// Counts the process that begins if it runs another program than the last one.
@@ -497,6 +499,21 @@ impl World {
 
     /// As [`Self::add`], for measurements in worlds that are larger than anybody can draw.
     pub(super) fn grow(&mut self) {
+        let host = self.new_host();
+        self.start(host);
+    }
+
+    /// A new node starts without seeds.
+    pub(super) fn add_apart(&mut self) {
+        if self.hosts.len() < NODES_MAX {
+            let host = self.new_host();
+            let wishes = self.hosts[host].start(self.now, Vec::new());
+            self.note_apart(host);
+            self.fulfil(host, wishes);
+        }
+    }
+
+    fn new_host(&mut self) -> HostIndex {
         let node = name_of(u16::try_from(self.hosts.len()).expect("at most 65,536 nodes"));
         let host = self.hosts.len();
         self.network.connect(&node);
@@ -504,7 +521,7 @@ impl World {
         machine.installed = Program::of(host < usize::from(self.setting.older));
         self.hosts.push(machine);
         self.names.insert(node, host);
-        self.start(host);
+        host
     }
 
     /// Does what a process asks for.
@@ -531,8 +548,10 @@ impl World {
                 }
                 Wish::Event(event) => self.note(host, *event),
                 Wish::Routed(rings) => {
-                    self.note_passed();
-                    self.checker.layout(self.now, &rings);
+                    if self.note_layout(host, &rings) {
+                        self.note_passed();
+                        self.checker.layout(self.now, &rings);
+                    }
                 }
                 Wish::Left => {
                     (self.hosts[host].left, self.hosts[host].has_left) = (true, true);

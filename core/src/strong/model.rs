@@ -58,6 +58,13 @@ impl Model {
         Some(keys)
     }
 
+    /// True if a revision changes a key because its TTL has run out.
+    #[cfg(feature = "sim")]
+    pub(crate) fn expires(&self, key: &StrongKey, revision: Revision) -> bool {
+        let before = self.maps.range(..revision).next_back().and_then(|(_, keys)| keys.get(key));
+        before.zip(self.made_ms.get(&revision)).is_some_and(|(stored, made_ms)| is_due(stored, *made_ms))
+    }
+
     pub(crate) fn revision(&self) -> Revision {
         *self.maps.last_key_value().expect("the empty one").0
     }

@@ -46,6 +46,11 @@ impl<S: Storage> Strong<S> {
         !page.is_ok_and(|page| !page.rows.iter().any(|(row, content)| map.is_corrupt(row, content)))
     }
 
+    /// The group of this node's replica, and its place in it.
+    pub(crate) fn replica(&self) -> Option<(GroupId, SeatId)> {
+        self.seat.as_ref().map(|seat| (seat.group, seat.raft.seat()))
+    }
+
     /// The own seat, and the seats that the own log names.
     pub(crate) fn seats(&self) -> Option<(SeatId, &Seats)> {
         let seat = self.seat.as_ref()?;

@@ -246,7 +246,7 @@ fn conclude(
         )?;
     }
     writeln!(out, "{}", summary::table(&outcome.tally, outcome.simulated, took))?;
-    let unseen = summary::unseen(outcome.seeds, &outcome.tally);
+    let unseen = summary::unseen(arguments.mode(), outcome.seeds, &outcome.tally);
     for sentence in &unseen {
         writeln!(out, "{sentence}")?;
     }

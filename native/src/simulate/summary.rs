@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use quorate_core::sim::{Fault, Mark, Tally};
+use quorate_core::sim::{Fault, Mark, Mode, Tally};
 use serde::Serialize;
 
 /// Seeds from which on a sweep must have seen everything.
@@ -36,7 +36,7 @@ pub(super) fn table(tally: &Tally, simulated: Duration, took: Duration) -> Strin
 }
 
 /// What a thorough sweep should have seen more often, a sentence each.
-pub(super) fn unseen(seeds: u64, tally: &Tally) -> Vec<String> {
+pub(super) fn unseen(mode: Mode, seeds: u64, tally: &Tally) -> Vec<String> {
     if seeds < THOROUGH_SEEDS {
         return Vec::new();
     }
@@ -45,7 +45,9 @@ pub(super) fn unseen(seeds: u64, tally: &Tally) -> Vec<String> {
     };
     let times = |count: Option<&u64>| count.copied().unwrap_or(0);
     let faults = Fault::ALL.iter().filter_map(|kind| rarely(name(kind), times(tally.faults.get(kind))));
-    let marks = Mark::ALL.iter().filter_map(|kind| rarely(name(kind), times(tally.marks.get(kind))));
+    // The other marks are about eventual keys, which few runs of strong keys have.
+    let marks = if mode == Mode::Strong { &[Mark::LayoutDecided, Mark::Left][..] } else { &Mark::ALL };
+    let marks = marks.iter().filter_map(|kind| rarely(name(kind), times(tally.marks.get(kind))));
     faults.chain(marks).collect()
 }
 
@@ -140,9 +142,10 @@ mod tests {
         let all = Fault::ALL.len() + Mark::ALL.len();
         for (seeds, times, missing) in [(THOROUGH_SEEDS, 100, 0), (THOROUGH_SEEDS, 99, all), (THOROUGH_SEEDS - 1, 0, 0)]
         {
-            assert_eq!(unseen(seeds, &tally(times)).len(), missing, "{seeds} seeds, {times} times");
+            assert_eq!(unseen(Mode::Safety, seeds, &tally(times)).len(), missing, "{seeds} seeds, {times} times");
         }
-        let unseen = unseen(THOROUGH_SEEDS, &Tally::default());
+        assert_eq!(unseen(Mode::Strong, THOROUGH_SEEDS, &tally(99)).len(), Fault::ALL.len() + 2);
+        let unseen = unseen(Mode::Safety, THOROUGH_SEEDS, &Tally::default());
         assert_eq!(unseen[0], "loss happened 0 times in 10000 seeds: 100 are the least");
     }
 }

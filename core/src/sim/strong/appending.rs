@@ -6,7 +6,8 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::{StrongAsked, World, put};
+use super::operation::put;
+use super::{StrongAsked, World};
 use crate::sim::network::HostIndex;
 use crate::transaction::{Done, Found, Outcome, Revision, Stored, StrongAnswer, StrongKey, StrongQuery};
 

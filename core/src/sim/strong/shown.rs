@@ -188,11 +188,7 @@ impl World {
 
     /// True if all nodes that should keep the strong keys have a vote, and one of them leads. So it is in a world without them.
     pub(in crate::sim) fn is_seated(&self) -> bool {
-        let voters = match self.hosts().count() {
-            ..3 => 1,
-            3..5 => 3,
-            _ => 5,
-        };
+        let voters = super::membership::voters_for(self.hosts().count());
         let settled = |strong: &Strong<SimStore>| Some(strong.settled_seats()?.1.voters().count());
         let has_all = || self.hosts().filter_map(Host::strong).any(|strong| settled(strong) == Some(voters));
         // A snapshot under way means that a new seat still gets a copy of all keys.

@@ -1,8 +1,10 @@
 //! The checkers of the strong keys: the one that follows the log against trying every order, and that of lists.
 
+use super::operation::{key, put};
 use super::*;
 use crate::rng::Rng;
 use crate::sim::{Action, Setting};
+use crate::transaction::{Deed, Moment, Transaction};
 
 /// A finished operation, with the moments at which it began and ended.
 struct Finished {
@@ -24,7 +26,18 @@ enum Flaw {
 
 fn asked(query: StrongQuery, known: Revision) -> StrongAsked {
     let (client, retry) = ("client".into(), Vec::new());
-    StrongAsked { client, query, retry, tries: 0, known, epoch: 0, rounds: 0, shown: None, appending: None }
+    StrongAsked {
+        client,
+        query,
+        retry,
+        tries: 0,
+        known,
+        epoch: 0,
+        until: Time::ZERO,
+        sent: Sent::default(),
+        shown: None,
+        appending: None,
+    }
 }
 
 fn draw_query(rng: &mut Rng, name: TransactionName) -> StrongQuery {

@@ -10,6 +10,7 @@ mod lists;
 mod losses;
 mod meetings;
 mod operators;
+mod situations;
 mod storms;
 mod strong;
 mod versions;
@@ -43,7 +44,8 @@ pub enum Mode {
     /// In the last third a core of the nodes is healed for good while the rest stays broken, is removed or is given up: the
     /// core must make progress, and changes of the layout must end.
     Liveness,
-    /// Clients use strong keys, while faults are everywhere and operators change the layout.
+    /// Clients use strong keys: while faults are everywhere and operators change the layout, or in a few situations of
+    /// ordinary use.
     Strong,
 }
 
@@ -87,11 +89,13 @@ const SETTLING: Duration = Duration::from_secs(3);
 
 impl Schedule {
     /// Draws a schedule of 2,000 operations and at least 30 disturbances in ten simulated minutes, on 5 to 7 nodes.
+    /// Those of strong keys are shorter, and most have fewer nodes.
     #[must_use]
     pub fn swarm(seed: u64, mode: Mode) -> Self {
         let scale = match mode {
             Mode::Safety | Mode::Liveness => FULL,
             Mode::Reconfiguration => RESTLESS,
+            Mode::Strong if situations::is_focused(seed) => return Draw::new(seed, mode, STRONG).focused(),
             Mode::Strong => STRONG,
         };
         Draw::new(seed, mode, scale).schedule()

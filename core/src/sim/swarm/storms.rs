@@ -30,7 +30,7 @@ const PAUSE_MS: (u64, u64) = (5, 700);
 /// The pause between two requests, in milliseconds.
 const REQUEST_MS: (u64, u64) = (5, 40);
 
-fn link(from: &NodeId, to: &NodeId, cut: bool, latency: Duration) -> Action {
+pub(super) fn link(from: &NodeId, to: &NodeId, cut: bool, latency: Duration) -> Action {
     Action::Link { from: from.clone(), to: to.clone(), cut, loss_per_million: 0, latency }
 }
 
@@ -64,7 +64,7 @@ impl Draw {
     /// Figure 8 of the paper. A leader writes an entry that no other node gets, and loses its office to a second one, whose
     /// first entry gets nowhere either. Elected again, it brings its entry to a majority, and is cut off before any entry of
     /// its new term follows. The second one can win then, and replaces that entry.
-    fn overtake(&mut self, begin: Time, rng: &mut Rng) {
+    pub(super) fn overtake(&mut self, begin: Time, rng: &mut Rng) {
         let mut voters = self.nodes[..3].to_vec();
         rng.shuffle(&mut voters);
         let (first, second) = (voters[0].clone(), voters[1].clone());
@@ -99,7 +99,7 @@ impl Draw {
 
     /// Two voters that do not hear each other ask for votes, one soon after the other. The rest start anew between, and must
     /// know whom they have voted for.
-    fn contest(&mut self, begin: Time, rng: &mut Rng) {
+    pub(super) fn contest(&mut self, begin: Time, rng: &mut Rng) {
         // The first nodes by name have the seats, unless something has happened to them.
         let mut voters = self.nodes[..3].to_vec();
         rng.shuffle(&mut voters);

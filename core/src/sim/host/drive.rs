@@ -1,0 +1,126 @@
+//! The faults of a machine's disks: they are slow, full, unreadable or corrupt.
+
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::{Host, SHARDS, STRONG};
+use crate::rng::Rng;
+use crate::sim::disk::{Corruption, Rotting, SimStore};
+use crate::storage::{MemoryStore, Room};
+use crate::time::Time;
+
+/// The least a disk takes to make a batch durable.
+const SYNC_MIN: Duration = Duration::from_micros(500);
+
+/// What the disks of a machine do beside what they should.
+#[derive(Clone, Debug)]
+pub(super) struct Drive {
+    pub(super) rng: Rng,
+    /// The least that it takes to make a batch durable.
+    sync_min: Duration,
+    /// The most.
+    sync_max: Duration,
+    pub(super) unreadable: bool,
+    /// True while its capacity is limited.
+    pub(super) full: bool,
+    pub(super) has_corrupt_block: bool,
+    /// What was put aside, and when; shared by the copies of the world.
+    pub(super) copy: Option<(Time, Arc<Vec<MemoryStore>>)>,
+}
+
+impl Drive {
+    pub(super) const fn new(rng: Rng, sync_max: Duration) -> Self {
+        Self { rng, sync_min: SYNC_MIN, sync_max, unreadable: false, full: false, has_corrupt_block: false, copy: None }
+    }
+}
+
+impl Host {
+    /// Chooses what rots next: which of the disks, and what on it.
+    pub(in crate::sim) fn choose_rot(&mut self) -> Option<(usize, Rotting)> {
+        let mut rng = self.drive.rng.fork();
+        let shard = 1 + usize::try_from(rng.below(u64::from(SHARDS))).expect("few shards");
+        Some((shard, self.stores()[shard].choose_rot(&mut rng)?))
+    }
+
+    /// The same among the rows of the strong keys.
+    pub(in crate::sim) fn choose_strong_rot(&mut self) -> Option<(usize, Rotting)> {
+        let (disk, mut rng) = (usize::try_from(STRONG).expect("few parts"), self.drive.rng.fork());
+        Some((disk, self.stores().get(disk)?.choose_strong_rot(&mut rng)?))
+    }
+
+    /// True if rows of the strong keys or of their log are corrupt.
+    pub(in crate::sim) fn has_corrupt_strong_rows(&self) -> bool {
+        self.stores().get(usize::try_from(STRONG).expect("few parts")).is_some_and(|store| store.has_corrupt_rows())
+    }
+
+    pub(in crate::sim) fn rot(&mut self, disk: usize, Rotting { space, key, corruption }: &Rotting) {
+        self.forgot_writes = true;
+        self.drive.has_corrupt_block |= *corruption == Corruption::Block;
+        self.stores_mut()[disk].corrupt(*space, key, *corruption);
+    }
+
+    /// Limits the capacity of each store, so that it has so many free bytes now.
+    pub(in crate::sim) fn limit_capacity(&mut self, free_bytes: u64) {
+        self.set_drive(false, true);
+        self.stores_mut().into_iter().for_each(|store| store.set_capacity(Some(store.used_bytes() + free_bytes)));
+    }
+
+    pub(in crate::sim) fn set_drive(&mut self, unreadable: bool, full: bool) {
+        (self.drive.unreadable, self.drive.full) = (unreadable, full);
+        self.forgot_writes |= unreadable || full;
+        for store in self.stores_mut() {
+            store.unreadable = unreadable;
+            store.set_capacity(full.then_some(0));
+        }
+    }
+
+    /// Leaves each store only its reserve, which does not run out.
+    pub(in crate::sim) fn leave_only_reserve(&mut self) {
+        self.set_drive(false, true);
+        self.stores_mut().into_iter().for_each(SimStore::leave_only_reserve);
+    }
+
+    pub(in crate::sim) const fn set_sync_max(&mut self, sync_max: Duration) {
+        (self.drive.sync_min, self.drive.sync_max) = (SYNC_MIN, sync_max);
+    }
+
+    /// Every fsync takes so long.
+    pub(in crate::sim) const fn set_sync(&mut self, sync: Duration) {
+        (self.drive.sync_min, self.drive.sync_max) = (sync, sync);
+    }
+
+    /// The longest that an fsync takes now.
+    pub(in crate::sim) const fn longest_sync(&self) -> Duration {
+        self.drive.sync_max
+    }
+
+    /// True if the disks can be read, and accept batches that need so much free space.
+    pub(in crate::sim) fn disk_accepts(&self, room: Room) -> bool {
+        let lasts = || room != Room::Values && self.stores().into_iter().all(SimStore::has_only_reserve);
+        !self.drive.unreadable && !self.drive.has_corrupt_block && (!self.drive.full || lasts())
+    }
+
+    /// The disks work as they should.
+    pub(in crate::sim) fn mend_disks(&mut self) {
+        self.set_drive(false, false);
+        if core::mem::take(&mut self.drive.has_corrupt_block) {
+            self.stores_mut().into_iter().for_each(SimStore::repair_blocks);
+        }
+        self.set_sync_max(self.sync_max);
+    }
+
+    pub(in crate::sim) fn disk_is_healthy(&self) -> bool {
+        !self.drive.unreadable
+            && !self.drive.full
+            && !self.drive.has_corrupt_block
+            && self.drive.sync_max == self.sync_max
+    }
+
+    /// How long the disk takes this time.
+    pub(in crate::sim) fn sync_takes(&mut self) -> Duration {
+        let ns = |span: Duration| u64::try_from(span.as_nanos()).expect("a short span");
+        let takes = self.drive.rng.between(ns(self.drive.sync_min), ns(self.drive.sync_max.max(self.drive.sync_min)));
+        Duration::from_nanos(takes)
+    }
+}

@@ -1,0 +1,145 @@
+//! The bounds on costs: the bytes of a response, a message, a step and the history, the slots of requests, and the tombstones
+//! that scans walk over.
+
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
+use core::time::Duration;
+
+use super::World;
+use crate::sim::Invariant;
+use crate::sim::disk::StepCost;
+use crate::sim::host::Host;
+use crate::sim::network::HostIndex;
+use crate::storage::{Room, Space};
+use crate::time::Time;
+use crate::transaction::{Done, Found, Revision, Stored, StrongAnswer};
+
+const MIB: usize = 1_024 * 1_024;
+/// The bytes of the values in one response, and the size of one message. What a snapshot has buffered arrives in one.
+const MESSAGE_BYTES_MAX: usize = 8 * MIB;
+/// The bytes of the rows that one step reads and writes.
+const STEP_BYTES_MAX: usize = 32 * MIB;
+/// The period in which the tombstones that scans walk over are added up.
+const PERIOD: Duration = Duration::from_secs(10);
+/// The times that a node may walk over all its tombstones in a period. The scrub and each snapshot do so once.
+const WALKS_MAX: usize = 12;
+/// The tombstones that it may walk over in addition.
+const TOMBSTONES_FREE: usize = 2_000;
+/// The time without a change after which the history and the idempotency keys are gone: ten minutes, and their removal.
+const EMPTY_AFTER: Duration = Duration::from_mins(13);
+/// The bytes that a replica may keep then, beyond twice its keys and values.
+const OVERHEAD_BYTES: usize = 16 * 1_024;
+/// The bytes that a key needs beside its name and value.
+const KEY_OVERHEAD_BYTES: usize = 64;
+
+/// The open requests of clients from which those at the nodes are counted.
+const COUNTED_FROM: usize = 50;
+
+/// The costs so far.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Costs {
+    period_began: Time,
+    /// For each node in this period: the tombstones that it has walked over, and the most that it had.
+    tombstones: BTreeMap<HostIndex, (usize, usize)>,
+    /// The time until which a client may have a list open. A list walks over the tombstones of its range.
+    pub(super) listed_at: Option<Time>,
+    /// The last time at which a client wrote, or a key expired; `None` once the replicas were measured.
+    pub(super) changed_at: Option<Time>,
+    revision: Revision,
+}
+
+/// The fault of a response that is too large.
+pub(super) fn oversized(answer: &StrongAnswer) -> Option<String> {
+    let size = |stored: &Stored| stored.value.bytes.len();
+    let result = |done: &Done| if let Done::Found(Some(stored)) = done { size(stored) } else { 0 };
+    let bytes = match &answer.found {
+        Found::Keys(page) => page.keys.iter().map(|(_, stored)| size(stored)).sum(),
+        Found::Outcome(outcome) => outcome.results.iter().map(result).sum(),
+        Found::Changes(changes) | Found::Events { changes, .. } => {
+            changes.iter().flat_map(|(_, keys)| keys).flat_map(|(_, stored)| stored).map(size).sum()
+        }
+        _ => 0,
+    };
+    (bytes > MESSAGE_BYTES_MAX).then(|| format!("the response has {bytes} bytes of values"))
+}
+
+impl World {
+    fn exceeds(&mut self, host: HostIndex, what: &str) {
+        let detail = format!("{} {what}", self.host_name(host));
+        self.checker.breaks(Invariant::StrongCostsAreBounded, self.now, detail);
+    }
+
+    /// Judges the size of a message about the strong keys.
+    pub(in crate::sim) fn judge_message(&mut self, from: HostIndex, bytes: usize) {
+        if bytes > MESSAGE_BYTES_MAX {
+            self.exceeds(from, &format!("has sent a message of {bytes} bytes"));
+        }
+    }
+
+    /// Judges the steps that a node has taken in the last second.
+    pub(in crate::sim) fn judge_cost(&mut self, host: HostIndex, cost: StepCost) {
+        let Some(strong) = self.hosts[host].strong() else { return };
+        let (walked, most) = self.strong.costs.tombstones.entry(host).or_default();
+        (*walked, *most) = (*walked + cost.tombstones, strong.storage().tombstones().max(*most));
+        if cost.bytes > STEP_BYTES_MAX {
+            self.exceeds(host, &format!("has read and written {} bytes in one step", cost.bytes));
+        }
+    }
+
+    /// A request takes one slot at a node, however often it is forwarded. Otherwise watchers could take those of writes.
+    pub(super) fn judge_slots(&mut self) {
+        let open = self.strong.open.len();
+        if open < COUNTED_FROM {
+            return;
+        }
+        let taken = |host: HostIndex| Some((usize::try_from(self.hosts[host].strong()?.status().requests).ok()?, host));
+        let Some((taken, host)) = (0..self.hosts.len()).filter_map(taken).max() else { return };
+        if taken > open + open / 2 && self.must_serve(host, self.now, Room::Values) {
+            self.exceeds(host, &format!("reports {taken} requests in flight, though clients have only {open}"));
+        }
+    }
+
+    pub(super) fn judge_scans(&mut self) {
+        let costs = &mut self.strong.costs;
+        if self.now < costs.period_began + PERIOD {
+            return;
+        }
+        let began = core::mem::replace(&mut costs.period_began, self.now);
+        let tombstones = core::mem::take(&mut costs.tombstones);
+        // A node that starts, or repairs a replica, reads all of it again.
+        let is_steady = self.strong.conditions.disturbed_at < began && costs.listed_at.is_none_or(|at| at < began);
+        for (host, (walked, most)) in tombstones {
+            if is_steady && walked > WALKS_MAX * most + TOMBSTONES_FREE && !self.has_doubtful_replica(host) {
+                self.exceeds(host, &format!("has {most} tombstones, and its scans walked over {walked} in {PERIOD:?}"));
+            }
+        }
+    }
+
+    /// A cluster that was idle for long enough keeps its keys, and little else.
+    pub(super) fn judge_history(&mut self) {
+        let (costs, conditions, revision) =
+            (&mut self.strong.costs, &self.strong.conditions, self.strong.model.revision());
+        if core::mem::replace(&mut costs.revision, revision) != revision {
+            costs.changed_at = Some(self.now);
+        }
+        let is_over =
+            |at: &mut Time| conditions.is_smooth && conditions.disturbed_at.max(*at) + EMPTY_AFTER <= self.now;
+        if costs.changed_at.take_if(is_over).is_none() {
+            return;
+        }
+        let keys = self.strong.model.now().iter();
+        let live: usize =
+            keys.map(|(key, stored)| key.as_bytes().len() + stored.value.bytes.len() + KEY_OVERHEAD_BYTES).sum();
+        let size = |host: &Host| -> Option<usize> {
+            Some(host.strong()?.storage().memory().rows(Space::Strong).map(|(key, row)| key.len() + row.len()).sum())
+        };
+        let largest = self.hosts.iter().enumerate().filter_map(|(host, machine)| Some((size(machine)?, host))).max();
+        if let Some((bytes, host)) = largest.filter(|(bytes, _)| *bytes > 2 * live + OVERHEAD_BYTES) {
+            self.exceeds(
+                host,
+                &format!("keeps {bytes} bytes for {live} bytes of keys, after {EMPTY_AFTER:?} without a change"),
+            );
+        }
+    }
+}

@@ -1,0 +1,151 @@
+//! The promise about TTLs, judged by the true time of requests and responses alone: a key never expires early, and the TTL
+//! that it shows counts down until it is gone.
+
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::{StrongAsked, World};
+use crate::time::Time;
+use crate::transaction::{
+    Condition, Deed, Done, Found, Outcome, Revision, Stored, StrongAnswer, StrongKey, StrongQuery, Test, Transaction,
+};
+
+/// The time by which a key may be late while there is a leader.
+const LATE_MAX: Duration = Duration::from_secs(1);
+/// The hops of the entry that expires it.
+const LATE_HOPS: u32 = 4;
+/// The group's clock counts whole milliseconds.
+const ROUNDING: Duration = Duration::from_millis(2);
+
+/// A TTL that was acknowledged.
+#[derive(Clone, Copy, Debug)]
+struct Lease {
+    /// The revision of the response.
+    revision: Revision,
+    ttl: Duration,
+    sent_at: Time,
+    acknowledged_at: Time,
+    /// The total time without a leader when it was sent.
+    leaderless: Duration,
+}
+
+/// The writes of one key.
+#[derive(Clone, Debug, Default)]
+struct Writes {
+    /// Those that may still be applied.
+    unresolved: u32,
+    /// True if the last one began before all others were acknowledged.
+    overlapped: bool,
+    /// The time of the last acknowledgement.
+    resolved_at: Time,
+    /// The TTL, if the last write has overlapped no other one. Otherwise clients cannot know their order.
+    lease: Option<Lease>,
+}
+
+/// The writes of all keys.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Leases(BTreeMap<StrongKey, Writes>);
+
+/// The key that a transaction writes only if it is absent. Such a write cannot change a TTL that is running.
+fn acquired(transaction: &Transaction) -> Option<&StrongKey> {
+    match &transaction.conditions[..] {
+        [Condition { key, test: Test::Exists(false) }] => Some(key),
+        _ => None,
+    }
+}
+
+/// The steps that write, with their places.
+fn writes(transaction: &Transaction) -> impl Iterator<Item = (usize, &Deed)> {
+    transaction.then.iter().enumerate().filter(|(_, deed)| !matches!(deed, Deed::Get(_)))
+}
+
+impl Leases {
+    /// A client sends a transaction for the first time.
+    pub(super) fn begin(&mut self, transaction: &Transaction) {
+        for (_, deed) in writes(transaction).filter(|_| acquired(transaction).is_none()) {
+            let writes = self.0.entry(deed.key().clone()).or_default();
+            (writes.overlapped, writes.lease) = (writes.unresolved > 0, None);
+            writes.unresolved += 1;
+        }
+    }
+
+    fn acknowledge(&mut self, transaction: &Transaction, outcome: &Outcome, lease: Lease) {
+        for (place, deed) in writes(transaction) {
+            let writes = self.0.entry(deed.key().clone()).or_default();
+            let is_alone = if acquired(transaction).is_some() {
+                writes.unresolved == 0 && writes.resolved_at < lease.sent_at
+            } else {
+                (writes.unresolved, writes.resolved_at) = (writes.unresolved - 1, lease.acknowledged_at);
+                !writes.overlapped
+            };
+            let ttl_ms = match (deed, outcome.results.get(place).filter(|_| outcome.succeeded)) {
+                (Deed::Put { ttl_ms, .. }, Some(_)) | (Deed::Renew { ttl_ms, .. }, Some(Done::Renewed(true))) => {
+                    *ttl_ms
+                }
+                _ => continue,
+            };
+            if is_alone && writes.lease.is_none_or(|before| before.revision <= lease.revision) {
+                writes.lease = ttl_ms.map(|ttl_ms| Lease { ttl: Duration::from_millis(ttl_ms), ..lease });
+            }
+        }
+    }
+}
+
+/// The keys that a response shows, or shows to be absent.
+fn shown<'a>(query: &'a StrongQuery, found: &'a Found) -> Vec<(&'a StrongKey, Option<&'a Stored>)> {
+    match (query, found) {
+        (StrongQuery::Get { key, .. }, Found::Key(stored)) => [(key, stored.as_ref())].into(),
+        (_, Found::Keys(page)) => page.keys.iter().map(|(key, stored)| (key, Some(stored))).collect(),
+        (StrongQuery::Transact { transaction, .. }, Found::Outcome(outcome)) => {
+            match (acquired(transaction), outcome.results.first()) {
+                (Some(key), Some(Done::Found(stored))) => [(key, stored.as_ref())].into(),
+                (Some(key), _) if outcome.succeeded => [(key, None)].into(),
+                _ => Vec::new(),
+            }
+        }
+        _ => Vec::new(),
+    }
+}
+
+impl World {
+    /// The fault of the TTLs that a response shows, if there is one. Notes those that it grants.
+    pub(super) fn judge_ttls(&mut self, asked: &StrongAsked, answer: &StrongAnswer) -> Option<String> {
+        let judge = |(key, stored)| self.judge_ttl_of(key, stored, asked.sent.first_at, answer.clock_ms);
+        let fault = shown(&asked.query, &answer.found).into_iter().find_map(judge);
+        if let (StrongQuery::Transact { transaction, .. }, Found::Outcome(outcome)) = (&asked.query, &answer.found) {
+            let (sent_at, leaderless) = (asked.sent.first_at, asked.sent.leaderless);
+            let lease = Lease {
+                revision: outcome.revision,
+                ttl: Duration::ZERO,
+                sent_at,
+                acknowledged_at: self.now,
+                leaderless,
+            };
+            self.strong.leases.acknowledge(transaction, outcome, lease);
+        }
+        fault
+    }
+
+    fn judge_ttl_of(&self, key: &StrongKey, stored: Option<&Stored>, asked_at: Time, clock_ms: u64) -> Option<String> {
+        let lease = self.strong.leases.0.get(key)?.lease.filter(|lease| lease.acknowledged_at < asked_at)?;
+        let left = match stored {
+            Some(stored) if stored.revision > lease.revision => return None,
+            Some(stored) => {
+                Duration::from_millis(stored.deadline_ms.unwrap_or(u64::from(u32::MAX)).saturating_sub(clock_ms))
+            }
+            None => Duration::ZERO,
+        };
+        let leaderless = self.strong.conditions.leaderless(self.now).saturating_sub(lease.leaderless);
+        let latest = lease.acknowledged_at + lease.ttl + LATE_MAX + leaderless + self.hop() * LATE_HOPS;
+        let is_early = self.now + left + ROUNDING < lease.sent_at + lease.ttl;
+        let is_late = stored.is_some() && asked_at + left > latest;
+        (is_early || is_late).then(|| {
+            let state = if stored.is_some() { format!("has {left:?} left") } else { "has expired".into() };
+            let (ttl, at) = (lease.ttl, lease.acknowledged_at);
+            format!("{key:?} {state}: it got a TTL of {ttl:?} at {at}, and there was no leader for {leaderless:?}")
+        })
+    }
+}

@@ -1,0 +1,160 @@
+//! The promises about members: there are enough voters, and no replica is dropped while the group needs it.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::World;
+use crate::id::{ClusterId, GroupId, SeatId};
+use crate::layout::Rings;
+use crate::node::Node;
+use crate::raft::{Entry, Index};
+use crate::sim::Invariant;
+use crate::sim::network::HostIndex;
+use crate::strong::Strong;
+use crate::time::Time;
+
+/// The time for which a configuration change may still follow a former layout, or a force.
+const IN_FLIGHT_FOR: Duration = Duration::from_secs(30);
+/// The time after which every node knows which others are alive.
+const KNOWN_ALIVE_AFTER: Duration = Duration::from_secs(8);
+
+/// What is known of the members.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Members {
+    /// The number of owners of recent layouts, with the last time at which a node adopted one of that size.
+    owners: BTreeMap<usize, Time>,
+    /// The replica that each process had after its last step, with the number of that process.
+    replicas: BTreeMap<HostIndex, (u64, GroupId, SeatId)>,
+    /// Replicas that were corrupted or restored from an old copy. Their nodes may drop them.
+    doubtful: BTreeSet<SeatId>,
+    /// The log that live nodes held when an operator last asked for a force.
+    held: Option<Held>,
+    /// True once an operator has asked for a force.
+    was_forced: bool,
+    /// The time at which the last force took effect.
+    pub(super) forced_at: Option<Time>,
+    /// The cluster that a node has bootstrapped beside the one that is judged.
+    apart: Option<ClusterId>,
+}
+
+/// The entries that a force must keep.
+#[derive(Clone, Copy, Debug)]
+struct Held {
+    asked_at: Time,
+    host: HostIndex,
+    group: GroupId,
+    upto: Index,
+}
+
+/// The voters that the manual promises for so many owners.
+pub(super) fn voters_for(owners: usize) -> usize {
+    if owners >= 5 { 5 } else { owners.min(3) }
+}
+
+impl World {
+    /// A node routes by another layout. Returns false if it belongs to a cluster that is not judged.
+    pub(in crate::sim) fn note_layout(&mut self, host: HostIndex, rings: &Rings) -> bool {
+        let members = &mut self.strong.members;
+        if members.apart.is_some() && self.hosts[host].control().and_then(Node::cluster) == members.apart {
+            return false;
+        }
+        members.owners.insert(rings.layout().len(), self.now);
+        let before = self.checker.rings().map(|rings| rings.layout().len());
+        members.owners.extend(before.map(|owners| (owners, self.now)));
+        self.strong.conditions.reconfigured_at = self.now;
+        true
+    }
+
+    /// This node has bootstrapped a second cluster.
+    pub(in crate::sim) fn note_apart(&mut self, host: HostIndex) {
+        self.strong.members.apart = self.hosts[host].control().and_then(Node::cluster);
+    }
+
+    /// The replica on this node's disk is corrupt, or an old copy.
+    pub(in crate::sim) fn excuse_replica(&mut self, host: HostIndex) {
+        self.strong.members.doubtful.extend(self.hosts[host].seat());
+    }
+
+    pub(super) fn has_doubtful_replica(&self, host: HostIndex) -> bool {
+        let replica = self.hosts[host].strong().and_then(Strong::replica);
+        replica.is_some_and(|(_, seat)| self.strong.members.doubtful.contains(&seat))
+    }
+
+    /// Judges a committed configuration change: it leaves fewer voters than before only if there are fewer owners.
+    pub(super) fn judge_voters(&mut self, before: usize) {
+        let (members, voters) = (&self.strong.members, self.strong.seats.voters().count());
+        let is_recent = |at: Time| self.now.since(at) < IN_FLIGHT_FOR;
+        if voters >= before || members.forced_at.is_some_and(is_recent) {
+            return;
+        }
+        let recent = members.owners.iter().filter(|(_, at)| is_recent(**at)).map(|(owners, _)| *owners);
+        let replicas = self.hosts.iter().filter(|host| host.strong().and_then(Strong::replica).is_some());
+        let known = replicas.filter_map(|host| Some(host.control()?.rings().layout().len()));
+        if let Some(owners) = recent.chain(known).min().filter(|owners| voters < voters_for(*owners)) {
+            let detail = format!("{before} voters became {voters}, though the cluster has {owners} owners");
+            self.checker.breaks(Invariant::StrongVotersAreEnough, self.now, detail);
+        }
+    }
+
+    /// The difference between the nodes that say that they vote and the promised number, in a healed cluster.
+    pub(in crate::sim) fn wrong_number_of_voters(&self) -> Option<String> {
+        let layout = self.checker.rings()?.layout();
+        let votes = self.strong_states().filter(|(node, status)| status.votes && layout.is_owner(node));
+        let voters: Vec<_> = votes.map(|(node, _)| node).collect();
+        (voters.len() != voters_for(layout.len())).then(|| format!("of {} owners, {voters:?} vote", layout.len()))
+    }
+
+    /// Judges the step of a node: it drops its replica only if no committed configuration names it, or after a force.
+    pub(super) fn judge_replica(&mut self, host: HostIndex) {
+        let (Some(strong), members) = (self.hosts[host].strong(), &mut self.strong.members) else { return };
+        let life = self.hosts[host].life;
+        let replica = strong.replica().map(|(group, seat)| (life, group, seat));
+        let before = members.replicas.get(&host).copied();
+        if before == replica {
+            return;
+        }
+        members.replicas.remove(&host);
+        members.replicas.extend(replica.map(|replica| (host, replica)));
+        let Some((_, group, seat)) = before.filter(|(of, ..)| *of == life) else { return };
+        let is_replaced = members.was_forced && strong.status().group != Some(group);
+        let is_needed = self.strong.group == Some(group) && self.strong.seats.node(seat).is_some();
+        if is_needed && !is_replaced && !members.doubtful.contains(&seat) {
+            let detail =
+                format!("{} has dropped its replica, and no committed entry has removed it", self.host_name(host));
+            self.checker.breaks(Invariant::StrongReplicasAreKept, self.now, detail);
+        }
+    }
+
+    /// An operator asks a node for a force. Notes the longest log among the owners that it can reach.
+    pub(super) fn note_force(&mut self, asked: HostIndex) {
+        let is_known = self.strong.conditions.disturbed_at + KNOWN_ALIVE_AFTER <= self.now;
+        let holds = |host: HostIndex| {
+            let strong = self.hosts[host].strong().filter(|_| !self.has_doubtful_replica(host))?;
+            let group = strong.replica().map(|(group, _)| group).filter(|group| self.strong.group == Some(*group))?;
+            let is_owner = self.checker.rings()?.layout().is_owner(self.host_name(host));
+            is_owner.then(|| Held { asked_at: self.now, host, group, upto: strong.status().applied_index })
+        };
+        let live = self.side_of(asked).filter(|_| is_known).unwrap_or_default();
+        self.strong.members.held = live.into_iter().filter_map(holds).max_by_key(|held| held.upto);
+        self.strong.members.was_forced = true;
+    }
+
+    /// Judges an entry that was applied after a force: it replaces none that a live node held.
+    pub(super) fn judge_inheritance(&mut self, group: GroupId, index: Index, entry: &Entry) {
+        let Some(held) = self.strong.members.held.filter(|held| held.group != group && index <= held.upto) else {
+            return;
+        };
+        let before = self.strong.logs.get(&held.group).and_then(|log| log.get(&index));
+        let stayed_alive = self.strong.conditions.disturbed_at < held.asked_at;
+        if self.strong.group == Some(group) && stayed_alive && before.is_some_and(|before| before != entry) {
+            let (node, upto) = (self.host_name(held.host), held.upto);
+            let detail =
+                format!("a force has erased the entries from {index} on, though {node} held them up to {upto}");
+            self.checker.breaks(Invariant::StrongReplicasAreKept, self.now, detail);
+            self.strong.members.held = None;
+        }
+    }
+}
