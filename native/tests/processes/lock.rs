@@ -24,7 +24,10 @@ struct Holder(Child, String);
 
 impl Holder {
     fn start(node: &Node, arguments: &[&str], script: &str) -> Self {
-        let mut command = lock(node, arguments, &["sh", "-c", script]);
+        Self::of(&mut lock(node, arguments, &["sh", "-c", script]))
+    }
+
+    fn of(command: &mut Command) -> Self {
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0).spawn().expect("starts");
         let mut line = String::new();
         BufReader::new(child.stdout.as_mut().expect("piped")).read_line(&mut line).expect("reads");
@@ -94,6 +97,19 @@ fn signals_are_forwarded_and_what_an_interrupted_command_leaves_is_stopped() {
         kill(holder.pid(), signal).expect("sent");
         assert_eq!((holder.exit_code(), holder.survivors()), (Some(9), Vec::new()), "{signal}");
     }
+}
+
+#[test]
+fn ctrl_c_stops_the_workers_of_a_command_that_handles_it() {
+    let cluster = Cluster::start(1, &[]);
+    let line = format!("exec {} lock job -- sh -c \"$WORK\"", env!("CARGO_BIN_EXE_quorate"));
+    // `script` provides the terminal.
+    let mut terminal = Command::new("script");
+    terminal.args(["-qec", &line, "/dev/null"]).env("SHELL", "/bin/sh");
+    terminal.env("WORK", "trap 'exit 9' INT; trap '' HUP; (trap '' INT; exec sleep 120) & echo $!; wait");
+    let mut holder = Holder::of(terminal.env("QUORATE_ENDPOINT", cluster.nodes[0].address()));
+    holder.0.stdin.as_mut().expect("piped").write_all(b"\x03").expect("written");
+    assert_eq!((holder.exit_code(), holder.survivors()), (Some(9), Vec::new()));
 }
 
 #[test]

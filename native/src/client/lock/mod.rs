@@ -134,19 +134,23 @@ async fn supervise(arguments: &LockArguments, lock: &Lock, mut signals: Unbounde
     let environment =
         [("QUORATE_LOCK_NAME", arguments.name.clone()), ("QUORATE_FENCING_TOKEN", lock.fencing_token().to_string())];
     let (mut supervisor, ended) = Supervisor::start(&arguments.command, environment, arguments.ttl)?;
-    let (mut lease, mut is_lost) = (lock.lease(), false);
+    let (mut lease, mut is_lost, mut was_signalled) = (lock.lease(), false, false);
     lease.mark_changed();
     let (mut ended, mut revoked) = (std::pin::pin!(ended), std::pin::pin!(lock.revoked()));
     loop {
         let message = tokio::select! {
-            code = &mut ended => return code,
+            code = &mut ended => {
+                // The command may have exited before the supervisor heard of the signal.
+                if was_signalled || signals.try_recv().is_ok() {
+                    supervisor::kill_orphans();
+                }
+                return code;
+            }
             _ = lease.changed(), if !is_lost => lease.borrow_and_update().map_or(Message::Lost, Message::held_until),
             () = &mut revoked, if !is_lost => Message::Lost,
             Some(Received { signal, is_from_keyboard }) = signals.recv() => {
-                if is_from_keyboard {
-                    continue;
-                }
-                Message::Signal(signal as i32)
+                was_signalled = true;
+                if is_from_keyboard { Message::Interrupted } else { Message::Signal(signal as i32) }
             }
         };
         is_lost |= message == Message::Lost;

@@ -45,6 +45,8 @@ pub(super) enum Message {
     Lost,
     /// A signal to forward.
     Signal(i32),
+    /// The terminal has sent a signal to the command.
+    Interrupted,
 }
 
 impl Message {
@@ -80,7 +82,7 @@ impl Supervisor {
         let ended = tokio::task::spawn_blocking(move || {
             let status = child.wait()?;
             status.code().and_then(|code| u8::try_from(code).ok()).ok_or_else(|| {
-                kill_all(&reap(None).1);
+                kill_orphans();
                 io::Error::other(format!("its supervisor has ended ({status}), so it was killed"))
             })
         });
@@ -92,6 +94,11 @@ impl Supervisor {
         // It fails only if the supervisor has exited, which the caller waits for.
         let _ = self.0.write_all(line.as_bytes());
     }
+}
+
+/// Kills the processes that the holder has adopted from an exited supervisor.
+pub(super) fn kill_orphans() {
+    kill_all(&reap(None).1);
 }
 
 /// Runs the supervisor or the launcher, if this process is one.
@@ -165,6 +172,7 @@ fn watch(events: &Receiver<Event>, schedule: Schedule, mut until: Duration) -> u
                 was_signalled = true;
                 Signal::try_from(number).into_iter().for_each(tree::signal);
             }
+            Ok(Event::Message(Message::Interrupted)) => was_signalled = true,
             Ok(Event::Message(Message::Lost)) => {
                 break "the lock was deleted or overwritten, or its renewal was refused";
             }
