@@ -59,8 +59,10 @@ impl Deletion {
         while let Some(range) = self.range.clone() {
             let (keys, next) = self.page(app, range.clone()).await?;
             match self.delete(app, &keys).await? {
-                // A page is bounded in bytes, but its values may have grown since.
-                Err(error) if error.code() == "too_large" && keys.len() > 1 => self.step = keys.len() / 2,
+                // The values may have grown since they were listed, and a nearly full disk takes only small deletes.
+                Err(error) if matches!(error.code(), "too_large" | "disk_full") && keys.len() > 1 => {
+                    self.step = keys.len() / 2;
+                }
                 deleted => {
                     self.deleted += deleted?;
                     self.range = next.map(|from| KeyRange { from, ..range });

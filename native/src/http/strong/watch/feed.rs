@@ -92,7 +92,7 @@ impl Watchers {
         let mut values = false;
         loop {
             let Some(read) = self.registry().live_read() else { return };
-            let revisions = self.serve(read, &mut values).await;
+            let Some(revisions) = self.serve(read, &mut values).await else { return };
             if !values && revisions < LONG_PAGE {
                 sleep(PAUSE).await;
             }
@@ -113,16 +113,17 @@ impl Watchers {
         }
     }
 
-    /// Reads a page and delivers it. Notes whether the next one needs `values`. Returns the number of its revisions.
-    async fn serve(&self, read: Read, values: &mut bool) -> usize {
+    /// Reads a page and delivers it. Notes whether the next one needs `values`. Returns the number of its revisions;
+    /// `None` if the read has failed.
+    async fn serve(&self, read: Read, values: &mut bool) -> Option<usize> {
         match self.read(&read, *values).await {
             Ok(page) => {
                 *values = self.registry().deliver(read.audience, &page);
-                page.changes.len()
+                Some(page.changes.len())
             }
             Err(error) => {
                 self.registry().fail(&read, &error);
-                0
+                None
             }
         }
     }

@@ -243,7 +243,11 @@ impl Registry {
     /// Ends the watches that needed a read which has failed. Their clients reconnect, here or at another node.
     pub(super) fn fail(&mut self, read: &Read, error: &StrongError) {
         let ids: Vec<Id> = match &read.audience {
-            Audience::Live => self.watchers.keys().copied().collect(),
+            Audience::Live => {
+                // The next watcher starts another feed, at the present revision.
+                self.head = None;
+                self.watchers.keys().copied().collect()
+            }
             Audience::Behind(ids) => {
                 let needs_it = |id: &Id| self.watchers.get(id).is_some_and(|watcher| watcher.since == read.since);
                 ids.iter().copied().filter(needs_it).collect()
