@@ -403,10 +403,13 @@ impl Raft {
         // 3. and 4. Delete entries that conflict with new ones, and append those that are not there.
         let mut last = previous.index;
         let mut is_new = false;
-        for entry in entries {
+        // Without its no-op a leader serves no read, so even an exhausted disk takes the entries before that.
+        let no_op = entries.iter().position(|entry| entry.term == term && entry.content == Payload::Empty);
+        for (place, entry) in entries.into_iter().enumerate() {
             let index = last.next();
             if !self.log.has(Point { term: entry.term, index }) {
-                if !self.takes(&entry.content) || !has_room && self.bugs.has(PlantedBug::FullDiskRejectsDeletes) {
+                let fits = Some(place) < no_op || self.takes(&entry.content);
+                if !fits || !has_room && self.bugs.has(PlantedBug::FullDiskRejectsDeletes) {
                     break;
                 }
                 if index <= self.commit_index {

@@ -584,6 +584,19 @@ fn an_exhausted_disk_takes_the_no_op_of_a_new_leader_and_no_command() {
 }
 
 #[test]
+fn an_exhausted_disk_takes_the_commands_before_the_no_op_of_a_new_leader() {
+    let mut raft = voter((Term(1), None), Vec::new(), Planted::default());
+    raft.set_disk(super::Disk::Exhausted);
+    let command = || Payload::Command("delete".into());
+    let entries = [(1, command()), (2, Payload::Empty), (2, command())];
+    let entries = entries.map(|(term, content)| Entry { term: Term(term), content }).into();
+    let (previous, leader_commit, everywhere) = Default::default();
+    let append = AppendEntries { term: Term(2), previous, entries, leader_commit, everywhere, round: 0 };
+    raft.handle(Time::ZERO, seat(2), Message::AppendEntries(append));
+    assert_eq!(raft.log().last().index, Index(2));
+}
+
+#[test]
 fn large_entries_in_flight_add_a_heartbeat_that_may_overtake_them() {
     for (bytes, bare) in [(1_000, 0), (1_000_000, 1)] {
         let mut raft = new_leader(Planted::default());

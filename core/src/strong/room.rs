@@ -14,7 +14,7 @@ use crate::id::SeatId;
 use crate::level::Level;
 use crate::limits;
 use crate::planted::PlantedBug;
-use crate::raft::{Disk, Entry, Index, Log, Payload};
+use crate::raft::{Disk, Entry, Index, Log, Payload, Term};
 use crate::sorted::SortedMap;
 use crate::storage::{FreeSpace, Space, Storage};
 use crate::time::Time;
@@ -31,6 +31,8 @@ const ENTRIES_MAX: usize = 512;
 /// The bytes by which puts may be ahead of a snapshot. Other transactions may be three times as far.
 const SNAPSHOT_DEBT_BYTES: usize = limits::SNAPSHOT_BUFFER_BYTES_MAX / 4;
 
+/// A leader whose disk fills up leads at least this long: disks that hover at the limit would pass leadership around.
+const TENURE_MIN: Duration = Duration::from_secs(3);
 /// The interval at which entries are retried that found no free space.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
@@ -107,6 +109,8 @@ pub(super) struct Rations {
     last_large: Index,
     /// True if this replica's reads were handed to the leader, because its disk is full.
     is_left_behind: bool,
+    /// The last term that this member led with free space, and since when.
+    led_with_space: Option<(Term, Time)>,
 }
 
 impl Seat {
@@ -181,8 +185,14 @@ impl<S: Storage> Strong<S> {
         let is_naive = self.start.config.has_bug(PlantedBug::FullDiskRejectsDeletes);
         let Some(seat) = &mut self.seat else { return };
         seat.ration_followers(now, is_naive);
-        if free < FreeSpace::Ample && seat.raft.is_leader() {
-            seat.yield_to_free_disk(now);
+        if seat.raft.is_leader() {
+            let (term, led) = (seat.raft.current_term(), &mut seat.rations.led_with_space);
+            led.take_if(|(earlier, _)| *earlier != term);
+            if free == FreeSpace::Ample {
+                led.get_or_insert((term, now));
+            } else if led.is_none_or(|(_, since)| now.since(since) >= TENURE_MIN) {
+                seat.yield_to_free_disk(now);
+            }
         }
         let is_left_behind = seat.raft.is_left_behind(now);
         if !core::mem::replace(&mut seat.rations.is_left_behind, is_left_behind) && is_left_behind {
