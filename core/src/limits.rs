@@ -140,6 +140,8 @@ pub const TRANSACTION_READ_BYTES_MAX: usize = 8 * 1_024 * 1_024;
 pub const TRANSACTION_RETURNED_BYTES_MAX: usize = 4 * 1_024 * 1_024;
 /// The bytes read and written after which one step applies no further entry of the log.
 pub const STRONG_STEP_BYTES: usize = 2 * 1_024 * 1_024;
+/// Most bytes of large values that are recorded for retries of transactions.
+pub const STRONG_RESULTS_BYTES_MAX: u64 = 64 * 1_024 * 1_024;
 /// Most expired strong keys that one command removes.
 pub const STRONG_ENDED_MAX: u32 = 128;
 /// The bytes of values after which it removes no further one.

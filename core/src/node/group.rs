@@ -18,7 +18,7 @@ const OPEN_WITHIN: Duration = Duration::from_secs(10);
 const WANTED_FOR: Duration = Duration::from_secs(30);
 
 /// The time in which the machine of the strong keys reports after a start. A program that embeds the core may not run one.
-const REPORTS_WITHIN: Duration = Duration::from_secs(1);
+const REPORTS_WITHIN: Duration = Duration::from_secs(10);
 
 /// This node's view of the group.
 #[derive(Clone, Debug, Default)]
@@ -33,13 +33,8 @@ pub(super) struct Grouping {
     named: Option<(GroupId, Time)>,
     /// The group that an operator wants, and until when it is proposed.
     wanted: Option<(Group, Time)>,
-    started_at: Time,
-}
-
-impl Grouping {
-    pub(super) fn new(now: Time) -> Self {
-        Self { started_at: now, ..Self::default() }
-    }
+    /// The time of this node's first timer.
+    started_at: Option<Time>,
 }
 
 impl<S: Storage> Node<S> {
@@ -60,8 +55,9 @@ impl<S: Storage> Node<S> {
     }
 
     /// True once it is known whether this store holds strong keys.
-    pub(super) fn knows_own_strong_keys(&self) -> bool {
-        let Grouping { is_seated, started_at, .. } = self.grouping;
+    pub(super) fn knows_own_strong_keys(&mut self) -> bool {
+        let (is_seated, started_at) =
+            (self.grouping.is_seated, *self.grouping.started_at.get_or_insert(self.effects.now));
         !self.start.config.strong_keys || is_seated.is_some() || self.effects.now.since(started_at) >= REPORTS_WITHIN
     }
 

@@ -131,7 +131,7 @@ impl<S: Storage> Node<S> {
 
     pub(super) fn join_on_time(&mut self) {
         self.look_for_others();
-        let now = self.effects.now;
+        let (now, knows_own_data) = (self.effects.now, self.knows_own_strong_keys());
         if self.joining.due.is_none_or(|due| due > now) {
             return;
         }
@@ -139,7 +139,7 @@ impl<S: Storage> Node<S> {
             self.joining.due = None;
             return;
         };
-        if self.identity.is_some() && !self.is_established() && !self.knows_own_strong_keys() {
+        if self.identity.is_some() && !self.is_established() && !knows_own_data {
             // The request says whether this node has data to lose.
             self.joining.due = Some(now + STARTUP_INTERVAL);
             return;

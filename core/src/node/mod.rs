@@ -148,7 +148,7 @@ impl<S: Storage> Node<S> {
             standing: Standing::new(now),
             deciding: Deciding::new(rows.acceptor, now),
             levels: Levels::default(),
-            grouping: Grouping::new(now),
+            grouping: Grouping::default(),
             shown: None,
             fits: None,
             introductions: Vec::new(),

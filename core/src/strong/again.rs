@@ -10,6 +10,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::Strong;
+use super::proposals::JUMP_MIN;
 use super::requests::{Number, Open, State};
 use crate::id::{GroupId, NodeId, RequestId};
 use crate::layout::{Group, Layout};
@@ -206,7 +207,9 @@ impl<S: Storage> Strong<S> {
             return true;
         }
         if self.maintenance.advance.is_none() {
-            let advance = self.advance_beyond(Revision(0));
+            // The lost voters may have gone further.
+            let own = self.seat.as_ref().map_or(0, |seat| seat.map.state.revision.0);
+            let advance = self.advance_beyond(Revision(own + JUMP_MIN));
             self.maintenance.advance = self.append(advance).map(|entry| entry.index);
         }
         let applied = self.seat.as_ref().map(|seat| seat.map.state.applied.index);

@@ -49,15 +49,15 @@ impl Map {
             && !self.bugs.has(PlantedBug::ExpiryWaitsInLine)
     }
 
-    /// The time at which a revision was made; 0 if its row is compacted.
+    /// The time at which a revision was made. It must not be older than the history.
     pub(super) fn time_of<S: Storage>(&self, storage: &S, revision: Revision) -> Result<u64, StorageError> {
         if revision >= self.state.revision {
             return Ok(self.progress.revision_ms);
         }
-        let row = match storage.get(Space::Strong, &self.generation.changes(revision)) {
-            Err(StorageError::Corrupt(_)) if revision <= self.state.floor => None,
-            row => row?.filter(|row| !row.is_empty() || revision > self.state.floor),
-        };
+        if revision <= self.state.floor {
+            return Ok(self.progress.floor_ms);
+        }
+        let row = storage.get(Space::Strong, &self.generation.changes(revision))?;
         row.map_or(Ok(0), |row| decode(&row).map(|row: ChangesRow| row.clock_ms))
     }
 

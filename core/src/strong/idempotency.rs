@@ -10,6 +10,7 @@ use super::draft::{Draft, corrupt_row};
 use super::map::{Applied, Map};
 use super::tidying::NameUse;
 use super::transact::returned_bytes;
+use crate::limits;
 use crate::planted::PlantedBug;
 use crate::storage::{Storage, StorageError};
 use crate::transaction::{Done, Outcome, StrongKey, Transaction, TransactionError, TransactionName};
@@ -17,7 +18,7 @@ use crate::transaction::{Done, Outcome, StrongKey, Transaction, TransactionError
 /// The time for which a name is remembered after its last transaction, in milliseconds of the group's clock.
 pub(super) const NAMES_MS: u64 = 600_000;
 /// Results with more bytes of values have a row of their own, so that the search for old names reads little.
-const INLINE_BYTES_MAX: usize = 1_024;
+const INLINE_BYTES_MAX: u64 = 1_024;
 
 /// The last transaction of a name.
 #[derive(Debug, Serialize, Deserialize)]
@@ -31,8 +32,10 @@ pub(super) struct NameRow {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct NameSuffix {
     fingerprint: Option<u64>,
-    /// True if the results of the outcome are in the table `results`.
-    pub(super) has_results_row: bool,
+    /// The bytes of values that the outcome has in the table `results`; 0 if it has no row there.
+    pub(super) results_bytes: u64,
+    /// True if that table was full, so that the results are not recorded.
+    is_forgotten: bool,
 }
 
 /// A transaction as a command carries it.
@@ -64,7 +67,7 @@ impl Map {
             draft.remove(&key);
         }
         let (last, suffix) = last?.map_or((None, None), |(row, suffix)| (Some(row), suffix));
-        let had_results_row = suffix.is_some_and(|suffix| suffix.has_results_row);
+        let earlier_bytes = suffix.map_or(0, |suffix| suffix.results_bytes);
         if let Some(last) = last.filter(|last| last.number >= name.number && !self.bugs.has(PlantedBug::RetryTwice)) {
             if last.number > name.number {
                 return Ok(Applied::Superseded);
@@ -75,14 +78,17 @@ impl Map {
             {
                 return Ok(Applied::Outcome(Err(TransactionError::NameReused)));
             }
+            if suffix.is_some_and(|suffix| suffix.is_forgotten) {
+                return Ok(Applied::Forgotten);
+            }
             if !self.is_bounded || !transaction.is_read() {
-                return self.recorded_outcome(draft, name, last, had_results_row);
+                return self.recorded_outcome(draft, name, last, earlier_bytes > 0);
             }
         }
         let outcome = self.transact(draft, transaction, corrupt)?;
         // A rejection is recorded too: a duplicate must not succeed after the client has seen it fail.
         if self.is_bounded || !transaction.is_read() {
-            self.record(draft, named, outcome.clone(), had_results_row);
+            self.record(draft, named, outcome.clone(), earlier_bytes);
         }
         Ok(Applied::Outcome(outcome))
     }
@@ -105,25 +111,37 @@ impl Map {
         draft: &mut Draft<'_, S>,
         Named { name, fingerprint, transaction, .. }: Named<'_>,
         mut outcome: Result<Outcome, TransactionError>,
-        had_results_row: bool,
+        earlier_bytes: u64,
     ) {
         let (id, clock_ms) = (name.id.0, self.state.clock_ms);
-        let mut has_results_row = false;
+        self.drop_results(draft, id, earlier_bytes);
+        let mut suffix = NameSuffix { fingerprint, results_bytes: 0, is_forgotten: false };
         if let (Ok(Outcome { results, .. }), true) = (&mut outcome, self.is_bounded) {
+            let bytes = returned_bytes(results) as u64;
             if transaction.is_read() {
                 // A retry reads again.
                 results.clear();
-            } else if returned_bytes(results) > INLINE_BYTES_MAX {
-                draft.put(&self.generation.results(id), &core::mem::take(results));
-                has_results_row = true;
+            } else if bytes > INLINE_BYTES_MAX {
+                let results = core::mem::take(results);
+                suffix.is_forgotten = self.progress.results_bytes + bytes > limits::STRONG_RESULTS_BYTES_MAX;
+                if !suffix.is_forgotten {
+                    draft.put(&self.generation.results(id), &results);
+                    suffix.results_bytes = bytes;
+                    self.progress.results_bytes += bytes;
+                }
             }
         }
-        if had_results_row && !has_results_row {
-            draft.remove(&self.generation.results(id));
-        }
-        let suffix = self.is_bounded.then_some(NameSuffix { fingerprint, has_results_row });
-        draft.put_with(&self.generation.name(id), &NameRow { number: name.number, clock_ms, outcome }, suffix.as_ref());
-        self.names.note(id, NameUse { clock_ms, has_results_row });
+        let row = NameRow { number: name.number, clock_ms, outcome };
+        draft.put_with(&self.generation.name(id), &row, self.is_bounded.then_some(&suffix));
+        self.names.note(id, NameUse { clock_ms, results_bytes: suffix.results_bytes });
         self.progress.last_name_ms = clock_ms;
+    }
+
+    /// Removes the row that a name has in the table `results`, if it has one.
+    pub(super) fn drop_results<S: Storage>(&mut self, draft: &mut Draft<'_, S>, id: u128, bytes: u64) {
+        if bytes > 0 {
+            draft.remove(&self.generation.results(id));
+            self.progress.results_bytes = self.progress.results_bytes.saturating_sub(bytes);
+        }
     }
 }

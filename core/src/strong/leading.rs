@@ -2,6 +2,7 @@
 
 use core::time::Duration;
 
+use super::maintenance::Maintenance;
 use super::seat::Seat;
 use super::{Leader, Strong};
 use crate::id::{GroupId, NodeId};
@@ -72,7 +73,8 @@ impl<S: Storage> Strong<S> {
         let now = self.effects.now;
         let leads = self.leads();
         if self.follow_clock() {
-            (self.seating, self.maintenance) = Default::default();
+            self.seating.begin_term();
+            self.maintenance = Maintenance::default();
         }
         let Some(seat) = &mut self.seat else { return };
         let (group, term) = (seat.group, seat.raft.current_term());
@@ -112,6 +114,7 @@ impl<S: Storage> Strong<S> {
         {
             map.state.floor = map.state.floor.max(Revision(map.state.revision.0.saturating_sub(20)));
         }
+        self.note_the_dead();
         self.go_on_founding();
         if self.is_elected() {
             // The first entry of the term may be committed only once others have a snapshot.

@@ -101,7 +101,7 @@ impl<S: Storage> Strong<S> {
             ExpiryBatch { before: position_after(clock_ms), is_empty: true }
         };
         let is_idle = maintenance.in_flight.is_empty();
-        let floor = if is_idle { map.next_floor(storage, clock_ms, history_ms)? } else { map.state.floor };
+        let floor = map.next_floor(storage, clock_ms, history_ms)?;
         let records_clock = has_deadlines && !start.config.has_bug(PlantedBug::IdleClockStops);
         let ticks = (records_clock || map.is_sweeping_names()) && clock_ms >= map.progress.maintained_ms + TICK_MS;
         let compacts = floor > map.state.floor || map.has_compaction_backlog(clock_ms);

@@ -86,6 +86,8 @@ pub(super) struct State {
 pub(super) struct Progress {
     /// The time at which the last revision was made.
     pub(super) revision_ms: u64,
+    /// The time at which the revision of the floor was made.
+    pub(super) floor_ms: u64,
     /// The time of the last command that expired keys, or looked for some.
     pub(super) maintained_ms: u64,
     /// The table `ends` has no row before this position.
@@ -96,7 +98,9 @@ pub(super) struct Progress {
     pub(super) last_name_ms: u64,
     /// The bytes that were ever added to the history.
     pub(super) history_bytes: u64,
-    /// The commands since old rows were last removed.
+    /// The bytes of values in the table `results`.
+    pub(super) results_bytes: u64,
+    /// The commands and changed keys since old rows were last removed.
     pub(super) untidied: u64,
 }
 
@@ -116,6 +120,8 @@ pub(super) enum Applied {
     Outcome(Result<Outcome, TransactionError>),
     /// A later transaction of the same name was carried out already. Its client waits for this one no more.
     Superseded,
+    /// A retry of a transaction whose results were too many to record.
+    Forgotten,
     /// The entry needs a corrupt row of the only replica, and has changed no key.
     Corrupt,
 }
@@ -240,7 +246,11 @@ impl Map {
             self.is_bounded = true;
         }
         if tidies {
-            self.state.floor = self.state.floor.max(floor.unwrap_or_default().min(self.state.revision));
+            if let Some(floor) = floor.map(|floor| floor.min(self.state.revision)).filter(|new| *new > self.state.floor)
+            {
+                self.progress.floor_ms = self.time_of(draft.storage, floor).unwrap_or_default();
+                self.state.floor = floor;
+            }
             let tidied = self.tidy(draft);
             self.tolerate(tidied, ())?;
         }
@@ -266,10 +276,11 @@ impl Map {
         self.expire(draft, before).map(|()| Applied::Nothing)
     }
 
-    /// Skips revisions, and compacts the history before them: nobody may continue from a revision of the old one.
+    /// Skips revisions, and compacts the history before them: no client may continue from a revision of the old one.
     fn advance(&mut self, to: Revision) -> Applied {
         if to > self.state.revision {
-            (self.state.revision, self.state.floor, self.progress.revision_ms) = (to, to, self.state.clock_ms);
+            (self.state.revision, self.state.floor) = (to, to);
+            (self.progress.revision_ms, self.progress.floor_ms) = (self.state.clock_ms, self.state.clock_ms);
         }
         Applied::Outcome(Ok(Outcome { succeeded: true, revision: self.state.revision, results: Vec::new() }))
     }

@@ -11,21 +11,28 @@ use crate::storage::{Storage, StorageError};
 use crate::time::WallTime;
 use crate::transaction::{Found, Revision, StrongAnswer, StrongError, StrongQuery, Transaction, TransactionName};
 
-/// A jump goes to the wall clock in microseconds. No cluster makes a million revisions a second, so that is beyond all
-/// revisions of every earlier history, also of one that nobody knows of any more.
+/// A jump goes to the wall clock in microseconds. No cluster makes a million revisions a second, so that is beyond every
+/// earlier history, also an unknown one.
 const REVISIONS_PER_MS: u64 = 1_000;
-/// The least jump, for clocks that differ a little.
-const JUMP_MIN: u64 = 1_000_000;
-/// The jump if the wall clock is behind the known revisions, and so tells nothing.
+/// The jump if the wall clock is a little behind the known revisions.
+pub(super) const JUMP_MIN: u64 = 1_000_000;
+/// The jump if the wall clock is wrong.
 const BLIND_JUMP: u64 = 1_000_000_000;
-/// The greatest reading of the wall clock that is believed. JSON numbers are exact up to twice as much.
+/// A clock that is this many revisions behind is wrong: a minute.
+const SKEW_MAX: u64 = 60_000 * REVISIONS_PER_MS;
+/// The readings of the wall clock that are believed: the years 2001 to 2112. JSON numbers are exact up to twice the last one.
+const CLOCK_MIN: u64 = 1_000_000_000_000_000;
 const JUMP_TARGET_MAX: u64 = 1 << 52;
 
-/// The revision at which a new history begins, if the old one is known to have reached `known`.
+/// The revision at which a new history begins, if a lost one had reached at least `known`. With correct clocks it is never
+/// ahead of them: a later jump that knows nothing of this one must still pass it.
 fn jump_target(Revision(known): Revision, WallTime(wall_ms): WallTime) -> Revision {
     let by_clock = wall_ms.saturating_mul(REVISIONS_PER_MS);
-    let is_usable = known < by_clock && by_clock <= JUMP_TARGET_MAX;
-    Revision(if is_usable { by_clock.max(known + JUMP_MIN) } else { known.saturating_add(BLIND_JUMP) })
+    let is_wrong = !(CLOCK_MIN..=JUMP_TARGET_MAX).contains(&by_clock) || by_clock + SKEW_MAX < known;
+    if is_wrong {
+        return Revision(known.saturating_add(BLIND_JUMP));
+    }
+    Revision(if by_clock > known { by_clock } else { known + JUMP_MIN })
 }
 
 impl<S: Storage> Strong<S> {
@@ -70,10 +77,10 @@ impl<S: Storage> Strong<S> {
         }))
     }
 
-    /// The action that starts a new history, beyond a revision and all of this replica's.
+    /// The action that starts a new history, beyond a lost one and beyond this replica's.
     pub(super) fn advance_beyond(&self, beyond: Revision) -> Action {
         let own = self.seat.as_ref().map_or(beyond, |seat| seat.map.state.revision);
-        Action::Advance { to: jump_target(own.max(beyond), self.wall) }
+        Action::Advance { to: jump_target(beyond, self.wall).max(own.next()) }
     }
 
     /// Appends a command to the log; `None` if this node does not lead, or is transferring leadership.
@@ -100,6 +107,7 @@ impl<S: Storage> Strong<S> {
     pub(super) fn answer_applied(&mut self, number: Number, result: Applied, clock_ms: u64) {
         let reply = match result {
             Applied::Nothing => return,
+            Applied::Forgotten => Err(StrongError::NoMajority { write: true }),
             Applied::Superseded => Err(StrongError::Superseded),
             Applied::Outcome(Err(error)) => Err(StrongError::Transaction(error)),
             Applied::Corrupt => Err(StrongError::Corrupt { key: None }),
@@ -127,8 +135,9 @@ mod tests {
         for (known, wall_ms, target) in [
             (0, NOW_MS, NOW),
             (41, NOW_MS, NOW),
-            (NOW - 5, NOW_MS, NOW - 5 + JUMP_MIN),
-            (NOW + 5, NOW_MS, NOW + 5 + BLIND_JUMP),
+            (NOW - 5, NOW_MS, NOW),
+            (NOW + 5, NOW_MS, NOW + 5 + JUMP_MIN),
+            (NOW + 2 * SKEW_MAX, NOW_MS, NOW + 2 * SKEW_MAX + BLIND_JUMP),
             (41, 0, 41 + BLIND_JUMP),
             (41, u64::MAX, 41 + BLIND_JUMP),
         ] {

@@ -263,19 +263,28 @@ pub(super) fn unreadable(error: &StorageError) -> String {
     )
 }
 
-/// The keys of a transaction whose rows cannot be read, as far as its budget for reads goes.
+/// The keys of a transaction whose rows cannot be read. Of each branch it reads as many as applying would.
 fn unreadable_keys<S: Storage>(seat: &Seat, storage: &S, transaction: &Transaction) -> Vec<(StrongKey, StorageError)> {
-    let deeds = transaction.then.iter().chain(&transaction.otherwise).map(Deed::key);
-    let keys = transaction.conditions.iter().map(|condition| &condition.key).chain(deeds);
-    let (mut seen, mut bytes, mut unreadable) = (SortedSet::new(), 0, Vec::new());
-    for key in keys.filter(|key| seen.insert(*key)) {
-        match storage.get(Space::Strong, &seat.map.generation.now(key)) {
-            Ok(Some(row)) if row.is_empty() => unreadable.push((key.clone(), corrupt_row())),
-            Ok(row) => bytes += row.map_or(0, |row| row.len()),
+    /// What the rows of a transaction hold beside their values, at most.
+    const OVERHEAD_BYTES: usize = 64 * 1_024;
+    let (mut sizes, mut unreadable) = (SortedMap::new(), Vec::new());
+    let mut read = |key: &StrongKey| {
+        let row = storage.get(Space::Strong, &seat.map.generation.now(key));
+        match row.map(|row| row.map(|row| row.len())) {
+            Ok(Some(0)) => unreadable.push((key.clone(), corrupt_row())),
+            Ok(bytes) => return bytes.unwrap_or(0),
             Err(error) => unreadable.push((key.clone(), error)),
         }
-        if bytes > limits::TRANSACTION_READ_BYTES_MAX {
-            break;
+        0
+    };
+    for deeds in [&transaction.then, &transaction.otherwise] {
+        let (mut seen, mut bytes) = (SortedSet::new(), 0);
+        let keys = transaction.conditions.iter().map(|condition| &condition.key).chain(deeds.iter().map(Deed::key));
+        for key in keys.filter(|key| seen.insert(*key)) {
+            bytes += *sizes.entry(key).or_insert_with(|| read(key));
+            if seat.map.is_bounded && bytes > limits::TRANSACTION_READ_BYTES_MAX + OVERHEAD_BYTES {
+                break;
+            }
         }
     }
     unreadable

@@ -40,6 +40,11 @@ pub(super) struct Seating {
 }
 
 impl Seating {
+    /// Forgets what an earlier leadership has learned about the members.
+    pub(super) fn begin_term(&mut self) {
+        *self = Self { dead_since: core::mem::take(&mut self.dead_since), ..Self::default() };
+    }
+
     /// Notes that the store of a seat has it.
     pub(super) fn found(&mut self, seat: SeatId) {
         self.lost.remove(&seat);
@@ -141,7 +146,6 @@ impl<S: Storage> Strong<S> {
     /// Takes the next step towards the seats that there should be, if there is one.
     pub(super) fn give_seats(&mut self) {
         let now = self.effects.now;
-        self.note_the_dead();
         if self.closed().is_some() {
             return;
         }
@@ -154,7 +158,8 @@ impl<S: Storage> Strong<S> {
         }
     }
 
-    fn note_the_dead(&mut self) {
+    /// Every node keeps this, so that a new leader need not wait anew for a dead voter.
+    pub(super) fn note_the_dead(&mut self) {
         let Some(picture) = &self.picture else { return };
         let now = self.effects.now;
         self.seating.dead_since.retain(|node, _| picture.down.contains(node));

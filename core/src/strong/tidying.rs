@@ -24,7 +24,7 @@ const DROPPED_VALUES_MAX: usize = 256;
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct NameUse {
     pub(super) clock_ms: u64,
-    pub(super) has_results_row: bool,
+    pub(super) results_bytes: u64,
 }
 
 /// The last use of each name, as far as this voter has read their rows. A search for old names then reads
@@ -185,9 +185,7 @@ impl Map {
         for (id, last) in found {
             if last.clock_ms + NAMES_MS < self.state.clock_ms {
                 draft.remove(&self.generation.name(id));
-                if last.has_results_row {
-                    draft.remove(&self.generation.results(id));
-                }
+                self.drop_results(draft, id, last.results_bytes);
                 self.names.last_uses.remove(&id);
             }
         }
@@ -202,9 +200,9 @@ impl Map {
             let id = within_table(key).first_chunk().map_or(0, |id| u128::from_be_bytes(*id));
             let last = decode_with(row).map(|(row, suffix): (NameRow, Option<NameSuffix>)| NameUse {
                 clock_ms: row.clock_ms,
-                has_results_row: suffix.is_some_and(|suffix| suffix.has_results_row),
+                results_bytes: suffix.map_or(0, |suffix| suffix.results_bytes),
             });
-            self.tolerate(last, NameUse { clock_ms: 0, has_results_row: self.is_bounded }).map(|last| (id, last))
+            self.tolerate(last, NameUse { clock_ms: 0, results_bytes: self.is_bounded.into() }).map(|last| (id, last))
         };
         Ok((page.rows.iter().map(name).collect::<Result<_, _>>()?, page.more))
     }

@@ -91,7 +91,8 @@ fn a_cluster_of_one_without_data_enters_the_other() {
     nodes.begin("a", &[]);
     nodes.begin("b", &[]);
     nodes.begin("c", &["b"]);
-    nodes.run(SECONDS(2));
+    // No machine of strong keys runs here, so "a" waits in vain for its report.
+    nodes.run(SECONDS(11));
     assert_eq!(nodes.clusters(), [vec!["a"], vec!["b", "c"]]);
     nodes.step("b", Input::Introduce { token: Token(7), address: Address::new("a").expect("a good address") });
     nodes.run(SECONDS(2));
@@ -139,7 +140,7 @@ fn an_introduced_node_that_may_not_join_ends_its_introduction_with_the_reason() 
     let mut config = Config::default();
     config.cluster.name = "other".parse().expect("a good name");
     nodes.begin_with("b", &[], config, MemoryStore::default());
-    nodes.run(SECONDS(1));
+    nodes.run(SECONDS(11));
     nodes.step("a", Input::Introduce { token: Token(1), address: Address::new("b").expect("a good address") });
     nodes.run(SECONDS(1));
     let [(_, Err(JoinError::Refused(reason)))] = &nodes.introduced[..] else { panic!("{:?}", nodes.introduced) };

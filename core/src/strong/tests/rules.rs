@@ -53,7 +53,7 @@ impl Replica {
     }
 
     fn run(&mut self, deeds: impl IntoIterator<Item = Deed>) -> Result<Outcome, TransactionError> {
-        self.named(u128::from(self.map.state.applied.index.0) << 64 | 1, deeds.into_iter().collect())
+        self.named(u128::from(self.map.state.applied.index.next().0) << 64, deeds.into_iter().collect())
     }
 
     /// Applies the commands that a leader would propose now, until none is due. Returns their number.
@@ -117,6 +117,34 @@ fn an_idempotency_key_replays_its_own_request_only() {
     replica.named(2, [Deed::Get(key(0))].into()).expect("reads");
     assert_eq!(replica.named(2, request()), Err(TransactionError::NameReused), "a read uses its key up, too");
     assert_eq!(replica.map.state.revision, Revision(3));
+}
+
+#[test]
+fn recorded_results_are_bounded_in_bytes() {
+    let mut replica = Replica::new(Level::NEWEST);
+    replica.run([put(0, MIB, None)]).expect("fits");
+    let request = Transaction::of((0..4).map(|_| Deed::Get(key(0))).chain([Deed::Delete(key(1))]).collect());
+    let fits = limits::STRONG_RESULTS_BYTES_MAX / (4 * MIB as u64);
+    let send = |replica: &mut Replica, id: u64| {
+        let name = TransactionName { id: RequestKey(u128::from(id) << 8), number: 0 };
+        replica.apply(Action::Request { name, fingerprint: 0, transaction: request.clone(), corrupt: Vec::new() })
+    };
+    let first: Vec<Applied> = (0..=fits).map(|id| send(&mut replica, id)).collect();
+    assert!(first.iter().all(|applied| *applied == first[0]) && send(&mut replica, 0) == first[0]);
+    assert_eq!((send(&mut replica, fits), replica.rows(Table::Results) as u64), (Applied::Forgotten, fits));
+    replica.clock_ms += 2 * NAMES_MS;
+    replica.maintain();
+    assert_eq!(replica.map.progress.results_bytes, 0);
+}
+
+#[test]
+fn transactions_of_many_keys_drop_old_values_as_fast_as_they_add_them() {
+    let mut replica = Replica::new(Level::NEWEST);
+    for _ in 0..40 {
+        replica.run((0..128).map(|number| put(number, 1, None))).expect("fits");
+        replica.map.state.floor = replica.map.state.revision;
+        assert!(replica.rows(Table::Past) <= 256);
+    }
 }
 
 #[test]
