@@ -389,7 +389,7 @@ impl Raft {
         self.backoff = Backoff::default();
         self.wait_for_leader(now);
         let has_room = self.disk == Disk::Free;
-        self.left_behind_since = self.left_behind_since.or((!has_room).then_some(now));
+        self.left_behind_since = self.left_behind_since.or_else(|| (!has_room).then_some(now));
         let answer = |matched| Message::Appended(Appended { term, matched, round, has_room });
         // 2. Reply false if the log has no entry at prevLogIndex whose term is prevLogTerm.
         if !self.log.has(previous) {

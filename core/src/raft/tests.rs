@@ -618,7 +618,7 @@ fn the_log_knows_the_bytes_after_each_entry() {
             0 => log.cut(place.next()),
             1 => log.drop_upto(place),
             size => {
-                log.push(Entry { term: Term(1), content: Payload::Command(alloc::format!("{}", 1 << size).into()) })
+                log.push(Entry { term: Term(1), content: Payload::Command(alloc::format!("{}", 1 << size).into()) });
             }
         }
         let bytes = log.from(place.next()).map(|(_, entry)| entry.bytes()).sum();

@@ -60,7 +60,8 @@ impl Founding {
             )),
             None if empty => {
                 // A group that is unknown may have served clients, so the new one succeeds it as well.
-                let before = layout.group().and_then(|group| group.heir_of.or(group.is_unknown().then_some(group.id)));
+                let before =
+                    layout.group().and_then(|group| group.heir_of.or_else(|| group.is_unknown().then_some(group.id)));
                 Ok((named[0].clone(), open.or(before)))
             }
             None => {
@@ -75,7 +76,7 @@ impl<S: Storage> Strong<S> {
     /// The copy that this node has, if it has one.
     pub(super) fn own_copy(&self) -> Option<StrongCopy> {
         let Some(seat) = &self.seat else {
-            return self.salvaged.as_ref().map(|salvaged| &salvaged.copy).or(self.retired_copy()).cloned();
+            return self.salvaged.as_ref().map(|salvaged| &salvaged.copy).or_else(|| self.retired_copy()).cloned();
         };
         // A group that has served nobody can be replaced, whether it has a leader or not.
         let leader = seat.raft.heard_leader(self.effects.now).filter(|_| self.row.was_open);
