@@ -204,7 +204,7 @@ impl Invariant {
                 "A rejected write is never applied, and an idempotency key that is reused for another request is refused."
             }
             Self::StrongRevisionsGrow => {
-                "Revisions and fencing tokens grow across a force, and a watch from before it is told that its revision is compacted."
+                "Revisions and fencing tokens grow across a force, and a watch from before it fails with `compacted`."
             }
             Self::StrongTtlsAreKept => {
                 "A strong key never expires early, its TTL counts down, and it is gone within a second of its TTL plus the time without a leader."

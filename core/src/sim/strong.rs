@@ -272,7 +272,7 @@ impl World {
             }
             if let Some(before) = seats.filter(|before| *before != self.strong.seats) {
                 self.strong.conditions.reconfigured_at = self.now;
-                self.judge_voters(before.voters().count());
+                self.judge_voters(&before);
             }
         }
         self.note_leadership(host);

@@ -7,10 +7,10 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::World;
-use crate::id::{ClusterId, GroupId, SeatId};
+use crate::id::{ClusterId, GroupId, NodeId, SeatId};
 use crate::layout::Rings;
 use crate::node::Node;
-use crate::raft::{Entry, Index};
+use crate::raft::{Entry, Index, Seats};
 use crate::sim::Invariant;
 use crate::sim::network::HostIndex;
 use crate::strong::Strong;
@@ -26,6 +26,8 @@ const KNOWN_ALIVE_AFTER: Duration = Duration::from_secs(8);
 pub(super) struct Members {
     /// The number of owners of recent layouts, with the last time at which a node adopted one of that size.
     owners: BTreeMap<usize, Time>,
+    /// The last time at which each node lost its ownership.
+    departed: BTreeMap<NodeId, Time>,
     /// The replica that each process had after its last step, with the number of that process.
     replicas: BTreeMap<HostIndex, (u64, GroupId, SeatId)>,
     /// Replicas that were corrupted or restored from an old copy. Their nodes may drop them.
@@ -62,8 +64,11 @@ impl World {
             return false;
         }
         members.owners.insert(rings.layout().len(), self.now);
-        let before = self.checker.rings().map(|rings| rings.layout().len());
-        members.owners.extend(before.map(|owners| (owners, self.now)));
+        if let Some(before) = self.checker.rings().map(|rings| rings.layout()) {
+            members.owners.insert(before.len(), self.now);
+            let departed = before.owners().filter(|node| !rings.layout().is_owner(node));
+            members.departed.extend(departed.map(|node| (node.clone(), self.now)));
+        }
         self.strong.conditions.reconfigured_at = self.now;
         true
     }
@@ -83,8 +88,10 @@ impl World {
         replica.is_some_and(|(_, seat)| self.strong.members.doubtful.contains(&seat))
     }
 
-    /// Judges a committed configuration change: it leaves fewer voters than before only if there are fewer owners.
-    pub(super) fn judge_voters(&mut self, before: usize) {
+    /// Judges a committed configuration change: it leaves fewer voters than before only if there are fewer owners. Of five
+    /// voters, those that are no longer owners may go before their replacements are ready.
+    pub(super) fn judge_voters(&mut self, former: &Seats) {
+        let before = former.voters().count();
         let (members, voters) = (&self.strong.members, self.strong.seats.voters().count());
         let is_recent = |at: Time| self.now.since(at) < IN_FLIGHT_FOR;
         if voters >= before || members.forced_at.is_some_and(is_recent) {
@@ -93,7 +100,13 @@ impl World {
         let recent = members.owners.iter().filter(|(_, at)| is_recent(**at)).map(|(owners, _)| *owners);
         let replicas = self.hosts.iter().filter(|host| host.strong().and_then(Strong::replica).is_some());
         let known = replicas.filter_map(|host| Some(host.control()?.rings().layout().len()));
-        if let Some(owners) = recent.chain(known).min().filter(|owners| voters < voters_for(*owners)) {
+        let has_departed = |node: &NodeId| {
+            members.departed.get(node).is_some_and(|at| is_recent(*at))
+                || self.checker.rings().is_some_and(|rings| !rings.layout().is_owner(node))
+        };
+        let is_shrinking = former.voters().any(|(_, node)| has_departed(node));
+        let fewest = |owners: usize| if is_shrinking { owners.min(3) } else { voters_for(owners) };
+        if let Some(owners) = recent.chain(known).min().filter(|owners| voters < fewest(*owners)) {
             let detail = format!("{before} voters became {voters}, though the cluster has {owners} owners");
             self.checker.breaks(Invariant::StrongVotersAreEnough, self.now, detail);
         }

@@ -36,7 +36,7 @@ pub(super) struct Sent {
     reuses: bool,
 }
 
-/// What clients were told.
+/// The responses that clients have received.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Responses {
     /// The idempotency keys of writes of which every attempt was rejected.
@@ -161,7 +161,7 @@ impl World {
         None
     }
 
-    /// No write is applied of which a client was told that it changed nothing.
+    /// No write is applied whose response said that it changed nothing.
     pub(in crate::sim) fn judge_rejections(&mut self) {
         if let Some(detail) = self.strong.applied_though_rejected() {
             self.checker.breaks(Invariant::StrongResponsesAreTrue, self.now, detail);

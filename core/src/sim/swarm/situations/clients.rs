@@ -34,7 +34,7 @@ impl Scene<'_> {
     }
 }
 
-/// Nobody writes while a lock runs out, and leaders change or all nodes restart meanwhile.
+/// No client writes while a lock runs out, and leaders change or all nodes restart meanwhile.
 pub(super) fn idle_locks(scene: &mut Scene<'_>) {
     let ttl_ms = scene.rng.between(3_000, 20_000);
     let (began, key) = (scene.now, scene.lock(ttl_ms));

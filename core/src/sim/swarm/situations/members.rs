@@ -95,7 +95,7 @@ pub(super) fn restored_disk(scene: &mut Scene<'_>) {
     scene.work(QUIET, 500);
 }
 
-/// One node falls behind, and then a majority is lost for ever. An operator first names only that node, then all survivors.
+/// One node falls behind, and then a majority is lost permanently. An operator first names only that node, then all survivors.
 /// A watcher comes back with a revision of the lost majority.
 pub(super) fn quorum_loss(scene: &mut Scene<'_>) {
     let mut nodes = scene.nodes();

@@ -99,7 +99,7 @@ pub(super) fn lost_responses(scene: &mut Scene<'_>) {
     }
 }
 
-/// A key is overwritten hundreds of times and deleted, and then nobody writes for longer than the history lasts.
+/// A key is overwritten hundreds of times and deleted, and then no client writes for longer than the history lasts.
 pub(super) fn old_history(scene: &mut Scene<'_>) {
     for _ in 0..scene.rng.between(200, 500) {
         scene.ask(StrongOperation::Fill { prefix: "log/".into(), keys: 1, bytes: 1_000, ttl_ms: None });
