@@ -179,6 +179,7 @@ impl World {
             DiskFate::Kept => return,
             DiskFate::Lost => {
                 self.hosts[host].lose_disks();
+                self.note_lost_disk(host);
                 (Fault::DiskLost, "the disk is lost")
             }
             DiskFate::RolledBack => {

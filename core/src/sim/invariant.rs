@@ -135,6 +135,7 @@ impl Invariant {
 
     /// The promise as a sentence.
     #[must_use]
+    #[allow(clippy::too_many_lines, reason = "one table")]
     pub const fn sentence(self) -> &'static str {
         match self {
             Self::AcknowledgedIsKept => {

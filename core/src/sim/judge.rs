@@ -48,6 +48,7 @@ impl World {
         match &event.kind {
             EventKind::Minted { key, dot, request, .. } => self.judge_mint(host, key, *dot, request.is_some()),
             EventKind::LeftoverDropped { .. } => self.hosts[host].forgot_writes = true,
+            EventKind::ActorMinted { .. } => self.note_new_actor(host),
             EventKind::TombstoneCollected { key } => self.judge_collection(host, key),
             _ => {}
         }

@@ -19,6 +19,8 @@ const LATE_MAX: Duration = Duration::from_secs(1);
 const LATE_HOPS: u32 = 4;
 /// The group's clock counts whole milliseconds.
 const ROUNDING: Duration = Duration::from_millis(2);
+/// Stands for the TTL of a key that has none: longer than any run.
+const NEVER_MS: u64 = 1 << 32;
 
 /// A TTL that was acknowledged.
 #[derive(Clone, Copy, Debug)]
@@ -133,9 +135,9 @@ impl World {
         let lease = self.strong.leases.0.get(key)?.lease.filter(|lease| lease.acknowledged_at < asked_at)?;
         let left = match stored {
             Some(stored) if stored.revision > lease.revision => return None,
-            Some(stored) => {
-                Duration::from_millis(stored.deadline_ms.unwrap_or(u64::from(u32::MAX)).saturating_sub(clock_ms))
-            }
+            Some(stored) => Duration::from_millis(
+                stored.deadline_ms.map_or(NEVER_MS, |deadline_ms| deadline_ms.saturating_sub(clock_ms)),
+            ),
             None => Duration::ZERO,
         };
         let leaderless = self.strong.conditions.leaderless(self.now).saturating_sub(lease.leaderless);

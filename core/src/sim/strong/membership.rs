@@ -30,6 +30,9 @@ pub(super) struct Members {
     departed: BTreeMap<NodeId, Time>,
     /// The replica that each process had after its last step, with the number of that process.
     replicas: BTreeMap<HostIndex, (u64, GroupId, SeatId)>,
+    /// The nodes that have lost a disk. A member that has heard of their stores in the wrong order takes the new one for an
+    /// old copy, which must drop its replica.
+    replaced: BTreeSet<HostIndex>,
     /// Replicas that were corrupted or restored from an old copy. Their nodes may drop them.
     doubtful: BTreeSet<SeatId>,
     /// The log that live nodes held when an operator last asked for a force.
@@ -81,6 +84,19 @@ impl World {
     /// The replica on this node's disk is corrupt, or an old copy.
     pub(in crate::sim) fn excuse_replica(&mut self, host: HostIndex) {
         self.strong.members.doubtful.extend(self.hosts[host].seat());
+    }
+
+    /// This node has a new disk.
+    pub(in crate::sim) fn note_lost_disk(&mut self, host: HostIndex) {
+        self.strong.members.replaced.insert(host);
+    }
+
+    /// This node has taken a new actor, as one does that finds its store to be an old copy.
+    pub(in crate::sim) fn note_new_actor(&mut self, host: HostIndex) {
+        let members = &mut self.strong.members;
+        if members.replaced.contains(&host) && self.hosts[host].strong().and_then(Strong::replica).is_none() {
+            members.replicas.remove(&host);
+        }
     }
 
     pub(super) fn has_doubtful_replica(&self, host: HostIndex) -> bool {

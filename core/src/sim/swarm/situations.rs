@@ -199,9 +199,9 @@ impl Scene<'_> {
         let end = self.now + lasts;
         while self.now < end {
             if self.rng.chance(500_000) {
-                self.get("config")
+                self.get("config");
             } else {
-                self.put("config")
+                self.put("config");
             }
             self.wait(1, pause_ms);
         }
