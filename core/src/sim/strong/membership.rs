@@ -93,9 +93,8 @@ impl World {
 
     /// This node has taken a new actor, as one does that finds its store to be an old copy.
     pub(in crate::sim) fn note_new_actor(&mut self, host: HostIndex) {
-        let members = &mut self.strong.members;
-        if members.replaced.contains(&host) && self.hosts[host].strong().and_then(Strong::replica).is_none() {
-            members.replicas.remove(&host);
+        if self.strong.members.replaced.contains(&host) {
+            self.excuse_replica(host);
         }
     }
 
