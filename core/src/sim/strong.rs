@@ -51,6 +51,8 @@ use crate::transaction::{
 use crate::value::Value;
 use crate::view::ProcessState;
 
+/// The time for which the history is kept. No run writes enough to shorten it.
+const HISTORY: Duration = Duration::from_mins(10);
 /// The time after which a client asks the next node.
 const RETRY_AFTER: Duration = Duration::from_millis(200);
 
@@ -215,7 +217,7 @@ impl World {
             // The operator has accepted that what it saw may be lost.
             _ if asked.epoch != self.strong.epoch => None,
             Ok(answer) => self.strong.judge(&asked, answer).or_else(|| self.strong.appended.judge(&asked, answer)),
-            Err(StrongError::Compacted { revision, .. }) if *revision >= self.strong.model.floor => {
+            Err(StrongError::Compacted { revision, .. }) if self.strong.is_in_history(self.now, *revision) => {
                 Some(format!("revision {revision} was refused as too old, though the history begins before it"))
             }
             Err(_) => None,
@@ -402,6 +404,14 @@ impl StrongClients {
             self.model.apply_entry(entry);
             self.carried_out = self.carried_out.next();
         }
+    }
+
+    /// True if a revision must be readable: the log has not compacted it, or had no right to, because the cluster is too young
+    /// and no force or restore has made the revision jump since.
+    fn is_in_history(&self, now: Time, revision: Revision) -> bool {
+        let is_unbroken =
+            || self.model.maps.range(revision..).map(|(at, _)| at.0).eq(revision.0..=self.model.revision().0);
+        revision >= self.model.floor || now < Time::ZERO + HISTORY && is_unbroken()
     }
 
     /// What is wrong with an answer, if something is.
