@@ -53,19 +53,23 @@ impl Map {
             return Ok(KeyPage { keys, next });
         }
         let limit_bytes = usize::try_from(limit.bytes).unwrap_or(usize::MAX);
-        let (mut page, mut from, mut bytes) = (KeyPage::default(), range.from.clone(), 0);
+        let (mut page, mut from, mut bytes, mut returned) = (KeyPage::default(), range.from.clone(), 0, 0);
+        let mut past = self.next_past(storage, &from, range, &mut bytes)?;
         for _ in 0..limit.rows.min(PAST_KEYS_MAX) {
-            let Some(key) = self.next_key(storage, &from, range)? else { return Ok(page) };
+            if past.as_ref().is_some_and(|key| *key.as_bytes() < from) {
+                past = self.next_past(storage, &from, range, &mut bytes)?;
+            }
+            let Some(key) = self.next_key(storage, &from, range, past.as_ref(), &mut bytes)? else { return Ok(page) };
             let found = match self.get(storage, &key, at) {
                 Err(StorageError::Corrupt(_)) if from != range.from => break,
                 found => found?,
             };
             from = after(&key);
             if let Some(stored) = found {
-                bytes += key.as_bytes().len() + stored.value.bytes.len();
+                returned += key.as_bytes().len() + stored.value.bytes.len();
                 page.keys.push((key, stored));
             }
-            if bytes >= limit_bytes {
+            if bytes.max(returned) >= limit_bytes {
                 break;
             }
         }
@@ -76,7 +80,8 @@ impl Map {
     /// The first key that [`Self::list`] reads of a range.
     pub(super) fn first_key<S: Storage>(&self, storage: &S, range: &KeyRange, at: Moment) -> Option<StrongKey> {
         if matches!(at, Moment::At(revision) if revision < self.state.revision) {
-            return self.next_key(storage, &range.from, range).ok()?;
+            let past = self.next_past(storage, &range.from, range, &mut 0).ok()?;
+            return self.next_key(storage, &range.from, range, past.as_ref(), &mut 0).ok()?;
         }
         let (from, end) = (self.row_of_now(&range.from), self.generation.end(Table::Now));
         let (row, content) = storage.scan(Space::Strong, &from, Some(&end), rows(1)).ok()?.rows.pop()?;
@@ -87,21 +92,50 @@ impl Map {
         self.generation.row(Table::Now, &[key])
     }
 
-    /// The first key of a range, from a place on, that exists or has a history.
+    /// The first key of a range, from a place on, that has a history. Adds the bytes that it reads.
+    fn next_past<S: Storage>(
+        &self,
+        storage: &S,
+        from: &[u8],
+        range: &KeyRange,
+        bytes: &mut usize,
+    ) -> Result<Option<StrongKey>, StorageError> {
+        let end =
+            range.to.as_ref().map_or_else(|| self.generation.end(Table::Past), |to| self.generation.first_past(to));
+        let row = first_row(storage, &self.generation.first_past(from), &end, bytes)?;
+        Ok(row.and_then(|row| read_past(&row)).map(|(key, _)| key))
+    }
+
+    /// The first key from a place on that exists or has a history; `past` is the first one of the latter. The scan ends there,
+    /// because many deleted keys leave as many tombstones behind it.
     fn next_key<S: Storage>(
         &self,
         storage: &S,
         from: &[u8],
         range: &KeyRange,
+        past: Option<&StrongKey>,
+        bytes: &mut usize,
     ) -> Result<Option<StrongKey>, StorageError> {
-        let (now, end) = (self.row_of_now(from), self.generation.end(Table::Now));
-        let now = storage.scan(Space::Strong, &now, Some(&end), rows(1))?.rows.pop();
-        let now = now.map(|(key, _)| key_of(&key)).transpose()?;
-        let (past, end) = (self.generation.first_past(from), self.generation.end(Table::Past));
-        let past = storage.scan(Space::Strong, &past, Some(&end), rows(1))?.rows.pop();
-        let past = past.and_then(|(key, _)| read_past(&key)).map(|(key, _)| key);
-        Ok(now.into_iter().chain(past).min().filter(|key| range.has(key)))
+        let end = past.map(StrongKey::as_bytes).or(range.to.as_ref());
+        let end = end.map_or_else(|| self.generation.end(Table::Now), |end| self.row_of_now(end));
+        let now = first_row(storage, &self.row_of_now(from), &end, bytes)?;
+        Ok(now.as_ref().map(key_of).transpose()?.or_else(|| past.cloned()))
     }
+}
+
+/// The key of the first row between two places. Adds the bytes of its content.
+fn first_row<S: Storage>(
+    storage: &S,
+    from: &[u8],
+    to: &[u8],
+    bytes: &mut usize,
+) -> Result<Option<Bytes>, StorageError> {
+    if from >= to {
+        return Ok(None);
+    }
+    let row = storage.scan(Space::Strong, from, Some(to), rows(1))?.rows.pop();
+    *bytes += row.as_ref().map_or(0, |(_, content)| content.len());
+    Ok(row.map(|(key, _)| key))
 }
 
 /// The place behind a key.

@@ -79,6 +79,9 @@ fn check(map: &Map, storage: &MemoryStore, model: &Model) {
         let shown = |keys: Vec<(StrongKey, Stored)>| -> Vec<_> {
             keys.into_iter().map(|(key, stored)| (key, stored.revision, stored.created, stored.value)).collect()
         };
+        let range = KeyRange { from: Bytes::from_static(b"a"), to: Some(Bytes::from_static(b"ab")) };
+        let within = keys.clone().into_iter().filter(|(key, _)| range.has(key)).collect();
+        assert_eq!(shown(map.list(storage, &range, at, ALL).expect("lists").keys), shown(within), "a range at {at}");
         assert_eq!(shown(found.keys), shown(expected), "all keys at {at}");
     }
     let now: Vec<_> = model.now().clone().into_iter().collect();

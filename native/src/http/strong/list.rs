@@ -1,6 +1,7 @@
 //! Lists of strong keys: one answer has as many pages of the core as fit, all of one revision.
 
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use axum::extract::{Request, State};
 use axum::response::Response;
@@ -24,6 +25,8 @@ const LIMIT_DEFAULT: usize = 1_000;
 const LIMIT_MAX: usize = 10_000;
 /// The bytes of keys and values after which an answer ends.
 const ANSWER_BYTES_MAX: usize = 8 * 1_024 * 1_024;
+/// The time after which a response ends: very many keys of its range may be expired or deleted.
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// The parameters of a list.
 pub(crate) const LIST: &[Parameter] = &[
@@ -74,11 +77,18 @@ pub(super) fn range(query: &Query) -> KeyRange {
     KeyRange { from: from.max(given("from").unwrap_or_default()), to }
 }
 
+/// About the length of a key in JSON, where a control character takes up to six bytes.
+fn escaped_bytes(key: &StrongKey) -> usize {
+    let length = |byte: &u8| if *byte < b' ' { 6 } else { 1 + usize::from(matches!(byte, b'"' | b'\\')) };
+    key.as_bytes().iter().map(length).sum()
+}
+
 impl App {
     /// Reads one key more than the answer may have: the next answer begins with it.
     async fn list_strong(&self, query: &Query, limit: usize) -> Result<Listed, ApiError> {
         let (mut range, mut at, timeout) = (range(query), moment(query)?, query.bounded_timeout()?);
         let (mut keys, mut bytes, mut last_clock_ms) = (Vec::new(), 0, 0);
+        let begun = Instant::now();
         loop {
             let most = u32::try_from(limit + 1 - keys.len()).unwrap_or(u32::MAX);
             let list = StrongQuery::List { range: range.clone(), at, limit: most };
@@ -94,9 +104,13 @@ impl App {
             let Found::Keys(KeyPage { keys: page, next }) = found else {
                 return Err(ApiError::internal("a list was answered with something else"));
             };
-            bytes += page.iter().map(|(key, stored)| key.as_bytes().len() + stored.value.bytes.len()).sum::<usize>();
+            bytes += page.iter().map(|(key, stored)| escaped_bytes(key) + stored.value.bytes.len()).sum::<usize>();
             keys.extend(page);
             let is_full = keys.len() > limit || bytes > ANSWER_BYTES_MAX && keys.len() > 1;
+            let is_late = !is_full && begun.elapsed() >= ANSWER_TIME_MAX;
+            if let Some(next) = next.clone().filter(|_| is_late).and_then(|next| StrongKey::new(next).ok()) {
+                return Ok(Listed { revision, clock_ms, keys, next: Some(next) });
+            }
             match next {
                 Some(next) if !is_full => (at, range.from) = (Moment::At(revision), next),
                 _ => {
@@ -111,6 +125,14 @@ impl App {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_key_counts_as_long_as_it_is_in_json() {
+        for key in ["plain", "ü", "\"\\", "\u{1}\u{1f}"] {
+            let json = serde_json::to_string(key).expect("text");
+            assert_eq!(escaped_bytes(&StrongKey::new(key).expect("a good key")), json.len() - 2, "{key:?}");
+        }
+    }
 
     #[test]
     fn a_range_is_what_all_parameters_allow() {
