@@ -1,5 +1,7 @@
 //! Transactions as clients write them: conditions, and the steps that follow from them.
 
+use std::fmt;
+use std::marker::PhantomData;
 use std::sync::Arc;
 
 use axum::extract::{Request, State};
@@ -11,7 +13,8 @@ use quorate_core::id::Key;
 use quorate_core::limits;
 use quorate_core::transaction::{Condition, Deed, Revision, StrongKey, Test, Transaction};
 use quorate_core::value::Value;
-use serde::Deserialize;
+use serde::de::{Error as _, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
 use super::shown::OutcomeText;
@@ -57,12 +60,38 @@ pub(crate) const DEEDS: &[Field] = &[
 
 #[derive(Debug, Deserialize)]
 struct TransactionBody<'a> {
-    #[serde(borrow, default, rename = "if")]
+    #[serde(borrow, default, rename = "if", deserialize_with = "bounded")]
     conditions: Vec<ConditionBody<'a>>,
-    #[serde(borrow, default)]
+    #[serde(borrow, default, deserialize_with = "bounded")]
     then: Vec<DeedBody<'a>>,
-    #[serde(borrow, default, rename = "else")]
+    #[serde(borrow, default, rename = "else", deserialize_with = "bounded")]
     otherwise: Vec<DeedBody<'a>>,
+}
+
+/// Parses conditions or steps, and stops at the limit: an element takes 80 times the memory of its shortest JSON.
+fn bounded<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserializer: D) -> Result<Vec<T>, D::Error> {
+    struct Bounded<T>(PhantomData<T>);
+
+    impl<'de, T: Deserialize<'de>> Visitor<'de> for Bounded<T> {
+        type Value = Vec<T>;
+
+        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            f.write_str("a sequence")
+        }
+
+        fn visit_seq<A: SeqAccess<'de>>(self, mut sequence: A) -> Result<Vec<T>, A::Error> {
+            let (mut elements, max) = (Vec::new(), limits::TRANSACTION_KEYS_MAX);
+            while let Some(element) = sequence.next_element()? {
+                if elements.len() == max {
+                    return Err(A::Error::custom(format_args!("at most {max} conditions and steps are possible")));
+                }
+                elements.push(element);
+            }
+            Ok(elements)
+        }
+    }
+
+    deserializer.deserialize_seq(Bounded(PhantomData))
 }
 
 impl<'a> Form<'a> for TransactionBody<'a> {
@@ -233,6 +262,13 @@ mod tests {
             ],
         };
         assert_eq!(transaction, Ok(expected));
+    }
+
+    #[test]
+    fn parsing_stops_at_the_limit_of_steps() {
+        let body = |steps| format!(r#"{{"then": [{}]}}"#, vec![r#"{"get": "a"}"#; steps].join(","));
+        assert!(parsed(&body(128)).is_ok());
+        assert!(parsed(&body(129)).expect_err("too many").contains("at most 128"));
     }
 
     #[test]
