@@ -21,7 +21,7 @@ use quorate_core::id::Key;
 use super::error::ApiError;
 use super::origin::Sender;
 use super::route::{Access, Route};
-use super::{App, UnderWay, names, request_id, strong};
+use super::{App, UnderWay, event_source, names, request_id};
 use crate::tokens::{Grant, Prefixes, Role, Tokens};
 
 /// Headers of answers that pages may see.
@@ -53,10 +53,10 @@ impl Gate {
         let method = request.method().clone();
         let name = request_id::name(request.headers());
         request.extensions_mut().insert(name);
-        let event_source = strong::is_event_source(&request).then(|| request.headers().get(ORIGIN).cloned());
+        let browser = event_source::is_event_source(&request).then(|| request.headers().get(ORIGIN).cloned());
         let mut response = self.pass(request, answer).await;
-        if let Some(origin) = event_source
-            && let Some(reconnect) = strong::reconnect_instead_of(response.status())
+        if let Some(origin) = browser
+            && let Some(reconnect) = event_source::reconnect_instead_of(response.status())
         {
             response = reconnect;
             share(response.headers_mut(), origin);

@@ -12,6 +12,7 @@ mod context;
 mod data;
 mod encoding;
 mod error;
+mod event_source;
 mod events;
 mod failure;
 mod form;

@@ -36,7 +36,7 @@ pub(crate) use self::status::{lag, log, status};
 #[cfg(any(test, fuzzing))]
 pub(crate) use self::transaction::read_body;
 pub(crate) use self::transaction::{CONDITIONS, DEEDS, transact};
-pub(crate) use self::watch::{WATCH, Watchers, is_event_source, reconnect_instead_of, watch};
+pub(crate) use self::watch::{WATCH, Watchers, watch};
 use super::access::check_key;
 use super::data;
 use super::error::ApiError;

@@ -20,8 +20,7 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
-use hyper::header::{ACCEPT, CACHE_CONTROL, CONNECTION, CONTENT_TYPE, HeaderValue};
-use hyper::{HeaderMap, StatusCode};
+use hyper::HeaderMap;
 use quorate_core::transaction::{KeyRange, Moment, Revision, StrongError, StrongQuery};
 use tokio::time::timeout;
 
@@ -32,11 +31,10 @@ use super::Kind as Asked;
 use crate::http::App;
 use crate::http::access::check_prefix;
 use crate::http::error::ApiError;
+use crate::http::event_source::event_stream;
 use crate::http::query::Query;
 use crate::http::route::{Kind, Parameter};
 
-const PATH: &str = "/api/v1/strong/watch";
-const EVENT_STREAM: &str = "text/event-stream";
 /// The time in which a leader must confirm the start of a watch.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -62,30 +60,6 @@ pub(crate) async fn watch(State(app): State<Arc<App>>, request: Request) -> Resu
     let events = stream::iter([Event::progress(since)]).chain(stream::unfold(Some(subscription), Subscription::next));
     let frames = events.flat_map(|event| stream::iter(event.frames())).map(Ok::<_, Infallible>);
     Ok(event_stream(Body::from_stream(frames.take_until(app.until_stopping()))))
-}
-
-fn event_stream(body: Body) -> Response {
-    let mut response = Response::new(body);
-    let headers = response.headers_mut();
-    headers.insert(CONTENT_TYPE, HeaderValue::from_static(EVENT_STREAM));
-    headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    response
-}
-
-/// True if a request opens a watch as a browser's `EventSource` does.
-pub(crate) fn is_event_source(request: &Request) -> bool {
-    request.uri().path() == PATH && request.headers().get(ACCEPT).is_some_and(|accept| accept == EVENT_STREAM)
-}
-
-/// The response that an `EventSource` gets in place of a temporary failure: it reconnects after a stream that ends, but never
-/// after a status other than 200.
-pub(crate) fn reconnect_instead_of(status: StatusCode) -> Option<Response> {
-    matches!(status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS).then(|| {
-        // No empty line: it would dispatch an event without an id, which resets the client's last one.
-        let mut response = event_stream(format!("retry: 1000\n: {status}\n").into());
-        response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
-        response
-    })
 }
 
 fn last_id(headers: &HeaderMap) -> Result<Option<u64>, ApiError> {
