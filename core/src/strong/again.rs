@@ -95,7 +95,10 @@ impl<S: Storage> Strong<S> {
             return self.finish(number, refused(reason.into()));
         }
         if self.founding.is_some() {
-            return self.finish(number, refused("an operator has begun to do so already".into()));
+            return self.finish(
+                number,
+                refused("another force is in progress, and may succeed: see `quorate strong status`".into()),
+            );
         }
         let layout = self.picture.as_ref().map(|picture| picture.rings.layout());
         let is_owner = |node: &NodeId| layout.is_some_and(|layout| layout.is_owner(node));
@@ -236,8 +239,8 @@ impl<S: Storage> Strong<S> {
         refused(match self.silent_node(nodes) {
             Some(node) if nodes.contains(&node) => format!("{node} does not answer. Name only nodes that run"),
             Some(node) => format!("{node} is up and may have a copy, but does not answer. Try again, or stop it"),
-            None => "the owners of the cluster have not decided it in time. If most of them are lost, force a layout \
-                     without them first: `quorate layout force`"
+            None => "the owners have not decided it in time, but still may: see `quorate strong status`. If most of them are \
+                     lost, force a layout without them first: `quorate layout force`"
                 .into(),
         })
     }

@@ -94,6 +94,8 @@ impl<S: Storage> Strong<S> {
             match_index: if id == raft.seat() { Some(last) } else { raft.match_index(id) },
         };
         status.seats = seats.all().map(of).collect();
+        // A voter whose election timeout has run out still forwards requests to the last leader.
+        status.leader.take_if(|_| raft.leader().is_none() && seats.may_vote(raft.seat()));
         (status.seat, status.leads, status.term) = (Some(raft.seat()), self.leads(), raft.current_term());
         let is_decided = !seats.is_joint() && raft.log().seats_since() <= raft.commit_index();
         status.votes = is_decided && seats.may_vote(raft.seat());

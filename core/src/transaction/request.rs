@@ -229,8 +229,8 @@ pub enum StrongError {
     /// A later transaction of the same name was carried out, so this one is not.
     #[error("a later transaction of this session was carried out before")]
     Superseded,
-    /// The group cannot be founded again so. Nothing was changed.
-    #[error("the strong keys were not founded again: {reason}")]
+    /// The group has not been founded again. Nothing was changed, unless the reason says that it still may be.
+    #[error("the strong keys have not been founded again: {reason}")]
     NotFoundedAgain {
         /// The reason, for people.
         reason: String,
