@@ -84,6 +84,8 @@ fn full_disks_reject_puts_and_serve_reads_deletes_and_elections() {
 fn a_full_leader_hands_over_then_gets_puts_only_on_the_way_to_a_delete_or_for_the_quorum() {
     let (mut world, [full, ..]) = three_voters();
     set_disks(&mut world, &[full], DiskFault::Full);
+    assert!(status(&world, full).leads, "a new leader stays for 3 s");
+    world.run_until(world.now() + Duration::from_secs(3));
     let before = status(&world, full);
     assert!(!before.leads);
     assert_eq!(ask(&mut world, full, put("first")), OutcomeView::Written);
