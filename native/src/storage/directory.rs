@@ -19,6 +19,8 @@ const FORMAT_NEWEST: u32 = format_of(Level::NEWEST);
 const FORMAT_TITLE: &str = "quorate data directory, format ";
 /// What its second line begins with.
 const ENGINE_TITLE: &str = "engine ";
+/// What its third line begins with. It repeats a format of two digits, which one flipped bit could turn into a newer one.
+const REPEAT_TITLE: &str = "again: format ";
 /// Names the format and the engine.
 const FORMAT_FILE: &str = "format";
 /// Held locked by the process that uses the directory.
@@ -298,7 +300,11 @@ fn read_format(path: &Path) -> Result<Option<(u32, DiskEngine)>, DirectoryError>
     };
     let mut lines = text.lines();
     let number = lines.next().and_then(|line| line.strip_prefix(FORMAT_TITLE)).and_then(|rest| rest.parse().ok());
+    let repeated = text.lines().nth(2).and_then(|line| line.strip_prefix(REPEAT_TITLE)?.parse().ok());
     match number {
+        Some(found) if found > FORMAT_NEWEST && repeated.is_some_and(|other| differ_in_one_bit(found, other)) => {
+            Err(foreign())
+        }
         Some(found) if found > FORMAT_NEWEST => Err(DirectoryError::Newer { path: path.into(), found }),
         Some(found) if found < FORMAT => Err(DirectoryError::Older { path: path.into(), found }),
         Some(found) => {
@@ -308,6 +314,12 @@ fn read_format(path: &Path) -> Result<Option<(u32, DiskEngine)>, DirectoryError>
         }
         None => Err(foreign()),
     }
+}
+
+/// True if two numbers differ in one bit of their text.
+fn differ_in_one_bit(one: u32, other: u32) -> bool {
+    let (one, other) = (one.to_string(), other.to_string());
+    one.len() == other.len() && one.bytes().zip(other.bytes()).map(|(a, b)| (a ^ b).count_ones()).sum::<u32>() == 1
 }
 
 /// The format and the engine of a used directory whose format file is corrupt. It is the lowest format that fits its
@@ -359,6 +371,9 @@ const fn format_of(level: Level) -> u32 {
 fn write_format(path: &Path, engine: DiskEngine, format: u32) -> io::Result<()> {
     let mut file = File::create(path.join(FORMAT_UNFINISHED))?;
     writeln!(file, "{FORMAT_TITLE}{format}\n{ENGINE_TITLE}{}", engine.as_str())?;
+    if format >= 10 {
+        writeln!(file, "{REPEAT_TITLE}{format}")?;
+    }
     file.sync_all()?;
     fs::rename(path.join(FORMAT_UNFINISHED), path.join(FORMAT_FILE))?;
     File::open(path)?.sync_all()
@@ -446,6 +461,23 @@ mod tests {
             assert!(refused(&path).contains(part), "{}", refused(&path));
             assert!(refused(&path).contains(name) || part.starts_with("has"));
             assert_eq!(fs::read_dir(&path).expect("reads").count(), 1);
+        }
+    }
+
+    #[test]
+    fn no_flipped_bit_makes_the_newest_format_look_newer() {
+        let root = tempfile::tempdir().expect("a directory");
+        let file = root.path().join(FORMAT_FILE);
+        let is_newer = || matches!(read_format(root.path()), Err(DirectoryError::Newer { .. }));
+        write_format(root.path(), DiskEngine::Lsm, FORMAT_NEWEST + 1).expect("writes");
+        assert!(is_newer());
+        write_format(root.path(), DiskEngine::Lsm, FORMAT_NEWEST).expect("writes");
+        let intact = fs::read(&file).expect("reads");
+        for bit in 0..intact.len() * 8 {
+            let mut flipped = intact.clone();
+            flipped[bit / 8] ^= 1 << (bit % 8);
+            fs::write(&file, flipped).expect("writes");
+            assert!(!is_newer(), "bit {bit}");
         }
     }
 
