@@ -433,7 +433,7 @@ impl StrongGauges {
             ),
             replication_lag: names.gauges(
                 "strong_replication_lag_entries",
-                "Raft log entries that a voter or learner has not acknowledged. Only the leader reports it.",
+                "Raft log entries that a voter or learner has not acknowledged. Only the leader reports other nodes.",
                 "node",
             ),
         }

@@ -38,7 +38,7 @@ pub(crate) async fn metrics(State(app): State<Arc<App>>) -> Result<Response, Api
         to.affected_ring.with_label_values(&[state]).set(percent(ppm) / 100.0);
         to.affected_keys.with_label_values(&[state]).set(gauged(keys));
     }
-    write_strong(&strong, &control, to);
+    write_strong(&strong, &app.settings.node_id, &control, to);
     app.write_own(to);
     let mut response = Response::new(Body::from(app.metrics.text()));
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(metrics::CONTENT_TYPE));
@@ -144,7 +144,7 @@ impl ShardNumbers {
     }
 }
 
-fn write_strong(status: &StrongStatus, control: &ControlNumbers, to: &LookedUp) {
+fn write_strong(status: &StrongStatus, own: &NodeId, control: &ControlNumbers, to: &LookedUp) {
     to.strong.leads.set(i64::from(status.leads));
     to.strong.term.set(gauged(status.term.0));
     let voters = status.seats.iter().filter(|seat| seat.votes).count();
@@ -157,6 +157,8 @@ fn write_strong(status: &StrongStatus, control: &ControlNumbers, to: &LookedUp) 
     let reachable = status.seats.iter().filter(|seat| seat.votes && control.alive.contains(&seat.node));
     to.strong.voters_reachable.set(gauged(reachable.count()));
     to.strong.replication_lag.reset();
+    // Without a sample the metric would be missing on followers.
+    to.strong.replication_lag.with_label_values(&[own.as_str()]).set(0);
     for seat in status.seats.iter().filter(|_| status.leads) {
         let lag = status.last_index.0.saturating_sub(seat.match_index.map_or(0, |index| index.0));
         to.strong.replication_lag.with_label_values(&[seat.node.as_str()]).set(gauged(lag));

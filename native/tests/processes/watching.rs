@@ -12,8 +12,8 @@ const ALERTS: &str = "deploy/prometheus/alerts.yml";
 const ALERTS_TESTS: &str = "deploy/prometheus/alerts.test.yml";
 const DASHBOARD: &str = "deploy/grafana/quorate.json";
 
-/// Labels that Prometheus adds to every sample.
-const ADDED: [&str; 2] = ["instance", "job"];
+/// Labels that Prometheus adds to samples: to all, or by its configuration.
+const ADDED: [&str; 4] = ["instance", "job", "cluster", "namespace"];
 /// Words before a list of labels.
 const GROUPING: [&str; 6] = ["by", "without", "on", "ignoring", "group_left", "group_right"];
 
@@ -95,7 +95,9 @@ impl Served {
         let is_code =
             |value: &str| metric == "quorate_requests_total" && label == "outcome" && self.codes.contains(value);
         let is_served = |value: &str| values.is_some_and(|values| values.contains(value)) || is_code(value);
-        pattern.starts_with('$') || pattern.split('|').all(is_served)
+        // Prometheus 3 stores the bucket bound 25 as "25.0".
+        let as_served = |value| if label == "le" { str::trim_end_matches(value, "[.]0") } else { value };
+        pattern.starts_with('$') || pattern.split('|').map(as_served).all(is_served)
     }
 
     /// The names in a question that this node does not serve.
