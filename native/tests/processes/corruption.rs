@@ -110,8 +110,7 @@ fn start(count: usize, engine: &str) -> Cluster {
     let cluster = Cluster::start(count, &["--storage", engine]);
     for node in cluster.nodes.iter().filter(|_| count <= 3) {
         eventually("every node has a replica of the strong keys", PATIENCE, || {
-            let votes = node.get("/api/v1/strong/status").json()["votes"].as_bool()?;
-            (votes || count == 2).then_some(())
+            node.get("/api/v1/strong/status").json()["votes"].as_bool()?.then_some(())
         });
     }
     cluster
@@ -246,7 +245,6 @@ fn stop_and_corrupt_large_keys(cluster: &mut Cluster, written: &mut Written, cor
     paths
 }
 
-/// Of two nodes the first one is the only voter.
 #[test]
 fn one_intact_replica_repairs_all_others_without_a_read() {
     for count in [2, 3] {

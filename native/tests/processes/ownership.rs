@@ -41,10 +41,12 @@ fn owners(layout: &Value) -> Vec<&str> {
 #[track_caller]
 fn wait_settled(node: &Node, expected: &[&str]) -> Value {
     eventually(&format!("{} sees {expected:?} own everything", node.id), PATIENCE, || {
+        // Opening the strong keys takes a version of the layout.
+        let is_open = node.get("/api/v1/strong/status").json()["open"] == true;
         let seen = layout(node);
         let synced = seen["progress"]["synced"].as_object()?.values().all(|slices| *slices == 64);
         let passed = seen["progress"]["passed"] == 64 && seen["active_versions"] == json!([seen["version"]]);
-        (owners(&seen) == expected && synced && passed).then_some(seen)
+        (owners(&seen) == expected && synced && passed && is_open).then_some(seen)
     })
 }
 
@@ -437,7 +439,8 @@ fn keys_of_a_running_cluster_get_another_strategy() {
     let again = cluster.nodes[0].post("/api/v1/upgrade/finish", &json!({}));
     assert_eq!((again.status, again.json()["finished"].as_bool()), (200, Some(true)));
 
-    let change = json!({ "base": layout(&cluster.nodes[0])["version"], "strategy": { "cache-": "lww" } });
+    let before = wait_settled(&cluster.nodes[0], &["node-1", "node-2"]);
+    let change = json!({ "base": before["version"], "strategy": { "cache-": "lww" } });
     let answer = cluster.nodes[0].post("/api/v1/layout/apply", &change);
     assert_eq!(answer.status, 200, "{}", answer.message());
     for node in &cluster.nodes {
