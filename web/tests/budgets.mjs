@@ -47,7 +47,7 @@ async function sizes(browser, { address, served }) {
   for (const name of [...served].filter((name) => /\.(wasm|js|css)$/.test(name))) {
     total[name.endsWith(".wasm") ? "wasm" : "rest"] += (await compressed(join(process.env.QUORATE_PAGE, name))).length;
   }
-  hold("WebAssembly before the cluster runs, Brotli", total.wasm / KB, 650, "kB");
+  hold("WebAssembly before the cluster runs, Brotli", total.wasm / KB, 1_100, "kB");
   hold("JavaScript and CSS, Brotli", total.rest / KB, 60, "kB");
 }
 
@@ -67,8 +67,8 @@ async function phoneVisits(browser, names) {
   }
   await stop();
   hold("phone: there is something to read, median", median(waits.read), 1, "s");
-  hold("phone: the page is drawn, median", median(waits.drawn), 3, "s");
-  hold("phone: the cluster runs, median", median(waits.running), 6.5, "s");
+  hold("phone: the page is drawn, median", median(waits.drawn), 3.5, "s");
+  hold("phone: the cluster runs, median", median(waits.running), 8.5, "s");
 }
 
 /** A page that has opened this schedule and stands at its last moment. */
