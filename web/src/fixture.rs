@@ -203,6 +203,7 @@ impl Fixture {
             findings: Vec::new(),
             beside: None,
             lesson: None,
+            script: None,
         })
     }
 }

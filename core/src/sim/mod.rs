@@ -26,7 +26,7 @@ pub use engine::{HELD_FOR, World};
 pub use experiments::bench::Bench;
 pub use experiments::placement::{PartitionsRow, TokensRow};
 pub use experiments::{gossip, pair};
-pub use playback::player;
+pub use playback::{player, script};
 pub use schedule::action::{
     Action, ClientOperation, DiskFate, DiskFault, LayoutChange, MessageFate, Network, RequestOptions, Setting,
 };

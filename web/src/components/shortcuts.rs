@@ -111,7 +111,7 @@ const fn bind(shortcut: Shortcut, keys: &'static str, says: &'static str) -> Bin
 }
 
 /// Every shortcut.
-pub const BINDINGS: [Binding; 63] = [
+pub const BINDINGS: [Binding; 64] = [
     bind(Shortcut::PlayOrPause, "Space  .", "Play or pause"),
     bind(Shortcut::Step, "→", "Step to the next event"),
     bind(Shortcut::StepBack, "←", "Step back to the previous event"),
@@ -148,6 +148,7 @@ pub const BINDINGS: [Binding; 63] = [
     bind(Shortcut::View(StageView::History), "5", "Show the operations of each client"),
     bind(Shortcut::View(StageView::Metrics), "6", "Show metrics over time"),
     bind(Shortcut::View(StageView::Raft), "7", "Show the Raft leader and its followers"),
+    bind(Shortcut::View(StageView::Quorum), "8", "Show the replicas and quorums of a key"),
     bind(Shortcut::Escape, "Esc", "Clear the selection"),
     bind(Shortcut::Tool(Tool::Crash), "c", Tool::Crash.hint()),
     bind(Shortcut::Tool(Tool::Stop), "o", Tool::Stop.hint()),

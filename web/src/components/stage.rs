@@ -101,7 +101,7 @@ fn tab(props: &StageProps, view: StageView, shown: StageView) -> Html {
 fn view(props: StageProps, shown: StageView) -> Html {
     match shown {
         StageView::Ring => html! { <RingPane ..props /> },
-        StageView::Gossip | StageView::Versions | StageView::Merkle => {
+        StageView::Quorum | StageView::Gossip | StageView::Versions | StageView::Merkle => {
             html! { <SheetPane key={shown.label()} stage={props} view={shown} /> }
         }
         StageView::History => html! { <HistoryPane ..props /> },

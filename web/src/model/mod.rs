@@ -9,6 +9,7 @@ pub mod explain;
 pub mod fault_tools;
 pub mod faults;
 pub mod filter;
+pub mod focus;
 pub mod freshness;
 pub mod live;
 pub mod metrics;

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// A view of the cluster on the stage.
+/// A view of the cluster on the stage. Append new variants: shared URLs encode them by index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum StageView {
@@ -21,12 +21,22 @@ pub enum StageView {
     Metrics,
     /// The logs of the Raft members.
     Raft,
+    /// The replicas of a key, and the quorums of its requests.
+    Quorum,
 }
 
 impl StageView {
     /// The views that have a tab, in the order of the tabs.
-    pub const ALL: [Self; 7] =
-        [Self::Ring, Self::Gossip, Self::Versions, Self::Merkle, Self::History, Self::Metrics, Self::Raft];
+    pub const ALL: [Self; 8] = [
+        Self::Ring,
+        Self::Quorum,
+        Self::Gossip,
+        Self::Versions,
+        Self::Merkle,
+        Self::History,
+        Self::Metrics,
+        Self::Raft,
+    ];
 
     /// Returns the views for a real or a simulated cluster. A real cluster has no `Metrics` view, because that counts
     /// only traced requests and could be mistaken for the total. The dashboard shows exact metrics instead.
@@ -45,6 +55,7 @@ impl StageView {
             Self::History => "History",
             Self::Metrics => "Metrics",
             Self::Raft => "Raft",
+            Self::Quorum => "Quorums",
         }
     }
 
@@ -65,6 +76,7 @@ impl StageView {
             Self::History => "#tab-history",
             Self::Metrics => "#tab-metrics",
             Self::Raft => "#tab-raft",
+            Self::Quorum => "#tab-quorum",
         }
     }
 

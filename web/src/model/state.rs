@@ -19,6 +19,7 @@ use super::stage_view::StageView;
 use crate::model::clients::{ANONYMOUS_CLIENT, CLIENTS};
 use crate::model::clock::Clock;
 use crate::model::faults::HostFault;
+use crate::model::focus::Focus;
 use crate::model::freshness::Sight;
 use crate::model::metrics::Metrics;
 use crate::model::trace::Trace;
@@ -65,6 +66,8 @@ pub struct Model {
     pub topic: Option<Key>,
     /// The view on the stage.
     pub stage: StageView,
+    /// The subject of its drawing.
+    pub focus: Focus,
     /// The Merkle trees that the user chose.
     pub trees_chosen: Option<TreePair>,
     /// The watched Merkle trees.
@@ -295,6 +298,8 @@ impl Model {
             key: beside.key.clone(),
             selection: self.selection.clone(),
             stage: self.stage,
+            focus: self.focus.clone(),
+            topic: self.topic.clone(),
             frames: self.frames,
             is_real: self.is_real,
             is_beside: true,

@@ -7,10 +7,11 @@ use crate::model::{Model, NodeStatus, StageView};
 use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
 use crate::render::image::{self, Format};
 use crate::text::format;
+use crate::views::catalog;
+use crate::views::common::drawing::Size;
 use crate::views::ring;
 use crate::views::ring::large_cluster::{self, Named};
 use crate::views::ring::node_style::{Face, face_of, faces};
-use crate::views::sheet_pane::builder;
 use crate::views::spacetime;
 
 /// The width of the image, in pixels.
@@ -33,11 +34,9 @@ pub fn save(model: &Model, format: Format) {
 pub fn draw(model: &Model, now: Time) -> DrawList {
     let mut list = DrawList::default();
     list.push(Shape::Rect(Point::new(0.0, 0.0), Point::new(WIDTH, HEIGHT)), Style::fill(Token::Stage));
-    match model.stage {
-        view @ (StageView::Gossip | StageView::Versions | StageView::Merkle) => {
-            list.marks.extend(builder(view)(model, WIDTH, STAGE_HEIGHT).list.marks);
-        }
-        StageView::Ring | StageView::History | StageView::Metrics | StageView::Raft => ring(&mut list, model, now),
+    match catalog::drawing(model.stage).filter(|_| model.stage != StageView::Ring) {
+        Some(drawing) => list.marks.extend((drawing.draw)(model, Size::new(WIDTH, STAGE_HEIGHT), now).list.marks),
+        None => ring(&mut list, model, now),
     }
     let size = (WIDTH, HEIGHT - STAGE_HEIGHT - FOOT);
     let lanes = spacetime::picture(model, &spacetime::lanes(model, size, now)).list;

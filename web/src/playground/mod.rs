@@ -3,6 +3,7 @@
 
 pub mod app;
 pub mod command;
+pub mod demo;
 pub mod export;
 pub mod files;
 pub mod lesson;

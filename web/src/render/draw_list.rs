@@ -111,10 +111,16 @@ pub enum Token {
     Future,
     /// The hatching over unreachable lanes.
     Hatch,
+    /// The colour of a node, by its index in the palette.
+    Member(u8),
+    /// Text on that colour.
+    OnMember(u8),
 }
 
 impl Token {
-    /// Every token.
+    /// The number of colours for nodes.
+    pub const MEMBER_COLOURS: u8 = 8;
+    /// Every token but the colours of nodes.
     pub const ALL: [Self; 27] = [
         Self::Stage,
         Self::Ink,
@@ -145,11 +151,17 @@ impl Token {
         Self::Hatch,
     ];
 
+    /// Returns every token.
+    pub fn all() -> impl Iterator<Item = Self> {
+        let members = (0..Self::MEMBER_COLOURS).flat_map(|index| [Self::Member(index), Self::OnMember(index)]);
+        Self::ALL.into_iter().chain(members)
+    }
+
     /// Returns whether text in this colour is drawn on a mark. Other text needs a halo in the background colour to stay
     /// readable over lines.
     #[must_use]
     pub const fn is_on_mark(self) -> bool {
-        matches!(self, Self::Stage | Self::OnNode | Self::OnDisc | Self::OnSegment)
+        matches!(self, Self::Stage | Self::OnNode | Self::OnDisc | Self::OnSegment | Self::OnMember(_))
     }
 
     /// Returns the CSS custom property that holds the colour.
@@ -182,6 +194,21 @@ impl Token {
             Self::Outline => "--outline",
             Self::Future => "--future",
             Self::Hatch => "--hatch",
+            Self::Member(index) => {
+                let names = [
+                    "--member0",
+                    "--member1",
+                    "--member2",
+                    "--member3",
+                    "--member4",
+                    "--member5",
+                    "--member6",
+                    "--member7",
+                ];
+                names[index as usize % names.len()]
+            }
+            Self::OnMember(0 | 5) => "--on-disc",
+            Self::OnMember(_) => "--on-member",
         }
     }
 }
@@ -236,6 +263,8 @@ pub enum Shape {
     Trail(Point, Point),
     /// An axis-aligned rectangle, given by two corners.
     Rect(Point, Point),
+    /// A rectangle with rounded corners of this radius.
+    Rounded(Point, Point, f64),
     /// An axis-aligned rectangle filled with diagonal lines.
     Hatched(Point, Point),
     /// A message, `size` pixels wide.
@@ -267,6 +296,7 @@ impl Shape {
             Self::Disc(center, radius) => Self::Disc(to(center), radius),
             Self::Trail(from, end) => Self::Trail(to(from), to(end)),
             Self::Rect(from, end) => Self::Rect(to(from), to(end)),
+            Self::Rounded(from, end, radius) => Self::Rounded(to(from), to(end), radius),
             Self::Hatched(from, end) => Self::Hatched(to(from), to(end)),
             Self::Glyph(glyph, at, size) => Self::Glyph(glyph, to(at), size),
             Self::Cross(at, size) => Self::Cross(to(at), size),
@@ -352,6 +382,20 @@ impl DrawList {
     /// Appends a label.
     pub fn text(&mut self, at: Point, text: impl Into<String>, size: f64, weight: u16, align: Align, token: Token) {
         self.push(Shape::Text { at, text: text.into(), size, weight, align }, Style::fill(token));
+    }
+
+    /// Appends a label that is vertically centred on `at`.
+    pub fn label(&mut self, at: Point, text: impl Into<String>, size: f64, weight: u16, align: Align, token: Token) {
+        self.text(Point::new(at.x, at.y + size * 0.35), text, size, weight, align, token);
+    }
+
+    /// Appends a line with an arrowhead at `to`.
+    pub fn arrow(&mut self, from: Point, to: Point, style: Style) {
+        self.line(from, to, style);
+        let back = (from.x - to.x).atan2(to.y - from.y);
+        for turn in [-0.45, 0.45] {
+            self.line(to.around(6.0 + 2.0 * style.width, back + turn), to, style.dashed(&[]));
+        }
     }
 
     /// Translates all marks.

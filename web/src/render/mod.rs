@@ -5,3 +5,4 @@ pub mod draw_list;
 pub mod image;
 pub mod painter;
 pub mod svg;
+pub mod text_box;

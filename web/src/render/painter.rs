@@ -8,6 +8,7 @@ use wasm_bindgen::prelude::*;
 use web_sys::{CanvasRenderingContext2d, HtmlCanvasElement};
 
 use crate::render::draw_list::{Align, DrawList, Glyph, Mark, Point, Shape, Style, Token};
+use crate::render::text_box::text_width;
 
 /// The font stack, which must match the style sheet.
 const FONT: &str = "Inter, system-ui, -apple-system, 'Segoe UI', Roboto, 'Helvetica Neue', sans-serif";
@@ -66,7 +67,7 @@ impl Painter {
         let Some(window) = web_sys::window() else { return };
         // A custom property is resolved only where it is used, so borrow the canvas's own `color`.
         let style = self.canvas.style();
-        for token in Token::ALL {
+        for token in Token::all() {
             drop(style.set_property("color", &format!("var({})", token.property())));
             let computed = window.get_computed_style(&self.canvas).ok().flatten();
             let colour = computed.and_then(|computed| computed.get_property_value("color").ok());
@@ -181,6 +182,7 @@ impl Painter {
             }
             Shape::Disc(center, radius) => drop(context.arc(center.x, center.y, radius, 0.0, TAU)),
             Shape::Rect(from, to) => context.rect(from.x, from.y, to.x - from.x, to.y - from.y),
+            Shape::Rounded(from, to, radius) => self.rounded(from, to, radius),
             Shape::Cross(at, size) => {
                 let half = size / 2.0;
                 context.move_to(at.x - half, at.y - half);
@@ -199,6 +201,15 @@ impl Painter {
             // These have their own methods.
             Shape::Glyph(Glyph::DotRing, ..) | Shape::Text { .. } | Shape::Trail(..) | Shape::Hatched(..) => {}
         }
+    }
+
+    fn rounded(&self, from: Point, to: Point, radius: f64) {
+        let radius = radius.min((to.x - from.x) / 2.0).min((to.y - from.y) / 2.0).max(0.0);
+        let (left, top, right, bottom) = (from.x + radius, from.y + radius, to.x - radius, to.y - radius);
+        for (quarter, x, y) in [(0.0, right, bottom), (1.0, left, bottom), (2.0, left, top), (3.0, right, top)] {
+            drop(self.context.arc(x, y, radius, quarter * FRAC_PI_2, (quarter + 1.0) * FRAC_PI_2));
+        }
+        self.context.close_path();
     }
 
     fn polygon(&self, at: Point, radius: f64, corners: u32) {
@@ -275,12 +286,13 @@ impl Painter {
             });
         }
         drop(cached);
+        let width_max = text_width(text, size, weight);
         if !token.is_on_mark() && size > 9.5 {
             self.set_stroke(Token::Stage, 4.0);
-            drop(context.stroke_text(text, at.x, at.y));
+            drop(context.stroke_text_with_max_width(text, at.x, at.y, width_max));
         }
         self.set_fill(token);
-        drop(context.fill_text(text, at.x, at.y));
+        drop(context.fill_text_with_max_width(text, at.x, at.y, width_max));
     }
 }
 

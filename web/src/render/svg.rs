@@ -38,6 +38,7 @@ impl<'a, F: Fn(Token) -> &'a str> Writer<F> {
             Shape::Disc(center, radius) => self.disc(*center, *radius, style),
             Shape::Trail(from, to) => self.trail(*from, *to, style),
             Shape::Rect(from, to) => self.path(&rectangle(*from, *to), style),
+            Shape::Rounded(from, to, radius) => self.rounded(*from, *to, *radius, style),
             Shape::Hatched(from, to) => self.hatched(*from, *to, style),
             Shape::Cross(at, size) => {
                 let half = size / 2.0;
@@ -78,6 +79,15 @@ impl<'a, F: Fn(Token) -> &'a str> Writer<F> {
     fn disc(&mut self, center: Point, radius: f64, style: &Style) {
         let look = self.look(style);
         let _ = write!(self.text, "<circle cx=\"{:.1}\" cy=\"{:.1}\" r=\"{radius:.1}\" {look}/>", center.x, center.y);
+    }
+
+    fn rounded(&mut self, from: Point, to: Point, radius: f64, style: &Style) {
+        let (Point { x, y }, width, height, look) = (from, to.x - from.x, to.y - from.y, self.look(style));
+        let radius = radius.min(width / 2.0).min(height / 2.0);
+        let _ = write!(
+            self.text,
+            "<rect x=\"{x:.1}\" y=\"{y:.1}\" width=\"{width:.1}\" height=\"{height:.1}\" rx=\"{radius:.1}\" {look}/>"
+        );
     }
 
     fn glyph(&mut self, glyph: Glyph, at: Point, size: f64, style: &Style) {

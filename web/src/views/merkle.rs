@@ -9,8 +9,12 @@ use quorate_core::id::NodeId;
 use quorate_core::time::Time;
 use quorate_core::view::{MerkleNodeView, MerkleView, TreePair, TreePairView};
 
+use yew::prelude::*;
+
+use super::common::msg::{Dispatch, ViewMsg, filter_map};
 use super::common::sheet::{Sheet, Spot, room};
 use crate::model::{Model, Selection, StageView};
+use crate::platform::browser::value_of;
 use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
 use crate::text::format;
 
@@ -285,6 +289,51 @@ fn paths_in_words(branch: &Branch, nodes: &[NodeId; 2], lines: &mut Vec<String>)
     }
     for child in &branch.children {
         paths_in_words(child, nodes, lines);
+    }
+}
+
+/// The drawing of Merkle trees.
+pub const DRAWING: crate::views::common::drawing::Drawing = crate::views::common::drawing::Drawing {
+    draw: |model, size, _| sheet(model, size.width, size.height),
+    is_animated: false,
+    layers: &[],
+    facts: |_| crate::views::common::drawing::Facts::default(),
+    controls: Some(choice),
+};
+
+/// Renders the selectors for the Merkle trees: two nodes and a slice.
+fn choice(model: &Model, tell: &Dispatch) -> Html {
+    let Some(pair) = wanted(model) else { return html! {} };
+    let nodes = |side: usize| {
+        let pair = pair.clone();
+        let shown = pair.nodes.get(side).cloned();
+        let choose = filter_map(tell, move |event: Event| {
+            let mut pair = pair.clone();
+            *pair.nodes.get_mut(side)? = NodeId::new(&value_of(&event)).ok()?;
+            Some(ViewMsg::Trees(pair))
+        });
+        let option = |node: &NodeId| {
+            let name = node.to_string();
+            html! { <option value={name.clone()} selected={shown.as_ref() == Some(node)}>{name}</option> }
+        };
+        html! {
+            <label>{if side == 0 { "Tree of" } else { "and of" }}
+                <select onchange={choose}>{for model.view.nodes.iter().map(|node| option(&node.node))}</select>
+            </label>
+        }
+    };
+    let of_slice = pair.clone();
+    let choose = filter_map(tell, move |event: Event| {
+        Some(ViewMsg::Trees(TreePair { slice: value_of(&event).parse().ok()?, ..of_slice.clone() }))
+    });
+    let option =
+        |slice: u8| html! { <option value={slice.to_string()} selected={slice == pair.slice}>{slice}</option> };
+    html! {
+        <div class="sheet-choice">
+            {nodes(0)}
+            {nodes(1)}
+            <label>{"slice"}<select onchange={choose}>{for (0..SLICES).map(option)}</select></label>
+        </div>
     }
 }
 

@@ -4,11 +4,13 @@
 //! that shows it and reports user actions as a `ViewMsg`. The gossip, versions and Merkle views share `sheet_pane`. To
 //! add a view, add a `StageView` variant; compiler errors point to the remaining places.
 
+pub mod catalog;
 pub mod common;
 pub mod gossip;
 pub mod history;
 pub mod merkle;
 pub mod metrics;
+pub mod quorum;
 pub mod raft;
 pub mod ring;
 pub mod sheet_pane;

@@ -4,23 +4,16 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use quorate_core::hash::SLICES;
-use quorate_core::id::NodeId;
-use quorate_core::view::TreePair;
 use yew::prelude::*;
 
-use super::common::icon::drawing;
+use super::catalog;
+use super::common::canvas::{Canvas, Subject};
+use super::common::drawing::{Drawing, Size};
+use super::common::msg::ViewMsg;
 use super::common::props::StageProps;
-use super::common::sheet::BuildSheet;
-use super::gossip::matrix;
-use super::versions;
-use crate::model::{Model, StageView};
-use crate::platform::browser::value_of;
+use super::common::sheet::Sheet;
+use crate::model::StageView;
 use crate::render::draw_list::Point;
-use crate::views::common::canvas::{Canvas, Subject};
-use crate::views::common::msg::{Dispatch, ViewMsg, filter_map};
-use crate::views::common::sheet::Sheet;
-use crate::views::merkle;
 
 /// The pane's properties.
 #[derive(Clone, PartialEq, Properties)]
@@ -110,7 +103,9 @@ impl Component for SheetPane {
         let model = stage.snapshot.model.borrow();
         html! {
             <div class="sheet-view">
-                <Canvas subject={Subject::Sheet(builder(*view))} snapshot={stage.snapshot.clone()} theme={stage.theme}
+                {drawing(*view).controls.map(|controls| controls(&model, &stage.tell))}
+                <div class="sheet-area">
+                <Canvas subject={Subject::Sheet(drawing(*view))} snapshot={stage.snapshot.clone()} theme={stage.theme}
                     reduced_motion={stage.reduced_motion} on_size={on.callback(Msg::Sized)} />
                 <div class="sheet-ground" tabindex="0" role="application" aria-label={help} aria-describedby="sheet-about"
                     onpointermove={on.callback(Msg::Moved)} onpointerleave={on.callback(|_: PointerEvent| Msg::Gone)}
@@ -118,11 +113,10 @@ impl Component for SheetPane {
                     onfocus={on.callback(|_: FocusEvent| Msg::Focus(true))} onblur={on.callback(|_: FocusEvent| Msg::Focus(false))}>
                     {self.cursor_frame(&sheet)}
                 </div>
-                if *view == StageView::Merkle { {choice(&model, &stage.tell)} }
+                </div>
                 <div class="sheet-foot">
                     <p class="sheet-about" id="sheet-about">{about}</p>
                     <p class="sheet-said" aria-live="polite">{description}</p>
-                    {legend(*view)}
                 </div>
                 <ul class="spoken sheet-words" aria-label={format!("{} in words", view.label())}>
                     {for sheet.words.iter().skip(1).map(|line| html! { <li>{line}</li> })}
@@ -140,7 +134,8 @@ impl SheetPane {
         if let Some((_, sheet)) = shown.as_ref().filter(|(of, _)| *of == moment) {
             return sheet.clone();
         }
-        let sheet = Rc::new(builder(*view)(&stage.snapshot.model.borrow(), self.size.0, self.size.1));
+        let model = stage.snapshot.model.borrow();
+        let sheet = Rc::new((drawing(*view).draw)(&model, Size::new(self.size.0, self.size.1), model.playback.now));
         *shown = Some((moment, sheet.clone()));
         sheet
     }
@@ -181,76 +176,6 @@ impl SheetPane {
     }
 }
 
-/// Renders the selectors for the Merkle trees: two nodes and a slice.
-fn choice(model: &Model, tell: &Dispatch) -> Html {
-    let Some(pair) = merkle::wanted(model) else { return html! {} };
-    let nodes = |side: usize| {
-        let pair = pair.clone();
-        let shown = pair.nodes.get(side).cloned();
-        let choose = filter_map(tell, move |event: Event| {
-            let mut pair = pair.clone();
-            *pair.nodes.get_mut(side)? = NodeId::new(&value_of(&event)).ok()?;
-            Some(ViewMsg::Trees(pair))
-        });
-        let option = |node: &NodeId| {
-            let name = node.to_string();
-            html! { <option value={name.clone()} selected={shown.as_ref() == Some(node)}>{name}</option> }
-        };
-        html! {
-            <label>{if side == 0 { "Tree of" } else { "and of" }}
-                <select onchange={choose}>{for model.view.nodes.iter().map(|node| option(&node.node))}</select>
-            </label>
-        }
-    };
-    let of_slice = pair.clone();
-    let choose = filter_map(tell, move |event: Event| {
-        Some(ViewMsg::Trees(TreePair { slice: value_of(&event).parse().ok()?, ..of_slice.clone() }))
-    });
-    let option =
-        |slice: u8| html! { <option value={slice.to_string()} selected={slice == pair.slice}>{slice}</option> };
-    html! {
-        <div class="sheet-choice">
-            {nodes(0)}
-            {nodes(1)}
-            <label>{"slice"}<select onchange={choose}>{for (0..SLICES).map(option)}</select></label>
-        </div>
-    }
-}
-
-/// Renders a view's legend.
-fn legend(view: StageView) -> Html {
-    let sign = |class: &'static str, shape: Html, word: &'static str| {
-        html! { <li><span class={class}>{drawing("line", shape)}</span>{word}</li> }
-    };
-    let signs = match view {
-        StageView::Gossip => html! {<>
-            {sign("calm", html! { <circle class="filled" cx="10" cy="10" r="3.4" /> }, "alive")}
-            {sign("doubt", html! { <><circle cx="10" cy="10" r="7.5" stroke-dasharray="3 2.4" /><path d="M8 8.2a2 2 0 1 1 2.6 2.2c-.5.2-.6.6-.6 1M10 13.6v.2" /></> }, "suspect")}
-            {sign("lost", html! { <path d="M5 5l10 10M15 5L5 15" /> }, "dead")}
-            {sign("calm", html! { <circle cx="10" cy="10" r="3.8" /> }, "outdated")}
-            {sign("calm", html! { <path d="M5 10h10" /> }, "gone")}
-        </>},
-        StageView::Versions => html! {<>
-            {sign("copy", html! { <rect x="3" y="5" width="14" height="10" /> }, "held")}
-            {sign("calm", html! { <rect x="3" y="5" width="14" height="10" stroke-dasharray="2 2.4" /> }, "replaced")}
-            {sign("asked", html! { <path d="M10 4l6 11H4z" /> }, "last read")}
-        </>},
-        StageView::Merkle => html! {<>
-            {sign("fixed", html! { <rect x="3" y="5" width="14" height="10" /> }, "≠ differs")}
-            {sign("lost", html! { <rect x="3" y="5" width="14" height="10" stroke-dasharray="3 3" /> }, "missing")}
-            {sign("calm", html! { <rect class="filled" x="3" y="5" width="14" height="10" /> }, "= equal")}
-        </>},
-        StageView::Ring | StageView::History | StageView::Metrics | StageView::Raft => html! {},
-    };
-    html! { <ul class="legend sheet-legend" aria-label="Legend">{signs}</ul> }
-}
-
-/// Returns the function that builds a static view. It builds an empty sheet for the other views.
-pub fn builder(view: StageView) -> BuildSheet {
-    match view {
-        StageView::Gossip => matrix::sheet,
-        StageView::Versions => versions::sheet,
-        StageView::Merkle => merkle::sheet,
-        StageView::Ring | StageView::History | StageView::Metrics | StageView::Raft => |_, _, _| Sheet::default(),
-    }
+fn drawing(view: StageView) -> &'static Drawing {
+    catalog::drawing(view).expect("only views with a drawing use this pane")
 }

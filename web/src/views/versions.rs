@@ -348,6 +348,15 @@ fn draw_write(list: &mut DrawList, write: &Write, at: Point, size: (f64, f64)) {
     }
 }
 
+/// The drawing of versions.
+pub const DRAWING: crate::views::common::drawing::Drawing = crate::views::common::drawing::Drawing {
+    draw: |model, size, _| sheet(model, size.width, size.height),
+    is_animated: false,
+    layers: &[],
+    facts: |_| crate::views::common::drawing::Facts::default(),
+    controls: None,
+};
+
 #[cfg(test)]
 mod tests {
     use super::*;

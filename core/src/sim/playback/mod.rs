@@ -4,4 +4,5 @@
 mod archive;
 mod nemesis;
 pub mod player;
+pub mod script;
 mod timeline;

@@ -196,6 +196,7 @@ impl Cluster {
             findings: Vec::new(),
             beside: None,
             lesson: None,
+            script: None,
         }
     }
 

@@ -145,7 +145,9 @@ impl Tape {
             | Command::Workload(_)
             | Command::Nemesis(_)
             | Command::Share
-            | Command::Learn { .. } => {}
+            | Command::Learn { .. }
+            | Command::Script(_)
+            | Command::Cue { .. } => {}
         }
         self.has_changed = true;
     }

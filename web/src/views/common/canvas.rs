@@ -11,7 +11,7 @@ use wasm_bindgen::prelude::*;
 use web_sys::{HtmlCanvasElement, ResizeObserver};
 use yew::prelude::*;
 
-use super::sheet::BuildSheet;
+use super::drawing::{Drawing, Size};
 use crate::model::{Model, Snapshot};
 use crate::render::draw_list::DrawList;
 use crate::render::painter::Painter;
@@ -31,19 +31,19 @@ pub struct Picture {
 }
 
 /// The function that computes the content of a canvas.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub enum Subject {
     /// A view that moves with time. The arguments are the size of the canvas and the time to show.
     Animated(fn(&Model, (f64, f64), Time) -> Picture),
-    /// A view that changes only with a new frame.
-    Sheet(BuildSheet),
+    /// One of the shared drawings.
+    Sheet(&'static Drawing),
 }
 
 impl PartialEq for Subject {
     fn eq(&self, other: &Self) -> bool {
         match (*self, *other) {
             (Self::Animated(a), Self::Animated(b)) => fn_addr_eq(a, b),
-            (Self::Sheet(a), Self::Sheet(b)) => fn_addr_eq(a, b),
+            (Self::Sheet(a), Self::Sheet(b)) => fn_addr_eq(a.draw, b.draw),
             _ => false,
         }
     }
@@ -181,7 +181,8 @@ impl Canvas {
         let model = props.snapshot.model.borrow();
         let now = if props.reduced_motion { model.playback.now } else { model.now(now_ms) };
         // A static view is drawn once per revision, regardless of the clock.
-        let at = if matches!(props.subject, Subject::Sheet(_)) { Time::ZERO } else { now };
+        let at =
+            if matches!(props.subject, Subject::Sheet(drawing) if !drawing.is_animated) { Time::ZERO } else { now };
         let moment = Some((at, props.snapshot.revision, self.size, model.camera.changes));
         let step_ms = match (props.reduced_motion && model.playback.playing, self.flow) {
             (true, _) => REDUCED_MOTION_STEP_MS,
@@ -198,7 +199,9 @@ impl Canvas {
         let Some(painter) = &self.painter else { return };
         let Picture { list, flow } = match props.subject {
             Subject::Animated(draw) => draw(&model, self.size, now),
-            Subject::Sheet(build) => Picture { list: build(&model, self.size.0, self.size.1).list, flow: false },
+            Subject::Sheet(drawing) => {
+                Picture { list: (drawing.draw)(&model, Size::new(self.size.0, self.size.1), now).list, flow: false }
+            }
         };
         painter.paint(&list, self.size.0, self.size.1);
         self.shown = moment;

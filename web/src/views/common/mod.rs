@@ -2,10 +2,12 @@
 //! a particular view.
 
 pub mod canvas;
+pub mod drawing;
 pub mod guarantees;
 pub mod icon;
 pub mod message_style;
 pub mod msg;
+pub mod node_badge;
 pub mod notable;
 pub mod props;
 pub mod sheet;

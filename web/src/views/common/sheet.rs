@@ -1,19 +1,19 @@
 //! A static view, which changes only with a new frame: its draw list, its inspectable spots and its text alternative.
 //! Pure; rendering and keyboard focus are up to the panel.
 
-use crate::model::{Model, Selection};
+use crate::model::Selection;
 use crate::render::draw_list::{DrawList, Point};
 
 /// Below this width of the stage, in pixels, it is laid out for a phone.
 pub const PHONE_WIDTH: f64 = 560.0;
 /// Top margin for the tabs on a desktop, in pixels.
-pub const HEAD: f64 = 58.0;
+pub const HEAD: f64 = 8.0;
 /// Top margin for the tabs on a phone, in pixels.
-pub const HEAD_PHONE: f64 = 88.0;
+pub const HEAD_PHONE: f64 = 8.0;
 /// Margin below and at the sides, in pixels.
 pub const MARGIN: f64 = 20.0;
 /// Bottom margin for the description of the inspected spot, in pixels.
-pub const FOOT: f64 = 76.0;
+pub const FOOT: f64 = 8.0;
 
 /// An inspectable rectangle.
 #[derive(Clone, Debug, PartialEq)]
@@ -86,9 +86,6 @@ impl Sheet {
         ahead.min_by(|a, b| a.1.total_cmp(&b.1)).map(|(at, _)| at).or(Some(index))
     }
 }
-
-/// A function that builds a static view for a canvas of a given width and height.
-pub type BuildSheet = fn(&Model, f64, f64) -> Sheet;
 
 /// Returns the top left and bottom right corners of the content area on a canvas of this size, and whether it is
 /// narrow.

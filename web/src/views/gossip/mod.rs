@@ -2,3 +2,12 @@
 
 pub mod convergence;
 pub mod matrix;
+
+/// The drawing of gossip.
+pub const DRAWING: crate::views::common::drawing::Drawing = crate::views::common::drawing::Drawing {
+    draw: |model, size, _| matrix::sheet(model, size.width, size.height),
+    is_animated: false,
+    layers: &[],
+    facts: |_| crate::views::common::drawing::Facts::default(),
+    controls: None,
+};

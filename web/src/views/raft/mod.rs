@@ -3,3 +3,12 @@
 pub mod comparison;
 mod comparison_pane;
 pub mod pane;
+
+/// The drawing of Raft.
+pub const DRAWING: crate::views::common::drawing::Drawing = crate::views::common::drawing::Drawing {
+    draw: |_, _, _| crate::views::common::sheet::Sheet::default(),
+    is_animated: false,
+    layers: &[],
+    facts: |_| crate::views::common::drawing::Facts::default(),
+    controls: None,
+};

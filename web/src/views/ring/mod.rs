@@ -14,3 +14,15 @@ pub mod rebalancing;
 pub mod traffic;
 
 pub use draw::{layout_of, picture};
+
+/// The drawing of the ring.
+pub const DRAWING: crate::views::common::drawing::Drawing = crate::views::common::drawing::Drawing {
+    draw: |model, size, now| crate::views::common::sheet::Sheet {
+        list: picture(model, &layout_of(model, size.width, size.height), now).list,
+        ..Default::default()
+    },
+    is_animated: false,
+    layers: &[],
+    facts: |_| crate::views::common::drawing::Facts::default(),
+    controls: None,
+};

@@ -10,6 +10,7 @@ use crate::event::EventKind;
 use crate::id::Key;
 use crate::membership::ChangeKind;
 use crate::sim::lesson::Lesson;
+use crate::sim::playback::script::Script;
 use crate::sim::{Action, Mode, Schedule, Setting, Step, Workload};
 use crate::time::Time;
 use crate::view::TreePair;
@@ -159,5 +160,14 @@ pub enum Command {
         deeds: Vec<Step>,
         /// The time to seek to, or the start of the lesson if that is later.
         moment: Time,
+    },
+    /// Start a paused simulation for a demo's script.
+    Script(Box<Script>),
+    /// Seek to the end of a step of the script.
+    Cue {
+        /// The index of the step.
+        step: usize,
+        /// A number that later frames repeat, so that the sender can tell them from earlier ones.
+        number: u32,
     },
 }

@@ -13,6 +13,7 @@ use crate::event::Event;
 use crate::id::Key;
 use crate::sim::lesson::{Lesson, LessonProgress};
 use crate::sim::playback::nemesis::Nemesis;
+use crate::sim::playback::script::{Script, ScriptRun};
 use crate::sim::playback::timeline::Timeline;
 use crate::sim::{Action, Judgement, Schedule, Setting, Step};
 use crate::time::Time;
@@ -104,6 +105,8 @@ pub struct Player {
     missed: Option<Condition>,
     /// The lesson in progress.
     learning: Option<LessonProgress>,
+    /// The script of the demo in progress.
+    script: Option<ScriptRun>,
     /// The previous run.
     before: Option<Box<Self>>,
 }
@@ -138,6 +141,7 @@ impl Player {
             share_is_due: false,
             missed: None,
             learning: None,
+            script: None,
             before: None,
         }
     }
@@ -175,6 +179,8 @@ impl Player {
             Command::Nemesis(wanted) => self.set_nemesis(wanted),
             Command::Share => self.share_is_due = true,
             Command::Learn { lesson, deeds, moment } => self.learn(lesson, deeds, moment),
+            Command::Script(script) => self.start_script(*script),
+            Command::Cue { step, number } => self.cue(step, number),
         }
         self.collect_events();
         self.view_changed = true;
@@ -238,6 +244,7 @@ impl Player {
             findings: world.findings(),
             beside: self.beside(),
             lesson: self.learning.as_ref().map(|learning| learning.view(world, self.timeline.schedule())),
+            script: self.script.as_ref().map(|script| script.progress.clone()),
         })))
     }
 
@@ -322,6 +329,22 @@ impl Player {
         (self.begin, self.learning) = (lesson.begin, Some(LessonProgress::new(lesson)));
     }
 
+    fn start_script(&mut self, script: Script) {
+        let player = Self { playing: false, settling: None, ..Self::new(&script.setting) };
+        self.begin_run(Self { script: Some(ScriptRun::new(script)), ..player });
+        self.before = None;
+    }
+
+    fn cue(&mut self, step: usize, number: u32) {
+        let Some(script) = &mut self.script else { return };
+        script.progress.cue = number;
+        let steps_before = script.progress.steps.len();
+        let end = script.run_through(step, &mut self.timeline);
+        self.record_changed |= script.progress.steps.len() > steps_before;
+        self.jump();
+        self.seek(end.unwrap_or_else(|| self.timeline.end()));
+    }
+
     /// Evaluates the lesson if that is due. Pauses playback when its goal is reached.
     fn evaluate_lesson(&mut self) {
         let Some(learning) = &mut self.learning else { return };
@@ -398,7 +421,8 @@ impl Player {
 
     fn seek(&mut self, moment: Time) {
         let moment = moment.max(self.begin);
-        if self.timeline.is_faster_from_snapshot(moment) {
+        // A demo's drawings need every event, so it never skips ahead.
+        if self.timeline.is_faster_from_snapshot(moment) && (self.script.is_none() || moment < self.timeline.now()) {
             self.timeline.restore_snapshot_before(moment);
             self.jump();
         }
@@ -410,6 +434,8 @@ impl Player {
         if let Some(learning) = &mut self.learning {
             learning.go_back_to(self.timeline.now());
         }
+        // All events of a demo are sent again, so that a step looks the same however it was reached.
+        self.sent.events.take_if(|_| self.script.is_some());
         self.jumps += 1;
         (self.sent.next, self.sent.backfill_in) = (NextEvents::Newest, None);
     }
@@ -613,7 +639,8 @@ impl Player {
         let newest = happened.saturating_sub(FIRST_EVENTS_MAX);
         let backfill_in = match sent.next {
             NextEvents::News => sent.backfill_in,
-            NextEvents::Newest => (newest > known).then_some(BACKFILL_AFTER),
+            // A demo's sentence is computed from the first frame, which therefore needs all events.
+            NextEvents::Newest => (newest > known && self.script.is_none()).then_some(BACKFILL_AFTER),
             NextEvents::All => None,
         };
         let (events_known, branch) = (backfill_in.is_none().then_some(happened), self.branch.id);

@@ -9,6 +9,7 @@ use super::{Condition, Speed};
 use crate::config::Replication;
 use crate::event::Event;
 use crate::sim::lesson::LessonView;
+use crate::sim::playback::script::ScriptProgress;
 use crate::sim::{Finding, Schedule, Setting, Step, Violation, Workload};
 use crate::time::Time;
 use crate::view::{ClusterView, KeyView, LinkView, TreePairView};
@@ -138,4 +139,6 @@ pub struct Frame {
     pub beside: Option<Beside>,
     /// The learner's progress, if the run is a lesson.
     pub lesson: Option<LessonView>,
+    /// The progress of the script, if the run is a demo.
+    pub script: Option<ScriptProgress>,
 }

@@ -1,0 +1,35 @@
+//! The built-in demos.
+
+/// The id and the file of each built-in demo, in the order of a course.
+pub const FILES: [(&str, &str); 7] = [
+    ("consistent-hashing", include_str!("../../../demos/consistent-hashing.json")),
+    ("quorums", include_str!("../../../demos/quorums.json")),
+    ("vector-clocks", include_str!("../../../demos/vector-clocks.json")),
+    ("merkle-trees", include_str!("../../../demos/merkle-trees.json")),
+    ("gossip", include_str!("../../../demos/gossip.json")),
+    ("hinted-handoff", include_str!("../../../demos/hinted-handoff.json")),
+    ("raft", include_str!("../../../demos/raft.json")),
+];
+
+/// Returns the file of a built-in demo.
+#[must_use]
+pub fn find(id: &str) -> Option<&'static str> {
+    FILES.iter().find(|(name, _)| *name == id).map(|(_, text)| *text)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::rc::Rc;
+
+    use super::*;
+    use crate::playground::demo::file::Demo;
+    use crate::playground::demo::rehearsal;
+
+    #[test]
+    fn every_sentence_is_true_and_every_label_is_readable() {
+        for (id, text) in FILES {
+            let problems = Demo::read(text).and_then(|demo| rehearsal::problems(&Rc::new(demo)));
+            assert_eq!(problems, Ok(Vec::new()), "{id}");
+        }
+    }
+}

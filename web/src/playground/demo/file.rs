@@ -1,0 +1,233 @@
+//! The file format of demos, which docs/demos.md describes. Files are untrusted: an error names the step and the cause.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_core::id::{Key, NodeId};
+use quorate_core::sim::script::Script;
+use quorate_core::sim::{Schedule, Setting};
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::control::{Control, Positions, substitute};
+use super::instruction::{self, typed};
+use super::sentence::{self, Variant};
+use crate::model::StageView;
+use crate::views::catalog;
+
+/// The largest file, in bytes.
+const FILE_BYTES_MAX: usize = 256 * 1_024;
+/// The most steps in a demo.
+const STEPS_MAX: usize = 60;
+/// The most instructions in a demo, with filler keys expanded.
+const INSTRUCTIONS_MAX: usize = 10_000;
+/// The URL parameters that are not controls.
+const RESERVED_NAMES: [&str; 2] = ["demo", "step"];
+
+/// A demo, before the values of its controls are known.
+#[derive(Clone, Debug, PartialEq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Demo {
+    /// Its title.
+    pub title: String,
+    /// The question that it answers, in one line.
+    #[serde(default)]
+    pub summary: String,
+    /// The ids of the lessons that practise its subject.
+    #[serde(default)]
+    pub lessons: Vec<String>,
+    /// The definition of each term that its sentences put in bold.
+    #[serde(default)]
+    pub terms: BTreeMap<String, String>,
+    /// Its controls, by name.
+    #[serde(default)]
+    pub controls: BTreeMap<String, Control>,
+    #[serde(default)]
+    setting: Option<Value>,
+    steps: Vec<Value>,
+}
+
+/// A step, with the values of the controls filled in.
+#[derive(Clone, Debug, PartialEq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Step {
+    /// The view whose drawing is shown.
+    pub view: StageView,
+    /// The layers of the drawing; its defaults if omitted.
+    pub show: Option<BTreeSet<String>>,
+    /// The key that the drawing is about.
+    pub key: Option<Key>,
+    /// The nodes that the drawing is about.
+    #[serde(default)]
+    pub nodes: Vec<NodeId>,
+    /// The simulated time at the end of the step that is animated; all of it if omitted.
+    pub animate_ms: Option<u64>,
+    /// The names of the controls that it offers.
+    #[serde(default)]
+    pub controls: Vec<String>,
+    #[serde(default)]
+    set: BTreeMap<String, Value>,
+    #[serde(default)]
+    run: Vec<Value>,
+    /// Its sentence.
+    pub say: String,
+    /// The comparisons that make the sentence true.
+    #[serde(default)]
+    pub check: Vec<String>,
+    /// Sentences for other outcomes of the controls. The first whose conditions hold replaces `say` and `check`.
+    #[serde(default)]
+    pub instead: Vec<Variant>,
+}
+
+/// One step of a demo, ready to be played.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Scene {
+    /// The index of the step.
+    pub index: usize,
+    /// The step.
+    pub step: Step,
+    /// The position of every control.
+    pub positions: Positions,
+    /// The script of the whole demo for these positions.
+    pub script: Script,
+}
+
+/// Returns true if a text looks like a demo file, even an invalid one.
+#[must_use]
+pub fn is_demo(text: &str) -> bool {
+    text.contains("\"steps\"") && text.contains("\"say\"") && !text.contains("\"goal\"")
+}
+
+impl Demo {
+    /// Parses and validates a demo file.
+    ///
+    /// # Errors
+    /// Fails with a message that names the problem and its location.
+    pub fn read(text: &str) -> Result<Self, String> {
+        if text.len() > FILE_BYTES_MAX {
+            return Err(format!("the file is larger than {} KiB; split it into several demos", FILE_BYTES_MAX / 1_024));
+        }
+        let demo: Self =
+            serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| error.to_string())?;
+        if !(1..=STEPS_MAX).contains(&demo.steps.len()) {
+            return Err(format!("`steps` must list 1 to {STEPS_MAX} steps"));
+        }
+        for (name, control) in &demo.controls {
+            demo.validate_control(name, control).map_err(|cause| format!("control `{name}`: {cause}"))?;
+        }
+        demo.scene(0, &Positions::new())?;
+        Ok(demo)
+    }
+
+    /// Returns the number of steps.
+    #[must_use]
+    pub const fn step_count(&self) -> usize {
+        self.steps.len()
+    }
+
+    /// Prepares a step. Of `chosen`, only the controls that the step offers count, so no other step's sentence can
+    /// become false.
+    ///
+    /// # Errors
+    /// Fails if the file is invalid with these values.
+    pub fn scene(&self, index: usize, chosen: &Positions) -> Result<Scene, String> {
+        let index = index.min(self.steps.len() - 1);
+        let positions = self.positions(index, chosen);
+        let values = self.controls.iter().map(|(name, control)| (&**name, control.options[positions[name]].value()));
+        let values: BTreeMap<&str, Value> = values.collect();
+        let filled = |json: &Value| {
+            let mut json = json.clone();
+            substitute(&mut json, &values);
+            json
+        };
+        let setting = self.setting.as_ref().map_or_else(|| Ok(Setting::default()), |json| setting(&filled(json)));
+        let setting = Setting { unsparing: true, trace: true, ..setting.map_err(|cause| format!("setting: {cause}"))? };
+        let (mut steps, mut script) = (Vec::new(), Script { setting, steps: Vec::new() });
+        for (number, json) in (1..).zip(&self.steps) {
+            let located = |cause| format!("step {number}: {cause}");
+            let step: Step = typed(&filled(json)).map_err(located)?;
+            self.validate_step(&step).map_err(located)?;
+            let mut instructions = Vec::new();
+            step.run.iter().try_for_each(|json| instruction::parse(json, &mut instructions)).map_err(located)?;
+            script.steps.push(instructions);
+            if script.steps.iter().map(Vec::len).sum::<usize>() > INSTRUCTIONS_MAX {
+                return Err(located(format!("a demo may run at most {INSTRUCTIONS_MAX} instructions")));
+            }
+            steps.push(step);
+        }
+        Ok(Scene { index, step: steps.swap_remove(index), positions, script })
+    }
+
+    /// Returns true if the step gives the control a value of its own.
+    #[must_use]
+    pub fn sets(&self, index: usize, control: &str) -> bool {
+        self.steps.get(index).is_some_and(|step| !step["set"][control].is_null())
+    }
+
+    fn positions(&self, index: usize, chosen: &Positions) -> Positions {
+        let step = &self.steps[index];
+        let position = |name: &String, control: &Control| {
+            let is_offered = step["controls"].as_array().is_some_and(|names| names.iter().any(|other| other == name));
+            let chosen = chosen.get(name).copied().filter(|at| is_offered && *at < control.options.len());
+            let preset = || control.position_in_file(step["set"].get(name).or(control.default.as_ref())?);
+            chosen.or_else(preset).unwrap_or(0)
+        };
+        let limited = |(name, control): (&String, &Control)| {
+            let limit = control.at_most.as_ref().and_then(|other| self.controls.get_key_value(other));
+            let limit = limit.map(|(name, other)| &other.options[position(name, other)]);
+            let wanted = position(name, control);
+            (name.clone(), limit.map_or(wanted, |limit| control.limited(wanted, limit)))
+        };
+        self.controls.iter().map(limited).collect()
+    }
+
+    fn validate_control(&self, name: &str, control: &Control) -> Result<(), String> {
+        if RESERVED_NAMES.contains(&name) || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_') {
+            Err("a name consists of letters, digits and `_`, and is neither `demo` nor `step`".into())
+        } else if control.options.is_empty() {
+            Err("`options` is empty".into())
+        } else if control.default.as_ref().is_some_and(|default| control.position_in_file(default).is_none()) {
+            Err("`default` must be the number or the label of an option".into())
+        } else if control.at_most.as_ref().is_some_and(|other| !self.controls.contains_key(other)) {
+            Err("`at_most` must name another control".into())
+        } else {
+            Ok(())
+        }
+    }
+
+    fn validate_step(&self, step: &Step) -> Result<(), String> {
+        let drawing = catalog::drawing(step.view)
+            .ok_or("this view has no drawing; use ring, quorum, versions, merkle, gossip or raft")?;
+        let layers: Vec<&str> = drawing.layers.iter().map(|layer| layer.name).collect();
+        if let Some(name) = step.show.iter().flatten().find(|name| !layers.contains(&name.as_str())) {
+            return Err(format!("this view has no layer `{name}`; it has: {}", layers.join(", ")));
+        }
+        if let Some(name) = step.controls.iter().find(|name| !self.controls.contains_key(*name)) {
+            return Err(format!("there is no control `{name}`; define it under `controls`"));
+        }
+        for (name, option) in &step.set {
+            let position = self.controls.get(name).and_then(|control| control.position_in_file(option));
+            position.ok_or_else(|| format!("`set`: there is no control `{name}` with the option {option}"))?;
+        }
+        let mut sentences = step.instead.iter().map(|variant| &variant.say).chain([&step.say]);
+        sentences.try_for_each(|text| sentence::validate_terms(text, &self.terms))
+    }
+}
+
+fn setting(json: &Value) -> Result<Setting, String> {
+    let known = serde_json::to_value(Setting::default()).expect("a setting is JSON");
+    if let Some(name) = unknown_field(json, &known) {
+        return Err(format!("unknown field `{name}`"));
+    }
+    let schedule = Schedule { setting: typed(json)?, steps: Vec::new() };
+    let is_playable = schedule.is_playable();
+    is_playable.then_some(schedule.setting).ok_or_else(|| "use 1 to 64 nodes, and intervals above zero".into())
+}
+
+/// Returns the first misspelt field of a setting. Its types ignore those, so that runs from newer versions open.
+fn unknown_field<'a>(json: &'a Value, known: &Value) -> Option<&'a str> {
+    json.as_object()?.iter().find_map(|(name, value)| match known.get(name) {
+        None => Some(name.as_str()),
+        Some(known) if ["network", "timing", "repair"].contains(&name.as_str()) => unknown_field(value, known),
+        Some(_) => None,
+    })
+}

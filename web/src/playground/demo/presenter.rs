@@ -1,0 +1,196 @@
+//! Drives the simulator through the steps of a demo. Pure: it returns the commands to send, and is given the updates
+//! and the time.
+//!
+//! A step is first computed to its end, because its sentence quotes the final state. Only then is it rewound and
+//! animated.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use quorate_core::sim::player::{Command, Update};
+use quorate_core::sim::script::{ScriptProgress, WAIT_MAX};
+use quorate_core::time::Time;
+use quorate_core::view::TreePair;
+
+use super::control::Positions;
+use super::file::{Demo, Scene};
+use super::sentence::{self, Phrase};
+use crate::model::Model;
+use crate::model::focus::Focus;
+use crate::views::common::drawing::Facts;
+use crate::views::{catalog, merkle};
+
+/// The real time that the animation of a step takes, in milliseconds.
+pub const ANIMATION_MS: f64 = 3_000.0;
+
+/// The progress towards showing a step.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Phase {
+    /// The simulator is computing the end of the step.
+    Computing { animate: bool },
+    /// The simulator is returning to the start of the animation.
+    Rewinding { from: Time, to: Time },
+    /// The step is being animated. `sought` is the time of the frame that is on its way.
+    Animating { from: Time, to: Time, began_ms: f64, sought: Option<Time> },
+    /// The end of the step is shown.
+    Still,
+}
+
+/// The sentence of a step.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Caption {
+    /// Its parts.
+    pub phrases: Vec<Phrase>,
+    /// The reason why it is not true of the state, if it is not.
+    pub problem: Option<String>,
+}
+
+/// A demo that is being shown.
+pub struct Presenter {
+    demo: Rc<Demo>,
+    scene: Option<Scene>,
+    caption: Caption,
+    phase: Phase,
+    /// The number of the latest cue that was sent.
+    cue: u32,
+    trees: Option<TreePair>,
+}
+
+impl Presenter {
+    /// Creates a presenter that shows no step yet.
+    #[must_use]
+    pub fn new(demo: Rc<Demo>) -> Self {
+        Self { demo, scene: None, caption: Caption::default(), phase: Phase::Still, cue: 0, trees: None }
+    }
+
+    /// Returns the step that is shown or being computed.
+    #[must_use]
+    pub const fn scene(&self) -> Option<&Scene> {
+        self.scene.as_ref()
+    }
+
+    /// Returns the sentence of the last step that was computed.
+    #[must_use]
+    pub const fn caption(&self) -> &Caption {
+        &self.caption
+    }
+
+    /// Returns true while the model passes through states that must not be shown.
+    #[must_use]
+    pub const fn is_preparing(&self) -> bool {
+        matches!(self.phase, Phase::Computing { .. } | Phase::Rewinding { .. })
+    }
+
+    /// Returns true once the end of the step is shown.
+    #[must_use]
+    pub const fn is_still(&self) -> bool {
+        matches!(self.phase, Phase::Still)
+    }
+
+    /// Goes to a step.
+    ///
+    /// # Errors
+    /// Fails if the file is invalid with these control positions.
+    pub fn go(&mut self, index: usize, chosen: &Positions, animate: bool) -> Result<Vec<Command>, String> {
+        let scene = self.demo.scene(index, chosen)?;
+        let mut commands = Vec::new();
+        if self.scene.as_ref().is_none_or(|shown| shown.script != scene.script) {
+            commands.push(Command::Script(Box::new(scene.script.clone())));
+            self.trees = None;
+        }
+        commands.push(Command::Watch(scene.step.key.clone()));
+        commands.push(self.next_cue(scene.index));
+        (self.scene, self.phase) = (Some(scene), Phase::Computing { animate });
+        Ok(commands)
+    }
+
+    /// Applies an update from the simulator to the model.
+    pub fn absorb(&mut self, update: Update, model: &mut Model, now_ms: f64) -> Vec<Command> {
+        let progress = match &update {
+            Update::Frame(frame) => frame.script.clone().filter(|progress| progress.cue == self.cue),
+            Update::Clock(_) | Update::Shared(_) => None,
+        };
+        model.absorb(update, now_ms);
+        let Some(progress) = progress else { return Vec::new() };
+        match &mut self.phase {
+            Phase::Computing { animate } => {
+                let animate = *animate;
+                return self.arrive(&progress, model, animate);
+            }
+            Phase::Rewinding { from, to } if model.playback.now == *from => {
+                self.phase = Phase::Animating { from: *from, to: *to, began_ms: now_ms, sought: None };
+            }
+            Phase::Animating { to, .. } if model.playback.now == *to => self.phase = Phase::Still,
+            Phase::Animating { sought, .. } => _ = sought.take_if(|sought| *sought == model.playback.now),
+            Phase::Rewinding { .. } | Phase::Still => {}
+        }
+        Vec::new()
+    }
+
+    /// Advances the animation. A slow simulator gets fewer frames, not a backlog.
+    pub fn tick(&mut self, now_ms: f64) -> Option<Command> {
+        let Phase::Animating { from, to, began_ms, sought: sought @ None } = &mut self.phase else { return None };
+        let share = ((now_ms - *began_ms) / ANIMATION_MS).max(0.0);
+        let goal = if share < 1.0 { *from + Duration::from_nanos(to.0 - from.0).mul_f64(share) } else { *to };
+        Some(Command::Seek(*sought.insert(goal)))
+    }
+
+    /// Returns the facts of the current state, including the controls.
+    #[must_use]
+    pub fn facts(&self, model: &Model) -> Facts {
+        let mut facts = catalog::drawing(model.stage).map(|drawing| (drawing.facts)(model)).unwrap_or_default();
+        for (name, position) in self.scene.iter().flat_map(|scene| &scene.positions) {
+            facts.set(format!("${name}"), self.demo.controls[name].options[*position].label());
+        }
+        facts
+    }
+
+    fn next_cue(&mut self, step: usize) -> Command {
+        self.cue += 1;
+        Command::Cue { step, number: self.cue }
+    }
+
+    /// Handles the frame with the end of the step.
+    fn arrive(&mut self, progress: &ScriptProgress, model: &mut Model, animate: bool) -> Vec<Command> {
+        let Some(Scene { index, step, .. }) = &self.scene else { return Vec::new() };
+        let (index, animate_ms) = (*index, step.animate_ms);
+        let (start, end) = progress.steps[index];
+        (model.stage, model.topic) = (step.view, step.key.clone());
+        model.focus = Focus { layers: step.show.clone(), nodes: step.nodes.clone(), step_start: Some(start) };
+        let trees = merkle::wanted(model);
+        if trees != self.trees {
+            self.trees.clone_from(&trees);
+            return vec![Command::WatchTrees(trees), self.next_cue(index)];
+        }
+        self.caption = self.compose(model, progress);
+        let from = animate_ms.map_or(start, |ms| start.max(Time(end.0.saturating_sub(ms.saturating_mul(1_000_000)))));
+        if animate && from < end {
+            self.phase = Phase::Rewinding { from, to: end };
+            return vec![Command::Seek(from)];
+        }
+        self.phase = Phase::Still;
+        Vec::new()
+    }
+
+    fn compose(&self, model: &Model, progress: &ScriptProgress) -> Caption {
+        let Some(Scene { index, step, .. }) = &self.scene else { return Caption::default() };
+        let facts = self.facts(model);
+        let (mut say, mut checks, mut problem) = (&step.say, &step.check, None);
+        for variant in &step.instead {
+            match variant.conditions.iter().try_fold(true, |all, next| Ok(all && sentence::holds(next, &facts)?)) {
+                Ok(false) => continue,
+                Ok(true) => (say, checks) = (&variant.say, &variant.check),
+                Err(cause) => problem = Some(cause),
+            }
+            break;
+        }
+        let timed_out = progress
+            .timed_out
+            .filter(|late| late <= index)
+            .map(|late| format!("step {} waited {} s for an event that never occurred", late + 1, WAIT_MAX.as_secs()));
+        let phrases = sentence::phrases(say, &facts, &self.demo.terms);
+        let problem =
+            timed_out.or(problem).or_else(|| phrases.clone().err()).or_else(|| sentence::verify(checks, &facts).err());
+        Caption { phrases: phrases.unwrap_or_else(|_| vec![Phrase { text: say.clone(), definition: None }]), problem }
+    }
+}

@@ -1,0 +1,19 @@
+//! The drawing of each view.
+
+use super::common::drawing::Drawing;
+use super::{gossip, merkle, quorum, raft, ring, versions};
+use crate::model::StageView;
+
+/// Returns a view's drawing; `None` for the views that are tables or charts.
+#[must_use]
+pub const fn drawing(view: StageView) -> Option<&'static Drawing> {
+    match view {
+        StageView::Ring => Some(&ring::DRAWING),
+        StageView::Quorum => Some(&quorum::DRAWING),
+        StageView::Versions => Some(&versions::DRAWING),
+        StageView::Merkle => Some(&merkle::DRAWING),
+        StageView::Gossip => Some(&gossip::DRAWING),
+        StageView::Raft => Some(&raft::DRAWING),
+        StageView::History | StageView::Metrics => None,
+    }
+}

@@ -1,0 +1,43 @@
+//! The colour of each node, and the disc that carries its name. A node looks the same in every view.
+
+use quorate_core::id::NodeId;
+use quorate_core::view::ProcessState;
+
+use crate::model::{Model, Selection};
+use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
+use crate::text::format;
+
+/// Returns a node's index in the palette. A cluster with more nodes than colours has colour only on the nodes that
+/// are selected, in focus or rebalancing.
+#[must_use]
+pub fn palette_index(model: &Model, node: &NodeId) -> Option<u8> {
+    let nodes = &model.view.nodes;
+    let index = nodes.binary_search_by(|other| other.node.cmp(node)).ok()?;
+    let colours = usize::from(Token::MEMBER_COLOURS);
+    let stands_out = || {
+        matches!(&model.selection, Selection::Node(selected) if selected == node)
+            || model.focus.nodes.contains(node)
+            || model.view.handover.as_ref().is_some_and(|rebalancing| rebalancing.synced.contains_key(node))
+    };
+    u8::try_from(index % colours).ok().filter(|_| nodes.len() <= colours || stands_out())
+}
+
+/// Returns a node's colour.
+#[must_use]
+pub fn colour(model: &Model, node: &NodeId) -> Token {
+    palette_index(model, node).map_or(Token::Node2, Token::Member)
+}
+
+/// Draws a node as a disc with its name. A node that is not running is a dashed outline.
+pub fn draw(list: &mut DrawList, model: &Model, node: &NodeId, at: Point, radius: f64) {
+    let is_down = model.node(node).is_some_and(|seen| seen.process != ProcessState::Running);
+    let (style, ink) = if is_down {
+        (Style::stroke(Token::Ink3, 1.5).dashed(&[4.0, 3.0]).filled(Token::Stage), Token::Ink3)
+    } else {
+        (Style::fill(colour(model, node)), palette_index(model, node).map_or(Token::OnDisc, Token::OnMember))
+    };
+    list.push(Shape::Disc(at, radius), style);
+    let name = format::badge(node.as_str());
+    let size = (radius * if name.chars().count() > 2 { 0.75 } else { 1.05 }).round();
+    list.label(at, name, size, 700, Align::Middle, ink);
+}
