@@ -159,7 +159,7 @@ impl App {
     /// Restores the run that was shown before the lesson.
     fn leave_lesson(&mut self) {
         (self.course, self.dialog) = (None, None);
-        show_address("");
+        show_address("sandbox");
         self.send(Command::Before);
         self.watch_key();
     }

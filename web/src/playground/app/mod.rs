@@ -31,6 +31,7 @@ use crate::platform::browser::{
     after, is_embedded, is_first_visit, media_matches, now_ms, on_mouse_choice, on_mouse_press, post_to_parent,
 };
 use crate::platform::worker::{self, Link};
+use crate::playground::demo::file::is_demo;
 use crate::playground::files::protocol::{FileRequest, FileResponse};
 use crate::playground::lesson::course::Course;
 use crate::playground::lesson::progress::Progress;
@@ -64,6 +65,14 @@ enum Export {
     File,
     /// Compare its hash with the hash in the URL it was opened from.
     Check(u64),
+}
+
+/// The playground's properties.
+#[derive(Clone, Default, PartialEq, Properties)]
+pub struct Props {
+    /// Called with the text of a demo file that the user has opened or dropped.
+    #[prop_or_default]
+    pub on_demo: Callback<String>,
 }
 
 /// The playground's root component.
@@ -115,7 +124,7 @@ pub struct App {
 
 impl Component for App {
     type Message = Msg;
-    type Properties = ();
+    type Properties = Props;
 
     fn create(context: &Context<Self>) -> Self {
         let link = context.link().clone();
@@ -201,6 +210,7 @@ impl Component for App {
             Msg::Branch(id) => self.send(Command::Branch(id)),
             Msg::Address => self.open_address(context),
             Msg::Lesson(msg) => self.learn(context, msg),
+            Msg::OpenText(text) if is_demo(&text) => context.props().on_demo.emit(text),
             Msg::OpenText(text) => self.ask_for_files(context, &FileRequest::Open(text)),
             Msg::Parent(line) => self.handle_parent_message(&line),
             Msg::Taken(taken) => self.take(taken),

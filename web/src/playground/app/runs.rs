@@ -146,6 +146,13 @@ impl App {
     /// Opens the run or lesson in the URL, if there is one.
     pub(super) fn open_address(&mut self, context: &Context<Self>) {
         let Some(text) = address() else { return };
+        match text.as_str() {
+            "#lessons" => return self.open_dialog(Dialog::Lessons),
+            // The sandbox needs no run, and the demos are another page's.
+            "#sandbox" | "#demos" => return,
+            demo if demo.starts_with("#demo=") => return,
+            _ => {}
+        }
         if let Some(invitation) = LessonLink::read(&text) {
             self.accept(context, invitation);
             return;
