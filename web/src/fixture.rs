@@ -192,6 +192,7 @@ impl Fixture {
         Box::new(Frame {
             playback,
             view: self.view,
+            distribution: quorate_core::sim::Distribution::default(),
             key: None,
             trees: None,
             events,

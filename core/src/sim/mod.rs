@@ -22,6 +22,7 @@ pub use check::invariant::Invariant;
 pub use check::trace::Judge;
 pub use check::verdict::{Fault, Mark, Tally, Verdict, Violation};
 pub use clients::response::Response;
+pub use engine::distribution::Distribution;
 pub use engine::{HELD_FOR, World};
 pub use experiments::bench::Bench;
 pub use experiments::placement::{PartitionsRow, TokensRow};

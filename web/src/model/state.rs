@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use quorate_core::id::{Key, NodeId};
 use quorate_core::sim::player::{Beside, Frame, Playback, Record, Update};
-use quorate_core::sim::{Action, Asking, ClientOperation, DiskFault, Finding, Setting, Step, Violation};
+use quorate_core::sim::{Action, Asking, ClientOperation, DiskFault, Distribution, Finding, Setting, Step, Violation};
 use quorate_core::time::Time;
 use quorate_core::view::{ClusterView, KeyView, MemberView, NodeView, OPERATIONS_MAX, OperationView, ProcessState};
 use quorate_core::view::{TreePair, TreePairView};
@@ -52,6 +52,8 @@ pub struct Model {
     pub sought: Option<Time>,
     /// The cluster.
     pub view: ClusterView,
+    /// The stored keys and the previous ring, which only the simulator knows.
+    pub distribution: Distribution,
     /// The watched key.
     pub key: Option<KeyView>,
     /// The recent past.
@@ -160,6 +162,7 @@ impl Model {
         self.key = frame.key;
         self.trees = frame.trees;
         self.view = frame.view;
+        self.distribution = frame.distribution;
         self.standings.take();
         if let Some(record) = frame.record {
             self.setting = record.setting.clone();
@@ -295,6 +298,7 @@ impl Model {
             clock: self.clock,
             trace: Trace::of_view(&beside.view),
             view: beside.view.clone(),
+            distribution: beside.distribution.clone(),
             key: beside.key.clone(),
             selection: self.selection.clone(),
             stage: self.stage,

@@ -5,6 +5,7 @@
 #[cfg(test)]
 mod corruption_tests;
 mod dispatch;
+pub(super) mod distribution;
 mod faults;
 mod final_checks;
 mod findings;

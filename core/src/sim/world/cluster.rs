@@ -27,6 +27,8 @@ pub(crate) struct Cluster {
     pub(crate) network: Network,
     /// The newest layout that any node has routed by.
     layout: Option<Arc<Rings>>,
+    /// The last layout with a different ring since the initial nodes joined, and when it was replaced. For display only.
+    previous_layout: Option<(Arc<Rings>, Time)>,
     /// The start of the current period without any fault; `None` during a fault.
     pub(crate) well_since: Option<Time>,
     /// The start of the current period with no faults except slow disks and paused processes, if any.
@@ -49,6 +51,7 @@ impl Cluster {
             names: BTreeMap::new(),
             network: Network::new(setting.network, setting.seed),
             layout: None,
+            previous_layout: None,
             well_since: None,
             quick_since: None,
             moving_since: None,
@@ -146,8 +149,20 @@ impl Cluster {
     /// Records that a node routes by this layout.
     pub(crate) fn observe_layout(&mut self, rings: Arc<Rings>) {
         if self.layout.as_ref().is_none_or(|before| before.id < rings.id) {
-            self.layout = Some(rings);
+            let ring = rings.ring().hash();
+            let replaced = self.layout.replace(rings).filter(|before| before.ring().hash() != ring);
+            let is_bootstrapped = |before: &Arc<Rings>| {
+                self.previous_layout.is_some() || before.layout().len() >= usize::from(self.setting.nodes)
+            };
+            if let Some(before) = replaced.filter(is_bootstrapped) {
+                self.previous_layout = Some((before, self.now));
+            }
         }
+    }
+
+    /// Returns the layout before the last change of the ring, and the time of that change.
+    pub(crate) const fn previous_rings(&self) -> Option<&(Arc<Rings>, Time)> {
+        self.previous_layout.as_ref()
     }
 
     /// Returns true if a period has begun, and has lasted for at least `duration`.

@@ -188,6 +188,7 @@ impl Cluster {
             key: key.and_then(|key| self.keys.get(key)).cloned(),
             trees: trees.map(|pair| self.trees(pair)),
             events,
+            distribution: quorate_core::sim::Distribution::default(),
             events_skipped: std::mem::take(&mut self.skipped),
             retells: false,
             outages: Vec::new(),

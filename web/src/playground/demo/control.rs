@@ -82,12 +82,17 @@ impl Control {
     }
 }
 
-/// Replaces each string `"$name"` with the value of that control.
+/// Replaces each string `"$name"` with the value of that control. A number also replaces `$name` after a colon, as in
+/// `"tokens:$name"`.
 pub(super) fn substitute(json: &mut Value, values: &BTreeMap<&str, Value>) {
     match json {
         Value::String(text) => {
             if let Some(value) = text.strip_prefix('$').and_then(|name| values.get(name)) {
                 *json = value.clone();
+            } else if let Some((prefix, name)) = text.rsplit_once(":$")
+                && let Some(Value::Number(number)) = values.get(name)
+            {
+                *text = format!("{prefix}:{number}");
             }
         }
         Value::Array(items) => items.iter_mut().for_each(|item| substitute(item, values)),

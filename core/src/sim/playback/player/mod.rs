@@ -233,6 +233,7 @@ impl Player {
         Some(Update::Frame(Box::new(Frame {
             playback: self.playback(),
             view: world.view(),
+            distribution: world.distribution(),
             key: self.watched.as_ref().and_then(|key| world.key_view(key)),
             trees: self.watched_trees.as_ref().map(|pair| world.trees_view(pair)),
             events,
@@ -477,7 +478,13 @@ impl Player {
         let other = self.others.iter().find(|branch| Some(branch.view.id) == self.beside)?;
         let world = other.timeline.world();
         let key = self.watched.as_ref().and_then(|key| world.key_view(key));
-        Some(Beside { branch: other.view.id, view: world.view(), key, findings: world.findings() })
+        Some(Beside {
+            branch: other.view.id,
+            view: world.view(),
+            distribution: world.distribution(),
+            key,
+            findings: world.findings(),
+        })
     }
 
     /// Brings the side-by-side branch to the current time.

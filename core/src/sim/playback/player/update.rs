@@ -10,7 +10,7 @@ use crate::config::Replication;
 use crate::event::Event;
 use crate::sim::lesson::LessonView;
 use crate::sim::playback::script::ScriptProgress;
-use crate::sim::{Finding, Schedule, Setting, Step, Violation, Workload};
+use crate::sim::{Distribution, Finding, Schedule, Setting, Step, Violation, Workload};
 use crate::time::Time;
 use crate::view::{ClusterView, KeyView, LinkView, TreePairView};
 
@@ -81,6 +81,9 @@ pub struct Beside {
     pub branch: u32,
     /// Its cluster.
     pub view: ClusterView,
+    /// Its stored keys and previous ring.
+    #[serde(default)]
+    pub distribution: Distribution,
     /// The watched key in that branch.
     pub key: Option<KeyView>,
     /// The status of each guarantee in that branch.
@@ -116,6 +119,9 @@ pub struct Frame {
     pub playback: Playback,
     /// The cluster.
     pub view: ClusterView,
+    /// The stored keys and the previous ring; empty for a real cluster.
+    #[serde(default)]
+    pub distribution: Distribution,
     /// The watched key, if one is watched.
     pub key: Option<KeyView>,
     /// The watched Merkle trees, if any.
