@@ -1,12 +1,14 @@
 //! Renders the story, the run's notable events as sentences: the inspector's list, the newest line where that list is
 //! hidden, and the status line for screen readers and phones.
 
+use quorate_core::event::EventKind;
+use quorate_core::membership::ChangeKind;
 use quorate_core::time::Time;
 use quorate_core::view::OperationView;
 use yew::prelude::*;
 
 use crate::model::freshness::Sight;
-use crate::model::{Model, Selection, explain};
+use crate::model::{Model, Selection, explain, traffic};
 use crate::text::format;
 use crate::text::story::{Line, PAUSE, Tone};
 use crate::views::common::msg::{Dispatch, select};
@@ -58,10 +60,23 @@ fn entries(model: &Model, with_requests: bool) -> Vec<Entry> {
     }
     let lines = if with_requests { model.story.with_requests() } else { model.story.newest_first().collect() };
     let mut entries = stale_reads(model, with_requests);
-    entries.extend(lines.into_iter().map(Entry::of));
+    entries.extend(lines.into_iter().filter(|line| is_in_focus(model, line)).map(Entry::of));
     entries.retain(|entry| entry.at >= model.playback.begin);
     entries.sort_by_key(|entry| std::cmp::Reverse(entry.at));
     entries
+}
+
+/// Returns false for a line about traffic that the lesson hides. A node's death or return is shown regardless, because
+/// it changes where requests go.
+fn is_in_focus(model: &Model, line: &Line) -> bool {
+    let event = || model.trace.log().find(line.event?);
+    model.focus.traffic.is_none()
+        || event().is_none_or(|event| match &event.kind {
+            EventKind::MemberChanged { change } if matches!(change.kind, ChangeKind::Died | ChangeKind::Revived) => {
+                true
+            }
+            kind => model.focus.shows_traffic(traffic::of_event(kind)),
+        })
 }
 
 /// Returns lines for stale reads; only the first of each streak unless `with_requests`. No event reports these, because

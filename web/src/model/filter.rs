@@ -156,6 +156,12 @@ impl Filter {
         self.families.contains(&family)
     }
 
+    /// Returns true if the filter names any family.
+    #[must_use]
+    pub const fn names_families(&self) -> bool {
+        !self.families.is_empty()
+    }
+
     /// Returns true if the filter is empty and so matches everything.
     #[must_use]
     pub fn is_open(&self) -> bool {

@@ -2,8 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use quorate_core::event::MessageKind;
 use quorate_core::id::NodeId;
+use quorate_core::sim::lesson::Traffic;
 use quorate_core::time::Time;
+
+use super::traffic;
 
 /// An optional part of a drawing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,6 +29,8 @@ pub struct Focus {
     pub nodes: Vec<NodeId>,
     /// The start of the demo step on display; `None` outside demos.
     pub step_start: Option<Time>,
+    /// The kinds of traffic that a lesson is about; `None` shows all.
+    pub traffic: Option<Vec<Traffic>>,
 }
 
 impl Focus {
@@ -32,5 +38,17 @@ impl Focus {
     #[must_use]
     pub fn shows(&self, layer: &Layer) -> bool {
         self.layers.as_ref().map_or(layer.is_default, |names| names.contains(layer.name))
+    }
+
+    /// Returns true if messages of this kind are to be drawn.
+    #[must_use]
+    pub fn shows_message(&self, kind: MessageKind) -> bool {
+        self.shows_traffic(Some(traffic::of_message(kind)))
+    }
+
+    /// Returns true if traffic of this kind is to be shown. What is not traffic is always shown.
+    #[must_use]
+    pub fn shows_traffic(&self, kind: Option<Traffic>) -> bool {
+        self.traffic.as_ref().zip(kind).is_none_or(|(shown, kind)| shown.contains(&kind))
     }
 }

@@ -21,6 +21,7 @@ mod snapshot;
 mod stage_view;
 mod state;
 pub mod trace;
+pub mod traffic;
 pub mod ttl;
 
 pub use node_status::NodeStatus;

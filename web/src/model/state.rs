@@ -4,6 +4,7 @@
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use quorate_core::event::Event;
 use quorate_core::id::{Key, NodeId};
 use quorate_core::sim::player::{Beside, Frame, Playback, Record, Update};
 use quorate_core::sim::{Action, Asking, ClientOperation, DiskFault, Distribution, Finding, Setting, Step, Violation};
@@ -22,7 +23,8 @@ use crate::model::faults::HostFault;
 use crate::model::focus::Focus;
 use crate::model::freshness::Sight;
 use crate::model::metrics::Metrics;
-use crate::model::trace::Trace;
+use crate::model::trace::{Arrow, Trace};
+use crate::model::traffic;
 use crate::text::diff;
 use crate::text::story::{self, Story};
 
@@ -447,6 +449,21 @@ impl Model {
     #[must_use]
     pub const fn wall_ms(&self, at: Time) -> u64 {
         (self.view.wall_ms + at.as_ms()).saturating_sub(self.view.now.as_ms())
+    }
+
+    /// Returns true if the diagram shows a message. The kinds in the user's filter replace those of a lesson.
+    #[must_use]
+    pub fn diagram_shows(&self, arrow: &Arrow) -> bool {
+        let filter = &self.camera.filter;
+        (filter.names_families() || self.focus.shows_message(arrow.kind)) && filter.shows(arrow)
+    }
+
+    /// Returns true if the diagram shows an event. `key` is the key that the event concerns.
+    #[must_use]
+    pub fn diagram_shows_event(&self, event: &Event, key: Option<&Key>) -> bool {
+        let filter = &self.camera.filter;
+        (filter.names_families() || self.focus.shows_traffic(traffic::of_event(&event.kind)))
+            && filter.shows_event(event, key)
     }
 
     /// Moves the diagram's camera, and returns whether the panels need a redraw. The canvas picks the change up on its

@@ -2,6 +2,7 @@
 //! the learner got there. This module only reads the simulation.
 
 mod condition;
+mod display;
 mod evaluate;
 mod forks;
 mod placeholders;
@@ -16,10 +17,11 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 pub use self::condition::{Answer, Asked, Condition, Held};
+pub use self::display::{LessonStage, Traffic};
 pub(super) use self::progress::LessonProgress;
 pub use self::validate::Flaw;
 use crate::config::{Placement, Replication};
-use crate::id::Key;
+use crate::id::{Key, NodeId};
 use crate::sim::{Action, Schedule, Setting};
 use crate::time::Time;
 
@@ -50,6 +52,18 @@ pub struct Lesson {
     /// True if clients use strong keys.
     #[serde(default)]
     pub strong: bool,
+    /// The view to open; see [`Lesson::stage`] for the default.
+    #[serde(default)]
+    pub view: Option<LessonStage>,
+    /// The layers of that view to show; `None` shows its default layers.
+    #[serde(default)]
+    pub show: Option<Vec<String>>,
+    /// The nodes that the view is about; empty leaves the choice to the view.
+    #[serde(default)]
+    pub nodes: Vec<NodeId>,
+    /// The kinds of traffic to show; `None` shows all.
+    #[serde(default)]
+    pub traffic: Option<Vec<Traffic>>,
     /// The tools that the learner may use.
     pub tools: Vec<LessonTool>,
     /// True if time stops while nothing is in flight, so that waiting does not help.
@@ -63,7 +77,7 @@ pub struct Lesson {
     /// Common mistakes, with their feedback.
     #[serde(default)]
     pub near: Vec<NearMiss>,
-    /// The hints, in order.
+    /// The tips for a learner who is stuck, in order.
     pub hints: Vec<String>,
     /// A sample solution: its actions and their times.
     pub solution: Vec<Deed>,
@@ -77,6 +91,14 @@ pub struct Lesson {
     /// A quiz question about the same run with other quorums.
     #[serde(default)]
     pub bet: Option<Bet>,
+}
+
+impl Lesson {
+    /// Returns the view to open: by default Raft for strong keys, and otherwise the ring.
+    #[must_use]
+    pub fn stage(&self) -> LessonStage {
+        self.view.unwrap_or(if self.strong { LessonStage::Raft } else { LessonStage::Ring })
+    }
 }
 
 /// A tool that a lesson may allow.
@@ -115,7 +137,7 @@ pub enum LessonTool {
     Elect,
     /// Choosing N, R and W.
     Quorums,
-    /// Choosing the number of tokens.
+    /// Choosing the number of virtual nodes (tokens).
     Tokens,
 }
 

@@ -8,7 +8,7 @@ use core::time::Duration;
 
 use super::evaluate::{Evaluator, Evidence};
 use super::forks::Forks;
-use super::{Lesson, LessonView, ReachedView, placeholders, rules};
+use super::{Lesson, LessonStage, LessonView, ReachedView, placeholders, rules};
 use crate::sim::{Schedule, World};
 use crate::time::Time;
 
@@ -47,6 +47,11 @@ impl LessonProgress {
     /// Returns true if this tracks the given lesson.
     pub(crate) fn is_of(&self, lesson: &Lesson) -> bool {
         *self.lesson == *lesson
+    }
+
+    /// Returns true if Raft elections are played in slow motion.
+    pub(crate) fn slows_elections(&self) -> bool {
+        self.lesson.stage() == LessonStage::Raft
     }
 
     /// Returns the time of the next evaluation; `None` once the goal is reached.

@@ -151,9 +151,9 @@ impl LessonTool {
             Self::Heal => "healing all links at once",
             Self::Add => "adding a node",
             Self::Clock => "setting a clock",
-            Self::Elect => "calling elections",
+            Self::Elect => "starting an election",
             Self::Quorums => "changing N, R and W",
-            Self::Tokens => "changing the tokens",
+            Self::Tokens => "changing the number of virtual nodes",
         }
     }
 }

@@ -75,6 +75,14 @@ pub enum Flaw {
         /// The number of nodes in the cluster.
         nodes: u8,
     },
+    /// A node in `nodes` that the cluster does not have.
+    #[error("`nodes` names the node {node}, which this cluster of {nodes} nodes does not have")]
+    UnknownShownNode {
+        /// The node.
+        node: NodeId,
+        /// The number of nodes in the cluster.
+        nodes: u8,
+    },
     /// More failure combinations than a browser can simulate at once.
     #[error(
         "`stopped_by` tries every {deaths} of {nodes} nodes: use at most {most} nodes, and fewer crashes than nodes"
@@ -95,11 +103,11 @@ pub enum Flaw {
         /// The known placeholders.
         known: String,
     },
-    /// No hint.
-    #[error("`hints` is empty: write one for a learner who is stuck")]
+    /// No tip.
+    #[error("`hints` is empty: write a tip for a learner who is stuck")]
     Hints,
     /// No solution.
-    #[error("`solution` is empty: list the actions that reach the goal; the playground plays them after the last hint")]
+    #[error("`solution` is empty: list the actions that reach the goal; the playground plays them after the last tip")]
     Solution,
     /// Actions that are out of order, or that the lesson does not allow.
     #[error("`{field}` cannot be played: {reason}")]
@@ -116,6 +124,9 @@ impl Lesson {
     pub fn check(&self) -> Result<(), Flaw> {
         self.check_texts()?;
         self.check_start()?;
+        if let Some(node) = self.nodes.iter().find(|node| !self.has_node(node)) {
+            return Err(Flaw::UnknownShownNode { node: node.clone(), nodes: self.start.setting.nodes });
+        }
         if self.tools.is_empty() {
             return Err(Flaw::Tools);
         }
@@ -174,9 +185,12 @@ impl Lesson {
         late.map_or(Ok(()), |step| Err(Flaw::LateStep { step: step + 1 }))
     }
 
+    fn has_node(&self, node: &NodeId) -> bool {
+        (0..self.start.setting.nodes).any(|index| node_name(index) == *node)
+    }
+
     fn check_condition(&self, condition: &Condition) -> Result<(), Flaw> {
         let nodes = self.start.setting.nodes;
-        let is_there = |node: &NodeId| (0..nodes).any(|index| node_name(index) == *node);
         let named = match condition {
             Condition::All(parts) | Condition::Any(parts) | Condition::Not(parts) => {
                 if parts.is_empty() {
@@ -194,7 +208,7 @@ impl Lesson {
             Condition::Down(node) | Condition::Leads(node) | Condition::Behind(node) => core::slice::from_ref(node),
             _ => &[],
         };
-        let unknown = named.iter().find(|node| !is_there(node));
+        let unknown = named.iter().find(|node| !self.has_node(node));
         unknown.map_or(Ok(()), |node| Err(Flaw::Unknown { node: node.clone(), nodes }))
     }
 

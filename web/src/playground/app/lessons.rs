@@ -10,7 +10,8 @@ use quorate_core::time::Time;
 use yew::prelude::*;
 
 use super::App;
-use crate::model::{Selection, StageView};
+use crate::model::Selection;
+use crate::model::focus::Focus;
 use crate::platform::browser::{now_ms, show_address};
 use crate::playground::files::protocol::FileRequest;
 use crate::playground::lesson::course::{ActionSource, Course, FrameEffect};
@@ -102,7 +103,7 @@ impl App {
         invitation.id.clone_from(&handout.id);
         self.dialog = None;
         self.remark = None;
-        self.model.borrow_mut().stage = if handout.is_strong { StageView::Raft } else { StageView::Ring };
+        self.open_view_of(&handout);
         show_address(&invitation.to_string());
         let key = selection(&handout);
         let (run, jumps) = self.shown_run();
@@ -123,6 +124,12 @@ impl App {
         } else {
             self.pending_marks = Some((run, key, Vec::new()));
         }
+    }
+
+    /// Puts a lesson's view on the stage, and hides the traffic that the lesson is not about.
+    fn open_view_of(&self, handout: &Handout) {
+        let mut model = self.model.borrow_mut();
+        (model.stage, model.focus) = (handout.view, handout.focus(handout.view));
     }
 
     /// Returns the current run number and its jump count. The worker's initial run is number 1, even before it is
@@ -160,6 +167,7 @@ impl App {
     fn leave_lesson(&mut self) {
         (self.course, self.dialog) = (None, None);
         show_address("sandbox");
+        self.model.borrow_mut().focus = Focus::default();
         self.send(Command::Before);
         self.watch_key();
     }
@@ -167,10 +175,16 @@ impl App {
     /// Updates the lesson from a frame. Returns false if the frame must not be shown.
     pub(super) fn handle_lesson_frame(&mut self, frame: &Frame) -> bool {
         let Some(course) = &mut self.course else { return true };
+        let was_shown = course.is_shown();
         let effect = course.handle_frame(frame);
-        if !course.is_shown() {
-            self.model.borrow_mut().topic = None;
+        // Another run can replace the lesson, and the lesson can come back as the previous run.
+        let mut model = self.model.borrow_mut();
+        match (was_shown, course.is_shown()) {
+            (true, false) => (model.topic, model.focus) = (None, Focus::default()),
+            (false, true) => model.focus = course.handout.focus(model.stage),
+            _ => {}
         }
+        drop(model);
         match effect {
             FrameEffect::None => {}
             FrameEffect::Hidden => return false,

@@ -156,7 +156,8 @@ impl Presenter {
         let (index, animate_ms) = (*index, step.animate_ms);
         let (start, end) = progress.steps[index];
         (model.stage, model.topic) = (step.view, step.key.clone());
-        model.focus = Focus { layers: step.show.clone(), nodes: step.nodes.clone(), step_start: Some(start) };
+        model.focus =
+            Focus { layers: step.show.clone(), nodes: step.nodes.clone(), step_start: Some(start), traffic: None };
         let trees = merkle::wanted(model);
         if trees != self.trees {
             self.trees.clone_from(&trees);

@@ -1,12 +1,15 @@
 //! `Handout`, the text of a lesson and the encoded commands that start it. The playground forwards the commands to the
 //! simulator unchanged, so it needs no code for goal conditions and mistakes.
 
-use quorate_core::id::Key;
-use quorate_core::sim::lesson::{Lesson, LessonTool};
+use quorate_core::id::{Key, NodeId};
+use quorate_core::sim::lesson::{Lesson, LessonStage, LessonTool, Traffic};
 use quorate_core::sim::player::{Command, Speed};
 use quorate_core::sim::{Schedule, Setting, Step};
 use quorate_core::time::Time;
 use serde::{Deserialize, Serialize};
+
+use crate::model::StageView;
+use crate::model::focus::Focus;
 
 /// The part of a lesson that the learner sees.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,7 +24,7 @@ pub struct Handout {
     pub told: String,
     /// The goal.
     pub goal: String,
-    /// The hints.
+    /// The tips for a learner who is stuck.
     pub hints: Vec<String>,
     /// The tools that the learner may use.
     pub tools: Vec<LessonTool>,
@@ -29,6 +32,14 @@ pub struct Handout {
     pub key: Option<Key>,
     /// True if clients use strong keys.
     pub is_strong: bool,
+    /// The view that the lesson opens.
+    pub view: StageView,
+    /// The layers of that view to show; `None` shows its defaults.
+    pub layers: Option<Vec<String>>,
+    /// The nodes that the view is about.
+    pub nodes: Vec<NodeId>,
+    /// The kinds of traffic to show; `None` shows all.
+    pub traffic: Option<Vec<Traffic>>,
     /// The cluster's setting.
     pub setting: Setting,
     /// The moment at which the learner takes over.
@@ -99,9 +110,13 @@ impl Handout {
             tools: lesson.tools.clone(),
             key: lesson.key.clone(),
             is_strong: lesson.strong,
+            view: view(lesson.stage()),
+            layers: lesson.show.clone(),
+            nodes: lesson.nodes.clone(),
+            traffic: lesson.traffic.clone(),
             setting: lesson.start.setting.clone(),
             begin: lesson.begin,
-            pace: pace(lesson.solution.last().map_or(0, |step| step.after_ms)),
+            pace: pace(lesson),
             is_calm: lesson.calm,
             solved: lesson.solved.clone(),
             insight: lesson.insight.clone(),
@@ -130,6 +145,28 @@ impl Handout {
     pub fn allows(&self, tool: LessonTool) -> bool {
         self.tools.contains(&tool)
     }
+
+    /// Returns the focus while `view` is on the stage. The layers and nodes apply only to the lesson's own view.
+    #[must_use]
+    pub fn focus(&self, view: StageView) -> Focus {
+        let focus = Focus { traffic: self.traffic.clone(), ..Focus::default() };
+        if view != self.view {
+            return focus;
+        }
+        let layers = self.layers.as_ref().map(|names| names.iter().cloned().collect());
+        Focus { layers, nodes: self.nodes.clone(), ..focus }
+    }
+}
+
+const fn view(stage: LessonStage) -> StageView {
+    match stage {
+        LessonStage::Ring => StageView::Ring,
+        LessonStage::Quorum => StageView::Quorum,
+        LessonStage::Versions => StageView::Versions,
+        LessonStage::Merkle => StageView::Merkle,
+        LessonStage::Gossip => StageView::Gossip,
+        LessonStage::Raft => StageView::Raft,
+    }
 }
 
 /// Returns the learner's steps in a run.
@@ -149,10 +186,12 @@ pub fn replay(lesson: &Lesson, run: &Schedule, moment: Time) -> Vec<u8> {
     learn(lesson, steps_of(lesson, run), moment)
 }
 
-/// Returns a speed at which `duration_ms` of simulated time is easy to follow but does not take long.
-const fn pace(duration_ms: u64) -> Speed {
-    match duration_ms {
+/// Returns a speed at which the stored solution is easy to follow but does not take long.
+fn pace(lesson: &Lesson) -> Speed {
+    match lesson.solution.last().map_or(0, |step| step.after_ms) {
         0..=300 => Speed::Hundredth,
+        // The learner needs time to start an election before a node's timer does.
+        _ if lesson.tools.contains(&LessonTool::Elect) => Speed::Tenth,
         301..=3_000 => Speed::Tenth,
         3_001..=20_000 => Speed::Real,
         _ => Speed::Ten,

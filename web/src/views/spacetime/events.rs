@@ -22,7 +22,7 @@ pub(super) fn draw(list: &mut DrawList, scene: &Scene<'_>) {
         let Some(sign) = sign_of(model, number, event) else { continue };
         let Some(lane) = scene.cast.own(&event.node) else { continue };
         let key = log.key(number);
-        if !model.camera.filter.shows_event(event, key) {
+        if !model.diagram_shows_event(event, key) {
             continue;
         }
         let in_story = scene.emphasis.has_event(number, key);

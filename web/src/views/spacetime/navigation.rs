@@ -58,7 +58,7 @@ fn arrived(event: &Event) -> (Selection, Time) {
 /// Returns the events that pass the filter.
 fn shown(model: &Model, from: Time, to: Time) -> impl DoubleEndedIterator<Item = (u64, &Event)> {
     let log = model.trace.log();
-    log.between(from, to).filter(move |(number, event)| model.camera.filter.shows_event(event, log.key(*number)))
+    log.between(from, to).filter(move |(number, event)| model.diagram_shows_event(event, log.key(*number)))
 }
 
 fn before<'a>(model: &'a Model, here: u64, event: &Event, wanted: impl Fn(&Event) -> bool) -> Option<&'a Event> {

@@ -297,7 +297,7 @@ fn list(model: &Model, tell: &Dispatch) -> Html {
     let log = model.trace.log();
     let shown = log.between(Time::ZERO, model.playback.now).rev().filter(|(number, event)| {
         let is_wanted = !model.camera.filter.is_open() || navigation::is_notable(&event.kind);
-        is_wanted && model.camera.filter.shows_event(event, log.key(*number))
+        is_wanted && model.diagram_shows_event(event, log.key(*number))
     });
     let row = |(number, event): (u64, &quorate_core::event::Event)| {
         let id = event.id;

@@ -154,7 +154,7 @@ pub(super) fn arrows<'a>(model: &'a Model, lanes: &'a Lanes) -> impl Iterator<It
     // Skip the cluster's bootstrap: it cannot be sought to, and would distract a new visitor.
     let from = lanes.start.max(model.playback.begin);
     let arrows = model.trace.arrows_between(from, lanes.now.min(lanes.end));
-    arrows.filter(|arrow| model.camera.filter.shows(arrow))
+    arrows.filter(|arrow| model.diagram_shows(arrow))
 }
 
 /// Returns the messages that get their own line, unless there are too many.
@@ -226,7 +226,7 @@ fn event_under(model: &Model, lanes: &Lanes, cast: &LaneMap<'_>, at: Point) -> O
     let (from, to) = (lanes.moment(moment - REACH), lanes.moment(moment + REACH));
     let near = log.between(from, to.min(lanes.now)).filter_map(|(number, event)| {
         sign_of(model, number, event)?;
-        if !model.camera.filter.shows_event(event, log.key(number)) {
+        if !model.diagram_shows_event(event, log.key(number)) {
             return None;
         }
         let distance = lanes.place(event.at, cast.own(&event.node)?).distance(at);

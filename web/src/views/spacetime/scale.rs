@@ -70,7 +70,7 @@ fn order(model: &Model, now: Time) -> Scale {
     let looked_at = (wanted * LOOKED_AT).min(MOMENTS_MAX);
     let (mut moments, mut unfolded) = (BTreeMap::new(), 0_u32);
     for (number, event) in log.between(model.playback.begin, end).rev() {
-        if !camera.filter.shows_event(event, log.key(number)) {
+        if !model.diagram_shows_event(event, log.key(number)) {
             continue;
         }
         let only_gossip = moments.entry(event.at).or_insert(true);

@@ -3,6 +3,7 @@
 //! for the cluster.
 
 mod command;
+mod slow_motion;
 mod update;
 
 use alloc::boxed::Box;
@@ -84,6 +85,8 @@ pub struct Player {
     jumps: u32,
     playing: bool,
     speed: Speed,
+    /// The time until which a lesson plays a Raft election in slow motion.
+    slow_until: Time,
     behind: bool,
     /// The time of the next readiness check; `None` once the cluster is ready.
     settling: Option<Time>,
@@ -126,6 +129,7 @@ impl Player {
             jumps: 0,
             playing: true,
             speed: Speed::default(),
+            slow_until: Time::ZERO,
             behind: false,
             settling: Some(Time::ZERO + SETTLING_STRIDE),
             search: None,
@@ -194,11 +198,11 @@ impl Player {
         } else if let Some(search) = self.search {
             self.look_for(search, &mut out_of_time);
         } else if self.playing {
-            let stride = match self.speed {
+            let stride = match self.current_speed() {
                 Speed::Fastest => TURN_DURATION_MAX,
                 speed => speed.cluster_time(elapsed.min(ELAPSED_MAX)),
             };
-            self.behind = !self.run_until((self.timeline.now() + stride).min(END), &mut out_of_time);
+            self.behind = !self.play_until((self.timeline.now() + stride).min(END), &mut out_of_time);
             self.playing &= self.timeline.now() < END;
             self.clock_changed = true;
         }
@@ -256,7 +260,7 @@ impl Player {
             run: self.run,
             now: self.timeline.now(),
             playing: self.playing,
-            speed: self.speed,
+            speed: self.current_speed(),
             settling: self.settling.is_some(),
             behind: self.behind,
             jumps: self.jumps,
@@ -438,6 +442,7 @@ impl Player {
         // All events of a demo are sent again, so that a step looks the same however it was reached.
         self.sent.events.take_if(|_| self.script.is_some());
         self.jumps += 1;
+        self.slow_until = Time::ZERO;
         (self.sent.next, self.sent.backfill_in) = (NextEvents::Newest, None);
     }
 
@@ -663,6 +668,7 @@ impl Player {
     fn collect_events(&mut self) -> usize {
         let (mut fresh, skipped) = self.timeline.take_events();
         let count = fresh.len();
+        self.notice_elections(&fresh);
         self.events.append(&mut fresh);
         self.events_skipped += u64::try_from(skipped).expect("a length fits 64 bits");
         let excess = self.events.len().saturating_sub(EVENTS_MAX);
