@@ -194,6 +194,7 @@ impl Fixture {
             view: self.view,
             distribution: quorate_core::sim::Distribution::default(),
             key: None,
+            key_on_disk: None,
             trees: None,
             events,
             events_skipped: 0,

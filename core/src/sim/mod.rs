@@ -23,6 +23,7 @@ pub use check::trace::Judge;
 pub use check::verdict::{Fault, Mark, Tally, Verdict, Violation};
 pub use clients::response::Response;
 pub use engine::distribution::Distribution;
+pub use engine::key_on_disk::{KeyOnDisk, RowOnDisk};
 pub use engine::{HELD_FOR, World};
 pub use experiments::bench::Bench;
 pub use experiments::placement::{PartitionsRow, TokensRow};

@@ -7,7 +7,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use quorate_core::event::Event;
 use quorate_core::id::{Key, NodeId};
 use quorate_core::sim::player::{Beside, Frame, Playback, Record, Update};
-use quorate_core::sim::{Action, Asking, ClientOperation, DiskFault, Distribution, Finding, Setting, Step, Violation};
+use quorate_core::sim::{
+    Action, Asking, ClientOperation, DiskFault, Distribution, Finding, KeyOnDisk, Setting, Step, Violation,
+};
 use quorate_core::time::Time;
 use quorate_core::view::{ClusterView, KeyView, MemberView, NodeView, OPERATIONS_MAX, OperationView, ProcessState};
 use quorate_core::view::{TreePair, TreePairView};
@@ -58,6 +60,8 @@ pub struct Model {
     pub distribution: Distribution,
     /// The watched key.
     pub key: Option<KeyView>,
+    /// That key on the disks, which only the simulator knows.
+    pub key_on_disk: Option<KeyOnDisk>,
     /// The recent past.
     pub trace: Trace,
     /// The events as sentences.
@@ -162,6 +166,7 @@ impl Model {
         self.playback = frame.playback;
         self.clock.sync(frame.playback, wall_ms);
         self.key = frame.key;
+        self.key_on_disk = frame.key_on_disk;
         self.trees = frame.trees;
         self.view = frame.view;
         self.distribution = frame.distribution;
@@ -302,6 +307,7 @@ impl Model {
             view: beside.view.clone(),
             distribution: beside.distribution.clone(),
             key: beside.key.clone(),
+            key_on_disk: beside.key_on_disk.clone(),
             selection: self.selection.clone(),
             stage: self.stage,
             focus: self.focus.clone(),

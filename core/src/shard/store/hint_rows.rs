@@ -162,12 +162,12 @@ pub(in crate::shard) fn read_place(place: &[u8]) -> Result<(NodeId, Key), Storag
     Ok((target, rows::key_in(&object[1..])?))
 }
 
-/// Yields the hinted sets that a store holds for a key. The simulator uses them to check runs.
+/// Yields the hinted sets that a store holds for a key, each with its owner. Only the simulator uses them.
 #[cfg(feature = "sim")]
-pub(crate) fn hinted(memory: &MemoryStore, key: &Key) -> impl Iterator<Item = SiblingSet> {
+pub(crate) fn hinted(memory: &MemoryStore, key: &Key) -> impl Iterator<Item = (NodeId, SiblingSet)> {
     let object = rows::object_key(key);
     let about = memory.rows(Space::Hints).filter(move |(place, _)| place.ends_with(&object));
-    about.filter_map(|(place, row)| read_row(place, row).ok()).map(|hint| hint.set)
+    about.filter_map(|(place, row)| Some((read_place(place).ok()?.0, read_row(place, row).ok()?.set)))
 }
 
 pub(in crate::shard) fn read_row(place: &[u8], row: &[u8]) -> Result<Hint, StorageError> {

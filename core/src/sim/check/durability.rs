@@ -24,7 +24,7 @@ impl Host {
         let slice = Position::of(key).slice();
         let memory = self.store_of(slice).memory();
         let held = shard::held(memory, key).is_ok_and(|set| set.context().covers(dot));
-        held || self.has_forgotten(slice, dot) || shard::hinted(memory, key).any(|set| set.context().covers(dot))
+        held || self.has_forgotten(slice, dot) || shard::hinted(memory, key).any(|(_, set)| set.context().covers(dot))
     }
 
     /// Returns the live versions of a key on its disk.

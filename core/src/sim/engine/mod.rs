@@ -9,6 +9,7 @@ pub(super) mod distribution;
 mod faults;
 mod final_checks;
 mod findings;
+pub(super) mod key_on_disk;
 mod listing;
 mod liveness;
 mod messages;

@@ -186,6 +186,7 @@ impl Cluster {
                 ..ClusterView::default()
             },
             key: key.and_then(|key| self.keys.get(key)).cloned(),
+            key_on_disk: None,
             trees: trees.map(|pair| self.trees(pair)),
             events,
             distribution: quorate_core::sim::Distribution::default(),

@@ -239,6 +239,7 @@ impl Player {
             view: world.view(),
             distribution: world.distribution(),
             key: self.watched.as_ref().and_then(|key| world.key_view(key)),
+            key_on_disk: self.watched.as_ref().map(|key| world.key_on_disk(key)),
             trees: self.watched_trees.as_ref().map(|pair| world.trees_view(pair)),
             events,
             events_skipped,
@@ -488,6 +489,7 @@ impl Player {
             view: world.view(),
             distribution: world.distribution(),
             key,
+            key_on_disk: self.watched.as_ref().map(|key| world.key_on_disk(key)),
             findings: world.findings(),
         })
     }

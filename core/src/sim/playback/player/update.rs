@@ -10,7 +10,7 @@ use crate::config::Replication;
 use crate::event::Event;
 use crate::sim::lesson::LessonView;
 use crate::sim::playback::script::ScriptProgress;
-use crate::sim::{Distribution, Finding, Schedule, Setting, Step, Violation, Workload};
+use crate::sim::{Distribution, Finding, KeyOnDisk, Schedule, Setting, Step, Violation, Workload};
 use crate::time::Time;
 use crate::view::{ClusterView, KeyView, LinkView, TreePairView};
 
@@ -86,6 +86,9 @@ pub struct Beside {
     pub distribution: Distribution,
     /// The watched key in that branch.
     pub key: Option<KeyView>,
+    /// That key on its disks.
+    #[serde(default)]
+    pub key_on_disk: Option<KeyOnDisk>,
     /// The status of each guarantee in that branch.
     pub findings: Vec<Finding>,
 }
@@ -124,6 +127,9 @@ pub struct Frame {
     pub distribution: Distribution,
     /// The watched key, if one is watched.
     pub key: Option<KeyView>,
+    /// That key on the disks; `None` for a real cluster.
+    #[serde(default)]
+    pub key_on_disk: Option<KeyOnDisk>,
     /// The watched Merkle trees, if any.
     pub trees: Option<TreePairView>,
     /// The events since the last frame, oldest first.
