@@ -83,8 +83,12 @@ impl Control {
 }
 
 /// Replaces each string `"$name"` with the value of that control. A number also replaces `$name` after a colon, as in
-/// `"tokens:$name"`.
+/// `"tokens:$name"`. An object `{"$name": {"2": …, "3": …}}` stands for its entry under the value, or else under `else`.
 pub(super) fn substitute(json: &mut Value, values: &BTreeMap<&str, Value>) {
+    if let Some(case) = chosen_case(json, values) {
+        *json = case;
+        return substitute(json, values);
+    }
     match json {
         Value::String(text) => {
             if let Some(value) = text.strip_prefix('$').and_then(|name| values.get(name)) {
@@ -99,4 +103,11 @@ pub(super) fn substitute(json: &mut Value, values: &BTreeMap<&str, Value>) {
         Value::Object(fields) => fields.values_mut().for_each(|field| substitute(field, values)),
         Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
+}
+
+fn chosen_case(json: &Value, values: &BTreeMap<&str, Value>) -> Option<Value> {
+    let (name, cases) = json.as_object().filter(|fields| fields.len() == 1)?.iter().next()?;
+    let value = values.get(name.strip_prefix('$')?)?;
+    let value = value.as_str().map_or_else(|| value.to_string(), ToOwned::to_owned);
+    cases.get(value).or_else(|| cases.get("else")).cloned()
 }
