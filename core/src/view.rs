@@ -17,7 +17,7 @@ pub use self::follow::Follower;
 pub use self::live::{LATENCY_BOUNDS_US, LiveKind, LiveMessage, LoadView, ReportView, ServerView, WatchView};
 pub use self::order::Order;
 pub use self::strong::{ContentView, EntryView, SeatRole, SeatView, StepView, StrongView, WaitView};
-use crate::causality::SiblingSet;
+use crate::causality::{SiblingSet, VersionVector};
 use crate::event::{EventId, LossReason, MessageKind, OperationKind};
 use crate::hash::Position;
 use crate::id::{ActorId, Address, Key, NodeId, Zone};
@@ -472,6 +472,9 @@ pub struct OperationView {
     /// The revision of the strong keys in the response.
     #[serde(default)]
     pub revision: Option<u64>,
+    /// The causal context in the response (simulator only).
+    #[serde(default)]
+    pub context: Option<VersionVector>,
 }
 
 impl OperationView {
@@ -502,6 +505,7 @@ impl OperationView {
             event: None,
             is_strong: false,
             revision: None,
+            context: None,
         }
     }
 

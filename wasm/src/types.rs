@@ -167,6 +167,8 @@ export interface OperationView {
   event: EventId | null;
   /** The revision of the strong keys in the response. */
   revision: number | null;
+  /** The causal context in the response, as ranges of dots: the actor, the counter before the range, and its length. */
+  context: [string, number, number][] | null;
 }
 export interface VoteView { node: string; at: Time; count: number; decisive: boolean }
 export interface KeyView {

@@ -182,6 +182,7 @@ impl Fixture {
             event: None,
             is_strong: false,
             revision: None,
+            context: None,
         });
         self
     }

@@ -7,6 +7,7 @@ use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use crate::causality::unproven;
 use crate::event::{Event, EventId, OperationKind};
 use crate::id::{Key, NodeId, Token};
 use crate::request::{Quorum, Success};
@@ -232,6 +233,7 @@ impl Clients {
         if let (Some(operation), Ok(success)) = (view, reply) {
             operation.absence = (operation.operation == OperationKind::Get).then(|| absence(success)).flatten();
             operation.deadline = success.set.ends_at().map(|deadline| clock.deadline_view(deadline));
+            operation.context = unproven(&success.context).ok();
         }
         Some(open)
     }

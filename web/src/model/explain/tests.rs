@@ -54,6 +54,7 @@ fn put() -> OperationView {
         event: Some(happened(1, None, 0, "A", EventKind::Crashed).id),
         is_strong: false,
         revision: None,
+        context: None,
     }
 }
 
