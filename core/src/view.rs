@@ -4,6 +4,7 @@
 mod follow;
 mod live;
 mod order;
+mod raft_activity;
 mod strong;
 
 use alloc::collections::BTreeMap;
@@ -16,6 +17,10 @@ use serde::{Deserialize, Serialize};
 pub use self::follow::Follower;
 pub use self::live::{LATENCY_BOUNDS_US, LiveKind, LiveMessage, LoadView, ReportView, ServerView, WatchView};
 pub use self::order::Order;
+pub use self::raft_activity::{
+    BallotView, CampaignView, ElectionTimerView, OverwrittenView, RaftActivityView, RaftMessageContent,
+    RaftMessageView, VoteDecision,
+};
 pub use self::strong::{ContentView, EntryView, SeatRole, SeatView, StepView, StrongView, WaitView};
 use crate::causality::{SiblingSet, VersionVector};
 use crate::event::{EventId, LossReason, MessageKind, OperationKind};
@@ -55,6 +60,9 @@ pub struct ClusterView {
     /// The Raft group of the strong keys; `None` in a cluster without them.
     #[serde(default)]
     pub strong: Option<StrongView>,
+    /// The timers, votes and messages of that group; `None` except in the simulator.
+    #[serde(default)]
+    pub raft_activity: Option<RaftActivityView>,
 }
 
 /// The state of a process.

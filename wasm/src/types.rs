@@ -71,6 +71,8 @@ export interface ClusterView {
   operations: OperationView[];
   /** The Raft group of the strong keys; null if the cluster has none. */
   strong: StrongView | null;
+  /** Election timers, votes and messages of that group, as the web UI draws them. Its fields may change. */
+  raft_activity: { [name: string]: unknown } | null;
 }
 export interface StrongView {
   is_open: boolean;

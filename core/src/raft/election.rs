@@ -16,6 +16,19 @@ pub(super) struct Candidacy {
     votes: SortedSet<SeatId>,
 }
 
+/// The reason why a voter does not grant its vote.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Refusal {
+    /// It has a live leader, and ignores the request.
+    HasLeader,
+    /// The candidate's term is out of date.
+    StaleTerm,
+    /// The candidate's log is less up to date than its own (section 5.4.1).
+    LogBehind,
+    /// It has voted for this member in the same term.
+    AlreadyVoted(SeatId),
+}
+
 /// The number of leaderless terms before the timeout backs off. A split vote does not indicate slow disks or links.
 const QUICK_TERMS: u32 = 2;
 /// The maximum number of times that the election timeout doubles.
@@ -56,9 +69,13 @@ impl Raft {
     /// Returns the minimum wait before the next pre-vote. A failed pre-vote changes no term, so it is retried without
     /// backoff.
     pub(super) fn election_timeout(&self) -> Duration {
-        let is_pre_vote = matches!(self.role, Role::Candidate(Candidacy { stage: Stage::Trial, .. }));
-        let is_fixed = is_pre_vote || self.bugs.has(PlantedBug::FixedElectionTimeout);
+        let is_fixed = self.is_pre_candidate() || self.bugs.has(PlantedBug::FixedElectionTimeout);
         if is_fixed { ELECTION_TIMEOUT } else { self.backoff.timeout() }
+    }
+
+    /// Returns whether this member is in a pre-vote.
+    pub(crate) const fn is_pre_candidate(&self) -> bool {
+        matches!(self.role, Role::Candidate(Candidacy { stage: Stage::Trial, .. }))
     }
 
     /// Returns whether the term of an election in progress is not yet durable.
@@ -104,23 +121,35 @@ impl Raft {
         self.count_votes(now);
     }
 
+    /// Returns why this member would refuse a vote request; `None` if it would grant it.
+    pub(crate) fn refusal(&self, now: Time, from: SeatId, request: RequestVote) -> Option<Refusal> {
+        let RequestVote { term, last, stage } = request;
+        let is_new_term = term > self.current_term;
+        if self.has_live_leader(now) && stage != Stage::HandOver {
+            Some(Refusal::HasLeader)
+        } else if term < self.current_term || stage == Stage::Trial && !is_new_term {
+            Some(Refusal::StaleTerm)
+        } else if last < self.log.last() {
+            Some(Refusal::LogBehind)
+        } else {
+            self.voted_for.filter(|other| !is_new_term && *other != from).map(Refusal::AlreadyVoted)
+        }
+    }
+
     /// Receiver implementation of `RequestVote` (figure 2).
     pub(super) fn on_request_vote(&mut self, now: Time, from: SeatId, request: RequestVote) {
-        let RequestVote { term, last, stage } = request;
-        if self.has_live_leader(now) && stage != Stage::HandOver {
-            return;
-        }
-        let is_up_to_date = last >= self.log.last();
+        let RequestVote { term, stage, .. } = request;
+        let granted = match self.refusal(now, from, request) {
+            Some(Refusal::HasLeader) => return,
+            refusal => refusal.is_none(),
+        };
         if stage == Stage::Trial {
-            let granted = term > self.current_term && is_up_to_date;
             let term = if granted { term } else { self.current_term };
             return self.send(from, Message::Vote(Vote { term, stage, granted }), false);
         }
         if term > self.current_term {
             self.advance_term(now, term);
         }
-        let is_free = self.voted_for.is_none_or(|other| other == from);
-        let granted = term == self.current_term && is_free && is_up_to_date;
         if granted {
             if self.voted_for.replace(from).is_none() {
                 self.is_vote_saved = false;

@@ -37,6 +37,8 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 pub use self::configuration::Seats;
+#[cfg(feature = "sim")]
+pub(crate) use self::election::Refusal;
 use self::election::{Backoff, Candidacy};
 pub use self::log::{Entry, Log, Payload, Unsaved};
 pub use self::log_id::{Index, Point, Term};

@@ -1,13 +1,18 @@
 //! Inspection of one replica's log and keys, for the simulator only.
 
+use alloc::vec::Vec;
+
 use super::Strong;
 use super::model::Keys;
 use super::replica::Replica;
+use super::views::entry_view;
 use crate::id::{GroupId, SeatId};
 use crate::message::StrongMessage;
-use crate::raft::{self, Entry, Index, Seats, Term};
+use crate::raft::{self, Entry, Index, Raft, Refusal, RequestVote, Seats, Term};
 use crate::storage::{PageLimit, Space, Storage};
+use crate::time::Time;
 use crate::transaction::{KeyRange, Revision};
+use crate::view::{EntryView, VoteDecision};
 
 impl<S: Storage> Strong<S> {
     /// Returns the entries that the last step applied, with their group.
@@ -55,6 +60,35 @@ impl<S: Storage> Strong<S> {
         let limit = PageLimit { rows: u32::MAX, bytes: u32::MAX };
         let page = map.list(&self.context.storage, &everything, map.state.revision, limit).ok()?;
         Some((map.state.revision, page.keys.into_iter().collect()))
+    }
+
+    /// Returns this node's Raft state machine.
+    pub(crate) fn raft(&self) -> Option<&Raft> {
+        self.membership.replica().map(|replica| &replica.raft)
+    }
+
+    /// Returns how this member would decide on a vote request; `None` if it cannot vote, or is not the addressee.
+    pub(crate) fn vote_decision(
+        &self,
+        now: Time,
+        (from, to): (SeatId, SeatId),
+        request: RequestVote,
+    ) -> Option<VoteDecision> {
+        let replica = self.membership.replica().filter(|replica| replica.raft.seat() == to)?;
+        self.context.picture.as_ref()?;
+        Some(match replica.raft.refusal(now, from, request) {
+            None => VoteDecision::Granted,
+            Some(Refusal::HasLeader) => VoteDecision::HasLeader,
+            Some(Refusal::StaleTerm) => VoteDecision::StaleTerm,
+            Some(Refusal::LogBehind) => VoteDecision::LogBehind,
+            Some(Refusal::AlreadyVoted(other)) => VoteDecision::AlreadyVoted(replica.node_of(other)?),
+        })
+    }
+
+    /// Returns the uncommitted entries that follow an index.
+    pub(crate) fn uncommitted_after(&self, index: Index) -> Vec<EntryView> {
+        let entries = self.raft().into_iter().flat_map(|raft| raft.log().from(index.max(raft.commit_index()).next()));
+        entries.map(|(index, entry)| entry_view(index, entry)).collect()
     }
 
     /// Returns the last index of the log.

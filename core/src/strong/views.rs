@@ -73,7 +73,7 @@ fn wait(replica: &Replica, index: Index) -> Option<WaitView> {
 }
 
 /// Describes a log entry in terms of the strong keys.
-fn entry_view(index: Index, entry: &Entry) -> EntryView {
+pub(super) fn entry_view(index: Index, entry: &Entry) -> EntryView {
     let content = match &entry.content {
         Payload::Empty => ContentView::Empty,
         Payload::Seats(seats) => configuration_view(seats),

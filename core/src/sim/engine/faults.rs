@@ -185,6 +185,7 @@ impl World {
                 (Fault::DiskRolledBack, "restored from an old backup")
             }
         };
+        self.raft_activity.down.remove(&host);
         self.note_disk(host, fault, what.into());
     }
 

@@ -47,6 +47,7 @@ impl World {
             LossReason::Cut | LossReason::Down => {}
         }
         if self.recording {
+            self.observe_raft_loss(flight);
             let to = self.cluster.hosts[flight.to].node.clone();
             self.own_event(flight.from, flight.cause, EventKind::Lost { to, message: flight.kind, reason });
         }
@@ -72,7 +73,11 @@ impl World {
             let detail = alloc::format!("{from} sent {to} a message that its release cannot decode: {:?}", flight.kind);
             self.checker.breaks(Invariant::OldProgramsRead, self.cluster.now, detail);
         }
+        let uncommitted = self.observe_raft_arrival(flight, &envelope);
         let outputs = self.cluster.hosts[flight.to].deliver(self.cluster.now, from, speaks, envelope);
+        if !uncommitted.is_empty() {
+            self.observe_raft_overwrite(flight.to, uncommitted);
+        }
         self.handling = Some(flight.kind);
         self.execute_outputs(flight.to, outputs);
         self.handling = None;
@@ -100,6 +105,7 @@ impl World {
         };
         if matches!(envelope.message, Message::Strong(_)) {
             check_message(&self.cluster, &mut self.checker, from, flight.bytes.len());
+            self.observe_raft_send(&flight, envelope);
         }
         if from != to && flight.kind.is_for_repair() {
             self.cluster.network.count_repair(from, to, flight.bytes.len());

@@ -15,6 +15,7 @@ mod liveness;
 mod messages;
 mod processes;
 mod queue;
+mod raft_activity;
 mod raft_trace;
 mod requests;
 mod run;
@@ -28,6 +29,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use self::queue::Item;
+use self::raft_activity::RaftActivity;
 use self::raft_trace::RaftTrace;
 use crate::event::{Event, MessageKind};
 use crate::hash::StableHasher;
@@ -77,6 +79,7 @@ pub struct World {
     events: Vec<Event>,
     own_events: u32,
     raft_trace: RaftTrace,
+    raft_activity: RaftActivity,
     hasher: StableHasher,
 }
 
@@ -126,6 +129,7 @@ impl World {
             events: Vec::new(),
             own_events: 0,
             raft_trace: RaftTrace::default(),
+            raft_activity: RaftActivity::default(),
             hasher: StableHasher::new(),
         };
         for _ in 0..setting.nodes.clamp(1, Schedule::NODES_MAX) {

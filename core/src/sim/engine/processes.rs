@@ -19,6 +19,7 @@ const RESTART_AFTER: Duration = Duration::from_secs(1);
 impl World {
     /// Ends the process of a node. A prefix of its unsynced batches may survive.
     pub(super) fn end_process(&mut self, host: HostIndex, state: ProcessState) {
+        self.observe_raft_exit(host);
         if self.cluster.hosts[host].crash(self.cluster.now, state) {
             self.checker.note(Fault::TornBatch);
         }
@@ -150,6 +151,7 @@ impl World {
             self.strong_checker.follow(&self.cluster, &mut self.checker, &mut self.strong, host, applied);
             if self.recording {
                 self.trace_group(host);
+                self.observe_raft_member(host);
             }
         }
     }

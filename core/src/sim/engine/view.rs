@@ -29,6 +29,7 @@ impl World {
             repair_bytes: self.cluster.network.repair_bytes(),
             operations: self.clients.operations().cloned().collect(),
             strong: self.strong_view(),
+            raft_activity: self.raft_activity_view(),
         }
     }
 
