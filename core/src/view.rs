@@ -1,6 +1,7 @@
 //! View state of a cluster: one schema for the simulator, the WebSocket and the web UI. It is for display only and
 //! never affects behaviour.
 
+mod comparison;
 mod follow;
 mod live;
 mod order;
@@ -14,6 +15,7 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::comparison::{ComparedKey, ComparisonView, EntryState, ExchangeStage, ExchangeTraffic, ExchangeView};
 pub use self::follow::Follower;
 pub use self::live::{LATENCY_BOUNDS_US, LiveKind, LiveMessage, LoadView, ReportView, ServerView, WatchView};
 pub use self::order::Order;
@@ -361,6 +363,10 @@ pub struct TreePairView {
     pub trees: [Option<MerkleView>; 2],
     /// Bytes that the two have exchanged for anti-entropy, repair and transfers; `None` if they are not counted.
     pub bytes: Option<u64>,
+    /// The keys and the anti-entropy behind the trees, which then cover only the arcs that both nodes own. `None` in a
+    /// real cluster, whose trees cover all keys of the slice.
+    #[serde(default)]
+    pub comparison: Option<ComparisonView>,
 }
 
 /// A store's expired values that await garbage collection.

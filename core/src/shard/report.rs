@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use super::Shard;
 use super::store::rows;
 use super::store::slice_tree::PAGE;
+use crate::causality::SiblingSet;
 use crate::hash::Slice;
 use crate::id::{Key, NodeId};
 use crate::merkle::{Arcs, Digest, Sum, TreeNode};
@@ -22,29 +23,47 @@ impl<S: Storage> Shard<S> {
     #[must_use]
     pub fn merkle_view(&self, slice: Slice, depth: u8) -> Option<MerkleView> {
         let slice_tree = self.context.has_slice(slice).then(|| self.context.tree(slice))?;
-        let tree = slice_tree.tree();
-        let mut nodes = Vec::new();
-        let mut level = alloc::vec![TreeNode::ROOT];
-        for _ in 0..=depth.min(crate::merkle::DEPTH) {
-            for node in &level {
-                let sum = tree.sum(*node);
-                let digest = alloc::format!("{:032x}", sum.hash);
-                nodes.push(MerkleNodeView { level: node.level(), index: node.index(), digest, keys: sum.count });
-            }
-            let children = level.iter().flat_map(|node| node.children());
-            level = children.filter(|node| !tree.sum(*node).is_empty()).collect();
-        }
+        let nodes = node_views(depth, |node| Some(slice_tree.tree().sum(node)))?;
         Some(MerkleView { slice: slice.number(), whole: slice_tree.is_whole(), nodes })
+    }
+
+    /// Returns a slice's Merkle tree over the arcs that this node and `with` both own, as anti-entropy compares it.
+    /// `None` if the slice belongs to another shard, or cannot be read.
+    #[must_use]
+    pub fn shared_merkle_view(&self, with: &NodeId, slice: Slice) -> Option<MerkleView> {
+        let slice_tree = self.context.has_slice(slice).then(|| self.context.tree(slice))?;
+        let arcs = self.shared_arcs(with, slice).unwrap_or_default();
+        let nodes = node_views(crate::merkle::DEPTH, |node| self.sum_on(slice, node, &arcs).ok())?;
+        Some(MerkleView { slice: slice.number(), whole: slice_tree.is_whole(), nodes })
+    }
+
+    /// Returns the root of a slice over the arcs shared with each other owner. Empty and unreadable roots are omitted.
+    #[must_use]
+    pub fn shared_roots(&self, slice: Slice) -> Vec<(NodeId, Sum)> {
+        let has_keys = self.context.has_slice(slice) && !self.context.tree(slice).tree().sum(TreeNode::ROOT).is_empty();
+        let Some(picture) = self.picture().filter(|_| has_keys) else { return Vec::new() };
+        let shared = Arcs::shared(picture.rings.ring(), slice, &picture.me);
+        let root = |peer: &NodeId| Some((peer.clone(), self.sum_on(slice, TreeNode::ROOT, shared.get(peer)?).ok()?));
+        shared.keys().filter_map(root).filter(|(_, sum)| !sum.is_empty()).collect()
+    }
+
+    /// Returns the objects of a slice that this node and `with` both own, in ring order.
+    pub fn shared_objects(&self, with: &NodeId, slice: Slice) -> Result<Vec<(Key, SiblingSet)>, StorageError> {
+        let arcs = self.shared_arcs(with, slice).filter(|_| self.context.has_slice(slice)).unwrap_or_default();
+        let mut objects = Vec::new();
+        for span in arcs.spans() {
+            objects.extend(self.live_objects(*span, |object| (object.key, object.set))?);
+        }
+        Ok(objects)
     }
 
     /// Returns the sums of the objects that this node and `with` both own, per tree node at `level`, in ring order.
     pub fn shared_parts(&self, with: &NodeId, level: u8) -> Result<SharedParts, StorageError> {
         let mut parts = Vec::new();
-        for (slice, slice_tree) in self.context.trees() {
+        for (slice, _) in self.context.trees() {
             let Some(arcs) = self.shared_arcs(with, slice) else { continue };
             for node in nodes_of(level) {
-                let mut rows = |part: Span| Ok(self.entries(part)?.into_iter().map(|(_, sum)| sum).sum());
-                let sum: Sum = slice_tree.tree().sum_on(node, slice, &arcs, &mut rows)?;
+                let sum = self.sum_on(slice, node, &arcs)?;
                 if !sum.is_empty() {
                     parts.push((slice, node, sum));
                 }
@@ -69,21 +88,47 @@ impl<S: Storage> Shard<S> {
         Arcs::shared(picture.rings.ring(), slice, &picture.me).remove(with)
     }
 
-    /// Returns the objects in a range that have a live version. Corrupt ones are omitted, so they show up as a
-    /// difference.
+    fn sum_on(&self, slice: Slice, node: TreeNode, arcs: &Arcs) -> Result<Sum, StorageError> {
+        let mut rows = |part: Span| Ok(self.entries(part)?.into_iter().map(|(_, sum)| sum).sum());
+        self.context.tree(slice).tree().sum_on(node, slice, arcs, &mut rows)
+    }
+
     fn entries(&self, span: Span) -> Result<Vec<(Key, Sum)>, StorageError> {
+        self.live_objects(span, |object| (object.key.clone(), object.sum()))
+    }
+
+    /// Converts the objects in a range that have a live version. Corrupt ones are omitted, so they show up as a
+    /// difference.
+    fn live_objects<T>(&self, span: Span, convert: impl Fn(rows::Object) -> T) -> Result<Vec<T>, StorageError> {
         let (mut from, to) = rows::places(span);
         let mut entries = Vec::new();
         loop {
             let page = self.context.peek_page(&from, to.as_deref(), PAGE)?;
             let live = page.found.into_iter().filter(|object| !object.set.is_empty());
-            entries.extend(live.map(|object| (object.key.clone(), object.sum())));
+            entries.extend(live.map(&convert));
             match page.next {
                 Some(next) => from = next,
                 None => return Ok(entries),
             }
         }
     }
+}
+
+/// Lists the root and the non-empty nodes down to `depth`, level by level. `None` if a sum is not available.
+fn node_views(depth: u8, sum_of: impl Fn(TreeNode) -> Option<Sum>) -> Option<Vec<MerkleNodeView>> {
+    let mut nodes = Vec::new();
+    let mut level = alloc::vec![TreeNode::ROOT];
+    for _ in 0..=depth.min(crate::merkle::DEPTH) {
+        for node in core::mem::take(&mut level) {
+            let sum = sum_of(node)?;
+            if !sum.is_empty() || node == TreeNode::ROOT {
+                let digest = alloc::format!("{:032x}", sum.hash);
+                nodes.push(MerkleNodeView { level: node.level(), index: node.index(), digest, keys: sum.count });
+                level.extend(node.children());
+            }
+        }
+    }
+    Some(nodes)
 }
 
 /// Yields the nodes at one level of a Merkle tree.

@@ -363,7 +363,7 @@ mod tests {
         let mut model = Model::default();
         let compared = EventKind::Compared { peer: node("B"), slice: 0, differing: 2 };
         let mut frame = cluster(5).frame(vec![event(1, None, 2_000, "A", compared)]);
-        frame.trees = Some(TreePairView { pair, trees, bytes: None });
+        frame.trees = Some(TreePairView { pair, trees, bytes: None, comparison: None });
         model.absorb(Update::Frame(frame), 0.0);
         model.stage = StageView::Merkle;
         model.trees_chosen = Some(TreePair { slice: 0, nodes: [node("A"), node("B")] });

@@ -23,7 +23,7 @@ use crate::event::{EventId, EventKind};
 use crate::hash::{Position, Slice, StableHasher};
 use crate::id::{Key, NodeId, RequestId};
 use crate::limits;
-use crate::merkle::{Arcs, Sum, TreeNode};
+use crate::merkle::{Arcs, LISTED_AT_ONCE, Sum, TreeNode};
 use crate::message::{
     Difference, Entry, ExchangeMessage, Finding, Listing, NodeDigests, Question, Refusal, ShardMessage,
 };
@@ -40,8 +40,6 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_millis(2_000);
 const RECHECK_DELAY: Duration = Duration::from_millis(500);
 /// The lower bound on the configured interval between exchanges.
 const INTERVAL_MIN: Duration = Duration::from_millis(100);
-/// A tree node with at most this many entries is listed directly, which is cheaper than sending its children's digests.
-const LISTED_AT_ONCE: u64 = 8;
 /// A placeholder for a root that cannot be summed in one step. It equals no real root, so the exchange descends.
 const UNKNOWN: Sum = Sum { hash: 0, count: u64::MAX };
 

@@ -109,6 +109,9 @@ impl World {
         }
         if from != to && flight.kind.is_for_repair() {
             self.cluster.network.count_repair(from, to, flight.bytes.len());
+            if self.recording {
+                self.exchange_log.record(&flight, &self.cluster.hosts[to].node, &envelope.message);
+            }
         }
         if let Some(again_at) = fate.again_at {
             self.checker.note(Fault::Duplication);

@@ -6,12 +6,14 @@
 mod corruption_tests;
 mod dispatch;
 pub(super) mod distribution;
+mod exchange_log;
 mod faults;
 mod final_checks;
 mod findings;
 pub(super) mod key_on_disk;
 mod listing;
 mod liveness;
+mod merkle_view;
 mod messages;
 mod processes;
 mod queue;
@@ -28,6 +30,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use self::exchange_log::ExchangeLog;
 use self::queue::Item;
 use self::raft_activity::RaftActivity;
 use self::raft_trace::RaftTrace;
@@ -80,6 +83,7 @@ pub struct World {
     own_events: u32,
     raft_trace: RaftTrace,
     raft_activity: RaftActivity,
+    exchange_log: ExchangeLog,
     hasher: StableHasher,
 }
 
@@ -130,6 +134,7 @@ impl World {
             own_events: 0,
             raft_trace: RaftTrace::default(),
             raft_activity: RaftActivity::default(),
+            exchange_log: ExchangeLog::default(),
             hasher: StableHasher::new(),
         };
         for _ in 0..setting.nodes.clamp(1, Schedule::NODES_MAX) {

@@ -1,7 +1,7 @@
 //! Builds the view state of a simulation: the cluster as an outside observer sees it. Read-only.
 
 use super::World;
-use crate::hash::{Position, Slice};
+use crate::hash::Position;
 use crate::id::{ActorId, Key, NodeId, Zone};
 use crate::layout::Rings;
 use crate::outage::{ByService, Outage};
@@ -10,7 +10,7 @@ use crate::storage::Space;
 use crate::time::Time;
 use crate::view::{
     ClusterView, HandoverView, KeyView, MachineView, MemberView, NodeView, ProcessState, ReplicaView, RingView,
-    TreePair, TreePairView, VersionView,
+    VersionView,
 };
 
 impl World {
@@ -38,19 +38,6 @@ impl World {
     pub fn key_view(&self, key: &Key) -> Option<KeyView> {
         let replicas = self.cluster.hosts().filter_map(|host| self.replica_view(host, key)).collect();
         Some(KeyView::of(key, self.running_rings()?, replicas))
-    }
-
-    /// Returns the complete Merkle trees of a slice on two nodes. An unknown slice or node has none.
-    #[must_use]
-    pub fn trees_view(&self, pair: &TreePair) -> TreePairView {
-        let tree = |name: &NodeId| {
-            let slice = Slice::try_from(pair.slice).ok()?;
-            let host = self.cluster.hosts().find(|host| host.node == *name)?;
-            host.shards().iter().find_map(|shard| shard.merkle_view(slice, crate::merkle::DEPTH))
-        };
-        let [one, other] = pair.nodes.each_ref().map(|name| self.cluster.index(name));
-        let bytes = one.zip(other).map(|(one, other)| self.cluster.network.repair_bytes_between(one, other));
-        TreePairView { pair: pair.clone(), trees: pair.nodes.each_ref().map(tree), bytes }
     }
 
     /// Returns the ranges of the ring that one node considers degraded, and the keys that all nodes count in them.
@@ -133,6 +120,7 @@ fn machine_view(host: &Host, now: Time) -> Option<MachineView> {
 mod tests {
     use super::*;
     use crate::sim::{Action, Setting, node_name};
+    use crate::view::TreePair;
     use core::time::Duration;
 
     /// The time limit for a condition to become true.

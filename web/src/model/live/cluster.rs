@@ -212,7 +212,7 @@ impl Cluster {
             let trees = self.reports.get(node)?.trees.as_ref()?;
             trees.iter().find(|tree| tree.slice == pair.slice).cloned()
         };
-        TreePairView { pair: pair.clone(), trees: pair.nodes.each_ref().map(tree), bytes: None }
+        TreePairView { pair: pair.clone(), trees: pair.nodes.each_ref().map(tree), bytes: None, comparison: None }
     }
 }
 
