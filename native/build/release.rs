@@ -13,8 +13,21 @@ const WASM_TARGET: &str = "wasm32-unknown-unknown";
 /// The environment variable that points to a prebuilt web UI.
 const PREBUILT: &str = "QUORATE_PAGE_DIRECTORY";
 /// The sources of the web UI, relative to the root of the repository.
-const SOURCES: [&str; 8] =
-    ["Cargo.lock", "Cargo.toml", "core/Cargo.toml", "core/src", "wasm/Cargo.toml", "wasm/src", "web", "index.html"];
+const SOURCES: [&str; 13] = [
+    "Cargo.lock",
+    "Cargo.toml",
+    "core/Cargo.toml",
+    "core/src",
+    "wasm/Cargo.toml",
+    "wasm/src",
+    "web",
+    "index.html",
+    "docs",
+    "README.md",
+    "CHANGELOG.md",
+    "ARCHITECTURE.md",
+    "wasm/README.md",
+];
 
 /// Generates the table of web UI files that the crate includes.
 pub(crate) fn embed_page(root: &Path) -> io::Result<()> {

@@ -81,6 +81,9 @@ enum Task {
     Bugs(bugs::Options),
     /// Serve the web UI on port 3000 for development, and rebuild it on every change
     Serve,
+    /// Add the manual, as HTML, to a build of the web UI
+    #[command(hide = true)]
+    Manual(page::Manual),
     /// Build, test and package a release
     Release,
     /// Build a container image that podman, docker and skopeo can load
@@ -122,6 +125,7 @@ fn run(task: Task) -> Result<ExitCode> {
         Task::Fuzz(options) => fuzz::run(&workspace, &mut progress, &options),
         Task::Torture(options) => torture::run(&workspace, &mut progress, &options).map(|()| ExitCode::SUCCESS),
         Task::Serve => trunk::serve(&workspace, &mut progress).map(|()| ExitCode::SUCCESS),
+        Task::Manual(options) => page::add_manual(&workspace, &options).map(|()| ExitCode::SUCCESS),
         Task::Release => release::run(&workspace, &mut progress),
         Task::Kubernetes(options) => kubernetes::run(&workspace, &mut progress, &options).map(|()| ExitCode::SUCCESS),
         Task::Image(options) => image::run(&workspace, &mut progress, &options).map(|()| ExitCode::SUCCESS),

@@ -3,8 +3,10 @@
 //! Trunk reads the same links during UI development. This builder serves all other cases, so that `cargo install`, the
 //! demo and the tests do not need Trunk, which takes minutes to compile.
 
+mod manual;
 mod program;
 
+use std::env;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -39,6 +41,13 @@ pub(crate) struct Options {
     /// Use only installed tools; without rust-src or wasm-opt the web UI is larger
     #[arg(long, requires = "release")]
     install_nothing: bool,
+}
+
+#[derive(Args)]
+pub(crate) struct Manual {
+    /// Directory of the web UI [default: the one that Trunk is building]
+    #[arg(long, value_name = "DIRECTORY")]
+    into: Option<PathBuf>,
 }
 
 /// The kind of build, which determines its settings.
@@ -76,6 +85,13 @@ pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Opti
     build_into(workspace, progress, quality, &directory)
 }
 
+/// Runs `cargo xtask manual`, which Trunk calls after each build.
+pub(crate) fn add_manual(workspace: &Workspace, options: &Manual) -> Result<()> {
+    let directory = options.into.clone().or_else(|| env::var_os("TRUNK_STAGING_DIR").map(PathBuf::from));
+    let directory = directory.context("name the directory of the web UI with --into")?;
+    manual::build(workspace.root())?.iter().try_for_each(|(name, bytes)| write_file(&directory.join(name), bytes))
+}
+
 /// Builds the web UI and returns its directory.
 pub(crate) fn build(workspace: &Workspace, progress: &mut Progress, quality: Quality) -> Result<PathBuf> {
     let directory = quality.directory(workspace);
@@ -101,6 +117,7 @@ fn build_into(workspace: &Workspace, progress: &mut Progress, quality: Quality, 
     for href in page.copies {
         files.push((file_name(href).to_owned(), read(href)?));
     }
+    files.extend(manual::build(workspace.root())?);
     // Write the document last, so that a server that finds it also finds everything it loads.
     files.push((DOCUMENT.to_owned(), page.document.into_bytes()));
     write(directory, &files)?;
@@ -165,15 +182,15 @@ fn write(directory: &Path, files: &Files) -> Result<()> {
             fs::remove_file(directory.join(&name)).with_context(|| format!("cannot remove the old file {name}"))?;
         }
     }
-    for (name, bytes) in files {
-        let path = directory.join(name);
-        if fs::read(&path).is_ok_and(|old| old == *bytes) {
-            continue;
-        }
-        path.parent().map_or(Ok(()), fs::create_dir_all)?;
-        fs::write(&path, bytes).with_context(|| format!("cannot write {}", path.display()))?;
+    files.iter().try_for_each(|(name, bytes)| write_file(&directory.join(name), bytes))
+}
+
+fn write_file(path: &Path, bytes: &[u8]) -> Result<()> {
+    if fs::read(path).is_ok_and(|old| old == bytes) {
+        return Ok(());
     }
-    Ok(())
+    path.parent().map_or(Ok(()), fs::create_dir_all)?;
+    fs::write(path, bytes).with_context(|| format!("cannot write {}", path.display()))
 }
 
 /// Returns the sorted relative paths of all files below a directory. A missing directory counts as empty.

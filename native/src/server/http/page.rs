@@ -25,7 +25,7 @@ use crate::server::page::{self, Asset};
 /// The minimum size of a file that is worth compressing.
 const COMPRESS_MIN_BYTES: usize = 1_024;
 /// The most compressed files to cache: more than the web UI has.
-const COMPRESSED_FILES_MAX: usize = 64;
+const COMPRESSED_FILES_MAX: usize = 128;
 
 /// The most members that the dashboard's content security policy lists.
 const NAMED_MAX: usize = 64;
