@@ -9,6 +9,17 @@ try {
   // A browser that keeps nothing for this page has the theme of the system.
 }
 
+// The start page is plain HTML, so it is shown or hidden before the program has loaded.
+const route = () => {
+  const isEmbedded = new URLSearchParams(location.search).get("embed") === "1";
+  const isStart = !isEmbedded && ["", "#demos"].includes(location.hash);
+  document.documentElement.dataset.route = isStart ? "start" : "app";
+  if (location.hash === "#demos") document.getElementById("demos")?.scrollIntoView();
+  else scrollTo(0, 0);
+};
+route();
+addEventListener("hashchange", route);
+
 // The document names the program: a node that serves its dashboard names another one than for the playground.
 const { default: init } = await import(document.querySelector('link[rel="modulepreload"]').href);
 await init();

@@ -33,6 +33,8 @@ const CONTENT_TYPES = {
   ".wasm": "application/wasm",
   ".svg": "image/svg+xml",
   ".png": "image/png",
+  ".webp": "image/webp",
+  ".json": "application/json",
 };
 
 /** The type of a file of the page. */
@@ -70,10 +72,11 @@ export async function open(browser, options = {}) {
   return { page, problems, close: () => context.close() };
 }
 
-/** Loads the page and waits until the program has drawn its frame. */
+/** Loads the sandbox, unless the address has a fragment or is a dashboard's, and waits until the program has drawn it. */
 export async function load(page, address) {
-  await page.goto(address);
-  await page.locator("main").first().waitFor({ state: "visible" });
+  const isBare = !address.includes("#") && (/\/(somewhere\/|playground)$/.test(address) || address.endsWith("/index.html"));
+  await page.goto(isBare ? `${address}#sandbox` : address);
+  await page.locator(".app main, .demo main, .live-cluster").first().waitFor({ state: "visible" });
 }
 
 let portsTried = 0;

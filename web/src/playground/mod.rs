@@ -12,4 +12,5 @@ pub mod palette;
 pub mod panels;
 pub mod recovery;
 pub mod share;
+pub mod site;
 pub mod tour;

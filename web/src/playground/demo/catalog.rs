@@ -1,5 +1,7 @@
 //! The built-in demos.
 
+use super::file::Demo;
+
 /// The id and the file of each built-in demo, in the order of a course.
 pub const FILES: [(&str, &str); 7] = [
     ("consistent-hashing", include_str!("../../../demos/consistent-hashing.json")),
@@ -17,12 +19,18 @@ pub fn find(id: &str) -> Option<&'static str> {
     FILES.iter().find(|(name, _)| *name == id).map(|(_, text)| *text)
 }
 
+/// Returns the built-in demo that follows this one, with its id.
+#[must_use]
+pub fn after(id: &str) -> Option<(&'static str, Demo)> {
+    let (next, text) = FILES.iter().skip_while(|(name, _)| *name != id).nth(1)?;
+    Some((next, Demo::read(text).ok()?))
+}
+
 #[cfg(test)]
 mod tests {
     use std::rc::Rc;
 
     use super::*;
-    use crate::playground::demo::file::Demo;
     use crate::playground::demo::rehearsal;
 
     #[test]

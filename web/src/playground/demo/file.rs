@@ -157,17 +157,17 @@ impl Demo {
         Ok(Scene { index, step: steps.swap_remove(index), positions, script })
     }
 
-    /// Returns true if the step gives the control a value of its own.
+    /// Returns true if the step offers the control and gives it no value of its own, so that the viewer's choice in a
+    /// neighbouring step carries over.
     #[must_use]
-    pub fn sets(&self, index: usize, control: &str) -> bool {
-        self.steps.get(index).is_some_and(|step| !step["set"][control].is_null())
+    pub fn continues(&self, index: usize, control: &str) -> bool {
+        self.steps.get(index).is_some_and(|step| offers(step, control) && step["set"][control].is_null())
     }
 
     fn positions(&self, index: usize, chosen: &Positions) -> Positions {
         let step = &self.steps[index];
         let position = |name: &String, control: &Control| {
-            let is_offered = step["controls"].as_array().is_some_and(|names| names.iter().any(|other| other == name));
-            let chosen = chosen.get(name).copied().filter(|at| is_offered && *at < control.options.len());
+            let chosen = chosen.get(name).copied().filter(|at| offers(step, name) && *at < control.options.len());
             let preset = || control.position_in_file(step["set"].get(name).or(control.default.as_ref())?);
             chosen.or_else(preset).unwrap_or(0)
         };
@@ -211,6 +211,10 @@ impl Demo {
         let mut sentences = step.instead.iter().map(|variant| &variant.say).chain([&step.say]);
         sentences.try_for_each(|text| sentence::validate_terms(text, &self.terms))
     }
+}
+
+fn offers(step: &Value, control: &str) -> bool {
+    step["controls"].as_array().is_some_and(|names| names.iter().any(|name| name == control))
 }
 
 fn setting(json: &Value) -> Result<Setting, String> {

@@ -50,6 +50,8 @@ pub struct Presenter {
     demo: Rc<Demo>,
     scene: Option<Scene>,
     caption: Caption,
+    /// The end of the last step that was computed.
+    end: Option<Time>,
     phase: Phase,
     /// The number of the latest cue that was sent.
     cue: u32,
@@ -60,7 +62,7 @@ impl Presenter {
     /// Creates a presenter that shows no step yet.
     #[must_use]
     pub fn new(demo: Rc<Demo>) -> Self {
-        Self { demo, scene: None, caption: Caption::default(), phase: Phase::Still, cue: 0, trees: None }
+        Self { demo, scene: None, caption: Caption::default(), end: None, phase: Phase::Still, cue: 0, trees: None }
     }
 
     /// Returns the step that is shown or being computed.
@@ -73,6 +75,12 @@ impl Presenter {
     #[must_use]
     pub const fn caption(&self) -> &Caption {
         &self.caption
+    }
+
+    /// Returns the time at which that step ends.
+    #[must_use]
+    pub const fn end(&self) -> Option<Time> {
+        self.end
     }
 
     /// Returns true while the model passes through states that must not be shown.
@@ -163,7 +171,7 @@ impl Presenter {
             self.trees.clone_from(&trees);
             return vec![Command::WatchTrees(trees), self.next_cue(index)];
         }
-        self.caption = self.compose(model, progress);
+        (self.caption, self.end) = (self.compose(model, progress), Some(end));
         let from = animate_ms.map_or(start, |ms| start.max(Time(end.0.saturating_sub(ms.saturating_mul(1_000_000)))));
         if animate && from < end {
             self.phase = Phase::Rewinding { from, to: end };

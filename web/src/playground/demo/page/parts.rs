@@ -1,0 +1,164 @@
+//! The stateless parts of the demo page: header, controls, sentence, navigation and summary.
+
+use std::rc::Rc;
+
+use yew::prelude::*;
+
+use super::input::Input;
+use crate::components::icon;
+use crate::components::shortcuts::Shortcut;
+use crate::platform::browser::value_of;
+use crate::playground::demo::catalog;
+use crate::playground::demo::control::Control;
+use crate::playground::demo::file::{Demo, Scene};
+use crate::playground::demo::presenter::Caption;
+use crate::playground::demo::sentence::Phrase;
+use crate::playground::demo::url::DemoLink;
+use crate::playground::lesson::catalog as lessons;
+use crate::playground::lesson::url::LessonLink;
+
+/// The links that lead out of a demo.
+pub(super) struct Exits {
+    /// The fragment of the sandbox with the cluster on display.
+    pub(super) sandbox: String,
+    /// True in slides, where links open a new tab.
+    pub(super) is_embedded: bool,
+}
+
+impl Exits {
+    fn link(&self, class: &'static str, fragment: &str, content: Html) -> Html {
+        // A bare `?` drops `embed=1`, and keeps the path.
+        let href = format!("{}#{fragment}", if self.is_embedded { "?" } else { "" });
+        html! { <a {class} {href} target={self.is_embedded.then_some("_blank")}>{content}</a> }
+    }
+}
+
+pub(super) fn header(title: &str, exits: &Exits, on_input: &Callback<Input>) -> Html {
+    let emits = |input| on_input.reform(move |_: MouseEvent| input);
+    html! {
+        <header class="site-header">
+            if !exits.is_embedded {
+                <a class="site-name" href="#">{icon::logo()}<span>{"Quorate"}</span></a>
+                <nav aria-label="Site">
+                    <a href="#demos">{"Demos"}</a>
+                    <a href="#lessons">{"Lessons"}</a>
+                    <a href="./manual/index.html">{"Docs"}</a>
+                </nav>
+            }
+            <h1>{title}</h1>
+            {exits.link("button quiet to-sandbox", &exits.sandbox, html! { "Open in sandbox" })}
+            <button class="button quiet full-screen" onclick={emits(Input::FullScreen)} title="Full screen (f)">{"Full screen"}</button>
+            <button class="icon-button" onclick={emits(Input::Theme)} aria-label="Light or dark" title="Light or dark (t)">
+                {icon::button(Shortcut::Theme, false)}
+            </button>
+        </header>
+    }
+}
+
+/// Renders the controls that a step offers. `on_choose` gets a control's name and its new position.
+pub(super) fn controls(demo: &Demo, scene: &Scene, on_choose: &Callback<(String, usize)>) -> Html {
+    let render = |name: &String| {
+        let (control, position) = (&demo.controls[name], scene.positions[name]);
+        let own_name = name.clone();
+        let on_position = on_choose.reform(move |position| (own_name.clone(), position));
+        let control = if control.is_slider() {
+            slider(control, position, &on_position)
+        } else {
+            buttons(control, position, &on_position)
+        };
+        html! { <div key={name.as_str()} class="demo-control">{control}</div> }
+    };
+    scene.step.controls.iter().map(render).collect()
+}
+
+fn slider(control: &Control, position: usize, on_position: &Callback<usize>) -> Html {
+    let label = control.options[position].label();
+    let oninput = on_position.reform(|event: InputEvent| value_of(&event).parse().unwrap_or_default());
+    html! {
+        <label>
+            <span>{&control.label}</span>
+            <input type="range" min="0" max={(control.options.len() - 1).to_string()} value={position.to_string()}
+                aria-label={control.label.clone()} aria-valuetext={label.clone()} {oninput} />
+            <b aria-hidden="true">{label}</b>
+        </label>
+    }
+}
+
+fn buttons(control: &Control, position: usize, on_position: &Callback<usize>) -> Html {
+    html! {
+        <div role="group" aria-label={control.label.clone()}>
+            <span aria-hidden="true">{&control.label}</span>
+            for (index, option) in control.options.iter().enumerate() {
+                <button aria-pressed={(index == position).to_string()} onclick={on_position.reform(move |_| index)}>{option.label()}</button>
+            }
+        </div>
+    }
+}
+
+/// Renders the sentence. `open` is the index of the phrase whose definition is shown.
+pub(super) fn sentence(caption: &Caption, open: Option<usize>, on_term: &Callback<usize>) -> Html {
+    let phrase = |(index, phrase): (usize, &Phrase)| match phrase.definition {
+        Some(_) => html! {
+            <button class="term" aria-expanded={(open == Some(index)).to_string()} onclick={on_term.reform(move |_| index)}>{&phrase.text}</button>
+        },
+        None => html! { {&phrase.text} },
+    };
+    html! {
+        <div class="demo-caption" aria-live="polite">
+            <p class="demo-sentence">{for caption.phrases.iter().enumerate().map(phrase)}</p>
+            if let Some(Phrase { text, definition: Some(definition) }) = open.and_then(|index| caption.phrases.get(index)) {
+                <p class="demo-definition">
+                    <b>{text}</b>{" "}{definition}{" "}<a href="./manual/docs/glossary.html" target="_blank">{"Glossary"}</a>
+                </p>
+            }
+        </div>
+    }
+}
+
+/// Renders the position and the buttons. `step` equals `count` on the summary.
+pub(super) fn navigation(step: usize, count: usize, can_replay: bool, on_input: &Callback<Input>) -> Html {
+    let emits = |input| on_input.reform(move |_: MouseEvent| input);
+    html! {
+        <nav class="demo-navigation" aria-label="Steps">
+            <div class="demo-progress" style={format!("width: {}%", (step + 1).min(count) * 100 / count)}></div>
+            <span class="demo-position">{if step < count { format!("{} of {count}", step + 1) } else { "End".into() }}</span>
+            <button class="button quiet" onclick={emits(Input::Replay)} aria-disabled={(!can_replay).to_string()} title="Replay this step (r)">{"Replay"}</button>
+            <button class="button quiet" onclick={emits(Input::Back)} aria-disabled={(step == 0).to_string()}><span aria-hidden="true">{"← "}</span>{"Back"}</button>
+            <button class="button" onclick={emits(Input::Next)} aria-disabled={(step == count).to_string()}>{"Next"}<span aria-hidden="true">{" →"}</span></button>
+        </nav>
+    }
+}
+
+/// Renders the screen after the last step: the terms once more, and where to go next.
+pub(super) fn summary(demo: &Rc<Demo>, source: &str, exits: &Exits) -> Html {
+    let card = |fragment: &str, kind: &str, title: &str| {
+        html! { <li>{exits.link("card", fragment, html! { <><span>{kind}</span><b>{title}</b></> })}</li> }
+    };
+    let lessons = demo.lessons.iter().filter_map(|id| lessons::all().find(|lesson| lesson.id == id));
+    html! {
+        <div class="demo-summary" tabindex="0" role="region" aria-label="Summary">
+            <section>
+                <h2>{"What next"}</h2>
+                <ul>
+                    {card(&exits.sandbox, "Sandbox", "Keep going with this cluster")}
+                    for lesson in lessons {
+                        {card(&LessonLink::to(lesson.id).to_string(), &format!("Lesson · {} min", lesson.minutes), lesson.title)}
+                    }
+                    if let Some((id, next)) = catalog::after(source) {
+                        {card(&DemoLink::to(id).to_string(), "Next demo", &next.title)}
+                    }
+                </ul>
+            </section>
+            if !demo.terms.is_empty() {
+                <section>
+                    <h2>{"Terms"}</h2>
+                    <dl>
+                        for (term, definition) in &demo.terms {
+                            <div><dt>{term}</dt><dd>{definition}</dd></div>
+                        }
+                    </dl>
+                </section>
+            }
+        </div>
+    }
+}

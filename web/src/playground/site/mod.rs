@@ -1,0 +1,130 @@
+//! The root of the playground's binary. It routes each address to the start page, a demo or the sandbox. The start
+//! page's text is in `index.html`, so that it is readable before any WebAssembly has loaded.
+
+mod live_cluster;
+
+use gloo::events::{EventListener, EventListenerOptions};
+use gloo::utils::{document, window};
+use wasm_bindgen::JsCast;
+use yew::prelude::*;
+
+use self::live_cluster::LiveCluster;
+use super::app::App;
+use super::demo::page::DemoPage;
+use super::demo::source;
+use super::demo::url::DemoLink;
+use crate::platform::browser::{address, is_embedded, read};
+
+/// The page that an address leads to. `boot.js` has the same rule for the start page.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Route {
+    Start,
+    Demo(DemoLink),
+    /// The sandbox, with any run or lesson that the address names.
+    Sandbox,
+}
+
+impl Route {
+    fn of(fragment: &str, is_embedded: bool) -> Self {
+        match DemoLink::read(fragment) {
+            Some(link) => Self::Demo(link),
+            None if !is_embedded && ["", "#demos"].contains(&fragment) => Self::Start,
+            None => Self::Sandbox,
+        }
+    }
+}
+
+/// An event of the site.
+pub enum Msg {
+    /// The address changed.
+    Navigated,
+    /// The user opened a file with this text as a demo.
+    DemoFile(String),
+}
+
+/// The root component.
+pub struct Site {
+    route: Route,
+    /// The number of address changes. A demo rewrites its address silently, so an equal route may still be news.
+    navigations: u32,
+    /// The number of demo files opened.
+    files: u32,
+    /// The title of the document outside demos.
+    title: String,
+    _listeners: [EventListener; 3],
+}
+
+impl Component for Site {
+    type Message = Msg;
+    type Properties = ();
+
+    fn create(context: &Context<Self>) -> Self {
+        let link = context.link().clone();
+        let navigated = EventListener::new(&window(), "hashchange", move |_| link.send_message(Msg::Navigated));
+        let options = EventListenerOptions::enable_prevent_default();
+        let dragged = EventListener::new_with_options(&window(), "dragover", options, Event::prevent_default);
+        let link = context.link().clone();
+        let dropped = EventListener::new_with_options(&window(), "drop", options, move |event| {
+            let files = event.dyn_ref::<DragEvent>().and_then(DragEvent::data_transfer).and_then(|data| data.files());
+            // The sandbox opens files itself.
+            if let Some(file) = files.and_then(|files| files.get(0)).filter(|_| current_route() != Route::Sandbox) {
+                event.prevent_default();
+                let link = link.clone();
+                read(&file, move |text| link.send_message(Msg::DemoFile(text.unwrap_or_default())));
+            }
+        });
+        let (route, title) = (current_route(), document().title());
+        Self { route, navigations: 0, files: 0, title, _listeners: [navigated, dragged, dropped] }
+    }
+
+    fn update(&mut self, _: &Context<Self>, msg: Msg) -> bool {
+        if let Msg::DemoFile(text) = msg {
+            self.files += 1;
+            drop(window().location().set_hash(&source::keep_local(text).to_string()));
+        }
+        self.route = current_route();
+        self.navigations += 1;
+        if !matches!(self.route, Route::Demo(_)) {
+            document().set_title(&self.title);
+        }
+        true
+    }
+
+    fn view(&self, context: &Context<Self>) -> Html {
+        match &self.route {
+            Route::Start => document()
+                .get_element_by_id("live-cluster")
+                .map(|host| create_portal(html! { <LiveCluster /> }, host))
+                .unwrap_or_default(),
+            Route::Demo(link) => html! {
+                <DemoPage key={format!("{} {}", link.source, self.files)} link={link.clone()} navigations={self.navigations} />
+            },
+            Route::Sandbox => html! { <App on_demo={context.link().callback(Msg::DemoFile)} /> },
+        }
+    }
+}
+
+fn current_route() -> Route {
+    Route::of(&address().unwrap_or_default(), is_embedded())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_bare_address_leads_to_the_start_page() {
+        for (fragment, is_embedded, route) in [
+            ("", false, Route::Start),
+            ("#demos", false, Route::Start),
+            ("", true, Route::Sandbox),
+            ("#sandbox", false, Route::Sandbox),
+            ("#lesson=old-news", false, Route::Sandbox),
+            ("#seed=42&at=100", false, Route::Sandbox),
+            ("#3AQEAAA", false, Route::Sandbox),
+            ("#demo=raft", true, Route::Demo(DemoLink::to("raft"))),
+        ] {
+            assert_eq!(Route::of(fragment, is_embedded), route, "{fragment}");
+        }
+    }
+}
