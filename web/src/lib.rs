@@ -33,7 +33,7 @@ pub use self::{
     platform::{browser, worker},
     playground::files::{protocol as files, worker as clerk},
     playground::{app, command, export as portrait, lesson, msg, palette, panels::playback::timeline},
-    playground::{recovery as breakdown, share, tour},
+    playground::{recovery as breakdown, share},
     render::{draw_list as mark, image as picture, painter as paint, svg},
     text::{describe as say, diff as difference, format as words, story},
     views::raft::comparison as compare,

@@ -20,7 +20,7 @@ use quorate_web::playground::msg::Msg;
 use quorate_web::playground::panels::controls::request_options::AskingPanel;
 use quorate_web::playground::panels::controls::workload::WorkloadPanel;
 use quorate_web::playground::panels::dialogs::settings::{Props as SettingProps, SettingForm};
-use quorate_web::playground::panels::header::Header;
+use quorate_web::playground::panels::header::{Header, Props as HeaderProps};
 use quorate_web::playground::panels::props::PanelProps;
 use quorate_web::views::common::msg::ViewMsg;
 use quorate_web::views::common::props::StageProps;
@@ -143,7 +143,7 @@ async fn next_turn() {
 
 #[wasm_bindgen_test]
 async fn the_header_shows_the_seed_and_verdicts_and_offers_sharing() {
-    let header = Mounted::panel::<Header>(model());
+    let header = Mounted::new::<Header>(|tell| HeaderProps { snapshot: snapshot(model()), tell, children: html! {} });
     header.find(".chip", "seed 1").await;
     header.find(".chip.verdict.ok", "no write lost").await;
     header.find("button", "Share").await.click();

@@ -73,8 +73,6 @@ pub fn button(shortcut: Shortcut, playing: bool) -> Html {
         Shortcut::PlayOrPause => drawing("solid", html! { <path d="M6 3.8v12.4l10-6.2z" /> }),
         Shortcut::Step => drawing("solid", html! { <path d="M5 4.5v11l8-5.5zM13.8 4.5h1.8v11h-1.8z" /> }),
         Shortcut::StepBack => drawing("solid", html! { <path d="M15 4.5v11L7 10zM4.4 4.5h1.8v11H4.4z" /> }),
-        Shortcut::Slower => drawing("line", html! { <path d="M5 10h10" /> }),
-        Shortcut::Faster => drawing("line", html! { <path d="M5 10h10M10 5v10" /> }),
         Shortcut::Theme => drawing(
             "line",
             html! {<><circle cx="10" cy="10" r="6.6" /><path class="filled" d="M10 3.4a6.6 6.6 0 0 1 0 13.2z" /></>},

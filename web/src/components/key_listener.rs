@@ -6,6 +6,7 @@ use wasm_bindgen::JsCast;
 use web_sys::{Element, KeyboardEvent};
 
 use crate::components::shortcuts::{self, Focus, Held, Shortcut};
+use crate::platform::browser::is_present;
 
 /// Returns a listener that calls `then` with the shortcut of each key press, until it is dropped. An element that
 /// handles a key itself must prevent the default in its callback. Doing so in a component message may be too late,
@@ -22,8 +23,7 @@ pub fn on_shortcut(then: impl Fn(Shortcut) + 'static) -> EventListener {
 
 /// Returns the shortcut of a key press, or `None` while a dialog is open and receives all keys.
 fn shortcut_of(event: &KeyboardEvent) -> Option<Shortcut> {
-    let dialog_is_open = document().query_selector("dialog[open]").is_ok_and(|dialog| dialog.is_some());
-    if dialog_is_open || event.default_prevented() {
+    if is_present("dialog[open]") || event.default_prevented() {
         return None;
     }
     let element = event.target().and_then(|target| target.dyn_into::<Element>().ok());

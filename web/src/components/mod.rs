@@ -4,7 +4,11 @@
 pub mod icon;
 pub mod inspector;
 pub mod key_listener;
+mod layer_menu;
+pub mod node_disc;
+pub mod pane_buttons;
+pub mod panes;
 pub mod shortcuts;
 pub mod stage;
+pub mod status_line;
 pub mod story;
-pub mod tab_bar;

@@ -2,6 +2,7 @@
 
 use quorate_core::sim::player::Condition;
 
+use super::panes::Pane;
 use crate::model::StageView;
 use crate::model::fault_tools::Tool;
 use crate::render::image::Format;
@@ -81,8 +82,10 @@ pub enum Shortcut {
     NewRun,
     /// Returns to the previous run.
     RunBefore,
-    /// Starts the tour.
-    Tour,
+    /// Opens or closes a pane.
+    Pane(Pane),
+    /// Leaves for the list of demos.
+    Demos,
     /// Shows the list of lessons.
     Lessons,
     /// Toggles the light and dark themes.
@@ -111,7 +114,7 @@ const fn bind(shortcut: Shortcut, keys: &'static str, says: &'static str) -> Bin
 }
 
 /// Every shortcut.
-pub const BINDINGS: [Binding; 64] = [
+pub const BINDINGS: [Binding; 67] = [
     bind(Shortcut::PlayOrPause, "Space  .", "Play or pause"),
     bind(Shortcut::Step, "→", "Step to the next event"),
     bind(Shortcut::StepBack, "←", "Step back to the previous event"),
@@ -135,7 +138,7 @@ pub const BINDINGS: [Binding; 64] = [
     bind(Shortcut::Picture(Format::Svg), "P", "Save this moment as an image (SVG)"),
     bind(Shortcut::Picture(Format::Png), "G", "Save this moment as an image (PNG)"),
     bind(Shortcut::Workload, "K", "Start or stop the client workload"),
-    bind(Shortcut::Nemesis, "C", "Start or stop random faults (nemesis)"),
+    bind(Shortcut::Nemesis, "C", "Start or stop chaos: random faults"),
     bind(Shortcut::Slower, "[", "Slower"),
     bind(Shortcut::Faster, "]", "Faster"),
     bind(Shortcut::Palette, "Ctrl-K", "Find any command"),
@@ -172,7 +175,10 @@ pub const BINDINGS: [Binding; 64] = [
     bind(Shortcut::Tool(Tool::Elect), "e", Tool::Elect.hint()),
     bind(Shortcut::NewRun, "n", "New run"),
     bind(Shortcut::RunBefore, "N", "Switch to the previous run and back"),
-    bind(Shortcut::Tour, "i", "Take the tour"),
+    bind(Shortcut::Pane(Pane::Controls), "A", "Show or hide the controls"),
+    bind(Shortcut::Pane(Pane::Diagram), "T", "Show or hide the space-time diagram"),
+    bind(Shortcut::Pane(Pane::Inspector), "I", "Show or hide the inspector"),
+    bind(Shortcut::Demos, "i", "Go to the guided demos"),
     bind(Shortcut::Lessons, "L", "Choose a lesson"),
     bind(Shortcut::Theme, "t", "Light or dark"),
     bind(Shortcut::Help, "?", "Keys and commands"),

@@ -3,7 +3,7 @@
 
 use yew::prelude::*;
 
-use super::story;
+use super::layer_menu;
 use crate::model::{Model, StageView};
 use crate::platform::browser::focus_on;
 use crate::text::format;
@@ -34,9 +34,11 @@ pub fn StagePane(props: &StageProps) -> Html {
                 <div class="stage-tabs" id="stage-tabs" role="tablist" aria-label="Views of the cluster" {onkeydown}>
                     {for StageView::of(is_real).map(|view| tab(props, view, shown))}
                 </div>
-                {quorums(&model, model.beside.is_some(), &props.tell)}
+                <div class="stage-options">
+                    {layer_menu::menu(&model, &props.tell)}
+                    {quorums(&model, model.beside.is_some(), &props.tell)}
+                </div>
             </div>
-            {story::newest(&model, &props.tell)}
             <div class="stage-view" id="stage-view" role="tabpanel" aria-labelledby={shown.tab_id()}>
                 {view(props.clone(), shown)}
             </div>

@@ -1,5 +1,5 @@
-//! Renders the story, the run's notable events as sentences: the inspector's list, the newest line where that list is
-//! hidden, and the status line for screen readers and phones.
+//! Renders the story, the run's notable events as sentences: the inspector's list, the newest line for the status
+//! line, and the announcement for screen readers.
 
 use quorate_core::event::EventKind;
 use quorate_core::membership::ChangeKind;
@@ -11,9 +11,9 @@ use crate::model::freshness::Sight;
 use crate::model::{Model, Selection, explain, traffic};
 use crate::text::format;
 use crate::text::story::{Line, PAUSE, Tone};
-use crate::views::common::msg::{Dispatch, select};
+use crate::views::common::msg::{Dispatch, ViewMsg, select};
 
-/// Returns the status line for screen readers and phones. In order of preference: the remark, the explanation of the
+/// Returns the announcement for screen readers. In order of preference: the remark, the explanation of the
 /// selected operation while paused, or the newest line of the story.
 #[must_use]
 pub fn spoken(model: &Model, remark: Option<&str>) -> String {
@@ -127,11 +127,11 @@ fn row(entry: &Entry, tell: &Dispatch) -> Html {
     html! { <li class={entry.class} key={entry.key.clone()}>{text}<span class="time">{format::moment(entry.at)}</span></li> }
 }
 
-/// Renders the newest notable line, for layouts that hide the list. Clicking it shows the list.
+/// Renders the newest notable line. Clicking it shows the list.
 pub(crate) fn newest(model: &Model, tell: &Dispatch) -> Html {
     let entries = entries(model, false);
     let Some(entry) = entries.first() else { return html! {} };
-    let onclick = select(tell, Selection::Nothing);
+    let onclick = tell.reform(|_: MouseEvent| ViewMsg::Inspect(Selection::Nothing));
     html! {
         <button class={classes!("newest", entry.class)} {onclick} title="What happened">
             <span class="told">{&entry.text}</span><span class="time">{format::moment(entry.at)}</span>

@@ -27,10 +27,12 @@ use super::{affected_ranges, alerts, raft_status};
 use crate::components::icon;
 use crate::components::inspector::Inspector;
 use crate::components::key_listener::on_shortcut;
+use crate::components::pane_buttons;
+use crate::components::panes::{Pane, Panes};
 use crate::components::shortcuts::Shortcut;
 use crate::components::stage::StagePane;
+use crate::components::status_line::status_line;
 use crate::components::story::spoken;
-use crate::components::tab_bar::{Pane, TabBar};
 use crate::model::live::availability::Affected;
 use crate::model::live::cluster::Cluster;
 use crate::model::live::tombstone_gc::Collection;
@@ -70,8 +72,6 @@ pub enum Msg {
     View(ViewMsg),
     /// A shortcut, or the button with the same effect.
     Shortcut(Shortcut),
-    /// The pane to show on a phone.
-    Pane(Pane),
     /// An event on the connection with this number.
     Received(u32, LinkEvent),
     /// The connection check timer fired.
@@ -132,7 +132,7 @@ pub struct Dashboard {
     recording: Option<String>,
     below: Below,
     remark: Option<String>,
-    pane: Pane,
+    panes: Panes,
     theme: u32,
     reduced_motion: bool,
     _pulse: Interval,
@@ -170,7 +170,7 @@ impl Component for Dashboard {
             recording: None,
             below: Below::default(),
             remark: None,
-            pane: Pane::default(),
+            panes: Panes::load("quorate.dashboard.panes"),
             theme: 0,
             reduced_motion: media_matches("(prefers-reduced-motion: reduce)"),
             _pulse: Interval::new(PULSE_MS, move || link.send_message(Msg::Pulse)),
@@ -213,10 +213,6 @@ impl Component for Dashboard {
             }
             Msg::View(msg) => self.handle_view_message(msg),
             Msg::Shortcut(shortcut) => self.shortcut(shortcut),
-            Msg::Pane(pane) => {
-                self.pane = pane;
-                self.show(Vec::new());
-            }
         }
         self.redraw()
     }
@@ -237,9 +233,11 @@ impl Component for Dashboard {
             let onclick = context.link().callback(move |_: MouseEvent| Msg::Below(below));
             html! { <button aria-pressed={(below == self.below).to_string()} {onclick}>{label}</button> }
         };
+        let on_shortcut = context.link().callback(Msg::Shortcut);
         let token = AttrValue::from(self.token.clone());
         html! {
-            <div class="app live" data-pane={self.pane.name()} data-state={self.contact.label().to_lowercase()}>
+            <div class="app live" data-pane={self.panes.current.name()} data-open={self.panes.open_names()}
+                data-state={self.contact.label().to_lowercase()}>
                 {self.header(context, &model)}
                 <aside class="left" aria-label="Alerts, data and layout">
                     {alerts(&alerts::all(&model, &self.known), affected_ranges::draw(&self.known.affected), &tell)}
@@ -252,6 +250,7 @@ impl Component for Dashboard {
                         <StagePane snapshot={snapshot.clone()} tell={tell.clone()} theme={self.theme}
                             reduced_motion={self.reduced_motion} />
                     </div>
+                    {status_line(&model, None, &tell)}
                     <div class="below">
                         <div class="below-tabs" role="group" aria-label="Below the stage">
                             {for Below::ALL.map(below)}
@@ -266,8 +265,11 @@ impl Component for Dashboard {
                     </div>
                     <Figures {rates} {hints} />
                 </main>
-                <aside class="right" aria-label="Inspector"><Inspector {snapshot} tell={tell.clone()} /></aside>
-                <TabBar pane={self.pane} on_pane={context.link().callback(Msg::Pane)} />
+                <aside class="right" aria-label="Inspector">
+                    {pane_buttons::close_inspector(&on_shortcut)}
+                    <Inspector {snapshot} tell={tell.clone()} />
+                </aside>
+                {pane_buttons::tab_bar(&self.panes, &on_shortcut)}
                 <p class="spoken" aria-live="polite">{spoken(&model, self.remark.as_deref())}</p>
             </div>
         }
@@ -296,6 +298,7 @@ impl Dashboard {
                 if let Some(remark) = &self.remark { <span class="chip remark-chip wide">{remark}</span> }
                 <span class="space"></span>
                 <span class="chip nodes"><b>{running}</b></span>
+                {pane_buttons::toggles(&self.panes, &context.link().callback(Msg::Shortcut))}
                 <button class="button quiet" onclick={record} aria-pressed={self.recording.is_some().to_string()}>
                     {if self.recording.is_some() { "Save recording" } else { "Record" }}
                 </button>
@@ -507,7 +510,15 @@ impl Dashboard {
 
     fn handle_view_message(&mut self, msg: ViewMsg) {
         match msg {
-            ViewMsg::Select(selection) | ViewMsg::Look(selection, _) => self.model.borrow_mut().select(selection),
+            ViewMsg::Select(selection) | ViewMsg::Look(selection, _) => {
+                self.panes.reveal_selection(&selection);
+                self.model.borrow_mut().select(selection);
+            }
+            ViewMsg::Inspect(selection) => {
+                self.panes.go_to(Pane::Inspector);
+                self.model.borrow_mut().select(selection);
+            }
+            ViewMsg::Layers(names) => self.model.borrow_mut().focus.layers = Some(names),
             ViewMsg::Show(view) => self.show_view(view),
             ViewMsg::Trees(pair) => self.model.borrow_mut().trees_chosen = Some(pair),
             // The remaining messages apply only to the simulator.
@@ -525,10 +536,12 @@ impl Dashboard {
                 self.theme += 1;
             }
             Shortcut::Console => {
-                self.pane = Pane::Act;
+                self.panes.go_to(Pane::Controls);
                 focus_on("#data-key");
             }
+            Shortcut::Pane(pane) => self.panes.toggle(pane),
             Shortcut::Escape => {
+                self.panes.dismiss(Pane::Inspector);
                 blur_field();
                 self.remark = None;
                 self.model.borrow_mut().select(Selection::Nothing);
@@ -540,8 +553,8 @@ impl Dashboard {
     }
 
     fn show_view(&mut self, view: StageView) {
-        self.pane = Pane::Stage;
-        self.model.borrow_mut().stage = view;
+        self.panes.current = Pane::Stage;
+        self.model.borrow_mut().show_view(view);
     }
 
     fn redraw(&mut self) -> bool {

@@ -171,7 +171,7 @@ impl Tool {
         nodes: usize,
         has_disk_copy: impl Fn(&NodeId) -> bool,
     ) -> Result<Vec<Action>, &'static str> {
-        const PICK_ONE: &str = "Pick a node first: click it, or go to the ring with g and use the arrow keys";
+        const PICK_ONE: &str = "Pick a node first: click it in the drawing or above the tools";
         const PICK_TWO: &str = "A link has two ends: pick a node, then mark another with Shift-click or Space";
         let each = |action: &dyn Fn(NodeId) -> Action| match targets {
             [] => Err(PICK_ONE),
@@ -206,7 +206,7 @@ impl Tool {
             Self::Lossy => both(false, LOSSY_PER_MILLION),
             Self::SlowLink => link_of(&|a, b| vec![slow_link(a, b), slow_link(b, a)]),
             Self::Split if targets.is_empty() => {
-                Err("Mark the nodes to cut off first: drag round them, or Space on each")
+                Err("Mark the nodes to cut off first: pick them above the tools, or Shift-click each")
             }
             Self::Split if targets.len() == nodes => Err("A partition needs two sides: leave at least one node out"),
             Self::Split => Ok(vec![Action::Partition { groups: vec![targets.to_vec()] }]),

@@ -204,7 +204,9 @@ pub fn active(view: &ClusterView) -> Vec<Fault> {
         HostFault::of(machine).map(move |ailment| Fault::Machine { node: node.clone(), ailment }).collect::<Vec<_>>()
     };
     faults.extend(view.machines.iter().flat_map(host_faults));
-    faults.extend(of_links(&view.nodes, &view.links));
+    // Chaos may draw the same node for both ends of a link, which has no effect.
+    let links: Vec<_> = view.links.iter().filter(|link| link.from != link.to).cloned().collect();
+    faults.extend(of_links(&view.nodes, &links));
     faults
 }
 

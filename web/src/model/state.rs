@@ -360,6 +360,13 @@ impl Model {
         }
     }
 
+    /// Puts a view on the stage. The chosen layers belong to the previous view, and are dropped.
+    pub fn show_view(&mut self, view: StageView) {
+        if std::mem::replace(&mut self.stage, view) != view {
+            self.focus.layers = None;
+        }
+    }
+
     /// Toggles a bookmark at the current time.
     pub fn toggle_bookmark(&mut self) {
         let now = self.playback.now;

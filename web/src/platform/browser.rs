@@ -12,8 +12,6 @@ use yew::TargetCast;
 
 /// Local storage key of the theme, `light` or `dark`. `boot.js` reads it before the first paint.
 const THEME_KEY: &str = "quorate.theme";
-/// Local storage key that records an earlier visit.
-const VISITED_KEY: &str = "quorate.visited";
 
 /// Returns a listener that blurs a button after a mouse click, so that Space and the arrow keys still control playback.
 /// Tabs and the operations in History keep the focus, because the arrow keys move between them.
@@ -60,14 +58,6 @@ pub fn toggle_theme() {
     keep(THEME_KEY, theme);
 }
 
-/// Returns whether this is the first visit, and records the visit.
-#[must_use]
-pub fn is_first_visit() -> bool {
-    let is_first = kept(VISITED_KEY).is_none();
-    keep(VISITED_KEY, "yes");
-    is_first
-}
-
 /// Reads a value from local storage.
 #[must_use]
 pub fn kept(name: &str) -> Option<String> {
@@ -105,6 +95,17 @@ pub fn blur_field() {
     if let Some(field) = active.and_then(|element| element.dyn_into::<HtmlElement>().ok()) {
         drop(field.blur());
     }
+}
+
+/// Returns true if an element matches the selector.
+#[must_use]
+pub fn is_present(selector: &str) -> bool {
+    document().query_selector(selector).is_ok_and(|found| found.is_some())
+}
+
+/// Navigates to a URL fragment, as a link does.
+pub fn follow_fragment(fragment: &str) {
+    drop(window().location().set_hash(fragment));
 }
 
 /// Evaluates a media query.

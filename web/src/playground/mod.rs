@@ -1,4 +1,4 @@
-//! The playground: a simulated cluster to inspect, query and break, with lessons and a tour. `app` is its root
+//! The playground: a simulated cluster to inspect, query and break, with demos and lessons. `app` is its root
 //! component. Anything that the dashboard also needs belongs in `components` or `views`.
 
 pub mod app;
@@ -13,4 +13,3 @@ pub mod panels;
 pub mod recovery;
 pub mod share;
 pub mod site;
-pub mod tour;

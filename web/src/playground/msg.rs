@@ -6,11 +6,9 @@ use quorate_core::time::Time;
 use yew::Callback;
 
 use crate::components::shortcuts::Shortcut;
-use crate::components::tab_bar::Pane;
 use crate::model::fault_tools::Tool;
 use crate::playground::files::protocol::FileResponse;
 use crate::playground::palette::Taken;
-use crate::playground::tour::Tour;
 use crate::views::common::msg::ViewMsg;
 
 /// A message to the app: a user action or a Worker's response.
@@ -51,18 +49,8 @@ pub enum Msg {
     Parent(String),
     /// The entry chosen in the command palette.
     Taken(Taken),
-    /// The new content of the guide.
-    Guide(Guide),
-    /// A request to do the current step of the tour.
-    TourHelp,
-    /// A request for the next step of the tour.
-    TourNext,
     /// An action in a lesson.
     Lesson(LessonMsg),
-    /// The pane to show on a phone.
-    Pane(Pane),
-    /// Toggles the cluster overview, on screens where it covers the stage.
-    Overview,
     /// A user action in a view or in the inspector.
     View(ViewMsg),
 }
@@ -91,20 +79,6 @@ pub enum LessonMsg {
     Leave,
     /// Resets all progress.
     Forget,
-}
-
-/// The content of the guide.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Guide {
-    /// The welcome at a first visit.
-    #[default]
-    Welcome,
-    /// The tour, at its current step.
-    Tour(Tour),
-    /// The hints after the tour.
-    Sandbox,
-    /// Nothing: the guide is closed.
-    Away,
 }
 
 /// A dialog.

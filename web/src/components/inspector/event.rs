@@ -7,11 +7,11 @@ use quorate_core::view::Endpoint;
 use yew::prelude::*;
 
 use super::explanation as account;
+use crate::components::node_disc::disc;
 use crate::model::trace::{Arrow, End, MessageId};
 use crate::model::{Model, Selection, explain};
 use crate::text::describe;
 use crate::text::format::{self, sentence};
-use crate::views::common::icon::disc;
 use crate::views::common::msg::{Dispatch, ViewMsg, select};
 
 /// The maximum number of effects listed.
@@ -24,7 +24,7 @@ pub(super) fn panel(model: &Model, event: &Event, tell: &Dispatch) -> Html {
     html! {
         <>
             <p class="eyebrow"><span>{"Event"}</span><span>{format::fine_moment(event.at)}</span></p>
-            <p class="title">{disc(&event.node, false)}{format!("At node {}", event.node)}</p>
+            <p class="title">{disc(model, &event.node)}{format!("At node {}", event.node)}</p>
             <p class="sub">{sentence(&describe::event(event))}</p>
             if event.at != model.playback.now && !is_live { {to_moment(event, tell)} }
             if let Some(arrow) = model.trace.arrow_of(event) { {fates(model, arrow, tell)} }
@@ -54,7 +54,7 @@ pub(super) fn message(model: &Model, arrow: &Arrow, tell: &Dispatch) -> Html {
     };
     let fate = if is_held(model, arrow) { "is held back".to_owned() } else { fate };
     let bad = matches!(arrow.end, End::Lost(at, _) if at <= model.playback.now);
-    let ends = [&arrow.from, &arrow.to].map(end);
+    let ends = [&arrow.from, &arrow.to].map(|endpoint| end(model, endpoint));
     html! {
         <>
             <p class="eyebrow"><span>{"Message"}</span><span>{format::fine_moment(arrow.sent_at)}</span></p>
@@ -97,9 +97,9 @@ fn fates(model: &Model, arrow: &Arrow, tell: &Dispatch) -> Html {
     }
 }
 
-fn end(end: &Endpoint) -> Html {
+fn end(model: &Model, end: &Endpoint) -> Html {
     match end {
-        Endpoint::Node(node) => disc(node, false),
+        Endpoint::Node(node) => disc(model, node),
         Endpoint::Client(name) => html! { <span>{name}</span> },
     }
 }

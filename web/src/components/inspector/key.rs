@@ -7,10 +7,10 @@ use quorate_core::view::{KeyView, OperationView, OutcomeView, ReplicaView, Versi
 use yew::prelude::*;
 
 use super::changes::last_change;
+use crate::components::node_disc::disc;
 use crate::model::ttl::TtlState;
 use crate::model::{Model, Selection, explain, outcome};
 use crate::text::format;
-use crate::views::common::icon::disc;
 use crate::views::common::msg::{Dispatch, select};
 
 /// Renders the inspector for a key.
@@ -91,7 +91,7 @@ pub(super) fn replicas(model: &Model, key: &KeyView) -> Html {
     let row = |(node, part): (&NodeId, String)| {
         html! {
             <li>
-                {disc(node, key.primaries.contains(node))}
+                {disc(model, node)}
                 <div>
                     <p class="part">{named(node)}{part}</p>
                     if model.runs(node) { {versions(model, holding(node))} } else { <p class="quiet-text">{"is down"}</p> }

@@ -14,12 +14,12 @@ use quorate_core::view::LinkView;
 use yew::prelude::*;
 
 use super::story;
+use crate::components::node_disc::disc;
 use crate::model::faults::link;
 use crate::model::ttl::TtlState;
 use crate::model::{Model, NodeStatus, Selection, Snapshot};
 use crate::text::format;
 use crate::views::common::guarantees;
-use crate::views::common::icon::disc;
 use crate::views::common::msg::{Dispatch, ViewMsg, select};
 
 /// The inspector's properties.
@@ -49,12 +49,7 @@ pub fn Inspector(props: &Props) -> Html {
     let content = panel.unwrap_or_else(|| overview(&model, tell, &with_requests));
     let back = (model.selection != Selection::Nothing).then(|| {
         let onclick = select(tell, Selection::Nothing);
-        html! {
-            <div class="inspector-head">
-                <button class="back" {onclick} title="Back to the cluster (Esc)">{"← The cluster"}</button>
-                {story::newest(&model, tell)}
-            </div>
-        }
+        html! { <button class="back" {onclick} title="Back to the cluster (Esc)">{"← The cluster"}</button> }
     });
     html! { <div class="inspector">{back}{content}</div> }
 }
@@ -84,7 +79,7 @@ fn overview(model: &Model, tell: &Dispatch, with_requests: &UseStateHandle<bool>
             <dl class="facts">
                 <dt>{"ring"}</dt><dd>{format!("{}, layout {}", format::count(tokens, "token"), ring.layout_version)}</dd>
                 if !model.is_real { <dt>{"rebalancing"}</dt><dd>{rebalancing(model)}</dd> }
-                <dt>{"replicas"}</dt><dd>{keys}</dd>
+                <dt>{"stored replicas"}</dt><dd>{keys}</dd>
                 <dt>{"in flight"}</dt>
                 <dd>{format::count(model.view.messages.len(), "message")}</dd>
             </dl>
@@ -132,7 +127,7 @@ fn link_panel(model: &Model, a: &NodeId, b: &NodeId, tell: &Dispatch) -> Html {
     html! {
         <>
             <p class="eyebrow">{"Link"}</p>
-            <p class="title">{disc(a, false)}{"↔"}{disc(b, false)}</p>
+            <p class="title">{disc(model, a)}{"↔"}{disc(model, b)}</p>
             <dl class="facts">
                 <dt>{format!("{a} → {b}")}</dt><dd>{link_words(model, there)}</dd>
                 <dt>{format!("{b} → {a}")}</dt><dd>{link_words(model, back)}</dd>

@@ -7,10 +7,10 @@ use quorate_core::view::{MemberView, NodeView, ProcessState};
 use yew::prelude::*;
 
 use super::changes::last_change;
+use crate::components::node_disc::disc;
 use crate::model::faults::HostFault;
 use crate::model::{Model, NodeStatus, Selection, explain};
 use crate::text::format;
-use crate::views::common::icon::disc;
 use crate::views::common::msg::{Dispatch, ViewMsg, select};
 
 /// The maximum number of members listed.
@@ -40,7 +40,7 @@ pub(super) fn panel(model: &Model, node: &NodeView, tell: &Dispatch) -> Html {
     html! {
         <>
             <p class="eyebrow"><span>{"Node"}</span><span>{node.zone.as_str()}</span></p>
-            <p class={classes!("title", (!runs).then_some("ended"))}>{disc(&node.node, true)}{if format::badge(node.node.as_str()) == node.node.as_str() { format!("Node {}", node.node) } else { node.node.to_string() }}</p>
+            <p class={classes!("title", (!runs).then_some("ended"))}>{disc(model, &node.node)}{if format::badge(node.node.as_str()) == node.node.as_str() { format!("Node {}", node.node) } else { node.node.to_string() }}</p>
             <p class="sub">{process}<br />{seen}
                 {for model.host_faults(&node.node).map(|ailment| html! {
                     <><br /><span class="ailment">{format::sentence(ailment.title())}{" "}{ailment.extent()}</span></>

@@ -8,10 +8,11 @@ use quorate_core::time::Time;
 use quorate_core::view::{OperationView, OutcomeView, VoteView};
 use yew::prelude::*;
 
+use crate::components::node_disc::disc;
 use crate::model::freshness::Sight;
 use crate::model::{Model, Selection, StageView, explain};
 use crate::text::format;
-use crate::views::common::icon::{Sign, disc};
+use crate::views::common::icon::Sign;
 use crate::views::common::msg::{Dispatch, ViewMsg, select};
 
 /// The width of a vote's track, in pixels.
@@ -115,7 +116,7 @@ fn votes(model: &Model, operation: &OperationView) -> Html {
         html! {
             <>
                 if let Some(heading) = heading { <li class="round">{heading}</li> }
-                {for rows.map(|(node, vote)| track(node, vote, operation, &scale, owners.contains(node)))}
+                {for rows.map(|(node, vote)| track(model, node, vote, operation, &scale))}
             </>
         }
     };
@@ -153,7 +154,7 @@ impl Scale {
     }
 }
 
-fn track(node: &NodeId, vote: Option<&VoteView>, operation: &OperationView, scale: &Scale, is_owner: bool) -> Html {
+fn track(model: &Model, node: &NodeId, vote: Option<&VoteView>, operation: &OperationView, scale: &Scale) -> Html {
     let (bar, words) = match vote {
         Some(vote) => {
             let place = scale.place(vote.at);
@@ -167,7 +168,7 @@ fn track(node: &NodeId, vote: Option<&VoteView>, operation: &OperationView, scal
         }
         None => (html! {}, html! { <span class="time">{"not yet"}</span> }),
     };
-    html! { <li>{disc(node, is_owner)}<span class="track">{bar}</span>{words}</li> }
+    html! { <li>{disc(model, node)}<span class="track">{bar}</span>{words}</li> }
 }
 
 fn ending(model: &Model, operation: &OperationView) -> Html {

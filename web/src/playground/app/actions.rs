@@ -1,45 +1,61 @@
 //! Handlers for user actions: on the cluster, on playback, and on the UI itself.
 
 use quorate_core::id::Key;
+use quorate_core::sim::ClientOperation::{Delete, Get, Put};
 use quorate_core::sim::player::{Command, Speed};
 use quorate_core::sim::{Action, Asking, Setting, Workload};
 use quorate_core::time::Time;
 
 use super::{App, Export};
+use crate::components::panes::Pane;
 use crate::components::shortcuts::Shortcut;
-use crate::components::tab_bar::Pane;
 use crate::model::fault_tools::Tool;
 use crate::model::{Selection, StageView};
-use crate::platform::browser::{blur_field, focus_on, toggle_theme};
+use crate::platform::browser::{blur_field, focus_on, follow_fragment, toggle_theme};
 use crate::playground::export;
-use crate::playground::msg::{Dialog, Guide};
+use crate::playground::msg::Dialog;
 use crate::playground::palette::Taken;
-use crate::playground::tour::Tour;
 
 impl App {
+    /// Selects something for the user, and opens the inspector for it unless that would disturb.
     pub(super) fn select(&mut self, selection: Selection) {
         self.remark = None;
+        if !self.embedded {
+            self.panes.reveal_selection(&selection);
+        }
         self.show(selection);
+    }
+
+    /// Selects something, and goes to the inspector.
+    pub(super) fn inspect(&mut self, selection: Selection) {
+        self.panes.go_to(Pane::Inspector);
+        self.select(selection);
     }
 
     pub(super) fn show(&mut self, selection: Selection) {
         self.model.borrow_mut().select(selection);
+        if let Selection::Key(key) = &self.model.borrow().selection {
+            self.recent_key = Some(key.clone());
+        }
         self.watch_key();
     }
 
-    /// Watches the key that the selection refers to, or else the tour's key.
+    /// Watches the key that the selection refers to, or else the topic.
     pub(super) fn watch_key(&mut self) {
-        self.model.borrow_mut().topic = self.key_of_lesson();
-        let key = self.model.borrow().key_to_watch().or_else(|| self.key_of_tour());
+        self.model.borrow_mut().topic = self.topic();
+        let key = self.model.borrow().key_to_watch();
         self.send(Command::Watch(key));
     }
 
-    /// Returns the tour's key, regardless of the selection.
-    fn key_of_tour(&self) -> Option<Key> {
-        match &self.guide {
-            Guide::Tour(tour) => Some(tour.key()),
-            _ => None,
-        }
+    /// Returns the key that the drawings are about while the selection has none.
+    pub(super) fn topic(&self) -> Option<Key> {
+        if self.is_learning() { self.key_of_lesson() } else { self.recent_key.clone() }
+    }
+
+    /// Points the drawings at another run, whose most recent key is `key`.
+    pub(super) fn reset_focus(&mut self, key: Option<Key>) {
+        self.recent_key = key;
+        self.show(Selection::Nothing);
     }
 
     pub(super) fn act(&mut self, actions: Vec<Action>) {
@@ -47,6 +63,10 @@ impl App {
         if self.model.borrow().is_real {
             self.remark = Some("A recording is read-only: it cannot be changed.".into());
             return;
+        }
+        if let Some(key) = last_key(actions.iter()) {
+            self.recent_key = Some(key);
+            self.watch_key();
         }
         for action in actions {
             self.pending_actions.push(action.clone());
@@ -78,14 +98,17 @@ impl App {
         self.dialog = None;
         self.remark = None;
         self.send(Command::New(setting));
-        self.send(Command::Watch(self.key_of_tour()));
+        self.reset_focus(None);
     }
 
     pub(super) fn shortcut(&mut self, shortcut: Shortcut) {
         let playback = self.model.borrow().playback;
         match shortcut {
             Shortcut::PlayOrPause if playback.playing => self.hold(true, Command::Pause),
-            Shortcut::PlayOrPause => self.hold(false, Command::Play),
+            Shortcut::PlayOrPause => {
+                self.remark = None;
+                self.hold(false, Command::Play);
+            }
             Shortcut::Step => self.hold(true, Command::Step),
             Shortcut::StepBack => {
                 let before = self.model.borrow().moment_before();
@@ -120,7 +143,7 @@ impl App {
             Shortcut::Faster => self.change_speed(self.pending_speed.unwrap_or(playback.speed), 1),
             Shortcut::Tool(tool) => self.use_tool(tool),
             Shortcut::Console => {
-                self.pane = Pane::Act;
+                self.panes.go_to(Pane::Controls);
                 focus_on("#command-line");
             }
             Shortcut::View(view) => self.show_view(view),
@@ -135,10 +158,11 @@ impl App {
                     self.remark = Some("There is no previous run.".into());
                 }
                 self.send(Command::Before);
-                self.send(Command::Watch(self.key_of_tour()));
+                self.reset_focus(None);
             }
             Shortcut::Palette => self.open_dialog(Dialog::Palette),
-            Shortcut::Tour => self.tour(Some(Tour::begin(0, playback.now))),
+            Shortcut::Pane(pane) => self.panes.toggle(pane),
+            Shortcut::Demos => follow_fragment("demos"),
             Shortcut::Lessons => self.open_dialog(Dialog::Lessons),
             Shortcut::Help => self.open_dialog(Dialog::Help),
             Shortcut::Theme => {
@@ -146,7 +170,7 @@ impl App {
                 self.theme += 1;
             }
             Shortcut::Escape => {
-                self.drawer = false;
+                self.panes.dismiss(Pane::Inspector);
                 blur_field();
                 self.model.borrow_mut().marked.clear();
                 self.select(Selection::Nothing);
@@ -184,8 +208,8 @@ impl App {
     }
 
     pub(super) fn show_view(&mut self, view: StageView) {
-        self.pane = Pane::Stage;
-        self.model.borrow_mut().stage = view;
+        self.panes.current = Pane::Stage;
+        self.model.borrow_mut().show_view(view);
     }
 
     fn change_speed(&mut self, from: Speed, by: isize) {
@@ -236,34 +260,17 @@ impl App {
         self.dialog = None;
         match taken {
             Taken::Shortcut(shortcut) => self.shortcut(shortcut),
-            Taken::Select(selection) => self.select(selection),
+            Taken::Select(selection) => self.inspect(selection),
+            Taken::Demo(id) => follow_fragment(&format!("demo={id}")),
             Taken::Do(actions) => self.act(actions),
         }
     }
+}
 
-    /// Moves to the given step of the tour. After the last step, switches to the sandbox.
-    fn tour(&mut self, at: Option<Tour>) {
-        let Some(tour) = at else {
-            self.guide = Guide::Sandbox;
-            return;
-        };
-        self.select(tour.selection());
-        self.send(Command::Speed(tour.step().0.speed));
-        self.guide = Guide::Tour(tour);
-    }
-
-    pub(super) fn help_tour(&mut self) {
-        if let Guide::Tour(tour) = self.guide {
-            let actions = tour.help(&self.model.borrow());
-            self.act(actions);
-            self.send(Command::Play);
-        }
-    }
-
-    pub(super) fn advance_tour(&mut self) {
-        if let Guide::Tour(tour) = self.guide {
-            let now = self.model.borrow().playback.now;
-            self.tour(tour.next(now));
-        }
-    }
+/// Returns the eventual key of the last client request among the actions.
+pub(super) fn last_key<'a>(actions: impl DoubleEndedIterator<Item = &'a Action>) -> Option<Key> {
+    actions.rev().find_map(|action| match action {
+        Action::Client { operation: Get { key } | Put { key, .. } | Delete { key, .. }, .. } => Some(key.clone()),
+        _ => None,
+    })
 }

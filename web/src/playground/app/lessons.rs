@@ -18,7 +18,6 @@ use crate::playground::lesson::course::{ActionSource, Course, FrameEffect};
 use crate::playground::lesson::handout::Handout;
 use crate::playground::lesson::url::LessonLink;
 use crate::playground::msg::{Dialog, LessonMsg};
-use crate::playground::panels::guide::Goal;
 use crate::playground::panels::lesson::LessonStrip;
 use crate::playground::panels::props::PanelProps;
 use crate::playground::share;
@@ -66,8 +65,7 @@ impl App {
                 let (course, progress) = (course.clone(), self.progress.clone());
                 html! { <LessonStrip {course} {progress} tell={panel.tell.clone()} /> }
             }
-            None if self.model.borrow().is_real || self.opening.is_some() => html! {},
-            None => html! { <Goal panel={panel.clone()} guide={self.guide} /> },
+            None => html! {},
         }
     }
 

@@ -12,6 +12,7 @@ use gloo::events::EventListener;
 use gloo::timers::callback::Timeout;
 use gloo::utils::window;
 use quorate_core::event::EventKind;
+use quorate_core::id::Key;
 use quorate_core::sim::player::{Command, Playback, Speed, Update};
 use quorate_core::sim::{Action, Schedule};
 use quorate_core::time::Time;
@@ -22,24 +23,25 @@ use yew::prelude::*;
 
 use crate::components::inspector::Inspector;
 use crate::components::key_listener::on_shortcut;
+use crate::components::pane_buttons;
+use crate::components::panes::Panes;
 use crate::components::shortcuts::Shortcut;
 use crate::components::stage::{StageBeside, StagePane};
+use crate::components::status_line::status_line;
 use crate::components::story::spoken;
-use crate::components::tab_bar::{Pane, TabBar};
 use crate::model::{Model, Selection, Snapshot};
 use crate::platform::browser::{
-    after, is_embedded, is_first_visit, media_matches, now_ms, on_mouse_choice, on_mouse_press, post_to_parent,
+    after, is_embedded, media_matches, now_ms, on_mouse_choice, on_mouse_press, post_to_parent,
 };
 use crate::platform::worker::{self, Link};
 use crate::playground::demo::file::is_demo;
 use crate::playground::files::protocol::{FileRequest, FileResponse};
 use crate::playground::lesson::course::Course;
 use crate::playground::lesson::progress::Progress;
-use crate::playground::msg::{Dialog, Guide, Msg};
+use crate::playground::msg::{Dialog, Msg};
 use crate::playground::panels::controls::console::Console;
 use crate::playground::panels::controls::faults::Faults;
 use crate::playground::panels::dialogs::modal::OpenDialog;
-use crate::playground::panels::guide::GuidePanel;
 use crate::playground::panels::header::Header;
 use crate::playground::panels::lesson::LessonPanel;
 use crate::playground::panels::playback::buttons::Transport;
@@ -96,7 +98,8 @@ pub struct App {
     dialog: Option<Dialog>,
     /// The number of times a dialog has been opened.
     openings: u32,
-    guide: Guide,
+    /// The key that was last requested or selected. Outside lessons, the drawings are about it.
+    recent_key: Option<Key>,
     /// The most recently started lesson.
     course: Option<Course>,
     /// The lesson that is loading.
@@ -112,9 +115,7 @@ pub struct App {
     /// The run as encoded by `share`; empty if it is too long.
     address: AttrValue,
     embedded: bool,
-    pane: Pane,
-    /// True if the inspector is open, on screens where it covers the stage.
-    drawer: bool,
+    panes: Panes,
     /// A run number, and the Merkle trees requested for that run.
     trees: (u32, Option<TreePair>),
     theme: u32,
@@ -152,7 +153,7 @@ impl Component for App {
             announcement: (String::new(), 0.0),
             dialog: None,
             openings: 0,
-            guide: if is_first_visit() { Guide::Welcome } else { Guide::Away },
+            recent_key: None,
             course: None,
             pending_lesson: lessons::PendingLesson::default(),
             progress: Progress::kept(),
@@ -162,8 +163,7 @@ impl Component for App {
             pending_marks: None,
             address: AttrValue::default(),
             embedded: is_embedded(),
-            pane: Pane::default(),
-            drawer: false,
+            panes: Panes::load("quorate.panes"),
             trees: (0, None),
             theme: 0,
             reduced_motion: media_matches("(prefers-reduced-motion: reduce)"),
@@ -214,14 +214,6 @@ impl Component for App {
             Msg::OpenText(text) => self.ask_for_files(context, &FileRequest::Open(text)),
             Msg::Parent(line) => self.handle_parent_message(&line),
             Msg::Taken(taken) => self.take(taken),
-            Msg::Guide(guide) => self.guide = guide,
-            Msg::TourHelp => self.help_tour(),
-            Msg::TourNext => self.advance_tour(),
-            Msg::Pane(pane) => self.pane = pane,
-            Msg::Overview => {
-                self.select(Selection::Nothing);
-                self.drawer = !self.drawer;
-            }
         }
         self.redraw()
     }
@@ -230,6 +222,7 @@ impl Component for App {
         let snapshot = Snapshot { model: Rc::clone(&self.model), revision: self.revision };
         let tell = context.link().callback(|msg: Msg| msg);
         let on_view = context.link().callback(Msg::View);
+        let on_shortcut = context.link().callback(Msg::Shortcut);
         let panel = PanelProps { snapshot: snapshot.clone(), tell: tell.clone() };
         let model = self.model.borrow();
         let state = if model.frames == 0 || model.playback.settling { "starting" } else { "ready" };
@@ -243,9 +236,9 @@ impl Component for App {
             is_solved.then_some("solved")
         );
         html! {
-            <div class={classes} data-pane={self.pane.name()} data-state={state}
-                data-drawer={self.drawer.then_some("open")} ondragover={|event: DragEvent| event.prevent_default()} ondrop={runs::dropped(&tell)}>
-                <Header snapshot={snapshot.clone()} tell={tell.clone()} />
+            <div class={classes} data-pane={self.panes.current.name()} data-open={self.panes.open_names()} data-state={state}
+                ondragover={|event: DragEvent| event.prevent_default()} ondrop={runs::dropped(&tell)}>
+                <Header snapshot={snapshot.clone()} tell={tell.clone()}>{pane_buttons::toggles(&self.panes, &on_shortcut)}</Header>
                 {self.goal(&panel, course)}
                 <aside class="left" aria-label="Faults and client requests">
                     if model.is_real {
@@ -253,8 +246,6 @@ impl Component for App {
                     } else {
                         if let Some(course) = course {
                             <LessonPanel course={course.clone()} progress={self.progress.clone()} tell={tell.clone()} />
-                        } else if self.opening.is_none() {
-                            <GuidePanel panel={panel.clone()} guide={self.guide} />
                         }
                         <Faults snapshot={snapshot.clone()} tell={tell.clone()} remark={self.remark.clone()} lesson={lesson.clone()} />
                         <Console {panel} {lesson} asker={self.asker} />
@@ -270,14 +261,16 @@ impl Component for App {
                                 reduced_motion={self.reduced_motion} />
                         }
                     </div>
+                    {status_line(&model, self.remark.as_deref(), &on_view)}
                     <LanesPane snapshot={snapshot.clone()} tell={on_view.clone()} theme={self.theme}
                         reduced_motion={self.reduced_motion} />
                     <Transport snapshot={snapshot.clone()} tell={tell.clone()} />
                 </main>
                 <aside class="right" aria-label="Inspector">
+                    {pane_buttons::close_inspector(&on_shortcut)}
                     <Inspector snapshot={snapshot.clone()} tell={on_view.clone()} />
                 </aside>
-                <TabBar pane={self.pane} on_pane={context.link().callback(Msg::Pane)} />
+                {pane_buttons::tab_bar(&self.panes, &on_shortcut)}
                 <p class="spoken" aria-live="polite">{self.announcement.0.clone()}</p>
                 <p class="unseen" role="status">{course.map(Course::spoken)}</p>
                 if let Some(dialog) = self.dialog {
@@ -309,6 +302,7 @@ impl App {
     fn handle_view_message(&mut self, msg: ViewMsg) -> bool {
         match msg {
             ViewMsg::Select(selection) => self.select(selection),
+            ViewMsg::Inspect(selection) => self.inspect(selection),
             ViewMsg::ToggleMark(node) => self.model.borrow_mut().toggle_mark(&node),
             ViewMsg::Mark(nodes) => self.model.borrow_mut().marked = nodes,
             ViewMsg::Asker(client) => self.asker = (self.asker.0 + 1, client),
@@ -318,6 +312,7 @@ impl App {
                 self.seek(moment);
             }
             ViewMsg::Show(view) => self.show_view(view),
+            ViewMsg::Layers(names) => self.model.borrow_mut().focus.layers = Some(names),
             ViewMsg::Trees(pair) => self.model.borrow_mut().trees_chosen = Some(pair),
             ViewMsg::Compare => {
                 let (schedule, end) = comparison::example();
@@ -367,6 +362,9 @@ impl App {
             }
             self.opening.take_if(|(before, _)| frame.playback.run > *before);
             self.pending_actions.clear();
+            if self.model.borrow().topic != self.topic() {
+                self.watch_key();
+            }
             // If a requested change was skipped, show the reason where the user requested it.
             let spared = frame.events.iter().rfind(|event| matches!(event.kind, EventKind::ChangeSpared { .. }));
             self.remark = spared.map(describe::event).or_else(|| self.remark.take());
@@ -391,18 +389,13 @@ impl App {
             return self.redraw();
         }
         if let Some(operation) = self.proof().filter(|_| !was_solved) {
-            self.show(Selection::Operation(operation));
+            self.select(Selection::Operation(operation));
             return self.redraw();
         }
         let is_there = self.model.borrow_mut().sought.take_if(|sought| *sought == now).is_some();
         if is_there {
             // The key that the selection refers to may only be known now.
             self.watch_key();
-            return self.redraw();
-        }
-        if let Guide::Tour(tour) = &mut self.guide
-            && tour.look(&self.model.borrow())
-        {
             return self.redraw();
         }
         let waits_ms = REFRESH_MS - (now_ms - self.drawn_at_ms);

@@ -9,16 +9,22 @@ use quorate_core::sim::player::{Command, Run};
 use quorate_core::time::Time;
 use yew::prelude::*;
 
+use super::actions::last_key;
 use super::{App, Export};
+use crate::components::panes::Pane;
 use crate::components::shortcuts::Shortcut;
 use crate::model::Model;
+use crate::model::focus::Focus;
 use crate::platform::browser::{address, read, save, show_address};
 use crate::platform::worker::{self, Link};
 use crate::playground::files::protocol::{FileRequest, FileResponse};
 use crate::playground::lesson::url::LessonLink;
-use crate::playground::msg::{Dialog, Dispatch, Guide, Msg};
+use crate::playground::msg::{Dialog, Dispatch, Msg};
 use crate::playground::share::{self, Look, Seed, Shared};
 use crate::text::format;
+
+/// The hint on what to do with a run that was opened from a link.
+const PAUSED_HINT: &str = "The run is paused. Press Play, then send a request or crash a node.";
 
 impl App {
     /// Saves the run after the simulator has failed, by rebuilding it from the model.
@@ -43,7 +49,12 @@ impl App {
             Some(FileResponse::Ready | FileResponse::Seen(_)) => return,
             Some(FileResponse::Recording(replication, missing)) => return self.replay(replication, missing),
             Some(FileResponse::Run(schedule, moment)) => self.open(*schedule, moment),
-            Some(FileResponse::Lesson(handout, replay)) => self.begin_lesson(*handout, replay.as_deref()),
+            Some(FileResponse::Lesson(handout, replay)) => {
+                // The task is among the controls.
+                self.panes.reveal(Pane::Controls);
+                self.panes.dismiss(Pane::Inspector);
+                self.begin_lesson(*handout, replay.as_deref());
+            }
             Some(FileResponse::Text(text)) => {
                 save(&format!("quorate-run-{}.json", self.model.borrow().setting.seed), &text);
             }
@@ -64,7 +75,7 @@ impl App {
         self.model = Rc::new(RefCell::new(model));
         self.trees = (0, None);
         self.simulator = None;
-        (self.dialog, self.guide) = (None, Guide::Away);
+        (self.dialog, self.recent_key) = (None, None);
     }
 
     pub(super) fn request_export(&mut self, export: Export) {
@@ -108,7 +119,7 @@ impl App {
             Some(Export::Check(hash)) => {
                 let same = "This run matches the link: same seed, same actions, same hash.";
                 let other = "The link was made by another version of Quorate, so this run differs from the original.";
-                self.remark = Some(if hash == run.hash { same.into() } else { other.into() });
+                self.remark = Some(format!("{} {PAUSED_HINT}", if hash == run.hash { same } else { other }));
             }
             None => {}
         }
@@ -116,9 +127,11 @@ impl App {
 
     pub(super) fn open(&mut self, schedule: Schedule, moment: Time) {
         self.dialog = None;
-        self.guide = Guide::Away;
         self.wait_for(moment);
+        let key = last_key(schedule.steps.iter().filter(|step| step.at <= moment).map(|step| &step.action));
         self.send(Command::Open(schedule, moment));
+        self.model.borrow_mut().focus = Focus::default();
+        self.reset_focus(key);
     }
 
     fn wait_for(&mut self, moment: Time) {
@@ -158,9 +171,9 @@ impl App {
             return;
         }
         if let Some(Seed { seed, mode, moment }) = share::seed(&text) {
-            self.guide = Guide::Away;
             self.wait_for(moment);
             self.send(Command::Seed(seed, mode, moment));
+            self.reset_focus(None);
             return;
         }
         match share::decode(&text) {
@@ -168,6 +181,7 @@ impl App {
                 self.open(shared.schedule, shared.moment);
                 self.model.borrow_mut().stage = shared.look.view;
                 self.pending_marks = Some((self.shown_run().0, shared.look.selection, shared.bookmarks));
+                self.remark = Some(PAUSED_HINT.into());
                 if let Some(hash) = shared.hash {
                     self.request_export(Export::Check(hash));
                 }

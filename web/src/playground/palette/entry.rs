@@ -12,6 +12,8 @@ pub enum Taken {
     Shortcut(Shortcut),
     /// Selects something for the inspector.
     Select(Selection),
+    /// Leaves for the built-in demo with this id.
+    Demo(&'static str),
     /// Applies actions to the cluster.
     Do(Vec<Action>),
 }

@@ -11,6 +11,7 @@ use crate::components::shortcuts::{BINDINGS, Shortcut};
 use crate::model::clients::CLIENTS;
 use crate::model::{Model, Selection};
 use crate::playground::command::{self, Context};
+use crate::playground::demo::catalog;
 use crate::text::format;
 use concepts::{NOTIONS, Notion};
 pub use entry::{Offer, Taken};
@@ -42,7 +43,7 @@ pub fn find(typed: &str, model: &Model) -> Vec<Offer> {
 const fn names_of(offer: &Offer) -> &'static str {
     match offer.taken {
         Taken::Shortcut(shortcut) => synonyms::of(shortcut),
-        Taken::Select(_) | Taken::Do(_) => "",
+        Taken::Select(_) | Taken::Demo(_) | Taken::Do(_) => "",
     }
 }
 
@@ -55,6 +56,11 @@ fn everything(model: &Model) -> Vec<Offer> {
             taken: Taken::Shortcut(binding.shortcut),
         })
         .collect();
+    offers.extend(catalog::FILES.iter().map(|(id, _)| Offer {
+        title: format!("Guided demo: {}", id.replace('-', " ")),
+        keys: "",
+        taken: Taken::Demo(id),
+    }));
     let inspect = |title: String, selection| Offer { title, keys: "", taken: Taken::Select(selection) };
     offers.extend(
         model
@@ -142,7 +148,9 @@ mod tests {
     #[test]
     fn a_short_query_ranks_the_intended_entry_first() {
         for (typed, best) in [
-            ("tour", Taken::Shortcut(Shortcut::Tour)),
+            ("tour", Taken::Shortcut(Shortcut::Demos)),
+            ("demo raft", Taken::Demo("raft")),
+            ("consistent hashing", Taken::Demo("consistent-hashing")),
             ("light", Taken::Shortcut(Shortcut::Theme)),
             ("  NEW run ", Taken::Shortcut(Shortcut::NewRun)),
             ("node b", Taken::Select(Selection::Node(node("B")))),
@@ -174,9 +182,9 @@ mod tests {
             ("kill", "Crash"),
             ("replica", "Replicas of a key"),
             ("leader", "Show the Raft leader"),
-            ("raft", "Show the Raft leader"),
+            ("consensus", "Show the Raft leader"),
             ("mutex", "Write a strong key"),
-            ("quorum", "New run"),
+            ("quorum", "Guided demo: quorums"),
             ("replication factor", "New run"),
             ("consistency", "Guarantees"),
             ("linearizable", "Guarantees"),
@@ -186,18 +194,20 @@ mod tests {
             ("expiration", "Write a value with a TTL"),
             ("tombstone", "Delete a value"),
             ("latency", "Show metrics over time"),
-            ("vector clock", "Show the version history"),
-            ("hinted handoff", "Run until a hint"),
+            ("vector clock", "Guided demo: vector clocks"),
+            ("causality", "Show the version history"),
+            ("hinted handoff", "Guided demo: hinted handoff"),
+            ("sloppy", "Run until a hint"),
             ("anti-entropy", "Show the Merkle trees"),
             ("read repair", "Run until something is repaired"),
             ("failure detector", "Show each node’s view"),
             ("sharding", "Show the ring"),
             ("dark mode", "Light or dark"),
-            ("tutorial", "Take the tour"),
+            ("tutorial", "Go to the guided demos"),
             ("puzzle", "Choose a lesson"),
             ("screenshot", "Save this moment as an image"),
             ("url", "Share"),
-            ("chaos", "Start or stop random faults"),
+            ("chaos", "Start or stop chaos"),
             ("benchmark", "Start or stop the client workload"),
             ("undo", "Step back"),
             ("backup", "Copy disk"),

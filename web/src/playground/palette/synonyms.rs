@@ -26,7 +26,7 @@ pub(super) const fn of(shortcut: Shortcut) -> &'static str {
         Shortcut::Picture(Format::Svg) => "screenshot image export vector slide print picture",
         Shortcut::Picture(Format::Png) => "screenshot image export pixels picture",
         Shortcut::Workload => "load traffic stress benchmark requests automatic workload clients work",
-        Shortcut::Nemesis => "chaos monkey random faults failures jepsen nemesis somebody break things mend",
+        Shortcut::Nemesis => "chaos monkey random faults failures jepsen nemesis",
         Shortcut::Slower => "speed slow-motion",
         Shortcut::Faster => "speed fast-forward",
         Shortcut::Tool(tool) => of_tool(tool),
@@ -38,7 +38,8 @@ pub(super) const fn of(shortcut: Shortcut) -> &'static str {
              seed reset restart tokens partitions strict lww last-write-wins"
         }
         Shortcut::RunBefore => "previous undo return",
-        Shortcut::Tour => "tutorial introduction guide learn explain",
+        Shortcut::Pane(_) => "pane panel sidebar close open collapse layout",
+        Shortcut::Demos => "tutorial tour introduction learn explain",
         Shortcut::Lessons => "puzzle exercise challenge task course class learn teach",
         Shortcut::Theme => "dark mode night colours colors contrast appearance",
         Shortcut::Palette => "search find",

@@ -4,7 +4,6 @@
 mod checkbox;
 pub mod controls;
 pub mod dialogs;
-pub mod guide;
 pub mod header;
 pub mod lesson;
 pub mod playback;

@@ -303,17 +303,19 @@ pub fn describe_action(action: &Action) -> Option<String> {
         Action::Partition { groups } => {
             let sides: Vec<_> = groups.iter().map(|group| format::list(group)).collect();
             Some(match sides.as_slice() {
-                [one] => format!("you cut {one} off"),
-                _ => format!("you partitioned the cluster: {}", sides.join(" | ")),
+                [one] => format!("{one} cut off from the other nodes"),
+                _ => format!("network partition: {}", sides.join(" | ")),
             })
         }
-        Action::Link { from, to, cut: true, .. } => Some(format!("you cut {from} → {to}")),
+        // Chaos injects these too, and may draw the same node for both ends of a link.
+        Action::Link { from, to, .. } if from == to => None,
+        Action::Link { from, to, cut: true, .. } => Some(format!("link {from} → {to} cut")),
         Action::Link { from, to, latency, .. } if !latency.is_zero() => {
-            Some(format!("you made {from} → {to} {} ms slower", latency.as_millis()))
+            Some(format!("link {from} → {to} slowed by {} ms", latency.as_millis()))
         }
-        Action::Link { from, to, cut: false, loss_per_million: 0, .. } => Some(format!("you healed {from} → {to}")),
+        Action::Link { from, to, cut: false, loss_per_million: 0, .. } => Some(format!("link {from} → {to} healed")),
         Action::Link { from, to, loss_per_million, .. } => {
-            Some(format!("you made {from} → {to} lose {} %", loss_per_million / 10_000))
+            Some(format!("link {from} → {to} drops {} % of messages", loss_per_million / 10_000))
         }
         Action::Message { fate, .. } => Some(
             match fate {
@@ -330,7 +332,7 @@ pub fn describe_action(action: &Action) -> Option<String> {
             Some(format!("clients send {} requests a second", workload.per_second))
         }
         Action::Clients { workload: None } => Some("the client workload stopped".into()),
-        Action::Heal => Some("you healed every link".into()),
+        Action::Heal => Some("all links healed".into()),
         Action::Leader { .. } => Some("you injected a fault at the Raft leader".into()),
         Action::Install { node, older } => {
             Some(format!("you installed the {} release on {node}", if *older { "older" } else { "newer" }))
@@ -339,7 +341,7 @@ pub fn describe_action(action: &Action) -> Option<String> {
         Action::ListPrefix { node, .. } => Some(format!("you listed keys by prefix through {node}")),
         Action::HealCore { core } => Some(format!("you permanently healed {}", format::list(core))),
         Action::Slow { node, by } if by.is_zero() => Some(format!("{node} is back to normal speed")),
-        Action::Slow { node, .. } => Some(format!("you made {node} slow")),
+        Action::Slow { node, .. } => Some(format!("{node} slowed down")),
         Action::SlowControl { node, by } if by.is_zero() => Some(format!("{node}’s control plane is fast again")),
         Action::SlowControl { node, .. } => Some(format!("you slowed {node}’s control plane")),
         Action::Disk { node, fault } => describe_disk_fault(node, *fault),

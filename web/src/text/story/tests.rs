@@ -82,8 +82,11 @@ fn a_layout_is_reported_when_the_number_of_owners_changes() {
 #[test]
 fn actions_are_described_in_the_second_person() {
     let split = Action::Partition { groups: vec![vec![node("A"), node("B")]] };
-    assert_eq!(describe_action(&split).as_deref(), Some("you cut A and B off"));
-    assert_eq!(describe_action(&Action::Heal).as_deref(), Some("you healed every link"));
+    assert_eq!(describe_action(&split).as_deref(), Some("A and B cut off from the other nodes"));
+    assert_eq!(describe_action(&Action::Heal).as_deref(), Some("all links healed"));
+    let lossy = |to| crate::model::faults::link(&node("E"), &node(to), false, 490_000);
+    assert_eq!(describe_action(&lossy("A")).as_deref(), Some("link E → A drops 49 % of messages"));
+    assert_eq!(describe_action(&lossy("E")), None);
     assert_eq!(describe_action(&Action::Stop { node: node("A") }), None, "the event describes it");
 }
 

@@ -37,8 +37,8 @@ const fn word(finding: &Finding) -> &'static str {
         (Judgement::Holds, _) => "so far",
         (Judgement::Unknown, _) if finding.key.is_none() => "untested",
         (Judgement::Unknown, _) => "unknown",
-        (Judgement::Broken, true) => "broken",
-        (Judgement::Broken, false) => "broken, not promised",
+        (Judgement::Broken, true) => "violated",
+        (Judgement::Broken, false) => "violated, not guaranteed here",
     }
 }
 
@@ -89,38 +89,23 @@ const fn severity(finding: &Finding) -> u8 {
     }
 }
 
-/// Returns the worst findings that fit in the header, in display order, and the index of the worst among them.
-fn shown(findings: &[Finding]) -> (usize, Vec<&Finding>) {
-    // Break ties in favour of the most informative guarantees.
-    let usual = |finding: &Finding| match finding.guarantee {
+/// Returns the worst finding. Among equals, the most informative guarantee wins.
+fn worst(findings: &[Finding]) -> Option<&Finding> {
+    let rank = |finding: &Finding| match finding.guarantee {
         Guarantee::WritesAreKept => 0,
         Guarantee::Linearizable => 1,
         Guarantee::ReadYourWrites | Guarantee::MonotonicReads | Guarantee::Converged | Guarantee::StrongAnswers => 2,
     };
-    let mut shown: Vec<_> = findings.iter().collect();
-    shown.sort_by_key(|finding| (std::cmp::Reverse(severity(finding)), usual(finding)));
-    shown.truncate(CHIPS);
-    let worst = shown.first().map(|finding| finding.guarantee);
-    shown.sort_by_key(|finding| usual(finding));
-    (shown.iter().position(|finding| Some(finding.guarantee) == worst).unwrap_or_default(), shown)
+    findings.iter().min_by_key(|finding| (std::cmp::Reverse(severity(finding)), rank(finding)))
 }
 
-/// The number of findings in the header.
-const CHIPS: usize = 2;
-
-/// Renders the worst findings as header chips. If only one fits, the style sheet keeps the worst. With `has_worse`,
-/// none of these is marked as the worst.
-pub fn chips(model: &Model, tell: &Dispatch, has_worse: bool) -> Html {
+/// Renders the worst finding as a chip for the header.
+pub fn chip(model: &Model, tell: &Dispatch) -> Html {
     let findings = findings(model);
-    let (worst, shown) = shown(&findings);
-    let chip = |(place, finding): (usize, &&Finding)| chip(finding, tell, place == worst && !has_worse);
-    html! { <>{for shown.iter().enumerate().map(chip)}</> }
-}
-
-fn chip(finding: &Finding, tell: &Dispatch, is_worst: bool) -> Html {
+    let Some(finding) = worst(&findings) else { return html! {} };
     let content = html! { <><i aria-hidden="true"></i><b>{title(finding.guarantee)}</b><span class="wide">{word(finding)}</span></> };
     let hoped = (!finding.promised).then_some("hoped");
-    let classes = classes!("chip", "verdict", class(finding.judgement), hoped, is_worst.then_some("worst"));
+    let classes = classes!("chip", "verdict", class(finding.judgement), hoped);
     let title = format!("{} {}", meaning(finding.guarantee), finding.detail);
     if target_of(finding).is_none() {
         return html! { <span class={classes} {title}>{content}</span> };
@@ -183,17 +168,12 @@ mod tests {
         let calm = [(Holds, true); 6];
         let untested = [(Unknown, false); 6];
         for judged in [calm, untested] {
-            let findings = found(judged);
-            let (worst, chips) = shown(&findings);
-            let guarantees: Vec<_> = chips.iter().map(|finding| finding.guarantee).collect();
-            assert_eq!((worst, guarantees), (0, vec![Guarantee::WritesAreKept, Guarantee::Linearizable]));
+            assert_eq!(worst(&found(judged)).map(|finding| finding.guarantee), Some(Guarantee::WritesAreKept));
         }
         for (place, guarantee) in Guarantee::ALL.into_iter().enumerate() {
             let mut judged = calm;
             judged[place] = (Broken, true);
-            let findings = found(judged);
-            let (worst, chips) = shown(&findings);
-            assert_eq!((chips.len(), chips[worst].guarantee), (CHIPS, guarantee));
+            assert_eq!(worst(&found(judged)).map(|finding| finding.guarantee), Some(guarantee));
         }
     }
 }

@@ -1,5 +1,7 @@
 //! `ViewMsg`, by which views and the inspector report user actions to the page that shows them.
 
+use std::collections::BTreeSet;
+
 use quorate_core::id::NodeId;
 use quorate_core::sim::Action;
 use quorate_core::time::Time;
@@ -13,6 +15,8 @@ use crate::model::{Selection, StageView};
 pub enum ViewMsg {
     /// The new selection, which the inspector shows.
     Select(Selection),
+    /// Selects something and opens the inspector.
+    Inspect(Selection),
     /// Toggles a node's mark for the next fault.
     ToggleMark(NodeId),
     /// Replaces all marks with these nodes.
@@ -25,6 +29,8 @@ pub enum ViewMsg {
     Look(Selection, Time),
     /// The view to show on the stage.
     Show(StageView),
+    /// The names of the layers of its drawing to show.
+    Layers(BTreeSet<String>),
     /// The Merkle trees to show.
     Trees(TreePair),
     /// The example that compares eventual with strong keys.

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use quorate_core::id::NodeId;
 use quorate_core::sim::Action;
 use quorate_core::sim::lesson::LessonTool;
-use quorate_core::view::OperationView;
+use quorate_core::view::{NodeView, OperationView};
 use web_sys::HtmlInputElement;
 use yew::prelude::*;
 
@@ -27,6 +27,9 @@ use crate::views::common::msg::ViewMsg;
 const HISTORY: usize = 30;
 /// The maximum number of lines in the command history.
 const TYPED_MAX: usize = 100;
+/// The sample keys with their values. The last one becomes the subject of the drawings.
+const SAMPLES: [&str; 8] =
+    ["user ada", "theme dark", "session 7f3a", "score 42", "city Oslo", "order 1001", "stock 12", "cart milk"];
 
 /// A message to the console.
 pub enum Msg {
@@ -90,7 +93,7 @@ impl Component for Console {
 
     fn create(context: &Context<Self>) -> Self {
         let client = CLIENTS.first().copied().unwrap_or_default().into();
-        let mut console = Self { client, verb: "put", ..Self::default() };
+        let mut console = Self { client, verb: "put", key: "cart".into(), value: "milk".into(), ..Self::default() };
         console.fill(context.props());
         console
     }
@@ -136,7 +139,7 @@ impl Component for Console {
         }
         html! {
             <section class="console">
-                <h2>{"Clients"}</h2>
+                <h2>{"Requests"}</h2>
                 {history(&model, panel, lesson.is_some())}
                 if may_ask {
                     <div class="dock">
@@ -346,6 +349,24 @@ impl Console {
     }
 }
 
+/// Renders the offer to fill an empty cluster.
+fn samples(model: &Model, props: &PanelProps) -> Html {
+    let put = |(sample, node): (&str, &NodeView)| {
+        let client = (*CLIENTS.first()?).into();
+        Some(model.request(client, node.node.clone(), command::operation("put", sample).ok()?, None))
+    };
+    let nodes = model.view.nodes.iter().filter(|node| model.runs(&node.node)).cycle();
+    let actions: Vec<_> = SAMPLES.into_iter().zip(nodes).filter_map(put).collect();
+    let disabled = actions.is_empty() || model.playback.settling;
+    let onclick = props.tell.reform(move |_: MouseEvent| AppMsg::View(ViewMsg::Do(actions.clone())));
+    html! {
+        <div class="samples">
+            <p class="quiet-text">{"No requests yet."}</p>
+            <button class="button" {onclick} {disabled}>{"Write sample keys"}</button>
+        </div>
+    }
+}
+
 fn history(model: &Model, props: &PanelProps, is_lesson: bool) -> Html {
     let row = |operation: &OperationView| {
         let id = operation.id;
@@ -356,7 +377,7 @@ fn history(model: &Model, props: &PanelProps, is_lesson: bool) -> Html {
         html! {
             <li key={id}>
                 <button {onclick} aria-current={current}>
-                    <span class="who">{&operation.client}</span>
+                    <span class="who" title={operation.client.clone()}>{&operation.client}</span>
                     <span class="what">{format::asked(operation)}{" "}{format::short(operation.key.as_str(), 20)}{value}</span>
                     <span class={classes!("outcome", class)}>{outcome}</span>
                 </button>
@@ -366,8 +387,11 @@ fn history(model: &Model, props: &PanelProps, is_lesson: bool) -> Html {
     let newest: Vec<_> = model.operations.values().rev().take(HISTORY).collect();
     let waits = !model.playback.playing && newest.iter().any(|operation| operation.outcome.is_none());
     if newest.is_empty() {
-        let first = if is_lesson { "No requests yet." } else { "No requests yet. Try: put cart milk" };
-        return html! { <p class="quiet-text">{first}</p> };
+        return if is_lesson {
+            html! { <p class="quiet-text">{"No requests yet."}</p> }
+        } else {
+            samples(model, props)
+        };
     }
     let last = newest.first().map_or(0, |operation| operation.id);
     // Do not scroll the column under a workload, which would pin it, or in a lesson, whose task must stay visible.

@@ -1,4 +1,4 @@
-//! The “Break something” panel: the fault injection tools, their current targets and the active faults.
+//! The faults panel: the nodes to target, the fault injection tools and the active faults.
 
 use std::rc::Rc;
 
@@ -10,10 +10,11 @@ use yew::prelude::*;
 
 use super::sliders::Choosing;
 use crate::components::icon;
+use crate::components::node_disc::disc;
 use crate::components::shortcuts::{Shortcut, keys_of};
 use crate::model::fault_tools::Tool;
 use crate::model::faults::{self, Fault, HostFault};
-use crate::model::{Model, Snapshot};
+use crate::model::{Model, Selection, Snapshot};
 use crate::playground::lesson::handout::Handout;
 use crate::playground::msg::{Dispatch, Msg};
 use crate::text::format;
@@ -21,6 +22,8 @@ use crate::views::common::msg::ViewMsg;
 
 /// The maximum number of tools in a lesson for which hints are shown inline.
 const HINTS_MAX: usize = 4;
+/// The tools that the sandbox shows without being asked.
+const BASIC_TOOLS: [Tool; 4] = [Tool::Crash, Tool::Restart, Tool::Split, Tool::Add];
 
 /// The panel's properties.
 #[derive(Clone, PartialEq, Properties)]
@@ -47,25 +50,25 @@ pub fn Faults(props: &Props) -> Html {
     let targets = model.targets();
     let line = match (&props.remark, targets.as_slice()) {
         (Some(remark), _) => html! { <span class="remark">{remark}</span> },
-        (None, []) => html! { {"Pick a node on the ring, then a tool."} },
-        (None, some) => html! { <>{"For "}<b>{format::list(some)}</b></> },
+        (None, []) => html! { {"Pick a node, then a tool."} },
+        (None, some) => html! { <>{"Applies to "}<b>{format::list(some)}</b></> },
     };
     if let Some(lesson) = &props.lesson {
         let tools = Tool::COMMON.into_iter().chain(Tool::FURTHER).filter(|tool| tool.is_in(&lesson.tools));
         let (tools, hints): (Vec<_>, Vec<_>) = tools.map(|allowed| (tool(allowed), allowed.hint())).unzip();
         return html! {
             <section class="faults">
-                if !tools.is_empty() || lesson.allows(LessonTool::Quorums) || lesson.allows(LessonTool::Tokens) {
-                    <h2>{"Your tools"}</h2>
-                }
+                <h2 hidden={tools.is_empty() && !lesson.allows(LessonTool::Quorums) && !lesson.allows(LessonTool::Tokens)}>
+                    {"Your tools"}
+                </h2>
                 <Choosing setting={model.setting.clone()} tools={lesson.tools.clone()} tell={props.tell.clone()} />
                 if !tools.is_empty() {
+                    {picks(&model, &props.tell)}
                     <div class="tools">{for tools}</div>
                     <p class="targets">{line}</p>
                     if props.remark.is_none() && hints.len() <= HINTS_MAX {
                         <ul class="tool-hints">{for hints.into_iter().map(|hint| html! { <li>{hint}</li> })}</ul>
                     }
-                    {picks(&model, &props.tell)}
                 } else if let Some(remark) = &props.remark {
                     <p class="targets remark">{remark}</p>
                 }
@@ -73,35 +76,40 @@ pub fn Faults(props: &Props) -> Html {
             </section>
         };
     }
-    let lessons = props.tell.reform(|_: MouseEvent| Msg::Shortcut(Shortcut::Lessons));
+    let further = Tool::COMMON.into_iter().chain(Tool::FURTHER).filter(|tool| !BASIC_TOOLS.contains(tool));
     html! {
         <section class="faults">
-            <button class="button quiet lessons-below" onclick={lessons}>{"Lessons: puzzles on this cluster"}</button>
-            <h2>{"Break something"}</h2>
-            <div class="tools">{for Tool::COMMON.map(tool)}</div>
+            <div class="faults-head">
+                <h2>{"Faults"}</h2>
+                <button class="nemesis" aria-pressed={model.playback.nemesis.to_string()} onclick={nemesis}
+                    title={format!("Random partitions, crashes and pauses, each healed in turn ({})", keys_of(Shortcut::Nemesis))}>
+                    {if model.playback.nemesis { "Stop chaos" } else { "Start chaos" }}
+                </button>
+            </div>
+            {picks(&model, &props.tell)}
+            <div class="tools">{for BASIC_TOOLS.map(tool)}</div>
             <details class="further">
                 <summary>{"More faults"}</summary>
-                <div class="tools">{for Tool::FURTHER.map(tool)}</div>
+                <div class="tools">{for further.map(tool)}</div>
             </details>
-            <button class="nemesis" aria-pressed={model.playback.nemesis.to_string()} onclick={nemesis}
-                title={format!("Partitions, crashes and pauses, each healed in turn ({})", keys_of(Shortcut::Nemesis))}>
-                {if model.playback.nemesis { "Stop random faults" } else { "Inject random faults" }}
-            </button>
             <p class="targets">{line}</p>
-            {picks(&model, &props.tell)}
             {active(&model, &props.tell)}
         </section>
     }
 }
 
-/// Renders the nodes as toggles, for single-pane layouts in which the ring is not visible.
+/// Renders the nodes as toggles, so that a target can be picked whichever view is on the stage.
 fn picks(model: &Model, tell: &Dispatch) -> Html {
     let targets = model.targets();
     let pick = |node: &NodeView| {
         let name = node.node.clone();
         let pressed = targets.contains(&name).to_string();
-        let onclick = tell.reform(move |_: MouseEvent| Msg::View(ViewMsg::ToggleMark(name.clone())));
-        html! { <button {onclick} aria-pressed={pressed}>{node.node.as_str()}</button> }
+        // A node that is a target only because it is selected is released by clearing the selection.
+        let is_selected = model.marked.is_empty() && model.selection == Selection::Node(name.clone());
+        let onclick = tell.reform(move |_: MouseEvent| {
+            Msg::View(if is_selected { ViewMsg::Select(Selection::Nothing) } else { ViewMsg::ToggleMark(name.clone()) })
+        });
+        html! { <button {onclick} aria-pressed={pressed}>{disc(model, &node.node)}</button> }
     };
     html! {
         <div class="picks" role="group" aria-label="Targets of the next fault">

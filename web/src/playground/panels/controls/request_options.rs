@@ -39,7 +39,7 @@ pub fn AskingPanel(props: &PanelProps) -> Html {
     };
     html! {
         <details class="further asking">
-            <summary>{"Request options"}</summary>
+            <summary>{"Consistency level"}</summary>
             {answers("read quorum R", replication.r.get(), asking.r, |asking, r| Asking { r, ..asking })}
             {answers("write quorum W", replication.w.get(), asking.w, |asking, w| Asking { w, ..asking })}
             {check("strict quorum: owners only", asking.strict, |asking, strict| Asking { strict, ..asking })}

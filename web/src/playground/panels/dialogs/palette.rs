@@ -63,7 +63,7 @@ pub fn Palette(props: &PanelProps) -> Html {
         <form class="palette" {onsubmit}>
             <input ref={field} role="combobox" aria-label="Find a command, or type one" aria-expanded="true" aria-controls="offers"
                 aria-activedescendant={(!offers.is_empty()).then(|| format!("offer-{chosen}"))} autofocus={true}
-                placeholder="crash B, tour, light …" value={(*typed).clone()} {oninput} {onkeydown}
+                placeholder="crash B, demo, light …" value={(*typed).clone()} {oninput} {onkeydown}
                 autocomplete="off" autocapitalize="off" spellcheck="false" />
             <ul id="offers" role="listbox" aria-label="Commands">{for offers.iter().enumerate().map(row)}</ul>
             if offers.is_empty() { <p class="quiet-text" role="status">{"No matches."}</p> }

@@ -149,7 +149,7 @@ fn files(tell: &Dispatch) -> Html {
     }
 }
 
-/// Renders the button that opens a run, a recording or a lesson.
+/// Renders the button that opens a run, a recording, a lesson or a demo.
 pub fn open_file(tell: &Dispatch) -> Html {
     let tell = tell.clone();
     let onchange = Callback::from(move |event: Event| {
@@ -165,7 +165,7 @@ pub fn open_file(tell: &Dispatch) -> Html {
         <label class="button quiet file">
             {"Open a file"}
             <input id="open-file" type="file" accept=".json,.jsonl,application/json"
-                aria-label="Open a run, a recording or a lesson from a file" {onchange} />
+                aria-label="Open a run, a recording, a lesson or a demo from a file" {onchange} />
         </label>
     }
 }

@@ -39,8 +39,6 @@ pub fn Transport(props: &PanelProps) -> Html {
     };
     html! {
         <section class="transport" aria-label="Time">
-            <Branches ..props.clone() />
-            <Scrubber ..props.clone() />
             <button class="icon-button" onclick={does(Shortcut::StepBack)}
                 title="Step back to the previous event (←)" aria-label="Step back">
                 {icon::button(Shortcut::StepBack, false)}
@@ -52,24 +50,20 @@ pub fn Transport(props: &PanelProps) -> Html {
             <button class="icon-button" onclick={does(Shortcut::Step)} title="Step to the next event (→)" aria-label="Step">
                 {icon::button(Shortcut::Step, false)}
             </button>
+            <Scrubber ..props.clone() />
+            <p class="now" title="Simulated time"><b title={format::exact_moment(playback.now)}>{format::fine_moment(playback.now)}</b></p>
+            <div class="speed" title={format!("Speed ([ and ]): {pace}")}>
+                <input type="range" min="0" max={(Speed::ALL.len() - 1).to_string()} step="1" value={stop.to_string()} {oninput}
+                    aria-label="Speed" aria-valuetext={format!("{}, {}", format::ratio(playback.speed), format::pace(playback.speed))} />
+                <p class="pace"><span>{"Speed "}<b>{format::ratio(playback.speed)}</b></span><small>{pace}</small></p>
+            </div>
             <select class="until" aria-label="Run until" title="Run until something happens" onchange={until}>
                 <option value="" selected={true}>{"Run until …"}</option>
                 {for Condition::ALL.iter().enumerate().map(|(index, condition)| html! {
                     <option value={index.to_string()}>{format::condition(*condition)}</option>
                 })}
             </select>
-            <div class="speed">
-                <button class="icon-button" onclick={does(Shortcut::Slower)} title="Slower ([)" aria-label="Slower">
-                    {icon::button(Shortcut::Slower, false)}
-                </button>
-                <input type="range" min="0" max={(Speed::ALL.len() - 1).to_string()} step="1" value={stop.to_string()} {oninput}
-                    aria-label="Speed" aria-valuetext={format!("{}, {}", format::ratio(playback.speed), format::pace(playback.speed))} />
-                <button class="icon-button" onclick={does(Shortcut::Faster)} title="Faster (])" aria-label="Faster">
-                    {icon::button(Shortcut::Faster, false)}
-                </button>
-            </div>
-            <p class="pace"><b>{format::ratio(playback.speed)}</b><span>{pace}</span></p>
-            <p class="now"><span class="quiet-text">{"cluster time"}</span><b title={format::exact_moment(playback.now)}>{format::fine_moment(playback.now)}</b></p>
+            <Branches ..props.clone() />
         </section>
     }
 }

@@ -1,0 +1,143 @@
+//! The panes around the stage, and which of them are open. The stage gets all the space that they leave.
+
+use std::collections::BTreeSet;
+
+use crate::model::Selection;
+use crate::platform::browser::{is_present, keep, kept, media_matches};
+
+/// The windows that show one pane at a time; `narrow.css` has the same query.
+const PHONE: &str = "(max-width: 699px)";
+
+/// A part of the page.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Pane {
+    /// The drawing, which cannot be closed.
+    #[default]
+    Stage,
+    /// The left column: faults and client requests.
+    Controls,
+    /// The space-time diagram.
+    Diagram,
+    /// The inspector.
+    Inspector,
+}
+
+impl Pane {
+    /// The panes that can be closed, in the order of their buttons.
+    pub const CLOSABLE: [Self; 3] = [Self::Controls, Self::Diagram, Self::Inspector];
+
+    /// Returns the label of its button.
+    #[must_use]
+    pub const fn label(self) -> &'static str {
+        match self {
+            Self::Stage => "Stage",
+            Self::Controls => "Controls",
+            Self::Diagram => "Diagram",
+            Self::Inspector => "Inspector",
+        }
+    }
+
+    /// Returns its name in the style sheet and in local storage.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Stage => "stage",
+            Self::Controls => "controls",
+            Self::Diagram => "diagram",
+            Self::Inspector => "inspector",
+        }
+    }
+
+    /// Returns true if it is open on a first visit: only where that leaves the stage large.
+    fn starts_open(self) -> bool {
+        match self {
+            Self::Stage | Self::Controls => true,
+            Self::Diagram => media_matches("(min-width: 1700px) and (min-height: 1200px)"),
+            Self::Inspector => media_matches("(min-width: 1700px) and (min-height: 850px)"),
+        }
+    }
+}
+
+/// The state of a page's panes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Panes {
+    /// The pane that a phone shows.
+    pub current: Pane,
+    /// The key of `preferred` in local storage.
+    storage_key: &'static str,
+    /// The panes that the user keeps open.
+    preferred: BTreeSet<Pane>,
+    /// Those, and the panes that were opened because they were needed.
+    open: BTreeSet<Pane>,
+}
+
+impl Panes {
+    /// Loads the user's preference from local storage, or chooses by the size of the window.
+    #[must_use]
+    pub fn load(storage_key: &'static str) -> Self {
+        let stored = kept(storage_key);
+        let is_preferred = |pane: &Pane| match &stored {
+            Some(names) => names.split(' ').any(|name| name == pane.name()),
+            None => pane.starts_open(),
+        };
+        let preferred: BTreeSet<_> = Pane::CLOSABLE.into_iter().filter(is_preferred).collect();
+        Self { current: Pane::Stage, storage_key, open: preferred.clone(), preferred }
+    }
+
+    /// Returns true if the pane is open.
+    #[must_use]
+    pub fn is_open(&self, pane: Pane) -> bool {
+        self.open.contains(&pane)
+    }
+
+    /// Returns the names of the open panes, for the style sheet.
+    #[must_use]
+    pub fn open_names(&self) -> String {
+        names(&self.open)
+    }
+
+    /// Opens or closes a pane, and remembers that. A phone switches to the pane instead.
+    pub fn toggle(&mut self, pane: Pane) {
+        if media_matches(PHONE) {
+            self.current = pane;
+            return;
+        }
+        if self.open.remove(&pane) {
+            self.preferred.remove(&pane);
+        } else {
+            self.open.insert(pane);
+            self.preferred.insert(pane);
+        }
+        keep(self.storage_key, &names(&self.preferred));
+    }
+
+    /// Opens a pane until it is dismissed.
+    pub fn reveal(&mut self, pane: Pane) {
+        self.open.insert(pane);
+    }
+
+    /// Reveals a pane, and switches to it on a phone.
+    pub fn go_to(&mut self, pane: Pane) {
+        self.current = pane;
+        self.reveal(pane);
+    }
+
+    /// Closes a pane that was only revealed.
+    pub fn dismiss(&mut self, pane: Pane) {
+        if !self.preferred.contains(&pane) {
+            self.open.remove(&pane);
+        }
+    }
+
+    /// Reveals the inspector for a new selection, unless the pointer is on a drawing: the drawing would shrink, and
+    /// its nodes would move under the pointer. The status line offers the inspector then.
+    pub fn reveal_selection(&mut self, selection: &Selection) {
+        if *selection != Selection::Nothing && !is_present(".stage-view:hover, .lanes:hover") {
+            self.reveal(Pane::Inspector);
+        }
+    }
+}
+
+fn names(panes: &BTreeSet<Pane>) -> String {
+    panes.iter().map(|pane| pane.name()).collect::<Vec<_>>().join(" ")
+}
