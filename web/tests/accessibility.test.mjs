@@ -15,8 +15,10 @@ const pane = (name) => (page) => page.getByRole("button", { name, exact: true })
 
 /** Every screen: its name, the window, and what leads to it. */
 const SCREENS = [
-  ["the first visit", DESK, async () => {}],
-  ["the tour", DESK, (page) => page.keyboard.press("i")],
+  ["the first visit", { ...DESK, defaultPanes: true }, async () => {}],
+  ["all panes open", DESK, async () => {}],
+  ["the menu of layers", DESK, (page) => page.locator(".layer-menu summary").click()],
+  ["the quorums of a key", DESK, (page) => page.getByRole("tab", { name: "Quorums" }).click()],
   ["the help", DESK, (page) => page.keyboard.press("?")],
   ["the palette", DESK, (page) => page.keyboard.press("Control+k")],
   ["a new run", DESK, (page) => page.keyboard.press("n")],
@@ -74,9 +76,9 @@ const SCREENS = [
   ["the events as text", DESK, (page) => page.getByRole("button", { name: "as text" }).click()],
   ["a phone’s stage", PHONE, async () => {}],
   ["a phone’s logs of strong keys", PHONE, (page) => page.getByRole("tab", { name: "Raft" }).click()],
-  ["a phone’s time", PHONE, pane("Time")],
-  ["a phone’s inspector", PHONE, pane("Inspect")],
-  ["a phone’s faults and console", PHONE, pane("Act")],
+  ["a phone’s time", PHONE, pane("Diagram")],
+  ["a phone’s inspector", PHONE, pane("Inspector")],
+  ["a phone’s faults and console", PHONE, pane("Controls")],
 ];
 
 describe("nothing is wrong, in the light and in the dark, with", () => {

@@ -287,7 +287,7 @@ test("a recording opens in the playground, whose verdict is that of the command 
       await page.locator('.app[data-state="ready"]').waitFor();
       await page.keyboard.press("s");
       await page.locator("#open-file").setInputFiles(name);
-      await page.locator(".chip", { hasText: "REC" }).waitFor();
+      await page.locator(".chip", { hasText: "Recording of a real cluster" }).waitFor();
       await page.keyboard.press("End");
       await page.locator(".verdict", { hasText: verdict }).waitFor();
     }

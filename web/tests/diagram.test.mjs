@@ -150,7 +150,7 @@ describe("the space-time diagram", () => {
 
   test("has a place for every finger at 360 pixels", async () => {
     await onPage(PHONE, async (page) => {
-      await page.getByRole("button", { name: "Time", exact: true }).tap();
+      await page.getByRole("button", { name: "Diagram", exact: true }).tap();
       await lanes(page).waitFor();
       const right = await page.locator(".space-time").evaluate((pane) => pane.getBoundingClientRect().right);
       assert.ok(right <= 360, `it ends at ${right} pixels`);

@@ -95,6 +95,7 @@ test("a key that means something on the ring means nothing else, however busy th
 
 test("a node that stands still says so on the ring and in the inspector, where it can be told to go on", () =>
   onPage(DESK, async (page) => {
+    await page.getByText("More faults").click();
     await node(page, "C").click();
     await tool(page, "Pause");
     await page.locator('.node.paused[data-node="C"]').waitFor();

@@ -55,9 +55,16 @@ export function launch() {
 /**
  * Opens a tab of its own, with nothing kept from others, and listens for everything that goes wrong in it.
  * `options` are Playwright's for a browser context: `viewport`, `colorScheme`, `reducedMotion`, …
+ * A wide window has all panes open, unless `defaultPanes` asks for those of a first visit.
  */
-export async function open(browser, options = {}) {
+export async function open(browser, { defaultPanes = false, ...options } = {}) {
   const context = await browser.newContext(options);
+  if (!defaultPanes && (options.viewport?.width ?? Infinity) >= 1100) {
+    await context.addInitScript(() => {
+      if (!location.protocol.startsWith("http")) return;
+      for (const key of ["quorate.panes", "quorate.dashboard.panes"]) localStorage.setItem(key, "controls diagram inspector");
+    });
+  }
   const page = await context.newPage();
   page.setDefaultTimeout(PATIENCE_MS);
   const problems = [];

@@ -41,7 +41,7 @@ test("what broke a guarantee is one press away", () =>
     await change(page, [["Read quorum R", "1"], ["Write quorum W", "1"]], "Begin");
     await page.locator(".quorums", { hasText: "write W 1" }).waitFor();
     await ready(page);
-    await page.locator(".chip.verdict.unknown", { hasText: "linearizable" }).waitFor();
+    await page.locator(".chip.verdict.unknown").waitFor();
     await type(page, "put cart milk @A");
     await ended(page, "put cart milk");
     await type(page, "split D");
@@ -87,8 +87,8 @@ test("clients work and things break by themselves, until they are stopped", () =
     for (const key of ["K", "C", "]", "]"]) await page.keyboard.press(key);
     await page.locator(".console .history li").nth(5).waitFor();
     await page.locator(".scrubber .marks .fault").first().waitFor({ state: "attached" });
-    await page.getByRole("button", { name: "Stop random faults" }).click();
-    await page.getByRole("button", { name: "Inject random faults" }).waitFor();
+    await page.getByRole("button", { name: "Stop chaos" }).click();
+    await page.getByRole("button", { name: "Start chaos" }).waitFor();
     await page.getByText("Workload", { exact: true }).click();
     await page.getByLabel("skew").selectOption("zipfian");
     await page.getByLabel("reads").fill("100");
@@ -104,7 +104,7 @@ test("how clients ask is changed while they work, from one moment to the next", 
   onPage(DESK, async (page) => {
     await page.keyboard.press("K");
     await page.locator(".console .history li").nth(2).waitFor();
-    await page.getByText("Request options").click();
+    await page.getByText("Consistency level").click();
     await page.locator(".asking [role=status]", { hasText: "sees the newest write" }).waitFor();
     await page.getByLabel("read quorum R").selectOption("1 response");
     await page.getByLabel("write quorum W").selectOption("3 responses");

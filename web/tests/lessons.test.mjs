@@ -179,7 +179,7 @@ describe("a learner", () => {
       await sheet.locator(".hints li").waitFor();
       await sheet.getByRole("button", { name: "Back to the cluster" }).tap();
       await closed(page);
-      await page.getByRole("button", { name: "Act", exact: true }).tap();
+      await page.getByRole("button", { name: "Controls", exact: true }).tap();
       await page.locator(".picks button", { hasText: "D" }).tap();
       await page.locator(".tools").getByRole("button", { name: "Cut off" }).tap();
       await page.getByLabel("Value", { exact: true }).fill("eggs");
@@ -189,7 +189,7 @@ describe("a learner", () => {
       await page.getByRole("button", { name: "get", exact: true }).tap();
       await page.getByRole("button", { name: "Send", exact: true }).tap();
       await strip.locator(".done").waitFor();
-      for (const pane of ["Time", "Inspect", "Stage"]) {
+      for (const pane of ["Diagram", "Inspector", "Stage"]) {
         await page.getByRole("button", { name: pane, exact: true }).tap();
         assert.ok(await strip.isVisible(), `on ${pane}`);
       }

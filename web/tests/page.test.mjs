@@ -93,11 +93,9 @@ describe("comes up", () => {
       }));
   }
 
-  test("with one sentence and one thing to try, for whoever comes for the first time", () =>
+  test("running, and saying what is real", () =>
     onPage(DESK, async (page) => {
-      const guide = page.getByRole("region", { name: "What to try" });
-      assert.equal(await guide.getByRole("heading").count(), 1);
-      assert.deepEqual(await guide.locator(".actions button").allTextContents(), ["Show me"]);
+      await page.locator("header").getByText("Real server code, simulated network").waitFor();
       assert.equal(await page.locator(".node.alive").count(), 5);
       const began = await exactTime(page);
       await page.waitForFunction((old) => document.querySelector(".now b").title !== old, began);
@@ -161,7 +159,7 @@ describe("the console", () => {
 
   test("has a form that fits a thumb", () =>
     onPage(PHONE, async (page) => {
-      await page.getByRole("button", { name: "Act" }).tap();
+      await page.getByRole("button", { name: "Controls" }).tap();
       await page.getByLabel("Key", { exact: true }).fill("cart");
       await page.getByLabel("Value", { exact: true }).fill("milk");
       await page.getByRole("button", { name: "Send", exact: true }).tap();
@@ -293,8 +291,7 @@ describe("what the page tells a person to do", () => {
   test("can be done as it says", () =>
     onPage(DESK, async (page) => {
       const told = (text) => page.locator(".remark", { hasText: text }).first().waitFor();
-      const first = await page.locator(".console .quiet-text", { hasText: "Try: " }).first().textContent();
-      await command(page, first.split("Try: ")[1]);
+      await command(page, await page.locator("#command-line").getAttribute("placeholder"));
       await realTime(page);
       await answered(page, "put cart milk", "ok");
 
@@ -335,7 +332,6 @@ describe("what the page tells a person to do", () => {
 describe("a column that is full", () => {
   test("keeps the form of the clients in the window", () =>
     onPage({ viewport: { width: 1280, height: 640 } }, async (page) => {
-      await page.keyboard.press("i");
       for (let number = 0; number < 12; number += 1) await command(page, `put key-${number} milk`);
       const { top, bottom } = await page.getByRole("button", { name: "Send", exact: true }).evaluate((button) => {
         const box = button.getBoundingClientRect();
@@ -497,7 +493,7 @@ describe("the frame", () => {
 
   test("shows one pane at a time on a phone, with places to press that fit a thumb", () =>
     onPage(PHONE, async (page) => {
-      for (const [tab, shown] of [["Time", ".space-time"], ["Inspect", ".inspector"], ["Act", ".console"], ["Stage", ".stage"]]) {
+      for (const [tab, shown] of [["Diagram", ".space-time"], ["Inspector", ".inspector"], ["Controls", ".console"], ["Stage", ".stage"]]) {
         await page.getByRole("button", { name: tab, exact: true }).tap();
         await page.locator(shown).waitFor({ state: "visible" });
         const small = await page.locator("button:visible, select:visible, input:visible").evaluateAll((elements) =>

@@ -16,7 +16,7 @@ const PHONE = { viewport: { width: 360, height: 780 }, hasTouch: true, isMobile:
 /** The moment of all pictures: a write that one of its owners missed, because the link to it is cut. */
 async function setTheScene(page) {
   await page.locator('.app[data-state="ready"]').waitFor();
-  const act = page.getByRole("button", { name: "Act", exact: true });
+  const act = page.getByRole("button", { name: "Controls", exact: true });
   const isPhone = await act.isVisible();
   if (isPhone) await act.tap();
   await type(page, "cut A > D");
@@ -43,17 +43,8 @@ const answered = (page, what) =>
 
 /** The pictures: a name, how large the window is, and what is done before it is taken. */
 const PICTURES = [
-  ["first-visit", DESK, async () => {}],
+  ["first-visit", { ...DESK, defaultPanes: true }, async () => {}],
   ["workbench", DESK, setTheScene],
-  [
-    "tour",
-    DESK,
-    async (page) => {
-      await page.keyboard.press("i");
-      await page.getByRole("button", { name: "Write it" }).click();
-      await page.getByRole("button", { name: "Next", exact: true }).waitFor();
-    },
-  ],
   ["help", DESK, (page) => page.keyboard.press("?")],
   ["palette", DESK, (page) => page.keyboard.press("Control+k")],
   ["phone", PHONE, setTheScene],

@@ -41,7 +41,7 @@ describe("strong keys", () => {
 
   test("are asked for by the form, apart from other keys of the same name", () =>
     onPage(PHONE, async (page) => {
-      await page.getByRole("button", { name: "Act", exact: true }).tap();
+      await page.getByRole("button", { name: "Controls", exact: true }).tap();
       await page.getByLabel("Key", { exact: true }).fill("cart");
       await page.getByLabel("Value", { exact: true }).fill("milk");
       await page.getByLabel("Strong key").check();

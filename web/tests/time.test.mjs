@@ -123,7 +123,7 @@ describe("time travel", () => {
       await page.locator('.node[data-node="A"]').click();
       await pressAndMove(page, "ArrowLeft");
       assert.equal(await pressAndMove(page, "End"), latest);
-      await page.getByRole("button", { name: "Pause", exact: true }).first().click();
+      await page.locator(".inspector").getByRole("button", { name: "Pause", exact: true }).click();
       await page.keyboard.press(" ");
       await page.waitForFunction((old) => document.querySelector(".now b").title !== old, latest);
     }));
@@ -356,56 +356,6 @@ describe("inside another page", () => {
       },
       `${shared.files.address}?embed=1`,
     ));
-});
-
-describe("the tour", () => {
-  test("is taken by pressing what it offers, through three acts to the sandbox", () =>
-    onPage(DESK, async (page) => {
-      await page.getByRole("button", { name: "Show me" }).click();
-      for (const [act, steps] of [
-        ["Lose a node, and watch it heal", ["Write it", "Crash one", "Let time pass", "Write again", "Start it"]],
-        ["Make two values of one", ["Alice writes", "Bob reads", "Both write", "Read", "Write both together"]],
-        ["Cut the network", ["Cut off A and B", "Let time pass", "Write on both sides", "Heal it"]],
-      ]) {
-        await page.locator(".guide h2", { hasText: act }).waitFor();
-        for (const text of steps) {
-          await page.locator(".guide").getByRole("button", { name: text, exact: true }).click();
-          await speedUp(page, "1/10");
-          await page.locator(".guide .actions button", { hasText: /^(?:Next|Next act|To the sandbox)$/ }).click();
-        }
-      }
-      await page.locator(".guide h2", { hasText: "The cluster is yours" }).waitFor();
-    }));
-});
-
-describe("a step of the tour", () => {
-  test("is done by hand as well as by its button", () =>
-    onPage(DESK, async (page) => {
-      await page.keyboard.press("i");
-      const guide = page.locator(".guide");
-      await guide.getByRole("button", { name: "Write it" }).click();
-      await guide.getByRole("button", { name: "Next", exact: true }).click();
-      await page.locator(".node.replica").last().click();
-      await page.keyboard.press("c");
-      await guide.getByRole("button", { name: "Next", exact: true }).waitFor();
-    }));
-
-  test("stands in its place among the others", () =>
-    onPage(DESK, async (page) => {
-      await page.keyboard.press("i");
-      await page.locator(".goals .now").waitFor();
-      const tops = await page.locator(".goals li").evaluateAll((rows) => rows.map((row) => row.getBoundingClientRect().top));
-      assert.deepEqual(tops, [...tops].sort((a, b) => a - b));
-      assert.equal(await page.locator(".goals li").first().getAttribute("aria-current"), "step");
-    }));
-
-  test("is done above the ring on a phone", () =>
-    onPage(PHONE, async (page) => {
-      const goal = page.locator(".goal");
-      await goal.getByRole("button", { name: "Show me" }).tap();
-      await goal.getByRole("button", { name: "Write it" }).tap();
-      await goal.getByRole("button", { name: "Next", exact: true }).waitFor();
-    }));
 });
 
 describe("the palette", () => {

@@ -149,14 +149,13 @@ test("a death stays in sight among the requests of busy clients, in every view a
     assert.ok(death.y + death.height <= list.y + list.height, "the death is in sight without scrolling");
 
     await node(page, "A").click();
-    await page.locator(".inspector-head .newest").waitFor();
+    await page.locator(".status-line .newest").waitFor();
     for (const width of [800, 390]) {
       await page.setViewportSize({ width, height: 844 });
       for (const [index, name] of VIEWS.entries()) {
         await page.keyboard.press(String(index + 1));
         await page.locator(`[role="tab"][aria-selected="true"]`, { hasText: name }).waitFor();
-        const line = name === "Ring" && width === 390 ? ".app > .spoken" : ".stage > .newest";
-        const box = await page.locator(line).boundingBox();
+        const box = await page.locator(".status-line .newest").boundingBox();
         assert.ok(box.width > 100 && box.y + box.height <= 844, `${name} at ${width} pixels shows the newest line`);
       }
     }
@@ -184,7 +183,7 @@ test("an old answer is called old wherever it is seen, is found by that word, an
     await page.locator(".inspector .ending", { hasText: "bob got a stale value" }).waitFor();
     await page.locator(".inspector .account", { hasText: "Why did bob get a stale value?" }).waitFor();
     for (const width of [1000, 800, 390]) {
-      assert.deepEqual(await verdictsAt(page, width), ["chip verdict broken hoped worst"], `${width} pixels`);
+      assert.deepEqual(await verdictsAt(page, width), ["chip verdict broken hoped"], `${width} pixels`);
     }
   }));
 

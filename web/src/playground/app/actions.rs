@@ -209,7 +209,12 @@ impl App {
 
     pub(super) fn show_view(&mut self, view: StageView) {
         self.panes.current = Pane::Stage;
-        self.model.borrow_mut().show_view(view);
+        let mut model = self.model.borrow_mut();
+        if let Some(course) = self.course.as_ref().filter(|course| course.is_shown() && model.stage != view) {
+            (model.stage, model.focus) = (view, course.handout.focus(view));
+        } else {
+            model.show_view(view);
+        }
     }
 
     fn change_speed(&mut self, from: Speed, by: isize) {
