@@ -13,72 +13,37 @@ pub struct Entry {
     pub minutes: u8,
 }
 
-/// A group of lessons on one subject.
+/// A group of lessons on one topic.
 pub struct Group {
-    /// The subject.
+    /// The topic.
     pub title: &'static str,
+    /// The id of the demo that explains it.
+    pub demo: &'static str,
     /// The lessons.
     pub lessons: &'static [Entry],
+}
+
+impl Group {
+    /// Returns the URL fragment of its demo.
+    #[must_use]
+    pub fn demo_address(&self) -> String {
+        format!("#demo={}", self.demo)
+    }
 }
 
 const fn entry(id: &'static str, title: &'static str, task: &'static str, minutes: u8) -> Entry {
     Entry { id, title, task, minutes }
 }
 
-/// The built-in lessons, in order.
-pub const GROUPS: [Group; 4] = [
-    Group {
-        title: "Reads and writes",
-        lessons: &[
-            entry("old-news", "Old news", "Read something that is no longer true", 4),
-            entry("any-two-may-die", "Any two may die", "Choose N, R and W, so that any two nodes may die", 5),
-            entry("lose-a-write", "Lose a write", "Lose a write that was acknowledged", 4),
-        ],
-    },
-    Group {
-        title: "Conflicts",
-        lessons: &[
-            entry("merge-the-carts", "Merge the carts", "Make one cart of two, and lose no item", 4),
-            entry(
-                "the-item-that-came-back",
-                "The item that came back",
-                "Merge two carts again, and make a customer angry",
-                5,
-            ),
-            entry("two-hold-one-lock", "Two hold one lock", "Give one lock to two clients, without breaking a rule", 6),
-        ],
-    },
-    Group {
-        title: "Failure and repair",
-        lessons: &[
-            entry(
-                "a-note-at-the-neighbours",
-                "A note at the neighbour’s",
-                "Bring a node up to date without asking it anything",
-                5,
-            ),
-            entry("one-in-five-hundred", "One in five hundred", "Mend a difference that no note tells of", 6),
-            entry("framed", "Framed", "Get a healthy node suspected, and let it clear its name", 5),
-        ],
-    },
-    Group {
-        title: "Consensus",
-        lessons: &[
-            entry(
-                "nothing-is-decided",
-                "Nothing is decided",
-                "Stop the cluster’s decisions without stopping a node",
-                5,
-            ),
-            entry("who-may-lead", "Who may lead?", "Make E the leader", 4),
-            entry(
-                "the-leader-who-was-not-told",
-                "The leader who was not told",
-                "Read an old price at a leader that has been replaced",
-                5,
-            ),
-        ],
-    },
+/// The built-in lessons, in the order of the demos.
+pub const GROUPS: [Group; 7] = [
+Group { title: "Consistent hashing", demo: "consistent-hashing", lessons: &[entry("a-fair-ring", "Consistent hashing: virtual nodes", "Balance the ring with virtual nodes", 4),] },
+Group { title: "Quorums", demo: "quorums", lessons: &[entry("old-news", "Quorums: stale reads", "Cause a stale read", 4),entry("any-two-may-die", "Quorums: fault tolerance", "Choose N, R and W to tolerate two failures", 5),entry("lose-a-write", "Quorums: durability", "Lose an acknowledged write", 4),] },
+Group { title: "Vector clocks", demo: "vector-clocks", lessons: &[entry("merge-the-carts", "Vector clocks: siblings", "Merge two siblings without losing an item", 4),entry("the-item-that-came-back", "Vector clocks: lost deletes", "Merge two siblings by their union", 5),entry("the-clock-decides", "Last-writer-wins: clock skew", "Lose the latest write to a fast clock", 5),] },
+Group { title: "Merkle trees", demo: "merkle-trees", lessons: &[entry("one-in-five-hundred", "Merkle trees: anti-entropy", "Let anti-entropy repair a stale replica", 6),] },
+Group { title: "Gossip and failure detection", demo: "gossip", lessons: &[entry("framed", "Gossip: false suspicion", "Get a healthy node suspected, and let it refute that", 5),] },
+Group { title: "Hinted handoff", demo: "hinted-handoff", lessons: &[entry("a-note-at-the-neighbours", "Hinted handoff: catching up", "Deliver a write to a replica that is down", 5),entry("two-hold-one-lock", "Sloppy quorums: split brain", "Give one lock to two clients", 6),] },
+Group { title: "Raft and consensus", demo: "raft", lessons: &[entry("nothing-is-decided", "Consensus: no majority", "Block consensus without stopping a node", 5),entry("who-may-lead", "Raft: leader election", "Make E the Raft leader", 4),entry("the-leader-who-was-not-told", "Raft: linearizable reads", "Get a stale read from a deposed leader", 5),] },
 ];
 
 /// Returns the built-in lessons in order.
@@ -90,4 +55,10 @@ pub fn all() -> impl Iterator<Item = &'static Entry> {
 #[must_use]
 pub fn place(id: &str) -> Option<usize> {
     all().position(|entry| entry.id == id)
+}
+
+/// Returns the group of a built-in lesson.
+#[must_use]
+pub fn group_of(id: &str) -> Option<&'static Group> {
+    GROUPS.iter().find(|group| group.lessons.iter().any(|entry| entry.id == id))
 }

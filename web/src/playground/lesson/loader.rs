@@ -3,22 +3,22 @@
 
 use quorate_core::sim::lesson::Lesson;
 
-/// The files of the built-in lessons. The first twelve are listed; the others open only by URL.
+/// The files of the built-in lessons, in the order of the list.
 const FILES: [(&str, &str); 14] = [
+    ("a-fair-ring", include_str!("../../../lessons/a-fair-ring.json")),
     ("old-news", include_str!("../../../lessons/old-news.json")),
     ("any-two-may-die", include_str!("../../../lessons/any-two-may-die.json")),
     ("lose-a-write", include_str!("../../../lessons/lose-a-write.json")),
     ("merge-the-carts", include_str!("../../../lessons/merge-the-carts.json")),
     ("the-item-that-came-back", include_str!("../../../lessons/the-item-that-came-back.json")),
-    ("two-hold-one-lock", include_str!("../../../lessons/two-hold-one-lock.json")),
-    ("a-note-at-the-neighbours", include_str!("../../../lessons/a-note-at-the-neighbours.json")),
+    ("the-clock-decides", include_str!("../../../lessons/the-clock-decides.json")),
     ("one-in-five-hundred", include_str!("../../../lessons/one-in-five-hundred.json")),
     ("framed", include_str!("../../../lessons/framed.json")),
+    ("a-note-at-the-neighbours", include_str!("../../../lessons/a-note-at-the-neighbours.json")),
+    ("two-hold-one-lock", include_str!("../../../lessons/two-hold-one-lock.json")),
     ("nothing-is-decided", include_str!("../../../lessons/nothing-is-decided.json")),
     ("who-may-lead", include_str!("../../../lessons/who-may-lead.json")),
     ("the-leader-who-was-not-told", include_str!("../../../lessons/the-leader-who-was-not-told.json")),
-    ("a-fair-ring", include_str!("../../../lessons/a-fair-ring.json")),
-    ("the-clock-decides", include_str!("../../../lessons/the-clock-decides.json")),
 ];
 
 /// Returns a built-in lesson.
@@ -71,12 +71,12 @@ mod tests {
         let listed: Vec<_> = catalog::all().map(|entry| (entry.id, entry.title, entry.task, entry.minutes)).collect();
         let lessons = FILES.map(|(id, _)| find(id).unwrap_or_else(|reason| panic!("{id}: {reason}")));
         let loaded = lessons.iter().map(|lesson| (&*lesson.id, &*lesson.title, &*lesson.task, lesson.minutes));
-        assert_eq!(listed, loaded.take(12).collect::<Vec<_>>());
+        assert_eq!(listed, loaded.collect::<Vec<_>>());
     }
 
     #[test]
     fn an_invalid_lesson_is_rejected_with_cause_and_fix() {
-        let (_, good) = FILES[0];
+        let (_, good) = FILES[1];
         for (text, part) in [
             (good.replacen("\"task\"", "\"tusk\"", 1), "unknown field `tusk`"),
             (good.replacen("\"hints\": [", "\"hints\": [,", 1), "at line"),
