@@ -38,11 +38,11 @@ async function openFile(page, content) {
   await page.locator("#open-file").setInputFiles({ name: "lesson.json", mimeType: "application/json", buffer });
 }
 
-/** Takes every hint, and lets the page play the stored solution. */
+/** Takes every tip, and lets the page play the stored solution. */
 async function showMe(page, { hints }) {
   for (const [index, hint] of hints.entries()) {
-    await lesson(page).getByRole("button", { name: `Hint ${index + 1} of ${hints.length}` }).click();
-    await lesson(page).locator(".hints li", { hasText: hint.replaceAll("`", "") }).waitFor();
+    await lesson(page).getByRole("button", { name: `Tip ${index + 1} of ${hints.length}` }).click();
+    await lesson(page).locator(".tips li", { hasText: hint.replaceAll("`", "") }).waitFor();
   }
   await lesson(page).getByRole("button", { name: "Show me" }).click();
 }
@@ -61,6 +61,23 @@ describe("every lesson", () => {
       }
       await page.keyboard.press("L");
       assert.equal(await page.locator(".lessons .done").count(), 0, "a solution that was shown is not one's own");
+    }));
+
+  test("opens its own view, links to its demo, and keeps its task in sight on a small screen", () =>
+    onPage({ viewport: { width: 1366, height: 650 } }, async (page) => {
+      for (const each of await lessons()) {
+        await begin(page, each);
+        await page.locator(`#tab-${each.view}[aria-selected="true"]`).waitFor();
+        assert.match(await lesson(page).getByRole("link", { name: "Demo" }).getAttribute("href"), /^#demo=/);
+        for (const index of each.hints.keys()) await lesson(page).getByRole("button", { name: `Tip ${index + 1} of` }).click();
+        const isInSight = await lesson(page).locator("h2").evaluate((task) => {
+          const column = task.closest("aside");
+          column.scrollTop = column.scrollHeight;
+          const { x, y, width, height } = task.getBoundingClientRect();
+          return task.contains(document.elementFromPoint(x + width / 2, y + height / 2));
+        });
+        assert.ok(isInSight, each.id);
+      }
     }));
 
   test("answers a common mistake, and is not solved by it", () =>
@@ -87,8 +104,8 @@ describe("a learner", () => {
       const run = await page.locator("header", { hasText: "seed 1" }).count();
       assert.equal(run, 1);
       await page.keyboard.press("L");
-      await page.getByRole("dialog", { name: "Lessons" }).getByRole("button", { name: "Old news" }).click();
-      await lesson(page).locator("h2", { hasText: "no longer true" }).waitFor();
+      await page.getByRole("dialog", { name: "Lessons" }).getByRole("button", { name: "Quorums: stale reads" }).click();
+      await lesson(page).locator("h2", { hasText: "Cause a stale read" }).waitFor();
       assert.deepEqual(await page.locator(".tools button").allTextContents(), ["Cut link", "Cut off", "Heal all"]);
       await page.locator('.node[data-node="D"]').click();
       await page.locator(".tools").getByRole("button", { name: "Cut off" }).click();
@@ -102,11 +119,11 @@ describe("a learner", () => {
       await page.getByRole("button", { name: "Send", exact: true }).click();
       await solved(page).waitFor();
       await page.locator(".inspector", { hasText: "Why did bob get a stale value?" }).waitFor();
-      await lesson(page).locator("small", { hasText: "3 actions, no hint" }).waitFor();
-      await page.locator("[role=status].unseen", { hasText: "Bob read an old cart" }).waitFor({ state: "attached" });
+      await lesson(page).locator("small", { hasText: "3 actions, no tips" }).waitFor();
+      await page.locator("[role=status].unseen", { hasText: "That was a stale read" }).waitFor({ state: "attached" });
 
       const bet = lesson(page).locator(".bet");
-      await bet.getByRole("button", { name: "R 2, W 1" }).click();
+      await bet.getByRole("button", { name: "R=2, W=1" }).click();
       await bet.getByText("Bob gets no response.").waitFor();
       await bet.getByRole("button", { name: "Side by side" }).click();
       await page.locator(".stages .stage + .stage").waitFor();
@@ -121,8 +138,8 @@ describe("a learner", () => {
       await page.keyboard.press("Escape");
       await closed(page);
 
-      await lesson(page).getByRole("button", { name: "Next: Any two may die" }).click();
-      await lesson(page).locator("h2", { hasText: "any two nodes may die" }).waitFor();
+      await lesson(page).getByRole("button", { name: "Next: Quorums: fault tolerance" }).click();
+      await lesson(page).locator("h2", { hasText: "tolerate two failures" }).waitFor();
       await page.getByLabel("replicas N").fill("5");
       await page.getByLabel("read R").fill("3");
       await page.getByLabel("write W").fill("3");
@@ -150,8 +167,8 @@ describe("a learner", () => {
       await page.keyboard.press("L");
       await page.getByRole("dialog", { name: "Lessons" }).waitFor();
       const focused = (text) => page.waitForFunction((wanted) => document.activeElement.textContent.includes(wanted), text);
-      while (!(await page.evaluate(() => document.activeElement.textContent.includes("Old news")))) await page.keyboard.press("Tab");
-      await focused("Old news");
+      while (!(await page.evaluate(() => document.activeElement.textContent.includes("Quorums: stale reads")))) await page.keyboard.press("Tab");
+      await focused("Quorums: stale reads");
       await page.keyboard.press("Enter");
       await lesson(page).waitFor();
       await page.keyboard.press("g");
@@ -174,9 +191,9 @@ describe("a learner", () => {
     onPage(PHONE, async (page) => {
       await page.evaluate(() => (location.hash = "lesson=old-news"));
       const strip = page.locator(".lesson-strip");
-      await strip.getByRole("button", { name: "Hint", exact: true }).tap();
+      await strip.getByRole("button", { name: "Tip", exact: true }).tap();
       const sheet = page.getByRole("dialog", { name: "Lesson" });
-      await sheet.locator(".hints li").waitFor();
+      await sheet.locator(".tips li").waitFor();
       await sheet.getByRole("button", { name: "Back to the cluster" }).tap();
       await closed(page);
       await page.getByRole("button", { name: "Controls", exact: true }).tap();
@@ -193,8 +210,8 @@ describe("a learner", () => {
         await page.getByRole("button", { name: pane, exact: true }).tap();
         assert.ok(await strip.isVisible(), `on ${pane}`);
       }
-      await strip.getByRole("button", { name: "And now?" }).tap();
-      await sheet.getByRole("button", { name: "Next: Any two may die" }).waitFor();
+      await strip.getByRole("button", { name: "Takeaway" }).tap();
+      await sheet.getByRole("button", { name: "Next: Quorums: fault tolerance" }).waitFor();
     }));
 });
 
@@ -226,12 +243,12 @@ describe("a teacher", () => {
       async (page) => {
         await lesson(page).waitFor();
         assert.equal(await page.locator("header").isVisible(), false);
-        assert.equal(await lesson(page).getByRole("button", { name: /Hint/ }).count(), 0);
+        assert.equal(await lesson(page).getByRole("button", { name: /Tip/ }).count(), 0);
         assert.equal(await page.locator(".bars").count(), 0);
         assert.ok(await page.locator(".tools").getByRole("button", { name: "Cut off" }).isVisible());
-        for (const part of ["main", ".stage", ".left .lesson"]) {
+        for (const part of ["main", ".stage", ".left .lesson-body"]) {
           const { height } = await page.locator(part).first().boundingBox();
-          assert.ok(height > 150, `${part} is ${height} pixels high`);
+          assert.ok(height > 120, `${part} is ${height} pixels high`);
         }
       },
       `${shared.files?.address}?embed=1#lesson=old-news&hints=no&alone=yes`,

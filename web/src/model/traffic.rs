@@ -39,3 +39,32 @@ const fn of_family(family: Family) -> Traffic {
         Family::Gossip => Traffic::Gossip,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::{event, node};
+    use crate::model::Model;
+    use crate::model::filter::Filter;
+
+    #[test]
+    fn the_diagram_hides_what_a_lesson_is_not_about_unless_the_filter_names_it() {
+        let sent = |message| EventKind::Sent { to: node("B"), message, key: None };
+        let kinds = [MessageKind::Write, MessageKind::Vote, MessageKind::Probe, MessageKind::Layout].map(sent);
+        let events: Vec<_> =
+            kinds.into_iter().chain([EventKind::Crashed]).map(|kind| event(1, None, 1, "A", kind)).collect();
+        for (traffic, filter, shown) in [
+            (None, "", [true, true, true, true, true]),
+            (Some(vec![]), "", [false, false, false, false, true]),
+            (Some(vec![Traffic::Replica]), "", [true, false, false, false, true]),
+            (Some(vec![Traffic::Raft, Traffic::Layout]), "", [false, true, false, true, true]),
+            (Some(vec![Traffic::Replica]), "node:B", [true, false, false, false, false]),
+            (Some(vec![Traffic::Replica]), "kind:gossip", [false, false, true, true, false]),
+        ] {
+            let mut model = Model::default();
+            (model.focus.traffic, model.camera.filter) = (traffic, Filter::read(filter));
+            let found: Vec<_> = events.iter().map(|event| model.diagram_shows_event(event, None)).collect();
+            assert_eq!(found, shown, "{:?}, {filter}", model.focus.traffic);
+        }
+    }
+}

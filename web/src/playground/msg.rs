@@ -65,8 +65,8 @@ pub enum LessonMsg {
     Begin(&'static str),
     /// Opens the lesson sheet on a phone.
     Open,
-    /// Shows the next hint.
-    Hint,
+    /// Shows the next tip.
+    Tip,
     /// Plays the stored solution.
     ShowMe,
     /// Restarts the lesson.

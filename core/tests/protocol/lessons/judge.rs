@@ -54,8 +54,8 @@ fn the_proof_names_the_operation_and_what_happened() {
     let operation = learner.frame().view.operations.iter().find(|operation| Some(operation.id) == reached.operation);
     assert_eq!(operation.map(|operation| operation.client.as_str()), Some("bob"));
     assert!(
-        reached.said.starts_with("Bob was told `milk` ")
-            && reached.said.ends_with(" ms after Alice’s `eggs` had replaced it.")
+        reached.said.starts_with("Bob read `milk` ")
+            && reached.said.ends_with(" ms after Alice’s write of `eggs` was acknowledged.")
     );
     assert_eq!(learner.view().deeds, 3);
 }

@@ -39,7 +39,7 @@ impl App {
             LessonMsg::Open => self.show_dialog(Dialog::Lesson),
             LessonMsg::Forget => self.progress.forget(),
             LessonMsg::Leave => self.leave_lesson(),
-            LessonMsg::Hint => self.on_course(Course::open_hint),
+            LessonMsg::Tip => self.on_course(Course::reveal_tip),
             LessonMsg::ShowMe => self.try_lesson(ActionSource::Shown),
             LessonMsg::Again => self.try_lesson(ActionSource::Own),
             LessonMsg::Bet(choice) => self.bet(choice),

@@ -37,13 +37,76 @@ const fn entry(id: &'static str, title: &'static str, task: &'static str, minute
 
 /// The built-in lessons, in the order of the demos.
 pub const GROUPS: [Group; 7] = [
-Group { title: "Consistent hashing", demo: "consistent-hashing", lessons: &[entry("a-fair-ring", "Consistent hashing: virtual nodes", "Balance the ring with virtual nodes", 4),] },
-Group { title: "Quorums", demo: "quorums", lessons: &[entry("old-news", "Quorums: stale reads", "Cause a stale read", 4),entry("any-two-may-die", "Quorums: fault tolerance", "Choose N, R and W to tolerate two failures", 5),entry("lose-a-write", "Quorums: durability", "Lose an acknowledged write", 4),] },
-Group { title: "Vector clocks", demo: "vector-clocks", lessons: &[entry("merge-the-carts", "Vector clocks: siblings", "Merge two siblings without losing an item", 4),entry("the-item-that-came-back", "Vector clocks: lost deletes", "Merge two siblings by their union", 5),entry("the-clock-decides", "Last-writer-wins: clock skew", "Lose the latest write to a fast clock", 5),] },
-Group { title: "Merkle trees", demo: "merkle-trees", lessons: &[entry("one-in-five-hundred", "Merkle trees: anti-entropy", "Let anti-entropy repair a stale replica", 6),] },
-Group { title: "Gossip and failure detection", demo: "gossip", lessons: &[entry("framed", "Gossip: false suspicion", "Get a healthy node suspected, and let it refute that", 5),] },
-Group { title: "Hinted handoff", demo: "hinted-handoff", lessons: &[entry("a-note-at-the-neighbours", "Hinted handoff: catching up", "Deliver a write to a replica that is down", 5),entry("two-hold-one-lock", "Sloppy quorums: split brain", "Give one lock to two clients", 6),] },
-Group { title: "Raft and consensus", demo: "raft", lessons: &[entry("nothing-is-decided", "Consensus: no majority", "Block consensus without stopping a node", 5),entry("who-may-lead", "Raft: leader election", "Make E the Raft leader", 4),entry("the-leader-who-was-not-told", "Raft: linearizable reads", "Get a stale read from a deposed leader", 5),] },
+    Group {
+        title: "Consistent hashing",
+        demo: "consistent-hashing",
+        lessons: &[entry("a-fair-ring", "Consistent hashing: virtual nodes", "Balance the ring with virtual nodes", 4)],
+    },
+    Group {
+        title: "Quorums",
+        demo: "quorums",
+        lessons: &[
+            entry("old-news", "Quorums: stale reads", "Cause a stale read", 4),
+            entry("any-two-may-die", "Quorums: fault tolerance", "Choose N, R and W to tolerate two failures", 5),
+            entry("lose-a-write", "Quorums: durability", "Lose an acknowledged write", 4),
+        ],
+    },
+    Group {
+        title: "Vector clocks",
+        demo: "vector-clocks",
+        lessons: &[
+            entry("merge-the-carts", "Vector clocks: siblings", "Merge two siblings without losing an item", 4),
+            entry("the-item-that-came-back", "Vector clocks: lost deletes", "Merge two siblings by their union", 5),
+            entry("the-clock-decides", "Last-writer-wins: clock skew", "Lose the latest write to a fast clock", 5),
+        ],
+    },
+    Group {
+        title: "Merkle trees",
+        demo: "merkle-trees",
+        lessons: &[entry(
+            "one-in-five-hundred",
+            "Merkle trees: anti-entropy",
+            "Let anti-entropy repair a stale replica",
+            6,
+        )],
+    },
+    Group {
+        title: "Gossip and failure detection",
+        demo: "gossip",
+        lessons: &[entry(
+            "framed",
+            "Gossip: false suspicion",
+            "Get a healthy node suspected, and let it refute that",
+            5,
+        )],
+    },
+    Group {
+        title: "Hinted handoff",
+        demo: "hinted-handoff",
+        lessons: &[
+            entry(
+                "a-note-at-the-neighbours",
+                "Hinted handoff: catching up",
+                "Deliver a write to a replica that is down",
+                5,
+            ),
+            entry("two-hold-one-lock", "Sloppy quorums: split brain", "Give one lock to two clients", 6),
+        ],
+    },
+    Group {
+        title: "Raft and consensus",
+        demo: "raft",
+        lessons: &[
+            entry("nothing-is-decided", "Consensus: no majority", "Block consensus without stopping a node", 5),
+            entry("who-may-lead", "Raft: leader election", "Make E the Raft leader", 4),
+            entry(
+                "the-leader-who-was-not-told",
+                "Raft: linearizable reads",
+                "Get a stale read from a deposed leader",
+                5,
+            ),
+        ],
+    },
 ];
 
 /// Returns the built-in lessons in order.

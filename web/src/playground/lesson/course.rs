@@ -59,8 +59,8 @@ pub struct Course {
     pub invitation: LessonLink,
     /// The source of the actions.
     pub source: ActionSource,
-    /// The number of hints revealed.
-    pub hints: usize,
+    /// The number of tips revealed.
+    pub tips: usize,
     /// The learner's progress; `None` while another run is shown.
     pub view: Option<LessonView>,
     /// The results of the choices replayed so far.
@@ -101,7 +101,7 @@ impl Course {
             handout: Rc::new(handout),
             invitation,
             source: ActionSource::Own,
-            hints: 0,
+            tips: 0,
             view: None,
             answers: Vec::new(),
             choice: None,
@@ -114,16 +114,16 @@ impl Course {
         }
     }
 
-    /// Starts another attempt. Revealed hints stay visible.
+    /// Starts another attempt. Revealed tips stay visible.
     pub fn try_again(&mut self, source: ActionSource, after: (u32, u32)) {
         (self.source, self.after, self.view) = (source, after, None);
         (self.answers, self.choice, self.replay) = (Vec::new(), None, None);
         (self.is_held, self.is_loading) = (false, true);
     }
 
-    /// Reveals the next hint.
-    pub fn open_hint(&mut self) {
-        self.hints = (self.hints + 1).min(self.handout.hints.len());
+    /// Reveals the next tip.
+    pub fn reveal_tip(&mut self) {
+        self.tips = (self.tips + 1).min(self.handout.tips.len());
     }
 
     /// Returns the proof that the goal was reached, if it was.
@@ -190,13 +190,13 @@ impl Course {
         }
     }
 
-    /// Returns the cost of the solution, such as "3 actions, 1 hint".
+    /// Returns the cost of the solution, such as "3 actions, 1 tip".
     #[must_use]
     pub fn cost(&self) -> String {
         let actions = format::count(self.view.as_ref().map_or(0, |view| view.deeds), "action");
-        match (self.source, self.hints) {
-            (ActionSource::Own, 0) => format!("{actions}, no hint"),
-            (ActionSource::Own, hints) => format!("{actions}, {}", format::count(hints, "hint")),
+        match (self.source, self.tips) {
+            (ActionSource::Own, 0) => format!("{actions}, no tips"),
+            (ActionSource::Own, tips) => format!("{actions}, {}", format::count(tips, "tip")),
             (ActionSource::Shown, _) => format!("{actions}, shown by the lesson"),
             (ActionSource::Shared, _) => format!("{actions}, replayed from the link"),
         }
@@ -270,10 +270,13 @@ mod tests {
     use std::time::Duration;
 
     use quorate_core::config::Replication;
+    use quorate_core::event::MessageKind;
     use quorate_core::sim::Setting;
     use quorate_core::sim::player::{Command, Player, Update};
 
     use super::*;
+    use crate::model::Model;
+    use crate::model::trace::Arrow;
     use crate::playground::lesson::{catalog, loader};
 
     /// One tick of real time.
@@ -287,6 +290,9 @@ mod tests {
         course: Course,
         frame: Option<Box<Frame>>,
         shown: Duration,
+        /// The number of turns that ended with a vote, or a request for one, in flight.
+        election_turns: u32,
+        model: Model,
     }
 
     impl Visit {
@@ -296,7 +302,8 @@ mod tests {
             player.turn(TURN, || false);
             let playback = player.playback();
             let course = Course::new(handout, LessonLink::to(id), (playback.run, playback.jumps));
-            let mut visit = Self { player, course, frame: None, shown: Duration::ZERO };
+            let mut visit =
+                Self { player, course, frame: None, shown: Duration::ZERO, election_turns: 0, model: Model::default() };
             visit.pass_on(&visit.course.handout.opening.clone());
             visit
         }
@@ -310,7 +317,12 @@ mod tests {
         fn turn(&mut self) -> FrameEffect {
             self.player.turn(TURN, || false);
             self.shown += TURN;
-            match self.player.update() {
+            let update = self.player.update();
+            update.iter().for_each(|update| self.model.absorb(update.clone(), 0.0));
+            let now = self.model.playback.now;
+            let is_vote = |arrow: &Arrow| matches!(arrow.kind, MessageKind::RequestVote | MessageKind::Vote);
+            self.election_turns += u32::from(self.model.trace.arrows_between(now, now).any(is_vote));
+            match update {
                 Some(Update::Frame(frame)) => {
                     let effect = self.course.handle_frame(&frame);
                     self.frame = Some(frame);
@@ -348,6 +360,16 @@ mod tests {
             assert!(visit.course.reached().is_none(), "{} must not start out solved", entry.id);
             visit.show();
             assert!(visit.course.cost().ends_with("shown by the lesson"));
+        }
+    }
+
+    #[test]
+    fn elections_are_played_in_slow_motion() {
+        for id in ["who-may-lead", "the-leader-who-was-not-told"] {
+            let mut visit = Visit::begin(id);
+            visit.show();
+            let election = visit.election_turns;
+            assert!(TURN * election >= Duration::from_secs(1), "{id}: votes are in flight for {election} turns");
         }
     }
 

@@ -25,7 +25,7 @@ pub struct Handout {
     /// The goal.
     pub goal: String,
     /// The tips for a learner who is stuck.
-    pub hints: Vec<String>,
+    pub tips: Vec<String>,
     /// The tools that the learner may use.
     pub tools: Vec<LessonTool>,
     /// The key that the lesson is about.
@@ -106,7 +106,7 @@ impl Handout {
             task: lesson.task.clone(),
             told: lesson.told.clone(),
             goal: lesson.goal.said.clone(),
-            hints: lesson.hints.clone(),
+            tips: lesson.hints.clone(),
             tools: lesson.tools.clone(),
             key: lesson.key.clone(),
             is_strong: lesson.strong,

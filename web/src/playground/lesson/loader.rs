@@ -58,7 +58,12 @@ mod tests {
     use std::path::Path;
 
     use super::*;
+    use crate::model::StageView;
+    use crate::model::focus::Focus;
+    use crate::playground::demo;
     use crate::playground::lesson::catalog;
+    use crate::playground::lesson::handout::Handout;
+    use crate::views;
 
     #[test]
     fn the_index_matches_the_lesson_files() {
@@ -75,11 +80,47 @@ mod tests {
     }
 
     #[test]
+    fn each_group_has_its_demo_and_each_demo_leads_to_its_group() {
+        assert_eq!(catalog::GROUPS.map(|group| group.demo), demo::catalog::FILES.map(|(id, _)| id));
+        for (group, (id, text)) in catalog::GROUPS.iter().zip(demo::catalog::FILES) {
+            let lessons = demo::file::Demo::read(text).expect(id).lessons;
+            for entry in group.lessons {
+                assert!(lessons.iter().any(|lesson| lesson == entry.id), "{id} does not lead to {}", entry.id);
+            }
+        }
+    }
+
+    #[test]
+    fn each_lesson_names_its_view_its_traffic_and_only_layers_that_exist() {
+        for (id, _) in FILES {
+            let lesson = find(id).expect(id);
+            assert!(lesson.view.is_some() && lesson.traffic.is_some(), "{id}");
+            let layers = views::catalog::drawing(Handout::of(&lesson, None).view).expect("a drawing").layers;
+            for name in lesson.show.iter().flatten() {
+                assert!(layers.iter().any(|layer| layer.name == name), "{id} shows the unknown layer {name}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_file_without_a_view_opens_the_ring_or_raft_with_all_traffic() {
+        for (id, view) in [("old-news", StageView::Ring), ("who-may-lead", StageView::Raft)] {
+            let mut file = serde_json::to_value(find(id).expect(id)).expect("JSON");
+            let fields = file.as_object_mut().expect("an object");
+            fields.retain(|name, _| !["view", "show", "nodes", "traffic"].contains(&name.as_str()));
+            let handout = Handout::of(&read(&file.to_string()).expect(id), None);
+            assert_eq!((handout.view, handout.focus(view)), (view, Focus::default()));
+        }
+    }
+
+    #[test]
     fn an_invalid_lesson_is_rejected_with_cause_and_fix() {
         let (_, good) = FILES[1];
         for (text, part) in [
             (good.replacen("\"task\"", "\"tusk\"", 1), "unknown field `tusk`"),
             (good.replacen("\"hints\": [", "\"hints\": [,", 1), "at line"),
+            (good.replacen("\"view\": \"quorum\"", "\"view\": \"quorums\"", 1), "expected one of `ring`, `quorum`"),
+            (good.replacen("\"view\"", "\"nodes\": [\"K\"], \"view\"", 1), "`nodes` names the node K"),
             (good.replacen("\"id\": \"old-news\"", "\"id\": \"Old news\"", 1), "lowercase letters"),
         ] {
             assert!(is_lesson(&text), "{part}");

@@ -10,8 +10,8 @@ const SOLUTION: &str = "solution";
 pub struct LessonLink {
     /// The lesson's id.
     pub id: String,
-    /// True to hide the hints.
-    pub without_hints: bool,
+    /// True to hide the tips.
+    pub without_tips: bool,
     /// True to hide the other lessons.
     pub alone: bool,
     /// A solution's run, as encoded by `share`.
@@ -32,7 +32,7 @@ impl LessonLink {
         let field = |name: &str| text.split('&').find_map(|part| part.strip_prefix(name)?.strip_prefix('='));
         Some(Self {
             id: field("lesson")?.into(),
-            without_hints: field("hints") == Some("no"),
+            without_tips: field("hints") == Some("no"),
             alone: field("alone") == Some("yes"),
             solution: field(SOLUTION).map(Into::into),
         })
@@ -42,7 +42,7 @@ impl LessonLink {
 impl fmt::Display for LessonLink {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "lesson={}", self.id)?;
-        if self.without_hints {
+        if self.without_tips {
             f.write_str("&hints=no")?;
         }
         if self.alone {
@@ -61,7 +61,7 @@ mod tests {
         let plain = LessonLink::to("old-news");
         for (text, invitation) in [
             ("lesson=old-news", plain.clone()),
-            ("lesson=old-news&hints=no", LessonLink { without_hints: true, ..plain.clone() }),
+            ("lesson=old-news&hints=no", LessonLink { without_tips: true, ..plain.clone() }),
             ("lesson=old-news&alone=yes", LessonLink { alone: true, ..plain.clone() }),
             ("lesson=old-news&solution=2Ab-_", LessonLink { solution: Some("2Ab-_".into()), ..plain }),
         ] {

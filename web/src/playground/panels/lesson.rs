@@ -1,7 +1,8 @@
-//! The lesson panel, which replaces the guide. It shows the task, the goal and the hints, and once solved the cost, the
-//! insight and the bet. On a phone, a strip above the panes shows the goal and opens a sheet with the rest.
+//! The lesson panel. It shows the task, the goal and the tips, and once solved the takeaway and the quiz. Where the panel
+//! is hidden, as on a phone, a strip above the stage shows the task and opens a sheet with the rest.
 
 use quorate_core::sim::lesson::ReachedView;
+use web_sys::Element;
 use yew::prelude::*;
 
 use crate::components::shortcuts::Shortcut;
@@ -33,86 +34,103 @@ pub fn LessonPanel(props: &Props) -> Html {
         let onclick = tell.reform(|_: MouseEvent| Msg::Close(Dialog::Lesson));
         html! { <button class="guide-close" {onclick} aria-label="Back to the cluster" title="Close (Esc)">{"×"}</button> }
     } else {
-        let onclick = say(tell, LessonMsg::Leave);
+        let onclick = on_click(tell, LessonMsg::Leave);
         html! { <button class="guide-close" {onclick} aria-label="Leave the lesson" title="Leave the lesson">{"×"}</button> }
     };
-    let content = match course.reached() {
-        Some(reached) => solved(course, reached, tell),
-        None => task(course, tell),
+    let (heading, content) = match course.reached() {
+        Some(reached) => (&course.handout.solved, solved(course, reached, tell)),
+        None => (&course.handout.task, task(course, tell)),
     };
+    let section = use_node_ref();
+    // A new task or its result is read from the top, wherever the learner had scrolled to.
+    use_effect_with((heading.clone(), section.clone()), |(_, section)| {
+        if let Some(column) = section.cast::<Element>().and_then(|section| section.parent_element()) {
+            column.set_scroll_top(0);
+        }
+    });
     let leave = in_sheet.then(|| {
-        html! { <button class="beside" onclick={say(tell, LessonMsg::Leave)}>{"Leave the lesson"}</button> }
+        html! { <button class="beside" onclick={on_click(tell, LessonMsg::Leave)}>{"Leave the lesson"}</button> }
     });
     html! {
-        <section class="guide lesson" aria-label="Lesson" aria-busy={course.is_loading().to_string()}>
-            <p class="eyebrow"><span>{eyebrow(course)}</span>{close}</p>
-            {bars(course, progress)}
-            {content}
-            {leave}
+        <section class="guide lesson" ref={section} aria-label="Lesson" aria-busy={course.is_loading().to_string()}>
+            <div class="lesson-head">
+                <p class="eyebrow"><span>{&course.handout.title}</span>{close}</p>
+                {bars(course, progress)}
+                <h2>{rich(heading)}</h2>
+                {feedback(course)}
+            </div>
+            <div class="lesson-body">{content}{leave}</div>
         </section>
     }
 }
 
-/// Renders the goal or its completion on one line, for phones.
+/// Renders the task or its completion on one line, with the feedback on a mistake.
 #[component]
 pub fn LessonStrip(props: &Props) -> Html {
     let Props { course, tell, .. } = props;
     let (state, above, text, word) = match course.reached() {
-        Some(_) => ("done", course.cost(), &course.handout.solved, "And now?"),
-        None => ("now", eyebrow(course), &course.handout.task, "Hint"),
+        Some(_) => ("done", course.cost(), &course.handout.solved, "Takeaway"),
+        None => ("now", course.handout.title.clone(), &course.handout.task, "Tip"),
     };
-    let first_hint = course.reached().is_none() && course.hints == 0 && !course.invitation.without_hints;
+    let first_tip = course.reached().is_none() && course.tips == 0 && !course.invitation.without_tips;
     let more = {
         let tell = tell.clone();
         Callback::from(move |_: MouseEvent| {
-            if first_hint {
-                tell.emit(Msg::Lesson(LessonMsg::Hint));
+            if first_tip {
+                tell.emit(Msg::Lesson(LessonMsg::Tip));
             }
             tell.emit(Msg::Lesson(LessonMsg::Open));
         })
     };
-    let word = if course.invitation.without_hints && course.reached().is_none() { "Task" } else { word };
+    let word = if course.invitation.without_tips && course.reached().is_none() { "Task" } else { word };
     let quiet = course.reached().is_none().then_some("quiet");
     html! {
         <section class="goal lesson-strip" aria-label="Lesson">
-            <button class="goals lesson-line" onclick={say(tell, LessonMsg::Open)}>
+            <button class="goals lesson-line" onclick={on_click(tell, LessonMsg::Open)}>
                 <span class={state}><i></i></span><span><small>{above}</small><b>{rich(text)}</b></span>
             </button>
             <button class={classes!("button", quiet)} onclick={more}>{word}</button>
+            {feedback(course)}
         </section>
     }
 }
 
-fn say(tell: &Dispatch, msg: LessonMsg) -> Callback<MouseEvent> {
+fn on_click(tell: &Dispatch, msg: LessonMsg) -> Callback<MouseEvent> {
     tell.reform(move |_| Msg::Lesson(msg.clone()))
 }
 
 fn button(tell: &Dispatch, class: &'static str, text: impl Into<AttrValue>, msg: LessonMsg) -> Html {
-    html! { <button class={classes!("button", class)} onclick={say(tell, msg)}>{text.into()}</button> }
+    html! { <button class={classes!("button", class)} onclick={on_click(tell, msg)}>{text.into()}</button> }
 }
 
-/// Renders text, with backquoted parts as code.
+/// Renders text, with backquoted parts as code and `**terms**` in bold.
 fn rich(text: &str) -> Html {
-    let parts = text.split('`').enumerate().map(|(at, part)| {
-        if at % 2 == 1 {
-            html! { <code>{part}</code> }
-        } else {
-            html! { {part} }
-        }
-    });
-    html! { {for parts} }
+    let term = |(at, part): (usize, &str)| html! { if at % 2 == 1 { <b>{part}</b> } else { {part} } };
+    let code = |(at, part): (usize, &str)| {
+        html! { if at % 2 == 1 { <code>{part}</code> } else { {for part.split("**").enumerate().map(term)} } }
+    };
+    html! { {for text.split('`').enumerate().map(code)} }
 }
 
-fn eyebrow(course: &Course) -> String {
-    match (catalog::place(&course.handout.id), course.handout.source.is_none() && !course.invitation.alone) {
-        (Some(place), true) => format!("Lesson {} of {}", place + 1, catalog::all().count()),
-        _ => format!("Lesson: {}", course.handout.title),
-    }
+/// Renders the feedback on the learner's latest mistake.
+fn feedback(course: &Course) -> Html {
+    let near = course.view.as_ref().and_then(|view| view.near.as_deref());
+    html! { if let Some(near) = near { <p class="near"><b>{"Not yet: "}</b>{rich(near)}</p> } }
+}
+
+/// Returns true if the lesson is shown as one of the built-in lessons, with links to the others and to its demo.
+fn is_in_catalog(course: &Course) -> bool {
+    !course.invitation.alone && course.handout.source.is_none()
+}
+
+fn demo_link(course: &Course) -> Html {
+    let Some(group) = catalog::group_of(&course.handout.id).filter(|_| is_in_catalog(course)) else { return html! {} };
+    html! { <a class="beside" href={group.demo_address()} title={format!("Guided demo: {}", group.title)}>{"Demo"}</a> }
 }
 
 /// Renders a progress bar segment for each lesson.
 fn bars(course: &Course, progress: &Progress) -> Html {
-    if course.invitation.alone || course.handout.source.is_some() {
+    if !is_in_catalog(course) {
         return html! {};
     }
     let bar = |entry: &catalog::Entry| {
@@ -123,28 +141,25 @@ fn bars(course: &Course, progress: &Progress) -> Html {
 }
 
 fn task(course: &Course, tell: &Dispatch) -> Html {
-    let Handout { task, told, goal, hints, .. } = &*course.handout;
-    let near = course.view.as_ref().and_then(|view| view.near.as_deref());
-    let help = if course.invitation.without_hints {
+    let Handout { told, goal, tips, .. } = &*course.handout;
+    let help = if course.invitation.without_tips {
         html! {}
-    } else if course.hints < hints.len() {
-        button(tell, "quiet", format!("Hint {} of {}", course.hints + 1, hints.len()), LessonMsg::Hint)
+    } else if course.tips < tips.len() {
+        button(tell, "quiet", format!("Tip {} of {}", course.tips + 1, tips.len()), LessonMsg::Tip)
     } else {
         button(tell, "quiet", "Show me", LessonMsg::ShowMe)
     };
     let again = if course.source == ActionSource::Own { "Start again" } else { "Try it yourself" };
     html! {<>
-        <h2>{rich(task)}</h2>
         <p class="told">{rich(told)}</p>
-        <p class="goals lesson-line"><span class="now"><i></i></span><span><b>{"Goal"}</b>{" "}{rich(goal)}</span></p>
-        if let Some(near) = near { <p class="near">{"Not yet: "}{rich(near)}</p> }
-        <ul class="hints">{for hints.iter().take(course.hints).map(|hint| html! { <li>{rich(hint)}</li> })}</ul>
-        <div class="actions">{help}{button(tell, "quiet", again, LessonMsg::Again)}</div>
+        <p class="goals lesson-line"><span class="now"><i></i></span><span><b>{"Goal:"}</b>{" "}{rich(goal)}</span></p>
+        <ul class="tips">{for tips.iter().take(course.tips).map(|tip| html! { <li>{rich(tip)}</li> })}</ul>
+        <div class="actions">{help}{button(tell, "quiet", again, LessonMsg::Again)}{demo_link(course)}</div>
     </>}
 }
 
 fn solved(course: &Course, reached: &ReachedView, tell: &Dispatch) -> Html {
-    let Handout { id, solved, insight, bet, .. } = &*course.handout;
+    let Handout { id, insight, bet, .. } = &*course.handout;
     let again = if course.source == ActionSource::Own { "Start again" } else { "Try it yourself" };
     let next = catalog::place(id).and_then(|place| catalog::all().nth(place + 1)).filter(|_| !course.invitation.alone);
     let next_button = match next {
@@ -156,21 +171,20 @@ fn solved(course: &Course, reached: &ReachedView, tell: &Dispatch) -> Html {
         }
     };
     html! {<>
-        <h2>{rich(solved)}</h2>
         <p class="goals lesson-line">
             <span class="done"><i></i></span><span>{rich(&reached.said)}<small>{course.cost()}</small></span>
         </p>
         <p class="told">{rich(insight)}</p>
         {for bet.iter().map(|bet| question(course, bet, tell))}
-        <div class="actions">{next_button}{button(tell, "quiet", again, LessonMsg::Again)}</div>
+        <div class="actions">{next_button}{button(tell, "quiet", again, LessonMsg::Again)}{demo_link(course)}</div>
     </>}
 }
 
-/// Renders the bet, with the answer for the selected choice.
+/// Renders the quiz, with the answer for the selected choice.
 fn question(course: &Course, bet: &Question, tell: &Dispatch) -> Html {
     let choice = |(at, choice): (usize, &crate::playground::lesson::handout::Choice)| {
         let pressed = (course.choice == Some(at)).to_string();
-        html! { <button onclick={say(tell, LessonMsg::Bet(at))} aria-pressed={pressed}>{&choice.label}</button> }
+        html! { <button onclick={on_click(tell, LessonMsg::Bet(at))} aria-pressed={pressed}>{&choice.label}</button> }
     };
     let chosen = course.choice.and_then(|at| bet.choices.get(at));
     let answer = chosen.map(|chosen| match (course.answer(), chosen.is_played()) {
@@ -178,7 +192,7 @@ fn question(course: &Course, bet: &Question, tell: &Dispatch) -> Html {
         (played, _) => html! {<>
             if let Some(played) = played { {rich(&played.response)}{" "} }
             {rich(&chosen.answer)}
-            if played.is_some() { {" "}<button class="beside" onclick={say(tell, LessonMsg::Beside)}>{"Side by side"}</button> }
+            if played.is_some() { {" "}<button class="beside" onclick={on_click(tell, LessonMsg::Beside)}>{"Side by side"}</button> }
         </>},
     });
     html! {

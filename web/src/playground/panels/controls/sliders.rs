@@ -93,7 +93,7 @@ pub fn Choosing(props: &Props) -> Html {
                 {slider("read R", chosen.n, chosen.r, |at, r| Numbers { r, ..at })}
                 {slider("write W", chosen.n, chosen.w, |at, w| Numbers { w, ..at })}
             }
-            if tokens { {slider("tokens", TOKENS_MAX, chosen.tokens, |at, tokens| Numbers { tokens, ..at })} }
+            if tokens { {slider("virtual nodes", TOKENS_MAX, chosen.tokens, |at, tokens| Numbers { tokens, ..at })} }
             <button class="button" {onclick} disabled={!is_ready}>{"Try this"}</button>
         </div>
     }

@@ -38,12 +38,20 @@ pub fn LessonList(props: &Props) -> Html {
         }
     };
     let group = |group: &Group| {
-        html! { <section><h3>{group.title}</h3><ul class="goals">{for group.lessons.iter().map(row)}</ul></section> }
+        html! {
+            <section>
+                <div class="topic">
+                    <h3>{group.title}</h3>
+                    <a class="beside" href={group.demo_address()} aria-label={format!("Demo: {}", group.title)}>{"Demo"}</a>
+                </div>
+                <ul class="goals">{for group.lessons.iter().map(row)}</ul>
+            </section>
+        }
     };
     let forget = props.tell.reform(|_: MouseEvent| Msg::Lesson(LessonMsg::Forget));
     html! {
         <div class="lessons">
-            <p class="quiet-text">{"Each is a puzzle on a real cluster. Any way of reaching the goal counts."}</p>
+            <p class="quiet-text">{"Each lesson is an exercise on a simulated cluster. If a topic is new to you, start with its demo."}</p>
             {for GROUPS.iter().map(group)}
             <div class="lessons-foot">
                 <p class="quiet-text">

@@ -35,7 +35,7 @@ enum Kind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Choices {
     kind: Kind,
-    without_hints: bool,
+    without_tips: bool,
     alone: bool,
     as_frame: bool,
 }
@@ -49,7 +49,7 @@ impl Choices {
             Kind::Moment => run,
             Kind::Lesson => {
                 let invitation = LessonLink::to(id);
-                Some(LessonLink { without_hints: self.without_hints, alone: self.alone, ..invitation }.to_string())
+                Some(LessonLink { without_tips: self.without_tips, alone: self.alone, ..invitation }.to_string())
             }
             Kind::Solution => run.map(|run| LessonLink { solution: Some(run), ..LessonLink::to(id) }.to_string()),
         }
@@ -74,7 +74,7 @@ pub fn Share(props: &Props) -> Html {
     let course = props.course.as_ref();
     let chosen = use_state(|| {
         let kind = if course.is_some() { Kind::Lesson } else { Kind::Moment };
-        Choices { kind, without_hints: false, alone: false, as_frame: false }
+        Choices { kind, without_tips: false, alone: false, as_frame: false }
     });
     let copied = use_state(|| None);
     let shared = chosen.shared(props);
@@ -115,7 +115,7 @@ pub fn Share(props: &Props) -> Html {
                     <button class="button" onclick={copy}>{if is_copied { "Copied" } else { "Copy" }}</button>
                 </div>
                 if chosen.kind == Kind::Lesson {
-                    {check("with hints", !chosen.without_hints, |at, hints| Choices { without_hints: !hints, ..at })}
+                    {check("with tips", !chosen.without_tips, |at, tips| Choices { without_tips: !tips, ..at })}
                     {check("only this lesson, without the others", chosen.alone, |at, alone| Choices { alone, ..at })}
                 }
                 {check("as a frame for slides", chosen.as_frame, |at, as_frame| Choices { as_frame, ..at })}
