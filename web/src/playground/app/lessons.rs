@@ -58,7 +58,7 @@ impl App {
         course.handout.key.clone()
     }
 
-    /// Renders the goal as a single line, for phones.
+    /// Renders the task as a single line, for layouts that hide the lesson panel.
     pub(super) fn goal(&self, panel: &PanelProps, course: Option<&Course>) -> Html {
         match course {
             Some(course) => {

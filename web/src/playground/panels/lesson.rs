@@ -85,12 +85,12 @@ pub fn LessonStrip(props: &Props) -> Html {
     let word = if course.invitation.without_tips && course.reached().is_none() { "Task" } else { word };
     let quiet = course.reached().is_none().then_some("quiet");
     html! {
-        <section class="goal lesson-strip" aria-label="Lesson">
+        <section class="lesson-strip" aria-label="Lesson">
             <button class="goals lesson-line" onclick={on_click(tell, LessonMsg::Open)}>
                 <span class={state}><i></i></span><span><small>{above}</small><b>{rich(text)}</b></span>
             </button>
-            <button class={classes!("button", quiet)} onclick={more}>{word}</button>
             {feedback(course)}
+            <button class={classes!("button", quiet)} onclick={more}>{word}</button>
         </section>
     }
 }
