@@ -125,12 +125,12 @@ test("a newcomer is seen to take its part of the ring, and a node that leaves ha
   onPage(DESK, async (page) => {
     await page.getByText("More faults").click();
     await tool(page, "Add node");
-    await page.locator(".caption", { hasText: /Syncing\d+ of 64 slices/u }).first().waitFor();
+    await page.getByRole("button", { name: /Syncing, \d+ of 64 slices/u }).first().waitFor();
     await page.locator(".inspector .facts", { hasText: "of 64 slices" }).waitFor();
     await page.locator(".inspector .facts", { hasText: "of 64 slices" }).waitFor({ state: "detached" });
     await node(page, "E").click();
     await tool(page, "Leave");
-    await page.locator(".caption", { hasText: "Leaving" }).waitFor();
+    await page.locator('.node.leaving[data-node="E"]').waitFor();
     await page.keyboard.press("Escape");
     await happened(page, "E left");
   }));

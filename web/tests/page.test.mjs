@@ -230,6 +230,10 @@ describe("faults", () => {
   test("a link is picked on the ring and cut in one direction", () =>
     onPage(DESK, async (page) => {
       const [a, d] = [await middle(page, "A"), await middle(page, "D")];
+      // A link bends towards the centre of the ring; see views/ring/positions.rs.
+      const all = await Promise.all([..."ABCDE"].map((name) => middle(page, name)));
+      const control = (axis) => 0.2 * (a[axis] + d[axis]) + 0.6 * all.reduce((sum, at) => sum + at[axis] / all.length, 0);
+      const along = (axis, share) => (1 - share) ** 2 * a[axis] + 2 * share * (1 - share) * control(axis) + share ** 2 * d[axis];
       const cut = page.getByRole("button", { name: "Cut A → D" });
       // Now and then a message is just there, and is picked instead.
       for (let share = 0.25; (await cut.count()) === 0; share += 0.03) {
@@ -237,7 +241,7 @@ describe("faults", () => {
         // Nothing is selected before, so that what the inspector shows is what was picked.
         await page.keyboard.press("Escape");
         await page.locator(".inspector .back").waitFor({ state: "detached" });
-        await page.mouse.click(a.x + (d.x - a.x) * share, a.y + (d.y - a.y) * share);
+        await page.mouse.click(along("x", share), along("y", share));
         await page.locator(".inspector .back").waitFor();
       }
       await cut.click();
@@ -256,7 +260,7 @@ describe("faults", () => {
       await page.keyboard.press("Escape");
       await page.locator(".story", { hasText: `declares ${owner} dead` }).waitFor();
       await command(page, "put cart eggs");
-      await page.locator(".node .keeps").first().waitFor();
+      await page.getByRole("button", { name: /Holds \d+ hint/u }).first().waitFor();
     }));
 
   test("a tool without a node says what it needs", () =>

@@ -1,4 +1,4 @@
-//! Small symbols for use in text: inline SVG icons in the text's colour, the legend's symbols and node badges.
+//! Small symbols for use in text: inline SVG icons in the text's colour, symbols for messages and node badges.
 
 use quorate_core::id::NodeId;
 use yew::prelude::*;
@@ -10,7 +10,7 @@ pub fn drawing(class: &'static str, content: Html) -> Html {
     html! { <svg class={classes!("icon", class)} viewBox="0 0 20 20" aria-hidden="true">{content}</svg> }
 }
 
-/// A symbol in the legend.
+/// A symbol for a kind of message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sign {
     /// A client's operation.
@@ -32,18 +32,6 @@ pub enum Sign {
 }
 
 impl Sign {
-    /// All symbols with their labels.
-    pub const ALL: [(Self, &'static str); 8] = [
-        (Self::Client, "client"),
-        (Self::Copy, "replica"),
-        (Self::Hint, "hint"),
-        (Self::Gossip, "gossip"),
-        (Self::Probe, "probe"),
-        (Self::Repair, "repair"),
-        (Self::Lost, "lost"),
-        (Self::Answer, "hollow = reply"),
-    ];
-
     /// Renders the symbol.
     pub fn icon(self) -> Html {
         let content = match self {

@@ -1,64 +1,61 @@
-//! Computes the Ring view's draw list from its layers.
+//! Composes the ring's picture from its layers.
 
 use quorate_core::time::Time;
 
+use super::labels::Labels;
+use super::layers::{KEYS, MODULO, MOVES, NODES};
 use super::layout::Layout;
+use super::ownership::{Change, Shares};
 use super::positions::Places;
-use super::traffic::Scene;
-use super::{large_cluster, ownership, rebalancing, traffic};
-use crate::model::ttl::TtlState;
-use crate::model::{Model, Selection};
+use super::{band, center, charts, keys, large_cluster, links, modulo, nodes, traffic, walk};
+use crate::model::Model;
 use crate::render::draw_list::DrawList;
 use crate::views::common::canvas::Picture;
+use crate::views::common::drawing::Size;
 
-/// Lays out a model's nodes and clients on a stage of this size. In a large cluster, nodes are grouped by zone.
+/// Draws the ring as it is at `now`.
 #[must_use]
-pub fn layout_of(model: &Model, width: f64, height: f64) -> Layout {
-    let layout = Layout::new(width, height, model.view.nodes.len(), model.clients().len());
-    if layout.is_labelled() { layout } else { layout.in_order(&large_cluster::by_zone(&model.view)) }
-}
+pub fn picture(model: &Model, size: Size, now: Time) -> Picture {
+    let (mut list, change) = (DrawList::default(), Change::of(model));
+    if model.focus.shows(&MODULO) {
+        modulo::draw(&mut list, model, size, change.as_ref(), now);
+        return Picture { list, flow: false };
+    }
+    let (layout, shares) = (Layout::of(model, size), Shares::of(&model.view.ring));
+    let marked = change.as_ref().filter(|_| model.focus.shows(&MOVES));
+    let animated = marked.map(|change| (change, change.progress(model, now)));
+    let (places, discs) = (Places::new(&layout, model), nodes::discs(model, &layout, &shares));
 
-/// Draws the stage as it is at `now`.
-#[must_use]
-pub fn picture(model: &Model, layout: &Layout, now: Time) -> Picture {
-    let mut list = DrawList::default();
-    let key = model.watched_key();
-    let selected_node = match &model.selection {
-        Selection::Node(node) => Some(node),
-        _ => None,
-    };
-    let selected_link = match &model.selection {
-        Selection::Link(a, b) => Some((a.as_str(), b.as_str())),
-        _ => None,
-    };
-    ownership::band(&mut list, layout, &model.view.ring, key, selected_node);
+    // Labels get their space in the order of the calls.
+    let mut labels = Labels::new(layout.area, (layout.center, layout.inner, layout.outer));
+    discs.iter().for_each(|disc| labels.reserve_disc(disc.at, disc.radius + layout.font * 0.5));
+    layout.clients.iter().for_each(|client| labels.reserve(*client));
+
+    links::draw_idle(&mut list, model, &places);
+    band::draw(&mut list, &mut labels, model, &layout, animated);
+    if model.focus.shows(&KEYS) {
+        keys::draw(&mut list, model, &layout, animated);
+    }
+    // The walk and the nodes are painted above the links.
+    let mut above = DrawList::default();
+    if let Some(key) = model.watched_key() {
+        walk::draw(&mut above, &mut labels, model, &layout, key, now);
+    }
+    center::draw(&mut labels, model, &layout, marked);
     if !layout.is_labelled() {
-        large_cluster::draw(&mut list, model, layout);
+        large_cluster::draw(&mut list, &mut labels, model, &layout, &shares);
     }
-    let mut walk = DrawList::default();
-    if let Some(key) = key {
-        ownership::key_walk(&mut walk, layout, &model.view.ring, key, TtlState::of_key(key, model.wall_ms(now)));
+    for disc in &discs {
+        nodes::draw(&mut above, model, layout.font, disc);
+        nodes::caption(&mut labels, &layout, disc);
     }
-    let places = Places::new(layout, &model.view, model.clients());
-    let scene = Scene {
-        view: &model.view,
-        trace: &model.trace,
-        now,
-        speed: model.playback.speed,
-        running: model.clock.is_running() || model.playback.behind,
-        selected_link,
-        selected_message: match model.selection {
-            Selection::Message(id) => Some(id),
-            _ => None,
-        },
-        stops: walk.discs().collect(),
-    };
-    let mut traffic = DrawList::default();
-    let flow = traffic::draw(&mut traffic, &places, &scene);
-    list.marks.append(&mut walk.marks);
-    list.marks.append(&mut traffic.marks);
-    if layout.is_labelled() {
-        rebalancing::draw(&mut list, layout, &model.view);
+    links::draw_faulty(&mut list, &mut labels, model, &places);
+    nodes::clients(&mut above, &mut labels, model, &layout, now);
+    let mut messages = DrawList::default();
+    let flow = model.focus.shows(&NODES) && traffic::draw((&mut list, &mut messages), &mut labels, model, &places, now);
+    list.marks.extend([above, labels.list, messages].into_iter().flat_map(|layer| layer.marks));
+    if let Some(area) = layout.charts {
+        charts::draw(&mut list, model, area, layout.font, &shares, change.as_ref());
     }
     Picture { list, flow }
 }

@@ -1,28 +1,45 @@
-//! The Ring view: the nodes, the ranges that they own and the messages between them. Anything that moves or comes in
-//! thousands is in the draw list that `draw` computes; the nodes are buttons that `pane` lays over the canvas.
+//! The Ring view: the hash ring with its keys, the nodes that own it and the messages between them. `draw` computes the
+//! whole picture from its `layers`; `pane` lays buttons over it for the pointer and the keyboard.
 
+mod band;
+mod center;
+mod charts;
 mod draw;
+mod facts;
+mod keys;
+mod labels;
 pub mod large_cluster;
+mod layers;
 pub mod layout;
+mod links;
 mod messages;
+mod modulo;
 mod navigation;
 pub mod node_style;
+mod nodes;
 pub mod ownership;
 pub mod pane;
 pub mod positions;
 pub mod rebalancing;
+#[cfg(test)]
+mod tests;
 pub mod traffic;
+mod walk;
 
-pub use draw::{layout_of, picture};
+pub use draw::picture;
+
+use crate::views::common::drawing::Drawing;
+use crate::views::common::sheet::Sheet;
 
 /// The drawing of the ring.
-pub const DRAWING: crate::views::common::drawing::Drawing = crate::views::common::drawing::Drawing {
-    draw: |model, size, now| crate::views::common::sheet::Sheet {
-        list: picture(model, &layout_of(model, size.width, size.height), now).list,
-        ..Default::default()
+pub const DRAWING: Drawing = Drawing {
+    draw: |model, size, now| Sheet {
+        list: picture(model, size, now).list,
+        spots: Vec::new(),
+        words: facts::words(model),
     },
-    is_animated: false,
-    layers: &[],
-    facts: |_| crate::views::common::drawing::Facts::default(),
+    is_animated: true,
+    layers: &layers::ALL,
+    facts: facts::of,
     controls: None,
 };

@@ -7,8 +7,7 @@ use yew::prelude::*;
 
 use crate::views::common::msg::ViewMsg;
 use crate::views::common::props::StageProps;
-use crate::views::ring::large_cluster;
-use crate::views::ring::layout::LABELLED_NODES_MAX;
+use crate::views::ring::layout::display_order;
 
 /// Focuses the button of the matching node. Returns false if it has none.
 pub(super) fn focus(ground: &NodeRef, is_wanted: impl Fn(&str) -> bool) -> bool {
@@ -24,9 +23,7 @@ pub(super) fn focus(ground: &NodeRef, is_wanted: impl Fn(&str) -> bool) -> bool 
 pub(super) fn node_key(props: &StageProps, index: usize, event: &KeyboardEvent) -> Option<NodeId> {
     let model = props.snapshot.model.borrow();
     let nodes = &model.view.nodes;
-    // The nodes in display order.
-    let order =
-        if nodes.len() > LABELLED_NODES_MAX { large_cluster::by_zone(&model.view) } else { (0..nodes.len()).collect() };
+    let order = display_order(&model);
     let count = order.len().max(1);
     let here = order.iter().position(|node| *node == index).unwrap_or_default();
     let goal = match event.key().as_str() {

@@ -1,15 +1,18 @@
-//! The appearance of a node: its status, its role in the selection, and a caption. It is computed from the model and
-//! rendered by the focusable buttons on the stage.
+//! The appearance of a node: its status, its role in the selection, and a caption. It is computed from the model,
+//! drawn by `nodes`, and read out by the pane's buttons.
 
 use quorate_core::hash::SLICES;
 use quorate_core::id::NodeId;
-use quorate_core::view::{KeyView, NodeView, OperationView, ReplicaView, VersionView};
+use quorate_core::view::{KeyView, NodeView, OperationView, ReplicaView, StrongView, VersionView};
 
 use super::rebalancing;
 use crate::model::faults::HostFault;
 use crate::model::ttl::TtlState;
 use crate::model::{Model, NodeStatus, Selection};
 use crate::text::format;
+
+/// The caption of the Raft leader.
+const LEADER: &str = "Raft leader";
 
 /// The appearance of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,6 +25,8 @@ pub struct Face {
     pub is_paused: bool,
     /// True if it owns the selected key.
     pub is_replica: bool,
+    /// True if it is the Raft leader.
+    pub is_leader: bool,
     /// The number of hints that it stores for unreachable owners.
     pub hints: u64,
     /// True if the inspector shows it.
@@ -53,6 +58,9 @@ impl Face {
         }
         if !self.detail.is_empty() {
             text.push_str(&format!(", {}", self.detail));
+        }
+        if self.is_leader && !self.title.ends_with(LEADER) {
+            text.push_str(&format!(". {LEADER}"));
         }
         if self.hints > 0 {
             text.push_str(&format!(". Holds {}", format::count(self.hints, "hint")));
@@ -101,6 +109,8 @@ fn face(model: &Model, node: &NodeView, key: Option<&KeyView>, operation: Option
             (Some(_), operation) => part(name, place, holding.map(|holding| holds(model, holding)), operation),
         },
     };
+    let is_leader = model.view.strong.as_ref().and_then(StrongView::leader).is_some_and(|leader| leader.node == *name);
+    let title = if is_leader && title.is_empty() { LEADER.into() } else { title };
     // If the badge abbreviates the name, the title spells it out.
     let title = match (format::badge(name.as_str()) == name.as_str(), title.is_empty()) {
         (true, _) => title,
@@ -112,6 +122,7 @@ fn face(model: &Model, node: &NodeView, key: Option<&KeyView>, operation: Option
         standing,
         is_paused: ailment == Some(HostFault::Paused),
         is_replica,
+        is_leader,
         hints: node.hints.values().sum(),
         is_selected: model.selection == Selection::Node(name.clone()),
         is_marked: model.marked.contains(name),

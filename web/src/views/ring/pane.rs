@@ -1,5 +1,5 @@
-//! The Ring view: the canvas, overlaid with focusable nodes and their captions. It has one tab stop, and the arrow keys
-//! move round the ring. Dragging marks nodes, and clicking selects a link or a message.
+//! The Ring view: the canvas, overlaid with a transparent button for each node and client. It has one tab stop, and
+//! the arrow keys move round the ring. Dragging marks nodes, and clicking selects a link or a message.
 
 use quorate_core::id::NodeId;
 use quorate_core::time::Time;
@@ -7,21 +7,21 @@ use wasm_bindgen::JsCast;
 use web_sys::{Element, PointerEvent};
 use yew::prelude::*;
 
+use super::labels::Area;
+use super::layout::{LINKED_NODES_MAX, Layout};
 use super::navigation::{focus, node_key};
+use super::node_style::Face;
+use super::nodes::{self, Disc};
+use super::ownership::Shares;
+use super::positions::Places;
+use super::{draw, facts, large_cluster, links, traffic};
 use crate::model::{Model, NodeStatus, Selection};
 use crate::platform::browser::now_ms;
 use crate::render::draw_list::Point;
-use crate::text::format;
 use crate::views::common::canvas::{Canvas, Picture, Subject};
-use crate::views::common::icon::Sign;
+use crate::views::common::drawing::Size;
 use crate::views::common::msg::{Dispatch, ViewMsg};
 use crate::views::common::props::StageProps;
-use crate::views::ring::draw::{layout_of, picture};
-use crate::views::ring::large_cluster::{self, Named};
-use crate::views::ring::layout::{LINKED_NODES_MAX, Layout};
-use crate::views::ring::node_style::{Face, face_of, faces};
-use crate::views::ring::positions::Places;
-use crate::views::ring::traffic;
 
 /// The distance in pixels below which a drag counts as a click.
 const DRAG_MIN: f64 = 6.0;
@@ -98,15 +98,15 @@ impl Component for RingPane {
         let model = props.snapshot.model.borrow();
         let layout = self.layout(&model);
         let on = context.link();
-        let clients = layout.clients.iter().zip(model.clients()).filter(|_| self.is_measured());
+        let clients = layout.clients.iter().zip(model.clients()).filter(|_| self.is_measured() && !model.is_real);
         html! {
-            <div class={classes!("ring-view", layout.phone.then_some("phone"))}>
+            <div class="ring-view">
                 <div class="ground" ref={self.ground.clone()}
                     onpointerdown={on.callback(Msg::Down)} onpointermove={on.callback(Msg::Moved)}
                     onpointerup={on.callback(Msg::Up)} onpointercancel={on.callback(|_: PointerEvent| Msg::Lost)}>
-                    <Canvas subject={Subject::Animated(draw)} snapshot={props.snapshot.clone()} theme={props.theme}
+                    <Canvas subject={Subject::Animated(picture)} snapshot={props.snapshot.clone()} theme={props.theme}
                         reduced_motion={props.reduced_motion} on_size={on.callback(Msg::Sized)} on_flow={on.callback(Msg::Flow)} />
-                    {for clients.map(|(place, name)| client(&model, &props.tell, *place, name))}
+                    {for clients.map(|(area, name)| client(&props.tell, *area, name))}
                     <div class="nodes" role="group"
                         aria-label="Nodes: arrow keys move round the ring, Enter inspects one, Space marks it">
                         {for self.nodes(context, &model, &layout)}
@@ -114,27 +114,17 @@ impl Component for RingPane {
                     {self.lasso()}
                 </div>
                 {self.notice(props, &model)}
-                {legend()}
+                <ul class="spoken" aria-label="Ring in words">
+                    {for facts::words(&model).into_iter().map(|line| html! { <li>{line}</li> })}
+                </ul>
             </div>
         }
     }
 }
 
-/// The position of a node on the stage.
-struct Slot {
-    /// The index in the list of all nodes.
-    index: usize,
-    at: Point,
-    disc: f64,
-    /// The CSS class for the side of its caption.
-    side: &'static str,
-    /// True if it is the tab stop.
-    is_stop: bool,
-}
-
 impl RingPane {
     fn layout(&self, model: &Model) -> Layout {
-        layout_of(model, self.size.0, self.size.1)
+        Layout::of(model, Size::new(self.size.0, self.size.1))
     }
 
     /// Returns true once the stage has a size. Nothing can be positioned before that.
@@ -147,43 +137,14 @@ impl RingPane {
         if !self.is_measured() {
             return Vec::new();
         }
-        if !layout.is_labelled() {
-            return self.named(context, model, layout);
-        }
-        let stop = self.stop.min(layout.nodes.len().saturating_sub(1));
-        let node = |(index, (face, at)): (usize, (&Face, &Point))| {
-            let side = match layout.caption_side(*at) {
-                -1 => "side-left",
-                0 => "side-below",
-                _ => "side-right",
-            };
-            self.node(context, face, &Slot { index, at: *at, disc: layout.disc, side, is_stop: index == stop })
-        };
-        faces(model).iter().zip(&layout.nodes).enumerate().map(node).collect()
+        let discs = nodes::discs(model, layout, &Shares::of(&model.view.ring));
+        let stop = discs.iter().position(|disc| disc.index == self.stop).unwrap_or(0);
+        discs.iter().enumerate().map(|(place, disc)| self.node(context, disc, place == stop)).collect()
     }
 
-    fn named(&self, context: &Context<Self>, model: &Model, layout: &Layout) -> Vec<Html> {
-        let (named, shares) = (large_cluster::named(model, layout), large_cluster::shares(&model.view));
-        let stop = named.iter().position(|named| named.node == self.stop).unwrap_or(0);
-        let node = |(place, Named { node: index, at, is_left }): (usize, &Named)| {
-            let mut face = face_of(model, model.view.nodes.get(*index)?);
-            if face.detail.is_empty() {
-                face.detail = shares.get(*index).map(|share| large_cluster::format_share(*share)).unwrap_or_default();
-            }
-            let side = match (layout.phone, is_left) {
-                (true, _) => "side-below tight",
-                (false, true) => "side-left",
-                (false, false) => "side-right",
-            };
-            let slot = Slot { index: *index, at: *at, disc: large_cluster::DISC, side, is_stop: place == stop };
-            Some(self.node(context, &face, &slot))
-        };
-        named.iter().enumerate().filter_map(node).collect()
-    }
-
-    fn node(&self, context: &Context<Self>, face: &Face, slot: &Slot) -> Html {
+    fn node(&self, context: &Context<Self>, disc: &Disc, is_stop: bool) -> Html {
         let on = context.link();
-        let (node, index) = (face.node.clone(), slot.index);
+        let (face, node, index) = (&disc.face, disc.face.node.clone(), disc.index);
         let onclick = context.props().tell.reform(move |event| clicked(&node, &event));
         let onkeydown = {
             let (props, ground, follow) = (context.props().clone(), self.ground.clone(), on.callback(Msg::Follow));
@@ -197,18 +158,11 @@ impl RingPane {
             })
         };
         let onfocus = on.callback(move |_: FocusEvent| Msg::Focused(index));
-        let style = format!("left:{:.1}px;top:{:.1}px;--disc:{:.1}px", slot.at.x, slot.at.y, slot.disc);
+        let style = position(Area::around(disc.at, 2.0 * disc.radius, 2.0 * disc.radius));
         html! {
-            <div class={classes!("place", slot.side)} {style} key={index}>
-                <button class={classes(face)} {onclick} {onkeydown} {onfocus}
-                    tabindex={if slot.is_stop { "0" } else { "-1" }}
-                    aria-label={face.description()} aria-pressed={face.is_marked.to_string()} data-node={face.node.to_string()}>
-                    <span class="letter">{format::badge(face.node.as_str())}</span>
-                    {badge(face)}
-                    if face.hints > 0 { <span class="keeps">{Sign::Hint.icon()}</span> }
-                </button>
-                <p class="caption" aria-hidden="true"><b>{&face.title}</b><span>{&face.detail}</span></p>
-            </div>
+            <button key={index} class={classes(face)} {style} {onclick} {onkeydown} {onfocus}
+                tabindex={if is_stop { "0" } else { "-1" }}
+                aria-label={face.description()} aria-pressed={face.is_marked.to_string()} data-node={face.node.to_string()} />
         }
     }
 
@@ -291,17 +245,16 @@ impl RingPane {
         }
         let is_touch = event.pointer_type() == "touch";
         let reach = if is_touch { LINK_REACH_TOUCH } else { LINK_REACH };
-        let places = Places::new(&layout, &model.view, model.clients());
+        let places = Places::new(&layout, &model);
         let now = if props.reduced_motion { model.playback.now } else { model.now(now_ms()) };
         let message_reach = if is_touch { MESSAGE_REACH_TOUCH } else { MESSAGE_REACH };
         if !self.flow
-            && let Some(message) = traffic::message_at(&places, &model.trace, now, to, message_reach)
+            && let Some(message) = traffic::message_at(&model, &places, now, to, message_reach)
         {
             return props.tell.emit(ViewMsg::Select(Selection::Message(message)));
         }
-        let link = traffic::link_at(&places, &model.view, to, reach);
-        let ends = link.and_then(|(a, b)| Some((model.view.nodes.get(a)?, model.view.nodes.get(b)?)));
-        let selection = ends.map_or(Selection::Nothing, |(a, b)| Selection::Link(a.node.clone(), b.node.clone()));
+        let link = links::link_at(&model, &places, to, reach);
+        let selection = link.map_or(Selection::Nothing, |(a, b)| Selection::Link(a.clone(), b.clone()));
         props.tell.emit(ViewMsg::Mark(Vec::new()));
         props.tell.emit(ViewMsg::Select(selection));
     }
@@ -333,47 +286,22 @@ fn classes(face: &Face) -> Classes {
     )
 }
 
-/// Renders the badge at the upper right of an unhealthy node.
-fn badge(face: &Face) -> Html {
-    let sign = match face.standing {
-        NodeStatus::Alive if face.is_paused => "‖",
-        NodeStatus::Alive | NodeStatus::Starting | NodeStatus::Leaving => return html! {},
-        NodeStatus::Suspected => "?",
-        NodeStatus::Dead | NodeStatus::Crashed => "×",
-        NodeStatus::Stopped => "–",
-    };
-    html! { <span class="badge">{sign}</span> }
+/// Returns the CSS that puts an element on an area of the canvas.
+fn position(area: Area) -> String {
+    let (Point { x, y }, width, height) = (area.from, area.width(), area.height());
+    format!("left:{x:.1}px;top:{y:.1}px;width:{width:.1}px;height:{height:.1}px")
 }
 
-/// Renders a client. Clicking it selects it for the next request, except on a real cluster, whose clients are
-/// anonymous.
-fn client(model: &Model, tell: &Dispatch, place: Point, name: &'static str) -> Html {
-    let waiting = model.operations.values().rev().find(|operation| {
-        operation.client == name && operation.ended_at.is_none() && operation.started_at <= model.playback.now
+/// Renders the button that makes a client send the next request.
+fn client(tell: &Dispatch, area: Area, name: &'static str) -> Html {
+    let onclick = tell.reform(move |event: MouseEvent| {
+        event.stop_propagation();
+        ViewMsg::Asker(name)
     });
-    let doing = waiting.map(|operation| format!("waits for {}", format::short(operation.key.as_str(), 14)));
-    let style = format!("left:{:.1}px;top:{:.1}px", place.x, place.y);
-    let pill = if model.is_real {
-        html! { <span class="pill">{name}</span> }
-    } else {
-        let onclick = tell.reform(move |event: MouseEvent| {
-            event.stop_propagation();
-            ViewMsg::Asker(name)
-        });
-        html! {
-            <button class="chooses" {onclick} tabindex="-1" title={format!("Send the next request as {name}")}>
-                <span class="pill">{name}</span>
-            </button>
-        }
-    };
-    html! { <div class="asker" {style}>{pill}<span class="doing">{doing}</span></div> }
+    let label = format!("Send the next request as {name}");
+    html! { <button class="chooses" style={position(area)} {onclick} tabindex="-1" aria-label={label.clone()} title={label} /> }
 }
 
-fn legend() -> Html {
-    let sign = |(sign, word): (Sign, &'static str)| html! { <li>{sign.icon()}{word}</li> };
-    html! { <ul class="legend" aria-label="Legend">{for Sign::ALL.map(sign)}</ul> }
-}
-
-fn draw(model: &Model, (width, height): (f64, f64), now: Time) -> Picture {
-    picture(model, &layout_of(model, width, height), now)
+fn picture(model: &Model, (width, height): (f64, f64), now: Time) -> Picture {
+    draw::picture(model, Size::new(width, height), now)
 }

@@ -6,12 +6,11 @@ use std::f64::consts::TAU;
 use quorate_core::hash::SLICES;
 use quorate_core::view::{ClusterView, NodeView, ProcessState};
 
-use super::layout::Layout;
-use crate::render::draw_list::{DrawList, Shape, Style, Token};
+use crate::render::draw_list::{DrawList, Point, Shape, Style, Token};
 
 /// Gap between a disc and its arc, in pixels, which leaves space for a mark or selection ring.
-const GAP: f64 = 9.0;
-const WIDTH: f64 = 3.0;
+const GAP: f64 = 7.5;
+const WIDTH: f64 = 2.5;
 
 /// Returns the number of slices that a new owner has synced, or `None` if it has all of them or is down.
 #[must_use]
@@ -20,14 +19,12 @@ pub fn taken(view: &ClusterView, node: &NodeView) -> Option<u32> {
     (node.process == ProcessState::Running && slices < u32::from(SLICES)).then_some(slices)
 }
 
-/// Draws the arcs.
-pub fn draw(list: &mut DrawList, layout: &Layout, view: &ClusterView) {
-    for (node, center) in view.nodes.iter().zip(&layout.nodes) {
-        let Some(slices) = taken(view, node) else { continue };
-        let arc = |end| Shape::Arc { center: *center, radius: layout.disc + GAP, start: 0.0, end };
-        list.push(arc(TAU), Style::stroke(Token::Faint, 1.0));
-        list.push(arc(TAU * f64::from(slices) / f64::from(SLICES)), Style::stroke(Token::RepairLine, WIDTH));
-    }
+/// Draws the arc round a node's disc.
+pub(super) fn draw(list: &mut DrawList, view: &ClusterView, node: &NodeView, center: Point, radius: f64) {
+    let Some(slices) = taken(view, node) else { return };
+    let arc = |end| Shape::Arc { center, radius: radius + GAP, start: 0.0, end };
+    list.push(arc(TAU), Style::stroke(Token::Faint, 1.0));
+    list.push(arc(TAU * f64::from(slices) / f64::from(SLICES)), Style::stroke(Token::Ink2, WIDTH));
 }
 
 #[cfg(test)]
@@ -40,7 +37,7 @@ mod tests {
         let arcs = |slices, process| {
             let view = cluster(5).handing_over("E", slices).down("E", process).view;
             let mut list = DrawList::default();
-            draw(&mut list, &Layout::new(816.0, 446.0, 5, 3), &view);
+            view.nodes.iter().for_each(|node| draw(&mut list, &view, node, Point::default(), 20.0));
             let ends = list.marks.iter().map(|mark| match mark.shape {
                 Shape::Arc { end, .. } => end / TAU,
                 _ => panic!("only arcs are drawn"),

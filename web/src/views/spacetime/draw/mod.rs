@@ -23,6 +23,7 @@ use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
 use crate::text::format;
 use crate::views::common::canvas::Picture;
 use crate::views::common::message_style::Look;
+use crate::views::common::node_badge;
 
 /// Minimum radius of a disc with a letter, in pixels.
 const LETTERED_DISC_MIN: f64 = 6.5;
@@ -206,6 +207,7 @@ fn lane_head(list: &mut DrawList, model: &Model, lanes: &Lanes, lane: f64, name:
     let radius = (lanes.pitch() * 0.4).min(10.5);
     let standing = model.node(name).map(|node| model.standing(node).0);
     let is_replica = model.watched_key().is_some_and(|key| key.primaries.contains(name));
+    let colour = node_badge::colour(model, name);
     let (style, letter) = match standing {
         Some(NodeStatus::Suspected | NodeStatus::Dead) => {
             (Style::stroke(Token::CopyLine, 1.5).dashed(&[3.0, 2.4]).filled(Token::Stage), Token::Ink)
@@ -213,11 +215,15 @@ fn lane_head(list: &mut DrawList, model: &Model, lanes: &Lanes, lane: f64, name:
         Some(NodeStatus::Crashed | NodeStatus::Stopped) => {
             (Style::stroke(Token::Ink3, 1.3).filled(Token::Stage), Token::Ink3)
         }
+        _ if colour != Token::Node2 => {
+            let outline = if is_replica { Style::stroke(Token::Ink, 1.8) } else { Style::fill(Token::Stage) };
+            (outline.filled(colour), node_badge::palette_index(model, name).map_or(Token::OnDisc, Token::OnMember))
+        }
         _ if is_replica => (Style::fill(Token::Node), Token::OnNode),
         _ => (Style::fill(Token::Node2), Token::OnDisc),
     };
     // A disc that is smaller than its letter would hide it.
-    let letter = if radius < LETTERED_DISC_MIN { style.stroke.or(style.fill).unwrap_or(letter) } else { letter };
+    let letter = if radius < LETTERED_DISC_MIN { style.stroke.unwrap_or(Token::Ink2) } else { letter };
     if radius >= LETTERED_DISC_MIN {
         list.push(Shape::Disc(head, radius), style);
     }

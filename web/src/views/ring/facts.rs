@@ -1,0 +1,82 @@
+//! The content of the ring in words: the facts that demos quote, and the text alternative.
+
+use std::collections::BTreeSet;
+
+use quorate_core::id::NodeId;
+
+use super::layers::MODULO;
+use super::layout::LABELLED_NODES_MAX;
+use super::ownership::{Change, Shares, modulo_owner, percent};
+use super::walk::Walk;
+use crate::model::Model;
+use crate::text::format;
+use crate::views::common::drawing::Facts;
+
+fn names(nodes: &BTreeSet<&NodeId>) -> String {
+    format::list(&Vec::from_iter(nodes))
+}
+
+/// Computes the facts. Shares are whole percentages.
+pub(super) fn of(model: &Model) -> Facts {
+    let (ring, keys) = (&model.view.ring, model.distribution.keys.len());
+    let (mut facts, shares) = (Facts::default(), Shares::of(ring));
+    let whole = |share: f64| (share * 100.0).round();
+    facts.set("nodes", ring.owners.len());
+    facts.set("tokens", ring.tokens.len());
+    facts.set("keys", keys);
+    for (name, extreme) in [("largest", shares.largest()), ("smallest", shares.smallest())] {
+        if let Some((node, share)) = extreme {
+            facts.set(name, node);
+            facts.set(format!("{name}_share"), whole(share));
+        }
+    }
+    if let Some(key) = model.watched_key() {
+        facts.set("replicas", format::list(&key.primaries));
+        facts.set("holders", format::list(&Vec::from_iter(key.replicas.iter().map(|replica| &replica.node))));
+        if let Some(walk) = Walk::of(ring, key) {
+            facts.set("skipped", walk.skipped.len());
+        }
+    }
+    if let Some(change) = Change::of(model) {
+        for (name, moved) in [("moved", change.moved), ("modulo_moved", change.moved_by_modulo)] {
+            facts.set(name, moved);
+            facts.set(format!("{name}_share"), whole(moved as f64 / keys.max(1) as f64));
+        }
+        facts.set("moved_from", names(&change.sources));
+        facts.set("moved_to", names(&change.targets));
+    }
+    facts
+}
+
+/// Describes the drawing: a summary, then a line for each part.
+pub(super) fn words(model: &Model) -> Vec<String> {
+    let (ring, keys) = (&model.view.ring, &model.distribution.keys);
+    let (nodes, change) = (format::count(ring.owners.len(), "node"), Change::of(model));
+    if model.focus.shows(&MODULO) {
+        let mut words = vec![format!("Hash mod N places {} on {nodes}.", format::count(keys.len(), "key"))];
+        words.extend(ring.owners.iter().map(|node| {
+            let count = keys.iter().filter(|hash| modulo_owner(ring, **hash) == Some(node)).count();
+            format!("{node} gets {}.", format::count(count, "key"))
+        }));
+        words.extend(change.map(|change| format!("{} of them change their node.", change.moved_by_modulo)));
+        return words;
+    }
+    let stored =
+        if model.is_real { String::new() } else { format!(", and {}", format::count(keys.len(), "stored key")) };
+    let mut words = vec![format!("A hash ring with {} of {nodes}{stored}.", format::count(ring.tokens.len(), "token"))];
+    let shares = Shares::of(ring);
+    let listed = if shares.0.len() <= LABELLED_NODES_MAX {
+        shares.0
+    } else {
+        [shares.largest(), shares.smallest()].into_iter().flatten().collect()
+    };
+    words.extend(listed.into_iter().map(|(node, share)| format!("{node} owns {} of the ring.", percent(share))));
+    words.extend(
+        model.watched_key().map(|key| format!("The replicas of {} are on {}.", key.key, format::list(&key.primaries))),
+    );
+    words.extend(change.filter(|_| !keys.is_empty()).map(|change| {
+        let (moved, modulo) = (format::count(change.moved, "key"), change.moved_by_modulo);
+        format!("The last layout change gave {moved} a new first replica. With hash mod N it would be {modulo}.")
+    }));
+    words
+}

@@ -1,0 +1,117 @@
+//! The selected key: a pin at its position, with its TTL, and the clockwise walk from there to its replicas.
+
+use std::f64::consts::{PI, TAU};
+
+use quorate_core::id::NodeId;
+use quorate_core::time::Time;
+use quorate_core::view::{KeyView, RingView};
+
+use super::band::badge_radius;
+use super::labels::{Labels, Line, directions};
+use super::layers::{NODES, WALK};
+use super::layout::Layout;
+use super::ownership::{angle, node_of, tokens_from};
+use crate::model::Model;
+use crate::model::ttl::TtlState;
+use crate::render::draw_list::{DrawList, Point, Shape, Style, Token};
+use crate::views::common::node_badge;
+
+/// The tokens that a walk from a key's position passes.
+pub(super) struct Walk<'a> {
+    /// The first token of each replica: its node, and its angle from the key.
+    pub(super) stops: Vec<(&'a NodeId, f64)>,
+    /// The angles of the tokens on the way whose nodes were replicas already.
+    pub(super) skipped: Vec<f64>,
+}
+
+impl<'a> Walk<'a> {
+    /// Returns `None` unless the key's replicas are the next nodes clockwise. With zones or partitions they need not be.
+    pub(super) fn of(ring: &'a RingView, key: &KeyView) -> Option<Self> {
+        let mut walk = Self { stops: Vec::new(), skipped: Vec::new() };
+        for token in tokens_from(ring, key.hash) {
+            let (node, distance) = (node_of(ring, token)?, angle(token.hash.wrapping_sub(key.hash)));
+            if walk.stops.iter().any(|(replica, _)| *replica == node) {
+                walk.skipped.push(distance);
+            } else if key.primaries.get(walk.stops.len()) == Some(node) {
+                walk.stops.push((node, distance));
+            } else {
+                return None;
+            }
+            if walk.stops.len() == key.primaries.len() {
+                return Some(walk);
+            }
+        }
+        None
+    }
+}
+
+/// Draws the pin of a key, and its walk.
+pub(super) fn draw(list: &mut DrawList, labels: &mut Labels, model: &Model, layout: &Layout, key: &KeyView, now: Time) {
+    let (pin, font) = (angle(key.hash), layout.font);
+    let head = layout.center.around(layout.track(), pin);
+    let walk = Walk::of(&model.view.ring, key).filter(|_| model.focus.shows(&WALK));
+    if let Some(walk) = &walk {
+        draw_walk(list, labels, model, layout, pin, walk);
+    }
+    list.line(head, layout.center.around(layout.outer, pin), Style::stroke(Token::Ink, font / 8.0));
+    let ttl = TtlState::of_key(key, model.wall_ms(now));
+    if let Some(ttl) = ttl {
+        draw_ttl(list, head, font * 0.8, ttl);
+    }
+    list.push(Shape::Disc(head, font * 0.42), Style::fill(Token::Ink));
+    labels.reserve_disc(head, font * 0.8);
+    let name = Line::title(key.key.as_str(), font * 1.15).within(layout.track() * 1.2);
+    let name = if ttl.is_some_and(TtlState::has_expired) { name.coloured(Token::Ink3) } else { name };
+    let lines: Vec<_> = [name].into_iter().chain(ttl.map(|ttl| Line::detail(ttl.said(), font))).collect();
+    // The walk leaves clockwise, so the name prefers the other side.
+    let sides = directions(pin + PI * 1.25);
+    let _ = labels.write_beside(head, font * 1.05, &sides, &lines)
+        || labels.write_beside(head, font * 1.05, &sides, &lines[..1]);
+}
+
+/// Draws an arrow from the pin through a disc for each replica. A line ties each disc to its token.
+fn draw_walk(list: &mut DrawList, labels: &mut Labels, model: &Model, layout: &Layout, pin: f64, walk: &Walk<'_>) {
+    let (track, font) = (layout.track(), layout.font);
+    let at = |radius, distance| layout.center.around(radius, pin + distance);
+    let radius = badge_radius(&model.view.ring, font);
+    let (clearance, spacing) = ((radius + 3.0) / track, (2.0 * radius + font * 1.2) / track);
+    let style = Style::stroke(Token::Ink, font / 8.0);
+    let mut last = 0.0;
+    for (node, distance) in &walk.stops {
+        let place = distance.max(last + spacing);
+        if place + clearance * 1.5 > TAU {
+            break;
+        }
+        let tip = place - clearance;
+        list.line(at(track, place), at(layout.inner, *distance), Style::stroke(Token::Ink3, 1.3).dashed(&[3.0, 3.0]));
+        let start = if last == 0.0 { 0.0 } else { last + clearance };
+        list.push(Shape::Arc { center: layout.center, radius: track, start: pin + start, end: pin + tip }, style);
+        list.arrow(at(track, tip - 8.0 / track), at(track, tip), style);
+        node_badge::draw(list, model, node, at(track, place), radius);
+        labels.reserve_disc(at(track, place), radius);
+        last = place;
+    }
+    // With nodes and messages on the canvas, there is no space for this detail.
+    if let [skipped] = walk.skipped[..]
+        && !model.focus.shows(&NODES)
+    {
+        let mark = at(layout.inner - font * 0.7, skipped);
+        list.push(Shape::Disc(mark, font * 0.6), Style::fill(Token::Stage));
+        list.push(Shape::Cross(mark, font * 0.6), Style::stroke(Token::Ink, 2.0));
+        labels.reserve_disc(mark, font * 0.5);
+        labels.write_beside(mark, font * 0.7, &directions(pin + skipped - PI / 2.0), &[Line::detail("skipped", font)]);
+    }
+}
+
+/// Draws the remaining TTL as a dial round the head of the pin. After expiry only a dotted track remains.
+fn draw_ttl(list: &mut DrawList, center: Point, radius: f64, ttl: TtlState) {
+    let arc = |start| Shape::Arc { center, radius, start, end: TAU };
+    list.push(Shape::Disc(center, radius + 2.0), Style::fill(Token::Stage));
+    match ttl {
+        TtlState::Runs { share, .. } => {
+            list.push(arc(0.0), Style::stroke(Token::Faint, 3.0));
+            list.push(arc(TAU * (1.0 - share)), Style::stroke(Token::Ink, 3.0));
+        }
+        TtlState::Ended(_) => list.push(arc(0.0), Style::stroke(Token::Ink3, 1.4).dashed(&[2.5, 3.0])),
+    }
+}
