@@ -1,11 +1,11 @@
 //! The band of the ring: each range in the colour of its owner, the ranges that moved, and the tokens.
 
-use std::f64::consts::{FRAC_PI_2, TAU};
+use std::f64::consts::TAU;
 
 use quorate_core::id::NodeId;
 use quorate_core::view::RingView;
 
-use super::labels::{Area, Labels, Line};
+use super::labels::Labels;
 use super::layers::{self, TOKENS};
 use super::layout::Layout;
 use super::ownership::{Change, angle, node_of, owner_at};
@@ -56,7 +56,7 @@ pub(super) fn draw(
     let arc = |start, end| Shape::Arc { center: layout.center, radius: layout.radius(), start, end };
     let has_discs = model.focus.shows(&TOKENS) && do_discs_fit(ring, layout);
     if ring.tokens.is_empty() || !layers::is_coloured(model) {
-        list.push(arc(0.0, TAU), Style::stroke(Token::Segment, width));
+        list.push(Shape::Disc(layout.center, layout.radius()), Style::stroke(Token::Segment, width));
     } else {
         let mean = TAU * layout.radius() / ring.tokens.len() as f64;
         let gap = if mean >= SEPARATE_MIN { 0.9 / layout.radius() } else { 0.0 };
@@ -86,7 +86,7 @@ pub(super) fn draw(
     if model.focus.shows(&TOKENS) {
         tokens(list, labels, model, layout, has_discs);
     } else if !layers::is_coloured(model) {
-        scale(list, labels, layout);
+        list.label(layout.center.around(layout.radius(), 0.0), "0", layout.font, 650, Align::Middle, Token::OnSegment);
     }
 }
 
@@ -154,22 +154,10 @@ fn tokens(list: &mut DrawList, labels: &mut Labels, model: &Model, layout: &Layo
             node_badge::draw(list, model, node, at(layout.radius()), radius);
             labels.reserve_disc(at(layout.radius()), radius);
         } else {
-            let tip = at(layout.outer + layout.font * 0.7);
-            list.line(at(layout.inner + 1.0), tip, Style::stroke(Token::Ink, 2.0));
+            // The tick ends the range, so it lies just before the gap.
+            let before = |radius| layout.center.around(radius, angle(token.hash) - 2.2 / layout.radius());
+            let style = Style::stroke(colour(model, node), 2.6);
+            list.line(before(layout.inner + 1.5), before(layout.outer + layout.font * 0.55), style);
         }
-    }
-}
-
-/// Marks the hash values round a ring that has no owners yet.
-fn scale(list: &mut DrawList, labels: &mut Labels, layout: &Layout) {
-    let top = layout.center.around(layout.radius(), 0.0);
-    list.label(top, "0", layout.font, 650, Align::Middle, Token::OnSegment);
-    labels.reserve(Area::around(top, layout.font, layout.font));
-    for billions in 1..=4 {
-        let angle = angle(billions * 1_000_000_000);
-        let at = |radius| layout.center.around(radius, angle);
-        list.line(at(layout.inner + 1.0), at(layout.outer + 4.0), Style::stroke(Token::Ink3, 1.5));
-        let lines = [Line::detail(format!("{billions} billion"), layout.font)];
-        labels.write_beside(at(layout.outer), layout.font * 0.6, &[angle, FRAC_PI_2.copysign(angle.sin())], &lines);
     }
 }

@@ -42,7 +42,10 @@ fn headline(model: &Model, change: Option<&Change<'_>>) -> Option<(String, Vec<S
         let owners = format!("of {}", format::count(ring.owners.len(), "node"));
         return Some((format::count(ring.tokens.len(), "token"), vec![owners]));
     }
-    model.focus.shows(&KEYS).then(|| (format::count(keys, "key"), Vec::new()))
+    model
+        .focus
+        .shows(&KEYS)
+        .then(|| (format::count(keys, "key"), vec!["hashes from 0 to 4.3 billion,".into(), "clockwise".into()]))
 }
 
 /// Names the node that all keys moved from or to, if there is one.

@@ -2,7 +2,7 @@
 
 use super::band::{badge_radius, colour};
 use super::labels::Area;
-use super::layers::{COMPARISON, SHARES};
+use super::layers::{COMPARISON, MOVES, SHARES};
 use super::ownership::{Change, Shares, percent};
 use crate::model::Model;
 use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
@@ -40,9 +40,12 @@ pub(super) fn draw(
     shares: &Shares<'_>,
     change: Option<&Change<'_>>,
 ) {
-    let compared = if model.focus.shows(&COMPARISON) { COMPARISON_HEIGHT * font } else { 0.0 };
-    let free = area.height() - compared - (TITLE + FOOTNOTE) * font;
+    let compared = if model.focus.shows(&COMPARISON) { COMPARISON_HEIGHT } else { 0.0 };
     let wanted = if model.focus.shows(&SHARES) { shares.0.len().min(ROWS_MAX) } else { 0 };
+    let needed = compared + TITLE + FOOTNOTE + wanted as f64 * ROW_MAX;
+    let font = (area.height() / needed).min(area.width() / 21.0).clamp(font, font * 1.25).floor();
+    let compared = compared * font;
+    let free = area.height() - compared - (TITLE + FOOTNOTE) * font;
     let least = ROW_MIN * badge_radius(&model.view.ring, font);
     let rows = (1..=wanted).rfind(|rows| *rows as f64 * least <= free).unwrap_or(0);
     let pitch = (free / rows.max(1) as f64).min(least * ROW_MAX / ROW_MIN);
@@ -94,7 +97,7 @@ impl Chart {
         self.write(list, TITLE / 2.0, if is_partial { "Largest shares" } else { "Share of the ring" }, 650);
         let radius = badge_radius(&model.view.ring, font);
         let left = self.area.from.x + 2.0 * radius + font * 0.6;
-        let length = self.area.to.x - left - text_width(" 100 %", font, 650);
+        let length = self.area.to.x - left - text_width("  100 %", font, 650);
         // The scale stays the same while no share exceeds twice an equal one, so that charts can be compared.
         let equal = 1.0 / shares.0.len() as f64;
         let scale = length / shares.largest().map_or(1.0, |(_, share)| share).max(2.0 * equal).min(1.0);
@@ -103,8 +106,9 @@ impl Chart {
             let y = top + (row as f64 + 0.5) * pitch;
             node_badge::draw(list, model, node, Point::new(self.area.from.x + radius, y), radius);
             self.bar(list, Point::new(left, y), share * scale, colour(model, node));
-            let weight = if change.is_some_and(|change| change.added(node)) { 650 } else { 450 };
-            list.label(Point::new(self.area.to.x, y), percent(share), font, weight, Align::End, Token::Ink);
+            let is_new = model.focus.shows(&MOVES) && change.is_some_and(|change| change.added(node));
+            let at = Point::new(left + share.max(equal) * scale + font * 0.5, y);
+            list.label(at, percent(share), font, if is_new { 700 } else { 450 }, Align::Start, Token::Ink);
         }
         let (x, bottom) = (left + equal * scale, top + rows as f64 * pitch);
         list.line(Point::new(x, top), Point::new(x, bottom), Style::stroke(Token::Ink, 1.3).dashed(&[4.0, 4.0]));
@@ -128,7 +132,7 @@ impl Chart {
             self.write(list, TITLE + 0.7, hint[0], 450);
             return self.write(list, TITLE + 2.1, hint[1], 450);
         };
-        let length = self.area.width() - text_width(" 100 %", font, 650);
+        let length = self.area.width() - text_width("  100 %", font, 650);
         let rows =
             [("consistent hashing", change.moved, Token::Ink), ("hash mod N", change.moved_by_modulo, Token::Node2)];
         for (row, (name, moved, token)) in rows.into_iter().enumerate() {

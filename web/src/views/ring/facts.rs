@@ -34,7 +34,7 @@ pub(super) fn of(model: &Model) -> Facts {
         facts.set("replicas", format::list(&key.primaries));
         facts.set("holders", format::list(&Vec::from_iter(key.replicas.iter().map(|replica| &replica.node))));
         if let Some(walk) = Walk::of(ring, key) {
-            facts.set("skipped", walk.skipped.len());
+            facts.set("skipped", walk.skipped());
         }
     }
     if let Some(change) = Change::of(model) {

@@ -97,7 +97,7 @@ pub(super) fn draw(list: &mut DrawList, model: &Model, size: Size, change: Optio
     heading(list, model, size, change);
 }
 
-/// Writes the rule, applied to the selected key, and how many keys moved.
+/// Writes how many keys moved, or else the rule, applied to the selected key.
 fn heading(list: &mut DrawList, model: &Model, size: Size, change: Option<&Change<'_>>) {
     let (ring, font, keys) = (&model.view.ring, size.font(), model.distribution.keys.len());
     let count = ring.owners.len();
@@ -109,6 +109,7 @@ fn heading(list: &mut DrawList, model: &Model, size: Size, change: Option<&Chang
         let (index, node) = (modulo_index(ring, key.hash)?, modulo_owner(ring, key.hash)?);
         Some(format!("hash({}) = {}, remainder {index} → {node}", format::short(key.key.as_str(), 16), key.hash))
     });
+    let example = change.map(|_| "colour: previous node · outline: moved".to_owned()).or(example);
     for (text, down, scale, weight, token) in
         [(Some(title), 2.0, 1.6, 650, Token::Ink), (example, 4.3, 1.15, 450, Token::Ink2)]
     {

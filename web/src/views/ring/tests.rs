@@ -173,9 +173,9 @@ fn the_keys_that_moved_are_those_that_the_new_node_stores() {
 fn a_walk_is_drawn_only_if_the_replicas_are_the_next_nodes_clockwise() {
     let ring = cluster(5).view.ring;
     let walk = |names: [&str; 3]| {
-        Walk::of(&ring, &KeyView { primaries: names.map(node).to_vec(), ..cart() }).map(|walk| walk.stops.len())
+        Walk::of(&ring, &KeyView { primaries: names.map(node).to_vec(), ..cart() }).map(|walk| walk.skipped())
     };
-    assert_eq!((walk(["C", "D", "E"]), walk(["A", "C", "D"])), (Some(3), None));
+    assert_eq!((walk(["C", "D", "E"]), walk(["A", "C", "D"])), (Some(0), None));
 }
 
 #[test]

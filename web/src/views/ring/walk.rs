@@ -16,32 +16,40 @@ use crate::model::ttl::TtlState;
 use crate::render::draw_list::{DrawList, Point, Shape, Style, Token};
 use crate::views::common::node_badge;
 
-/// The tokens that a walk from a key's position passes.
-pub(super) struct Walk<'a> {
-    /// The first token of each replica: its node, and its angle from the key.
-    pub(super) stops: Vec<(&'a NodeId, f64)>,
-    /// The angles of the tokens on the way whose nodes were replicas already.
-    pub(super) skipped: Vec<f64>,
+/// The most skipped tokens that a walk shows.
+const SKIPPED_MAX: usize = 2;
+
+/// A token on a walk.
+pub(super) struct Stop<'a> {
+    node: &'a NodeId,
+    /// Its angle from the key.
+    distance: f64,
+    /// True if its node is a replica already.
+    is_skipped: bool,
 }
+
+/// The tokens that a walk passes, from a key's position to its last replica.
+pub(super) struct Walk<'a>(Vec<Stop<'a>>);
 
 impl<'a> Walk<'a> {
     /// Returns `None` unless the key's replicas are the next nodes clockwise. With zones or partitions they need not be.
     pub(super) fn of(ring: &'a RingView, key: &KeyView) -> Option<Self> {
-        let mut walk = Self { stops: Vec::new(), skipped: Vec::new() };
+        let (mut stops, mut found) = (Vec::new(), 0);
         for token in tokens_from(ring, key.hash) {
-            let (node, distance) = (node_of(ring, token)?, angle(token.hash.wrapping_sub(key.hash)));
-            if walk.stops.iter().any(|(replica, _)| *replica == node) {
-                walk.skipped.push(distance);
-            } else if key.primaries.get(walk.stops.len()) == Some(node) {
-                walk.stops.push((node, distance));
-            } else {
-                return None;
-            }
-            if walk.stops.len() == key.primaries.len() {
-                return Some(walk);
+            let node = node_of(ring, token)?;
+            let rank = key.primaries.iter().position(|replica| replica == node).filter(|rank| *rank <= found)?;
+            stops.push(Stop { node, distance: angle(token.hash.wrapping_sub(key.hash)), is_skipped: rank < found });
+            found = found.max(rank + 1);
+            if found == key.primaries.len() {
+                return Some(Self(stops));
             }
         }
         None
+    }
+
+    /// Returns the number of tokens whose node was a replica already.
+    pub(super) fn skipped(&self) -> usize {
+        self.0.iter().filter(|stop| stop.is_skipped).count()
     }
 }
 
@@ -74,10 +82,13 @@ fn draw_walk(list: &mut DrawList, labels: &mut Labels, model: &Model, layout: &L
     let (track, font) = (layout.track(), layout.font);
     let at = |radius, distance| layout.center.around(radius, pin + distance);
     let radius = badge_radius(&model.view.ring, font);
-    let (clearance, spacing) = ((radius + 3.0) / track, (2.0 * radius + font * 1.2) / track);
+    let (clearance, spacing) = ((radius + 3.0) / track, (2.0 * radius + font * 1.5) / track);
     let style = Style::stroke(Token::Ink, font / 8.0);
     let mut last = 0.0;
-    for (node, distance) in &walk.stops {
+    // Among nodes and messages there is no space for the skipped tokens.
+    let shows_skipped = walk.skipped() <= SKIPPED_MAX && !model.focus.shows(&NODES);
+    let mut skipped = Vec::new();
+    for Stop { node, distance, is_skipped } in walk.0.iter().filter(|stop| shows_skipped || !stop.is_skipped) {
         let place = distance.max(last + spacing);
         if place + clearance * 1.5 > TAU {
             break;
@@ -88,18 +99,16 @@ fn draw_walk(list: &mut DrawList, labels: &mut Labels, model: &Model, layout: &L
         list.push(Shape::Arc { center: layout.center, radius: track, start: pin + start, end: pin + tip }, style);
         list.arrow(at(track, tip - 8.0 / track), at(track, tip), style);
         node_badge::draw(list, model, node, at(track, place), radius);
+        if *is_skipped {
+            list.push(Shape::Disc(at(track, place), radius + 1.0), Style::fill(Token::Stage).opacity(0.65));
+            skipped.push(place);
+        }
         labels.reserve_disc(at(track, place), radius);
         last = place;
     }
-    // With nodes and messages on the canvas, there is no space for this detail.
-    if let [skipped] = walk.skipped[..]
-        && !model.focus.shows(&NODES)
-    {
-        let mark = at(layout.inner - font * 0.7, skipped);
-        list.push(Shape::Disc(mark, font * 0.6), Style::fill(Token::Stage));
-        list.push(Shape::Cross(mark, font * 0.6), Style::stroke(Token::Ink, 2.0));
-        labels.reserve_disc(mark, font * 0.5);
-        labels.write_beside(mark, font * 0.7, &directions(pin + skipped - PI / 2.0), &[Line::detail("skipped", font)]);
+    for place in skipped {
+        let lines = [Line::detail("skipped", font)];
+        labels.write_beside(at(track, place), radius + font * 0.2, &directions(pin + place + PI)[..3], &lines);
     }
 }
 
