@@ -182,6 +182,8 @@ fn rectangle(from: Point, to: Point) -> String {
 }
 
 fn arc(center: Point, radius: f64, start: f64, end: f64) -> String {
+    // SVG draws nothing between equal ends, so a full circle stops just short of its start.
+    let end = end.min(start + TAU - 0.2 / radius.max(1.0));
     let (from, to) = (center.around(radius, start), center.around(radius, end));
     let is_large = u8::from((end - start).rem_euclid(TAU) > TAU / 2.0);
     format!("M{:.1} {:.1}A{radius:.1} {radius:.1} 0 {is_large} 1 {:.1} {:.1}", from.x, from.y, to.x, to.y)

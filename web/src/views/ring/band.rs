@@ -8,6 +8,7 @@ use quorate_core::view::RingView;
 use super::labels::Labels;
 use super::layers::{self, TOKENS};
 use super::layout::Layout;
+use super::owner_style::{badge_radius, colour};
 use super::ownership::{Change, angle, node_of, owner_at};
 use crate::model::{Model, Selection};
 use crate::render::draw_list::{Align, DrawList, Shape, Style, Token};
@@ -29,19 +30,6 @@ struct Range<'a> {
     owner: &'a NodeId,
     /// Its previous owner, if it moved.
     source: Option<&'a NodeId>,
-}
-
-/// Returns the colour of an owner's ranges and keys. Owners without a colour get one of three greys.
-pub(super) fn colour(model: &Model, owner: &NodeId) -> Token {
-    let grey =
-        || [Token::Node2, Token::Faint, Token::Ink3][model.view.ring.owners.binary_search(owner).unwrap_or(0) % 3];
-    node_badge::palette_index(model, owner).map_or_else(grey, Token::Member)
-}
-
-/// Returns the radius of a disc on or inside the ring, at which the names of all owners are legible.
-pub(super) fn badge_radius(ring: &RingView, font: f64) -> f64 {
-    let is_long = |node: &NodeId| format::badge(node.as_str()).chars().count() > 2;
-    font * if ring.owners.iter().any(is_long) { 1.35 } else { 1.0 }
 }
 
 /// Draws the band. `change` is the layout change to mark, with the progress of its animation.

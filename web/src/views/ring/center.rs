@@ -25,7 +25,9 @@ pub(super) fn draw(labels: &mut Labels, model: &Model, layout: &Layout, change: 
 
 fn headline(model: &Model, change: Option<&Change<'_>>) -> Option<(String, Vec<String>)> {
     let (ring, keys) = (&model.view.ring, model.distribution.keys.len());
-    if let Some(change) = change.filter(|_| keys > 0 && model.watched_key().is_none()) {
+    // A key's walk and faulty links need the space more.
+    let is_free = model.watched_key().is_none() && model.view.links.is_empty();
+    if let Some(change) = change.filter(|_| keys > 0 && is_free) {
         let what = if ring.n > 1 { "first replicas moved" } else { "keys moved" };
         let details = [Some(what.to_owned()), direction(change)];
         return Some((format!("{} of {keys}", change.moved), details.into_iter().flatten().collect()));

@@ -1,8 +1,8 @@
 //! The bar charts beside the ring: each node's share, and the keys that the last change moved against hash mod N.
 
-use super::band::{badge_radius, colour};
 use super::labels::Area;
 use super::layers::{COMPARISON, MOVES, SHARES};
+use super::owner_style::{badge_radius, colour};
 use super::ownership::{Change, Shares, percent};
 use crate::model::Model;
 use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};

@@ -2,9 +2,9 @@
 
 use std::f64::consts::TAU;
 
-use super::band;
 use super::layers;
 use super::layout::Layout;
+use super::owner_style;
 use super::ownership::{Change, angle, owner_at};
 use crate::model::Model;
 use crate::render::draw_list::{DrawList, Shape, Style, Token};
@@ -37,7 +37,7 @@ pub(super) fn draw(list: &mut DrawList, model: &Model, layout: &Layout, change: 
         let source = change.and_then(|(change, _)| change.source(hash));
         let has_moved = source.is_some() && change.is_some_and(|(_, progress)| progress > 0.5);
         let owner = source.filter(|_| !has_moved).or_else(|| owner_at(&model.view.ring, hash));
-        let colour = owner.filter(|_| is_coloured).map_or(Token::Node2, |owner| band::colour(model, owner));
+        let colour = owner.filter(|_| is_coloured).map_or(Token::Node2, |owner| owner_style::colour(model, owner));
         list.push(
             Shape::Disc(layout.center.around(rows[index].0, angle), radius),
             dot_style(colour, has_moved, radius),

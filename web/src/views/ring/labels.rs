@@ -130,7 +130,10 @@ impl Labels {
         directions.iter().any(|angle| {
             let near = at.around(gap, *angle);
             let (right, down) = ((angle.sin() * 1.5).clamp(-1.0, 1.0), (-angle.cos() * 1.5).clamp(-1.0, 1.0));
-            let center = Point::new(near.x + right * width / 2.0, near.y + down * height / 2.0);
+            let x = near.x + right * width / 2.0;
+            // A label above or below its point may slide away from the edge of the canvas.
+            let slid = x.max(self.bounds.from.x + width / 2.0 + 1.0).min(self.bounds.to.x - width / 2.0 - 1.0);
+            let center = Point::new(if down.abs() > 0.9 { slid } else { x }, near.y + down * height / 2.0);
             let align = match right {
                 0.5.. => Align::Start,
                 ..-0.5 => Align::End,

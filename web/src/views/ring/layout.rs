@@ -55,7 +55,10 @@ impl Layout {
         let font = size.font();
         let count = if model.focus.shows(&NODES) { model.view.nodes.len() } else { 0 };
         let (area, charts) = divide(model, size);
-        let angles: Vec<_> = (0..count).map(|index| TAU * index as f64 / count as f64).collect();
+        // On a wide canvas, an even number of nodes leaves the top and the bottom to the ring.
+        let is_turned = count % 2 == 0 && count <= LINKED_NODES_MAX && area.width() > area.height() * 1.3;
+        let first = if is_turned { -0.5 } else { 0.0 };
+        let angles: Vec<_> = (0..count).map(|index| TAU * (first + index as f64) / count as f64).collect();
         let short_side = area.width().min(area.height());
         let (disc, gap) = match count {
             0 => (0.0, 0.0),

@@ -17,6 +17,7 @@ mod modulo;
 mod navigation;
 pub mod node_style;
 mod nodes;
+mod owner_style;
 pub mod ownership;
 pub mod pane;
 pub mod positions;

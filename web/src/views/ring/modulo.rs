@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use quorate_core::time::Time;
 use quorate_core::view::RingView;
 
-use super::band::{badge_radius, colour};
 use super::keys::{DOTS_MAX, dot_style};
 use super::labels::Area;
+use super::owner_style::{badge_radius, colour};
 use super::ownership::{Change, modulo_index, modulo_owner};
 use crate::model::Model;
 use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};

@@ -36,7 +36,8 @@ pub(super) fn discs(model: &Model, layout: &Layout, shares: &Shares<'_>) -> Vec<
     let disc = |(index, at): (usize, Point)| {
         let mut face = face_of(model, model.view.nodes.get(index)?);
         if let Some(share) = shares.get(&face.node).filter(|_| has_shares && face.detail.is_empty()) {
-            face.detail = format!("owns {}", percent(share));
+            let is_tight = layout.area.width() < layout.area.height() * 1.3;
+            face.detail = if is_tight { percent(share) } else { format!("owns {}", percent(share)) };
         }
         Some(Disc { index, face, at, radius })
     };
@@ -108,16 +109,16 @@ pub(super) fn caption(labels: &mut Labels, layout: &Layout, disc: &Disc) {
     let lines = [(title, Line::title(title, font)), (detail, Line::detail(detail, font))];
     let lines: Vec<_> = lines.into_iter().filter(|(text, _)| !text.is_empty()).map(|(_, line)| line).collect();
     let Some(first) = lines.first() else { return };
-    let within = |width: f64| lines.iter().map(|line| line.clone().within(width * font)).collect::<Vec<_>>();
-    let outwards = layout.angle_of(disc.at);
+    let whole: Vec<_> = lines.iter().map(|line| line.clone().within(16.0 * font)).collect();
     let sides = directions(if disc.at.x < layout.center.x - 1.0 { -FRAC_PI_2 } else { FRAC_PI_2 });
-    let gap = disc.radius + font * 0.85;
-    let inside = layout.center.around(layout.inner, outwards);
-    let _ = [within(16.0), vec![first.clone().within(16.0 * font)]]
-        .iter()
-        .any(|lines| labels.write_beside(disc.at, gap, &sides, lines))
-        || layout.is_labelled()
-            && labels.write_beside(inside, font * 0.7, &directions(outwards + PI), &[first.clone().within(9.0 * font)]);
+    let attempts = [(&whole[..], 0.85), (&whole[..], 1.7), (&whole[..1], 0.85), (&whole[..1], 1.7)];
+    let is_outside =
+        attempts.iter().any(|(lines, gap)| labels.write_beside(disc.at, disc.radius + font * gap, &sides, lines));
+    if !is_outside && layout.is_labelled() {
+        let outwards = layout.angle_of(disc.at);
+        let (at, line) = (layout.center.around(layout.inner, outwards), first.clone().within(9.0 * font));
+        labels.write_beside(at, font * 0.7, &directions(outwards + PI), &[line]);
+    }
 }
 
 /// Draws the clients, and what each is waiting for.

@@ -87,8 +87,14 @@ impl<'a> Places<'a> {
         let (area, (node, clear)) = (self.clients.get(client)?, self.rim(node)?);
         let inset = (area.width() - area.height()) / 2.0;
         let near = Point::new(area.center().x + (node.x - area.center().x).clamp(-inset, inset), area.center().y);
-        let (from, to) = (near.step_towards(node, area.height() / 2.0 + LINK_GAP), node.step_towards(near, clear));
-        Some(Path([from, from.towards(to, 0.5), to]))
+        // The way to a distant node bends through the ring, and so misses the nodes in between.
+        let bend = if near.distance(node) > self.layout.circle * 1.4 { BEND } else { 0.0 };
+        let control = near.towards(node, 0.5).towards(self.layout.center, bend);
+        Some(Path([
+            near.step_towards(control, area.height() / 2.0 + LINK_GAP),
+            control,
+            node.step_towards(control, clear),
+        ]))
     }
 
     /// Returns the centre of a node, and the radius at which its links end.

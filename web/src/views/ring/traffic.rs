@@ -84,7 +84,7 @@ fn client_lines(list: &mut DrawList, model: &Model, places: &Places<'_>, now: Ti
     {
         let (client, node) = (Endpoint::Client(operation.client.clone()), Endpoint::Node(operation.node.clone()));
         if let Some(path) = places.path(&client, &node) {
-            list.line(path.at(0.0), path.at(1.0), Style::stroke(Token::Ink3, 1.0).dashed(&[1.5, 3.5]));
+            path.draw(list, 0.0, 1.0, Style::stroke(Token::Ink3, 1.0).dashed(&[1.5, 3.5]));
         }
     }
 }

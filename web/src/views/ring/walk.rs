@@ -6,10 +6,10 @@ use quorate_core::id::NodeId;
 use quorate_core::time::Time;
 use quorate_core::view::{KeyView, RingView};
 
-use super::band::badge_radius;
 use super::labels::{Labels, Line, directions};
 use super::layers::{NODES, WALK};
 use super::layout::Layout;
+use super::owner_style::badge_radius;
 use super::ownership::{angle, node_of, tokens_from};
 use crate::model::Model;
 use crate::model::ttl::TtlState;
