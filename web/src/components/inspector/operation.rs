@@ -160,7 +160,7 @@ fn track(model: &Model, node: &NodeId, vote: Option<&VoteView>, operation: &Oper
             let place = scale.place(vote.at);
             let class = classes!("vote", vote.decisive.then_some("decisive"));
             let style = format!("width:{place:.1}px");
-            let label = format!("vote {}, +{}", vote.count, format::span(vote.at.since(operation.started_at)));
+            let label = format!("reply {}, +{}", vote.count, format::span(vote.at.since(operation.started_at)));
             (html! { <i {class} {style}></i> }, html! { <span>{label}</span> })
         }
         None if operation.ended_at.is_some() => {

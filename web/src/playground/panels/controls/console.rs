@@ -137,12 +137,15 @@ impl Component for Console {
         if !may_ask && model.operations.is_empty() {
             return html! {};
         }
+        // A lesson's task fills the column, so its responses stay in sight together with the form.
+        let is_docked = may_ask && lesson.is_some();
         html! {
             <section class="console">
                 <h2>{"Requests"}</h2>
-                {history(&model, panel, lesson.is_some())}
+                if !is_docked { {history(&model, panel, lesson.is_some())} }
                 if may_ask {
                     <div class="dock">
+                        if is_docked { {history(&model, panel, true)} }
                         {self.choices(context, &model)}
                         {self.command_line(context)}
                         <p class="error" role="alert" id="console-error">{self.error.as_deref()}</p>
