@@ -7,8 +7,8 @@ const LAPTOP = { viewport: { width: 1366, height: 650 }, defaultPanes: true };
 const PROJECTOR = { viewport: { width: 1280, height: 720 }, defaultPanes: true };
 const PHONE = { viewport: { width: 390, height: 844 }, hasTouch: true, isMobile: true };
 const DRAWINGS = ["Ring", "Quorums", "Gossip", "Versions", "Merkle", "Raft"];
-/** The most controls on the first screen, counting each tab and each node. */
-const CONTROLS_MAX = 60;
+/** The most controls on the first screen, around the drawing, counting each tab and each node. */
+const CONTROLS_MAX = 50;
 
 const onPage = pages();
 const tab = (page, name) => page.getByRole("tab", { name, exact: true });
@@ -62,8 +62,10 @@ describe("the drawing has half of the window", () => {
 describe("a pane", () => {
   test("is closed and opened by keyboard, and stays as it was left", () =>
     onPage(LAPTOP, async (page) => {
-      const controls = await page.locator("button, a, input, select, summary").evaluateAll((all) => all.filter((one) => one.checkVisibility()).length);
+      const controls = await page.locator("button, a, input, select, summary").evaluateAll((all) => all.filter((one) => one.checkVisibility() && !one.closest(".stage-view")).length);
       assert.ok(controls <= CONTROLS_MAX, `${controls} controls`);
+      await page.getByRole("button", { name: "More options" }).press("Enter");
+      await page.getByLabel("Strong key").waitFor();
       const panes = [["Controls", ".left", "hidden"], ["Diagram", ".space-time", "visible"], ["Inspector", ".right", "visible"]];
       for (const [name, part, state] of panes) {
         assert.equal(await page.locator(part).isVisible(), state === "hidden", `${name} at first`);

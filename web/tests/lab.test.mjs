@@ -89,6 +89,7 @@ test("clients work and things break by themselves, until they are stopped", () =
     await page.locator(".scrubber .marks .fault").first().waitFor({ state: "attached" });
     await page.getByRole("button", { name: "Stop chaos" }).click();
     await page.getByRole("button", { name: "Start chaos" }).waitFor();
+    await page.getByRole("button", { name: "More options" }).click();
     await page.getByText("Workload", { exact: true }).click();
     await page.getByLabel("skew").selectOption("zipfian");
     await page.getByLabel("reads").fill("100");
@@ -104,6 +105,7 @@ test("how clients ask is changed while they work, from one moment to the next", 
   onPage(DESK, async (page) => {
     await page.keyboard.press("K");
     await page.locator(".console .history li").nth(2).waitFor();
+    await page.getByRole("button", { name: "More options" }).click();
     await page.getByText("Consistency level").click();
     await page.locator(".asking [role=status]", { hasText: "sees the newest write" }).waitFor();
     await page.getByLabel("read quorum R").selectOption("1 response");

@@ -44,6 +44,7 @@ describe("strong keys", () => {
       await page.getByRole("button", { name: "Controls", exact: true }).tap();
       await page.getByLabel("Key", { exact: true }).fill("cart");
       await page.getByLabel("Value", { exact: true }).fill("milk");
+      await page.getByRole("button", { name: "More options" }).tap();
       await page.getByLabel("Strong key").check();
       await page.getByRole("button", { name: "Send", exact: true }).tap();
       await outcome(page, "strong put cart milk", "ok");

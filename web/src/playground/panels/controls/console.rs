@@ -13,7 +13,7 @@ use super::request_options::AskingPanel;
 use super::scroll::ToEnd;
 use super::workload::WorkloadPanel;
 use crate::model::clients::CLIENTS;
-use crate::model::{Model, Selection, outcome, ttl};
+use crate::model::{Model, Selection, StageView, outcome, ttl};
 use crate::platform::browser::value_of;
 use crate::playground::command::{self, CommandError, strong};
 use crate::playground::lesson::handout::Handout;
@@ -53,6 +53,8 @@ pub enum Msg {
     Strong(bool),
     /// The user toggled compare-and-swap for a strong key.
     Unchanged(bool),
+    /// Show (true) or hide the command line and the further options.
+    Expand(bool),
     /// Submit the command line.
     SendLine,
     /// Submit the form.
@@ -84,6 +86,7 @@ pub struct Console {
     ttl: String,
     is_strong: bool,
     unchanged: bool,
+    is_expanded: bool,
     error: Option<String>,
 }
 
@@ -124,6 +127,7 @@ impl Component for Console {
             Msg::Ttl(ttl) => self.ttl = ttl,
             Msg::Strong(is_strong) => self.is_strong = is_strong,
             Msg::Unchanged(unchanged) => self.unchanged = unchanged,
+            Msg::Expand(is_expanded) => self.is_expanded = is_expanded,
             Msg::SendLine => self.send_line(context),
             Msg::SendForm => self.send_form(context),
         }
@@ -139,8 +143,10 @@ impl Component for Console {
         }
         // A lesson's task fills the column, so its responses stay in sight together with the form.
         let is_docked = may_ask && lesson.is_some();
+        let is_expanded = self.is_expanded;
+        let expand = context.link().callback(move |_: MouseEvent| Msg::Expand(!is_expanded));
         html! {
-            <section class="console">
+            <section class={classes!("console", (!self.is_expanded).then_some("basic"))}>
                 <h2>{"Requests"}</h2>
                 if !is_docked { {history(&model, panel, lesson.is_some())} }
                 if may_ask {
@@ -153,6 +159,9 @@ impl Component for Console {
                     </div>
                 }
                 if lesson.is_none() {
+                    <button class="more-options" onclick={expand} aria-expanded={is_expanded.to_string()}>
+                        {if is_expanded { "Fewer options" } else { "More options" }}
+                    </button>
                     <AskingPanel ..panel.clone() />
                     <WorkloadPanel ..panel.clone() />
                 }
@@ -217,6 +226,7 @@ impl Console {
     fn command_line(&self, context: &Context<Self>) -> Html {
         let on = context.link();
         let oninput = on.callback(|event: InputEvent| Msg::Typed(value_of(&event)));
+        let onfocus = on.callback(|_: FocusEvent| Msg::Expand(true));
         let onkeydown = on.batch_callback(|event: KeyboardEvent| match event.key().as_str() {
             "ArrowUp" => Some(Msg::Recall(-1)),
             "ArrowDown" => Some(Msg::Recall(1)),
@@ -229,7 +239,7 @@ impl Console {
         html! {
             <form class="command" {onsubmit}>
                 <label for="command-line" class="who">{&self.client}</label>
-                <input id="command-line" value={self.line.clone()} {oninput} {onkeydown} placeholder="put cart milk"
+                <input id="command-line" value={self.line.clone()} {oninput} {onkeydown} {onfocus} placeholder="put cart milk"
                     autocomplete="off" autocapitalize="off" spellcheck="false" aria-describedby="console-error"
                     aria-invalid={self.error.is_some().to_string()} />
                 <button class="send" aria-label="Send the command" title="Send (Enter)">{"↵"}</button>
@@ -264,7 +274,7 @@ impl Console {
                 <input aria-label="Value" placeholder="value" value={if is_put { self.value.clone() } else { String::new() }}
                     oninput={onvalue} onfocus={select_all} autocomplete="off" disabled={!is_put} />
                 <button class="button">{"Send"}</button>
-                <div class="options"><label class="ttl">{"TTL"}
+                <div class="options"><label class="ttl" hidden={!self.is_expanded && self.ttl.is_empty()}>{"TTL"}
                     <input value={self.ttl.clone()} oninput={onttl} inputmode="numeric" placeholder="never" autocomplete="off"
                         disabled={!is_put} aria-describedby="console-error" />{"s"}
                 </label>
@@ -279,8 +289,9 @@ impl Console {
             let link = context.link().clone();
             checkbox(label, checked, move |checked| link.send_message(msg(checked)))
         };
-        let has_strong = context.props().panel.snapshot.model.borrow().view.strong.is_some();
-        let is_open = has_strong && context.props().lesson.is_none();
+        let model = context.props().panel.snapshot.model.borrow();
+        let is_relevant = self.is_expanded || self.is_strong || model.stage == StageView::Raft;
+        let is_open = is_relevant && model.view.strong.is_some() && context.props().lesson.is_none();
         html! {
             <>
                 if is_open { {check("Strong key", self.is_strong, Msg::Strong)} }
