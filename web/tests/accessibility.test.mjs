@@ -68,7 +68,7 @@ const SCREENS = [
   ],
   ["the run that is shared", DESK, (page) => page.keyboard.press("s")],
   ["who believes what of whom", DESK, (page) => page.getByRole("tab", { name: "Gossip" }).click()],
-  ["the versions of a key", DESK, (page) => page.getByRole("tab", { name: "Versions" }).click()],
+  ["the versions of a key", DESK, (page) => page.getByRole("tab", { name: "Vector clocks" }).click()],
   ["the hash trees", DESK, (page) => page.getByRole("tab", { name: "Merkle" }).click()],
   ["the figures over time", DESK, (page) => page.getByRole("tab", { name: "Metrics" }).click()],
   ["the history of operations", DESK, (page) => page.getByRole("tab", { name: "History" }).click()],

@@ -22,6 +22,7 @@ use quorate_web::playground::panels::controls::workload::WorkloadPanel;
 use quorate_web::playground::panels::dialogs::settings::{Props as SettingProps, SettingForm};
 use quorate_web::playground::panels::header::{Header, Props as HeaderProps};
 use quorate_web::playground::panels::props::PanelProps;
+use quorate_web::views::common::drawing::Size;
 use quorate_web::views::common::msg::ViewMsg;
 use quorate_web::views::common::props::StageProps;
 use quorate_web::views::{gossip, ring, spacetime, versions};
@@ -188,7 +189,7 @@ async fn a_thousand_nodes_are_laid_out_in_every_view() {
             ring::picture(model, quorate_web::views::common::drawing::Size::new(size.0, size.1), now).list.marks.len()
         }),
         ("gossip", &|model| gossip::matrix::sheet(model, size.0, size.1).list.marks.len()),
-        ("versions", &|model| versions::sheet(model, size.0, size.1).list.marks.len()),
+        ("versions", &|model| (versions::DRAWING.draw)(model, Size::new(size.0, size.1), now).list.marks.len()),
         ("lanes", &|model| spacetime::picture(model, &spacetime::lanes(model, size, now)).list.marks.len()),
     ];
     for (view, look) in looks {

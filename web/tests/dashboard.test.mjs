@@ -226,7 +226,7 @@ describe("the dashboard", () => {
         // Colours that are on their way to others are no colours to be judged.
         await page.emulateMedia({ colorScheme, reducedMotion: "reduce" });
         await page.evaluate(await readFile(new URL("node_modules/axe-core/axe.min.js", import.meta.url), "utf8"));
-        for (const lead of [() => {}, () => page.getByRole("button", { name: "Vector clocks" }).click()]) {
+        for (const lead of [() => {}, () => page.getByRole("button", { name: "Clock timeline" }).click()]) {
           await lead();
           const { violations } = await page.evaluate((rules) => window.axe.run(document, rules), RULES);
           const said = violations.map(({ id, help, nodes }) => `${id}: ${help}: ${nodes.map(({ html }) => html.slice(0, 120)).join(" · ")}`);

@@ -6,7 +6,7 @@ import { pages, ready, shared, speedUp } from "./pages.mjs";
 const LAPTOP = { viewport: { width: 1366, height: 650 }, defaultPanes: true };
 const PROJECTOR = { viewport: { width: 1280, height: 720 }, defaultPanes: true };
 const PHONE = { viewport: { width: 390, height: 844 }, hasTouch: true, isMobile: true };
-const DRAWINGS = ["Ring", "Quorums", "Gossip", "Versions", "Merkle", "Raft"];
+const DRAWINGS = ["Ring", "Quorums", "Gossip", "Vector clocks", "Merkle", "Raft"];
 /** The most controls on the first screen, around the drawing, counting each tab and each node. */
 const CONTROLS_MAX = 50;
 

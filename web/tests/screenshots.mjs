@@ -72,8 +72,8 @@ const PICTURES = [
       await page.keyboard.press("Space");
     },
   ],
-  ...["Gossip", "Versions", "History", "Metrics"].map((view) => [
-    view.toLowerCase(),
+  ...["Gossip", "Vector clocks", "History", "Metrics"].map((view) => [
+    view === "Vector clocks" ? "versions" : view.toLowerCase(),
     DESK,
     async (page) => {
       await setTheScene(page);

@@ -32,7 +32,7 @@ const outcome = (page, value) => page.locator(".console .history li", { hasText:
 async function past(page) {
   await outcome(page, "eggs").waitFor();
   await page.locator(".console .history li", { hasText: "eggs" }).last().locator("button").first().click();
-  await page.getByRole("tab", { name: "Versions" }).click();
+  await page.getByRole("tab", { name: "Vector clocks" }).click();
   await page.locator(".sheet-about", { hasText: "cart" }).waitFor();
   // A jump shows the newest events first, and those of the first write a moment later.
   const versions = await page.locator(".sheet-words", { hasText: "milk" }).textContent();

@@ -7,7 +7,7 @@ import { pages, speedUp } from "./pages.mjs";
 const DESK = { viewport: { width: 1440, height: 900 } };
 const SMALL_DESK = { viewport: { width: 1280, height: 720 } };
 const PHONE = { viewport: { width: 360, height: 740 }, hasTouch: true, isMobile: true };
-const VIEWS = ["Ring", "Gossip", "Versions", "Merkle", "History", "Metrics", "Raft"];
+const VIEWS = ["Ring", "Gossip", "Vector clocks", "Merkle", "History", "Metrics", "Raft"];
 
 const onPage = pages();
 
@@ -99,6 +99,24 @@ describe("versions", () => {
       await page.locator(".sheet-words li", { hasText: "“book”" }).waitFor({ state: "attached" });
       await ground(page).focus();
       await said(page, "Held by");
+    }));
+
+  test("compares the newest two versions, or the two that are chosen", () =>
+    onPage(DESK, async (page) => {
+      await realTime(page);
+      for (const value of ["book", "lamp", "kite"]) {
+        await command(page, `put wishlist ${value}`);
+        await page.locator(".console .history li", { hasText: value }).last().locator(".outcome", { hasText: "ok" }).waitFor();
+      }
+      await page.locator(".console .history li", { hasText: "kite" }).last().locator("button").first().click();
+      await tab(page, "Vector clocks").click();
+      const compared = (text) => page.locator(".sheet-words li", { hasText: text }).waitFor({ state: "attached" });
+      const older = page.locator(".sheet-choice select").first();
+      await compared("descends from");
+      await older.selectOption({ index: 0 });
+      await compared("The same version");
+      await older.selectOption("Follow the newest pair");
+      await compared("descends from");
     }));
 });
 
@@ -218,7 +236,7 @@ test("what is selected in one view is selected in all of them", () =>
     await page.locator(".inspector .title", { hasText: "put cart" }).waitFor();
     await tab(page, "Ring").click();
     await page.locator(".node.replica").nth(2).waitFor();
-    await tab(page, "Versions").click();
+    await tab(page, "Vector clocks").click();
     await about(page, "cart: one version is live");
     await page.locator(".inspector .title .key-link").click();
     await page.locator(".inspector .eyebrow", { hasText: "Key" }).waitFor();

@@ -103,7 +103,7 @@ pub enum Below {
 }
 
 impl Below {
-    const ALL: [(Self, &'static str); 2] = [(Self::Messages, "Messages"), (Self::Clocks, "Vector clocks")];
+    const ALL: [(Self, &'static str); 2] = [(Self::Messages, "Messages"), (Self::Clocks, "Clock timeline")];
 }
 
 /// The dashboard.
@@ -521,6 +521,7 @@ impl Dashboard {
             ViewMsg::Layers(names) => self.model.borrow_mut().focus.layers = Some(names),
             ViewMsg::Show(view) => self.show_view(view),
             ViewMsg::Trees(pair) => self.model.borrow_mut().trees_chosen = Some(pair),
+            ViewMsg::Versions(pair) => self.model.borrow_mut().versions_chosen = pair,
             // The remaining messages apply only to the simulator.
             _ => {}
         }

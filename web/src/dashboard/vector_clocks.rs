@@ -86,7 +86,7 @@ impl Component for Clocks {
             html! { <option value={node.to_string()} selected={Some(node) == shown.as_ref()}>{node.as_str()}</option> }
         };
         html! {
-            <section class="clocks" aria-label="Vector clocks: client operations on one node">
+            <section class="clocks" aria-label="Clock timeline: client operations on one node">
                 <div class="clocks-head">
                     <label>{"Node "}<select {onchange}>{for props.nodes.iter().map(option)}</select></label>
                     <ul class="clock-legend" aria-label="Legend">

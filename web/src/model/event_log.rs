@@ -40,6 +40,8 @@ pub struct Log {
     evicted: u64,
     limit: usize,
     numbers: HashMap<EventId, u64>,
+    /// The numbers of the `Minted` events, in ascending order.
+    writes: VecDeque<u64>,
     /// Effects that arrived before their cause.
     waiting: HashMap<EventId, Vec<u64>>,
     waiting_count: usize,
@@ -64,6 +66,7 @@ impl Log {
             evicted: 0,
             limit,
             numbers: HashMap::new(),
+            writes: VecDeque::new(),
             waiting: HashMap::new(),
             waiting_count: 0,
             votes: HashMap::new(),
@@ -80,6 +83,9 @@ impl Log {
         let number = self.evicted + to_number(self.entries.len());
         let latest = self.entries.back().map_or(event.at, |last| last.latest.max(event.at));
         self.numbers.insert(event.id, number);
+        if matches!(event.kind, EventKind::Minted { .. }) {
+            self.writes.push_back(number);
+        }
         let event = event.clone();
         let (id, cause) = (event.id, event.cause);
         self.entries.push_back(Entry { event, latest, cause: NONE, newest_effect: NONE, older_sibling: NONE });
@@ -120,6 +126,7 @@ impl Log {
         let Some(entry) = self.entries.pop_back() else { return };
         let number = self.evicted + to_number(self.entries.len());
         self.numbers.remove(&entry.event.id);
+        self.writes.pop_back_if(|write| *write == number);
         // It heads its cause's list, because newer effects are already gone.
         if let Some(cause) = self.entry_mut(entry.cause).filter(|cause| cause.newest_effect == number) {
             cause.newest_effect = entry.older_sibling;
@@ -214,6 +221,11 @@ impl Log {
         found.filter(move |(_, event)| event.at >= from && event.at <= to)
     }
 
+    /// Returns the events that created a version of any key, in order of arrival.
+    pub fn writes(&self) -> impl DoubleEndedIterator<Item = &Event> {
+        self.writes.iter().filter_map(|number| self.get(*number))
+    }
+
     /// Returns the key of an event, or of its nearest cause that has one.
     #[must_use]
     pub fn key(&self, number: u64) -> Option<&Key> {
@@ -276,6 +288,7 @@ impl Log {
         let Some(entry) = self.entries.pop_front() else { return };
         self.evicted += 1;
         self.numbers.remove(&entry.event.id);
+        self.writes.pop_front_if(|write| *write == number);
         self.votes.remove(&number);
         self.joins.remove(&number);
         for quorum in self.joined_by.remove(&number).unwrap_or_default() {

@@ -11,7 +11,7 @@ pub enum StageView {
     Ring,
     /// The state of each member as each other member sees it.
     Gossip,
-    /// The versions of a key: their lineage, and the nodes that hold them.
+    /// The versions of a key: their vector clocks, and the nodes that hold them.
     Versions,
     /// The Merkle trees of two replicas.
     Merkle,
@@ -50,7 +50,7 @@ impl StageView {
         match self {
             Self::Ring => "Ring",
             Self::Gossip => "Gossip",
-            Self::Versions => "Versions",
+            Self::Versions => "Vector clocks",
             Self::Merkle => "Merkle",
             Self::History => "History",
             Self::Metrics => "Metrics",

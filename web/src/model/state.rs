@@ -4,6 +4,7 @@
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use quorate_core::causality::Dot;
 use quorate_core::event::Event;
 use quorate_core::id::{Key, NodeId};
 use quorate_core::sim::player::{Beside, Frame, Playback, Record, Update};
@@ -80,6 +81,8 @@ pub struct Model {
     pub trees_chosen: Option<TreePair>,
     /// The watched Merkle trees.
     pub trees: Option<TreePairView>,
+    /// The two versions of a key that the user chose to compare.
+    pub versions_chosen: Option<(Key, [Dot; 2])>,
     /// The options of future client requests.
     pub asking: Asking,
     /// The bookmarked times.
@@ -141,6 +144,7 @@ impl Model {
             self.forget_from(Time::ZERO);
             self.marked.clear();
             self.bookmarks.clear();
+            self.versions_chosen = None;
             self.selection = Selection::Nothing;
             (self.trees_chosen, self.sought, self.actions_narrated) = (None, None, 0);
         } else if frame.playback.jumps != self.playback.jumps || frame.retells {

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use quorate_core::id::NodeId;
+use quorate_core::causality::Dot;
+use quorate_core::id::{Key, NodeId};
 use quorate_core::sim::Action;
 use quorate_core::time::Time;
 use quorate_core::view::TreePair;
@@ -33,6 +34,8 @@ pub enum ViewMsg {
     Layers(BTreeSet<String>),
     /// The Merkle trees to show.
     Trees(TreePair),
+    /// The two versions of a key to compare; `None` for the newest.
+    Versions(Option<(Key, [Dot; 2])>),
     /// The example that compares eventual with strong keys.
     Compare,
     /// A change of the camera of the space-time diagram.

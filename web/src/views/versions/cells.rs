@@ -1,0 +1,94 @@
+//! Draws the entries of a vector as cells in the colours of their nodes. A version's own write is the solid cell.
+
+use quorate_core::id::ActorId;
+
+use super::area::Area;
+use super::history::{Actor, History};
+use crate::model::Model;
+use crate::render::draw_list::{Align, DrawList, Point, Style, Token};
+use crate::render::text_box::{fit, text_width};
+use crate::views::common::node_badge;
+
+/// The space between two cells, in font sizes.
+const GAP: f64 = 0.2;
+const WEIGHT: u16 = 600;
+
+/// One entry of a vector.
+pub(super) struct Cell<'a> {
+    /// `None` for the cell that counts the omitted entries.
+    pub(super) actor: Option<&'a Actor>,
+    pub(super) text: String,
+    pub(super) is_own: bool,
+    pub(super) is_zero: bool,
+}
+
+impl Cell<'_> {
+    /// Returns its width with the gap, in font sizes.
+    fn width(&self) -> f64 {
+        text_width(&self.text, 1.0, WEIGHT) + 0.6 + GAP
+    }
+
+    pub(super) fn draw(&self, list: &mut DrawList, model: &Model, area: Area, font: f64) {
+        let node = self.actor.and_then(|actor| actor.node.as_ref());
+        let colour = node.map_or(Token::Node2, |node| node_badge::colour(model, node));
+        let (opacity, ink) = match (self.is_own, self.is_zero) {
+            (true, _) => (1.0, if let Token::Member(index) = colour { Token::OnMember(index) } else { Token::OnDisc }),
+            (false, false) => (0.26, Token::OnSegment),
+            (false, true) => (0.1, Token::OnSegment),
+        };
+        list.push(area.rounded(0.3 * font), Style::fill(colour).opacity(opacity));
+        let weight = if self.is_zero { 400 } else { WEIGHT };
+        list.label(area.center(), fit(&self.text, font, weight, area.width), font, weight, Align::Middle, ink);
+    }
+}
+
+/// A vector as a row of cells.
+pub(super) struct Row<'a>(Vec<Cell<'a>>);
+
+impl<'a> Row<'a> {
+    /// Builds the row from each actor's entry. If it is wider than `width_max` font sizes, entries are omitted: first
+    /// the zeros, and never the version's `own`.
+    pub(super) fn new(
+        history: &'a History<'_>,
+        entry: impl Fn(ActorId) -> String,
+        own: Option<ActorId>,
+        width_max: f64,
+    ) -> Self {
+        let cell = |actor: &'a Actor| {
+            let entry = entry(actor.id);
+            let (is_own, is_zero) = (own == Some(actor.id), entry == "0" || entry == "?");
+            Cell { actor: Some(actor), text: format!("{}:{entry}", actor.badge()), is_own, is_zero }
+        };
+        let mut row = Self(history.actors.iter().map(cell).collect());
+        let mut omitted = None;
+        while row.0.len() > 1 && row.width() + omitted.as_ref().map_or(0.0, Cell::width) > width_max {
+            let least = row.0.iter().enumerate().max_by_key(|(_, cell)| (!cell.is_own, cell.is_zero));
+            row.0.remove(least.map_or(0, |(index, _)| index));
+            let text = format!("+{}", history.actors.len() - row.0.len());
+            omitted = Some(Cell { actor: None, text, is_own: false, is_zero: true });
+        }
+        row.0.extend(omitted);
+        row
+    }
+
+    /// Returns its least width, in font sizes.
+    pub(super) fn width(&self) -> f64 {
+        self.0.iter().map(Cell::width).sum::<f64>() - GAP
+    }
+
+    /// Draws it, stretched to fill an area.
+    pub(super) fn draw(&self, list: &mut DrawList, model: &Model, area: Area, font: f64) {
+        let stretch = (area.width + GAP * font) / (self.width() + GAP);
+        let mut left = area.left;
+        for cell in &self.0 {
+            let width = cell.width() * stretch - GAP * font;
+            cell.draw(
+                list,
+                model,
+                Area::around(Point::new(left + width / 2.0, area.center().y), width, area.height),
+                font,
+            );
+            left += width + GAP * font;
+        }
+    }
+}
