@@ -54,8 +54,7 @@ const PICTURES = [
     async (page) => {
       await setTheScene(page);
       await page.getByRole("tab", { name: "Merkle", exact: true }).click();
-      await page.locator(".sheet-choice select").nth(1).selectOption("D");
-      await page.locator(".sheet-about", { hasText: "E and D differ" }).waitFor();
+      await page.locator(".sheet-about", { hasText: "differ in 1 key" }).waitFor({ state: "attached" });
     },
   ],
   [

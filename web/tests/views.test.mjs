@@ -130,7 +130,7 @@ describe("merkle", () => {
       await page.locator(".sheet-choice select").last().selectOption("7");
       await about(page, "Slice 7: C and D agree");
       await ground(page).focus();
-      await said(page, "C, the root");
+      await said(page, "C, slice 7");
     }));
 });
 
