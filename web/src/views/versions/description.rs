@@ -71,9 +71,9 @@ pub(super) fn version(history: &History<'_>, version: &Version) -> String {
     if let Some(ttl) = version.ttl {
         text += &format!(", {}", ttl.said());
     }
-    let clients = history.seen_last_by(version);
+    let clients = history.clients_at(version);
     if !clients.is_empty() {
-        text += &format!(". Last seen by {}", format::list(&clients));
+        text += &format!(". Newest in the context of {}", format::list(&clients));
     }
     text + "."
 }

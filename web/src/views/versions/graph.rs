@@ -21,6 +21,8 @@ const CARD_HEIGHT: f64 = 4.6;
 const PADDING: f64 = 0.4;
 /// The height of a line of text above or below a card.
 const LINE: f64 = 1.35;
+/// The height of a card with one line above it and one below.
+const ROW_HEIGHT: f64 = CARD_HEIGHT + 2.0 * LINE + 0.4;
 const COLUMN_GAP_MIN: f64 = 1.0;
 const COLUMN_GAP_MAX: f64 = 3.6;
 const VALUE_SIZE: f64 = 1.15;
@@ -39,7 +41,7 @@ struct Layout {
     /// The card of each version; `None` if it does not fit.
     cards: Vec<Option<Area>>,
     column_gap: f64,
-    /// The height at which an arrow passes over the columns that it skips.
+    /// The height at which an arrow runs above the columns that it skips.
     lane: f64,
 }
 
@@ -63,13 +65,22 @@ pub(super) fn draw(
     let values = history.versions.iter().map(|version| text_width(&version.label(), VALUE_SIZE, 700).min(12.0));
     let content_width = values.chain(rows.iter().map(Row::width)).fold(0.0, f64::max).min(width_max);
     let card_width = (content_width + 2.0 * PADDING).max(CARD_WIDTH_MIN);
-    let row_height = CARD_HEIGHT + LINE * if layers.contexts { 3.0 } else { 2.0 } + 0.4;
     let is_compared = |version: &Version| comparison.is_some_and(|comparison| comparison.includes(version));
-    let layout = Layout::new(&columns(history, is_compared), (card_width, row_height), area, font);
+    let columns = columns(history, is_compared);
+    // On a low canvas, a second sibling matters more than the line for contexts.
+    let fits_contexts = columns[0].len() < 2 || area.height / font >= 2.0 * (ROW_HEIGHT + LINE) + 1.2;
+    let layers = Layers { contexts: layers.contexts && fits_contexts, ..layers };
+    let row_height = if layers.contexts { ROW_HEIGHT + LINE } else { ROW_HEIGHT };
+    let layout = Layout::new(&columns, (card_width, row_height), area, font);
     for ((version, row), card) in history.versions.iter().zip(&rows).zip(&layout.cards) {
         let Some(card) = *card else { continue };
         for parent in version.parents.iter().filter_map(|parent| layout.cards[*parent]) {
             layout.draw_arrow(&mut sheet.list, parent, card);
+        }
+        if version.parents.iter().any(|parent| layout.cards[*parent].is_none()) {
+            // A stub shows that a predecessor does not fit.
+            let at = |before: f64| Point::new(card.left - before, card.center().y);
+            sheet.list.arrow(at(0.5 * layout.column_gap), at(2.0), Style::stroke(Token::Faint, 0.1 * layout.font));
         }
         draw_card(&mut sheet.list, version, is_compared(version), card, layout.font);
         draw_captions(&mut sheet.list, history, version, layers, (card, layout.font));
@@ -127,7 +138,7 @@ impl Layout {
         let column_gap = spare.clamp(COLUMN_GAP_MIN * font, COLUMN_GAP_MAX * font);
         let row_pitch = (area.height / rows as f64).min((row_height + 1.5) * font);
         // There is more text below a card than above it.
-        let middle = area.center().y - (row_height - CARD_HEIGHT - 2.0 * LINE - 0.4) / 2.0 * font;
+        let middle = area.center().y - (row_height - ROW_HEIGHT) / 2.0 * font;
         for (distance, column) in columns.iter().enumerate() {
             let x = area.center().x + ((count - 1.0) / 2.0 - distance as f64) * (card_width * font + column_gap);
             let mut shown = column[..rows.min(column.len())].to_vec();
@@ -200,11 +211,11 @@ fn draw_captions(
         (false, true) => ("no known holder".into(), Token::Ink3),
     };
     line(card.bottom() + 0.85 * font, &status, ink);
-    let clients = history.seen_last_by(version);
+    let clients = history.clients_at(version);
     if let (true, [first, others @ ..]) = (layers.contexts, &clients[..]) {
-        let all = format!("seen by {}", clients.join(", "));
+        let all = format!("context of {}", clients.join(", "));
         let fits = others.is_empty() || text_width(&all, font, 400) <= card.width;
-        let text = if fits { all } else { format!("seen by {first} +{}", others.len()) };
+        let text = if fits { all } else { format!("context of {first} +{}", others.len()) };
         line(card.bottom() + (0.85 + LINE) * font, &text, Token::Quorum);
     }
 }

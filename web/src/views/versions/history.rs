@@ -209,7 +209,7 @@ impl<'a> History<'a> {
     }
 
     /// Returns the clients for which a version is among the newest in their context.
-    pub(super) fn seen_last_by(&self, version: &Version) -> Vec<&str> {
+    pub(super) fn clients_at(&self, version: &Version) -> Vec<&str> {
         let successors =
             || self.versions.iter().filter(|other| other.dot != version.dot && other.vector.covers(version.dot));
         let is_newest_in = |context: &VersionVector| {

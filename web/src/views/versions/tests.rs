@@ -231,12 +231,12 @@ fn holders_stale_replicas_and_contexts_are_named() {
         sheet.words[2..],
         [
             "C:1: “milk”, vector A:1 B:0 C:1, written at 0.002 s, replaced A:1. Held by A and C.",
-            "A:1: “milk”, vector A:1 B:0 C:0, written at 0.001 s. Stale on B. Last seen by alice.",
+            "A:1: “milk”, vector A:1 B:0 C:0, written at 0.001 s. Stale on B. Newest in the context of alice.",
             "Context of alice: A:1 B:0 C:0.",
         ]
     );
     let labels: BTreeSet<_> = sheet.list.words().collect();
-    assert!(labels.is_superset(&["held by A, C", "stale on B", "seen by alice"].into()), "{labels:?}");
+    assert!(labels.is_superset(&["held by A, C", "stale on B", "context of alice"].into()), "{labels:?}");
 }
 
 #[test]
@@ -248,6 +248,14 @@ fn a_value_with_a_ttl_shows_the_time_left_or_that_it_has_expired() {
         assert_eq!(sheet.spots[0].says, format!("A:8: “milk, eggs”. Held by A and C, {label}."));
         assert!(sheet.list.words().any(|text| text == label), "{label}");
     }
+}
+
+#[test]
+fn two_siblings_both_fit_on_a_phone() {
+    let (a1, c1) = ((0, 1), (2, 1));
+    let model = model_of(3, &[(a1, &[]), (c1, &[])], held(&[&[a1, c1]], "milk"));
+    let sheet = sheet(&model, Size::new(390.0, 460.0));
+    assert_eq!(sheet.list.words().filter(|text| *text == "sibling on A").count(), 2);
 }
 
 #[test]
