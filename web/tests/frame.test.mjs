@@ -112,7 +112,7 @@ test("a node is picked for a fault in every view", () =>
     await page.locator(".active-faults li", { hasText: "C crashed" }).waitFor();
     await page.getByRole("button", { name: "Restart: C crashed" }).click();
     await page.keyboard.press("Space");
-    for (const name of DRAWINGS.slice(1)) {
+    for (const name of ["Quorums", "Gossip", "Raft"]) {
       await show(page, name);
       await page.locator(".picks").getByRole("button", { name: "A" }).click();
       await page.locator(".picks").getByRole("button", { name: "E" }).click();
@@ -143,7 +143,7 @@ test("the header and the palette lead to the rest of the site", () =>
       await page.getByRole("dialog", { name: "Lessons" }).waitFor();
       await page.keyboard.press("Escape");
       await page.locator("dialog[open]").waitFor({ state: "detached" });
-      const links = await page.locator("header a").evaluateAll((all) => all.map((link) => link.getAttribute("href")));
+      const links = await page.locator(".app header a").evaluateAll((all) => all.map((link) => link.getAttribute("href")));
       assert.deepEqual(links, ["#", "#demos", "./manual/index.html"]);
       await page.keyboard.press("Control+k");
       await page.locator(".palette input").fill("demo merkle");

@@ -101,7 +101,7 @@ describe("every lesson", () => {
 describe("a learner", () => {
   test("solves one by mouse, bets, shares the solution, and goes on", () =>
     onPage(DESK, async (page) => {
-      const run = await page.locator("header", { hasText: "seed 1" }).count();
+      const run = await page.locator(".app header", { hasText: "seed 1" }).count();
       assert.equal(run, 1);
       await page.keyboard.press("L");
       await page.getByRole("dialog", { name: "Lessons" }).getByRole("button", { name: "Quorums: stale reads" }).click();
@@ -155,7 +155,7 @@ describe("a learner", () => {
 
       await page.getByRole("button", { name: "Leave the lesson" }).click();
       await lesson(page).waitFor({ state: "detached" });
-      await page.locator("header", { hasText: "seed 1" }).waitFor();
+      await page.locator(".app header", { hasText: "seed 1" }).waitFor();
 
       await page.goto(solution);
       await solved(page).waitFor();
@@ -242,11 +242,11 @@ describe("a teacher", () => {
       { viewport: { width: 960, height: 600 } },
       async (page) => {
         await lesson(page).waitFor();
-        assert.equal(await page.locator("header").isVisible(), false);
+        assert.equal(await page.locator(".app header").isVisible(), false);
         assert.equal(await lesson(page).getByRole("button", { name: /Tip/ }).count(), 0);
         assert.equal(await page.locator(".bars").count(), 0);
         assert.ok(await page.locator(".tools").getByRole("button", { name: "Cut off" }).isVisible());
-        for (const part of ["main", ".stage", ".left .lesson-body"]) {
+        for (const part of [".app main", ".stage", ".left .lesson-body"]) {
           const { height } = await page.locator(part).first().boundingBox();
           assert.ok(height > 120, `${part} is ${height} pixels high`);
         }

@@ -62,7 +62,7 @@ async function answered(page, what, outcome) {
 
 /** Lets time pass fast enough that answers and suspicions come soon. */
 async function realTime(page) {
-  await page.locator("h1").click();
+  await page.evaluate(() => document.activeElement.blur());
   await speedUp(page, "1×");
 }
 
@@ -95,7 +95,7 @@ describe("comes up", () => {
 
   test("running, and saying what is real", () =>
     onPage(DESK, async (page) => {
-      await page.locator("header").getByText("Real server code, simulated network").waitFor();
+      await page.locator(".app header").getByText("Real server code, simulated network").waitFor();
       assert.equal(await page.locator(".node.alive").count(), 5);
       const began = await exactTime(page);
       await page.waitForFunction((old) => document.querySelector(".now b").title !== old, began);
@@ -313,7 +313,7 @@ describe("what the page tells a person to do", () => {
       await told("use Copy disk first");
       await page.locator(".further summary", { hasText: "More faults" }).click();
       await page.getByRole("button", { name: "Copy disk" }).click();
-      await page.locator("h1").click();
+      await page.evaluate(() => document.activeElement.blur());
       await page.keyboard.press("O");
       await fault(page, "B crashed").waitFor();
 
@@ -327,7 +327,7 @@ describe("what the page tells a person to do", () => {
       await page.keyboard.press("Home");
       await fault(page, "B crashed").waitFor({ state: "detached" });
       await command(page, "crash E");
-      await page.locator("h1").click();
+      await page.evaluate(() => document.activeElement.blur());
       await page.keyboard.press("b");
       await page.locator(".stages .stage + .stage").waitFor();
     }));
@@ -397,7 +397,7 @@ describe("a new run", () => {
       await ready(page);
       const named = await page.locator(".node").count();
       assert.ok(named > 0 && named < 64, `${named} nodes that matter have names`);
-      await page.locator("header", { hasText: "seed 42" }).waitFor();
+      await page.locator(".app header", { hasText: "seed 42" }).waitFor();
       await command(page, "put cart milk");
       await realTime(page);
       await answered(page, "put cart milk", "ok");
@@ -481,7 +481,7 @@ describe("the frame", () => {
   for (const width of [700, 900, 1100, 1280, 1440]) {
     test(`keeps everything in its column at ${width} pixels`, () =>
       onPage({ viewport: { width, height: 800 } }, async (page) => {
-        const outside = await page.locator("main").evaluate((main) => {
+        const outside = await page.locator(".app main").evaluate((main) => {
           const { left, right } = main.getBoundingClientRect();
           const visible = [...main.querySelectorAll("*")].filter((element) => element.checkVisibility({ visibilityProperty: true }));
           return visible

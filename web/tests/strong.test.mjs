@@ -65,7 +65,7 @@ describe("strong keys", () => {
       await page.locator(".console .history button").last().click();
       await page.locator(".inspector", { hasText: "What is alice waiting for?" }).waitFor();
       await page.locator(".inspector .back").click();
-      await page.locator("h1").click();
+      await page.evaluate(() => document.activeElement.blur());
       await speedUp(page, "1×");
       await headline(page, /[CDE] leads in term \d+/);
       await page.locator(".raft-waits", { hasText: /at A is not in the log of [CDE], which replaces it/ }).waitFor();

@@ -42,7 +42,7 @@ async function past(page) {
   const story = await page.locator(".story").textContent();
   await page.getByRole("tab", { name: "Ring" }).click();
   // Keys mean the run again, not the tabs.
-  await page.locator("h1").click();
+  await page.evaluate(() => document.activeElement.blur());
   return { versions, operations, story };
 }
 
@@ -346,7 +346,7 @@ describe("inside another page", () => {
       async (page) => {
         assert.ok(await page.locator(".stage").isVisible());
         assert.ok(await page.locator(".transport").isVisible());
-        assert.equal(await page.locator("header").isVisible(), false);
+        assert.equal(await page.locator(".app header").isVisible(), false);
         await page.evaluate(() => {
           window.said = [];
           window.addEventListener("message", ({ data }) => window.said.push(data));

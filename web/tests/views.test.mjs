@@ -23,7 +23,7 @@ async function command(page, line) {
 }
 
 async function realTime(page) {
-  await page.locator("h1").click();
+  await page.evaluate(() => document.activeElement.blur());
   await speedUp(page, "1×");
 }
 
@@ -91,7 +91,7 @@ describe("versions", () => {
       await realTime(page);
       await command(page, "put wishlist book");
       await page.locator(".console .history li", { hasText: "book" }).last().locator(".outcome", { hasText: "ok" }).waitFor();
-      await page.locator("h1").click();
+      await page.evaluate(() => document.activeElement.blur());
       await page.keyboard.press("3");
       await ground(page).focus();
       await page.locator(".console .history li", { hasText: "book" }).last().locator("button").first().click();
