@@ -52,7 +52,8 @@ describe("the dashboard", () => {
   test("shows the logs of the strong keys, and the node that lacks what the others have", () =>
     onDashboard([], async (page, { nodes }, problems) => {
       await page.getByRole("tab", { name: "Raft" }).click();
-      await page.locator(".raft-head", { hasText: /node-\d leads in term \d+\. Quorum: 2 of 3\./ }).waitFor();
+      const sentence = (text) => page.locator(".raft-view :is(#sheet-about, .sheet-words li)", { hasText: text });
+      await sentence(/node-\d leads in term \d+\. Quorum: 2 of 3\./).waitFor({ state: "attached" });
       const write = (value) =>
         ask(nodes[0], "/api/v1/strong/data/lock", {
           method: "PUT",
@@ -60,13 +61,13 @@ describe("the dashboard", () => {
           body: JSON.stringify({ value }),
         });
       await write("alice");
-      const entry = page.locator(".entry.applied", { hasText: "put lock" });
-      await entry.nth(2).waitFor();
+      const entry = sentence(/put lock \w+, applied/);
+      await entry.nth(2).waitFor({ state: "attached" });
       assert.deepEqual(problems, []);
       await nodes[2].kill();
       await write("bob");
       // Nobody can see the log of a process that has ended.
-      await page.locator('.entry.unknown[aria-label*="node-3 is down"]').first().waitFor();
+      await sentence("node-3 is down: its log is not known").waitFor({ state: "attached" });
       await until("two logs have both writes", async () => (await entry.count()) === 4);
     }));
 

@@ -66,7 +66,7 @@ const PICTURES = [
       await answered(page, "strong put lock alice");
       await type(page, "split A B");
       await type(page, "strong put lock bob @A");
-      await page.locator(".raft-waits", { hasText: "waits for one more ack from C, D and E" }).waitFor();
+      await page.locator(".sheet-words", { hasText: "one more ack from C, D and E" }).waitFor({ state: "attached" });
       await page.locator("#command-line").blur();
       await page.keyboard.press("Space");
     },

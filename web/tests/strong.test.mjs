@@ -10,8 +10,8 @@ const PHONE = { viewport: { width: 390, height: 844 }, hasTouch: true, isMobile:
 const onPage = pages();
 
 const tab = (page, name) => page.getByRole("tab", { name, exact: true });
-const headline = (page, text) => page.locator(".raft-head", { hasText: text }).waitFor();
-const entry = (page, says) => page.locator(`.entry[aria-label*="${says}"]`);
+const sentence = (page, text) => page.locator(".raft-view :is(#sheet-about, .sheet-words li)", { hasText: text });
+const stated = (page, text, times = 1) => sentence(page, text).nth(times - 1).waitFor({ state: "attached" });
 const outcome = (page, what, told) =>
   page.locator(".console .history li", { hasText: what }).last().locator(".outcome", { hasText: told }).waitFor();
 
@@ -25,10 +25,10 @@ describe("strong keys", () => {
     onPage(DESK, async (page) => {
       await speedUp(page, "1/10");
       await page.keyboard.press("7");
-      await headline(page, "A leads in term 1. Quorum: 3 of 5.");
+      await stated(page, "A leads in term 1. Quorum: 3 of 5.");
       await command(page, "strong put lock alice @B");
       await outcome(page, "strong put lock alice", "ok");
-      await page.waitForFunction(() => document.querySelectorAll('.entry.applied[aria-label*="put lock alice"]').length === 5);
+      await stated(page, "put lock alice, applied", 5);
       await command(page, "bob: strong put lock bob");
       await outcome(page, "strong put lock bob", "ok");
       await command(page, "strong put lock alice if-unchanged");
@@ -60,15 +60,15 @@ describe("strong keys", () => {
       await tab(page, "Raft").click();
       await command(page, "split A B");
       await command(page, "strong put lock alice @A");
-      await page.locator(".raft-waits", { hasText: /Entry \d+ \(put lock\) at A waits for one more ack from C, D and E/ }).waitFor();
-      assert.equal(await entry(page, "put lock alice, applied").count(), 0);
+      await stated(page, /Entry \d+ \(put lock\) at A waits for one more ack from C, D and E/);
+      assert.equal(await sentence(page, "put lock alice, applied").count(), 0);
       await page.locator(".console .history button").last().click();
       await page.locator(".inspector", { hasText: "What is alice waiting for?" }).waitFor();
       await page.locator(".inspector .back").click();
       await page.evaluate(() => document.activeElement.blur());
       await speedUp(page, "1×");
-      await headline(page, /[CDE] leads in term \d+/);
-      await page.locator(".raft-waits", { hasText: /at A is not in the log of [CDE], which replaces it/ }).waitFor();
+      await stated(page, /[CDE] leads in term \d+/);
+      await stated(page, /at A is not in the log of [CDE], which replaces it/);
       await page.locator(".inspector", { hasText: /[CDE] is the Raft leader in term/ }).waitFor();
     }));
 });

@@ -108,6 +108,8 @@ fn view(props: StageProps, shown: StageView) -> Html {
         }
         StageView::History => html! { <HistoryPane ..props /> },
         StageView::Metrics => html! { <MetricsPane ..props /> },
-        StageView::Raft => html! { <RaftPane ..props /> },
+        StageView::Raft => {
+            html! { <RaftPane stage={props.clone()}><SheetPane stage={props} view={shown} /></RaftPane> }
+        }
     }
 }

@@ -21,11 +21,13 @@ pub enum Family {
     Repair,
     /// Gossip, probes, layouts.
     Gossip,
+    /// Raft: elections, log replication and snapshots.
+    Raft,
 }
 
 impl Family {
     /// Every family.
-    pub const ALL: [Self; 5] = [Self::Client, Self::Copy, Self::Hint, Self::Repair, Self::Gossip];
+    pub const ALL: [Self; 6] = [Self::Client, Self::Copy, Self::Hint, Self::Repair, Self::Gossip, Self::Raft];
 
     /// Returns the name used after `kind:` in a filter.
     #[must_use]
@@ -36,6 +38,7 @@ impl Family {
             Self::Hint => "hint",
             Self::Repair => "repair",
             Self::Gossip => "gossip",
+            Self::Raft => "raft",
         }
     }
 
@@ -49,31 +52,34 @@ impl Family {
             | MessageKind::ForwardAnswer
             | MessageKind::StrongRequest
             | MessageKind::StrongAnswer => Self::Client,
-            MessageKind::Write
-            | MessageKind::WriteAnswer
-            | MessageKind::Read
-            | MessageKind::ReadAnswer
-            | MessageKind::AppendEntries
+            MessageKind::Write | MessageKind::WriteAnswer | MessageKind::Read | MessageKind::ReadAnswer => Self::Copy,
+            MessageKind::AppendEntries
             | MessageKind::Appended
             | MessageKind::RequestVote
-            | MessageKind::Vote => Self::Copy,
+            | MessageKind::Vote
+            | MessageKind::Seat
+            | MessageKind::Snapshot => Self::Raft,
             MessageKind::Hint | MessageKind::HandOff => Self::Hint,
             MessageKind::Repair
             | MessageKind::Exchange
             | MessageKind::ExchangeAnswer
             | MessageKind::Collection
             | MessageKind::Transfer
-            | MessageKind::TransferAnswer
-            | MessageKind::Snapshot => Self::Repair,
+            | MessageKind::TransferAnswer => Self::Repair,
             MessageKind::Gossip
             | MessageKind::Probe
             | MessageKind::ProbeAnswer
             | MessageKind::Join
             | MessageKind::Life
             | MessageKind::Layout
-            | MessageKind::Talk
-            | MessageKind::Seat => Self::Gossip,
+            | MessageKind::Talk => Self::Gossip,
         }
+    }
+
+    /// Returns true for the background messages that the diagram folds away: gossip, and Raft's control messages.
+    #[must_use]
+    pub const fn is_background(kind: MessageKind) -> bool {
+        matches!((Self::of(kind), kind), (Self::Gossip, _) | (_, MessageKind::Seat))
     }
 
     /// Returns the family of an event, or `None` if the event concerns a whole node.
@@ -106,6 +112,7 @@ impl Family {
             | EventKind::SlicePassed { .. }
             | EventKind::LeftoverDropped { .. } => Some(Self::Repair),
             EventKind::MemberChanged { .. } | EventKind::LayoutChanged { .. } => Some(Self::Gossip),
+            EventKind::Led { .. } | EventKind::LedNoMore { .. } | EventKind::Seated { .. } => Some(Self::Raft),
             _ => None,
         }
     }
@@ -232,6 +239,20 @@ mod tests {
     use super::*;
     use crate::fixture::{event, key, node};
     use quorate_core::event::LossReason;
+
+    #[test]
+    fn raft_is_a_kind_of_its_own() {
+        let sent = |message| EventKind::Sent { to: node("B"), message, key: None };
+        for (kind, is_shown) in [
+            (sent(MessageKind::RequestVote), true),
+            (sent(MessageKind::AppendEntries), true),
+            (EventKind::Led { term: 2 }, true),
+            (sent(MessageKind::Write), false),
+        ] {
+            let event = event(1, None, 1, "A", kind);
+            assert_eq!(Filter::read("kind:raft").shows_event(&event, None), is_shown, "{event:?}");
+        }
+    }
 
     #[test]
     fn filters_match_by_kind_node_key_and_text() {

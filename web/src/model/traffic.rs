@@ -10,12 +10,6 @@ use super::filter::Family;
 pub fn of_message(kind: MessageKind) -> Traffic {
     match kind {
         MessageKind::Join | MessageKind::Layout => Traffic::Layout,
-        MessageKind::RequestVote
-        | MessageKind::Vote
-        | MessageKind::AppendEntries
-        | MessageKind::Appended
-        | MessageKind::Seat
-        | MessageKind::Snapshot => Traffic::Raft,
         _ => of_family(Family::of(kind)),
     }
 }
@@ -37,6 +31,7 @@ const fn of_family(family: Family) -> Traffic {
         Family::Hint => Traffic::Hint,
         Family::Repair => Traffic::Repair,
         Family::Gossip => Traffic::Gossip,
+        Family::Raft => Traffic::Raft,
     }
 }
 

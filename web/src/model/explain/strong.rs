@@ -17,11 +17,11 @@ use crate::text::format;
 /// Explains why an operation is still pending. Returns `None` once it has completed.
 pub(super) fn waiting(model: &Model, operation: &OperationView) -> Option<Explanation> {
     let group = model.view.strong.as_ref().filter(|_| operation.ended_at.is_none())?;
-    let board = raft_log::board(group);
+    let waits = raft_log::waits(group);
     let answer = match group.leader() {
-        Some(leader) if board.waits.is_empty() => format!("The request goes through the leader, {}.", leader.node),
-        Some(_) => board.waits.join(" "),
-        None => board.headline,
+        Some(leader) if waits.is_empty() => format!("The request goes through the leader, {}.", leader.node),
+        Some(_) => waits.join(" "),
+        None => raft_log::headline(group),
     };
     Some(Explanation { question: format!("What is {} waiting for?", operation.client), answer, steps: Vec::new() })
 }

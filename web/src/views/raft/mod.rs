@@ -1,14 +1,22 @@
-//! The Raft view: the members and their logs, and a comparison of strong and eventual keys.
+//! The Raft view: the members with their timers and votes, their logs, and a comparison of strong and eventual keys.
 
 pub mod comparison;
 mod comparison_pane;
+mod draw;
+mod facts;
+mod group;
+mod layers;
+mod layout;
+mod logs;
+mod members;
+mod messages;
 pub mod pane;
+mod tally;
+#[cfg(test)]
+mod tests;
+
+use crate::views::common::drawing::Drawing;
 
 /// The drawing of Raft.
-pub const DRAWING: crate::views::common::drawing::Drawing = crate::views::common::drawing::Drawing {
-    draw: |_, _, _| crate::views::common::sheet::Sheet::default(),
-    is_animated: false,
-    layers: &[],
-    facts: |_| crate::views::common::drawing::Facts::default(),
-    controls: None,
-};
+pub const DRAWING: Drawing =
+    Drawing { draw: draw::draw, is_animated: true, layers: &layers::ALL, facts: facts::facts, controls: None };

@@ -261,7 +261,5 @@ fn is_folded(lanes: &Lanes, arrow: &Arrow) -> bool {
     let End::Arrives(arrives_at) = arrow.end else { return false };
     let is_outside = |at| at < lanes.start || at > lanes.end;
     let mut ends = [arrow.sent_at, arrives_at].into_iter();
-    lanes.is_by_order()
-        && Family::of(arrow.kind) == Family::Gossip
-        && ends.all(|at| is_outside(at) || lanes.is_quiet(at))
+    lanes.is_by_order() && Family::is_background(arrow.kind) && ends.all(|at| is_outside(at) || lanes.is_quiet(at))
 }

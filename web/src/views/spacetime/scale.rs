@@ -90,7 +90,7 @@ fn order(model: &Model, now: Time) -> Scale {
 /// Returns whether an event is the sending or delivery of gossip.
 fn is_gossip(kind: &EventKind, key: Option<&Key>) -> bool {
     matches!(kind, EventKind::Sent { message, .. } | EventKind::Delivered { message, .. }
-        if Family::of(shown_kind(*message, key)) == Family::Gossip)
+        if Family::is_background(shown_kind(*message, key)))
 }
 
 /// Builds an event-order scale. `true` marks a time with only gossip.

@@ -1,0 +1,123 @@
+//! Assembles the Raft drawing and its text alternative.
+
+use std::time::Duration;
+
+use quorate_core::event::OperationKind;
+use quorate_core::time::Time;
+use quorate_core::view::{CampaignView, OperationView, OutcomeView};
+
+use super::group::{Group, entry_label};
+use super::layout::{LINE, Layout};
+use super::tally::Tally;
+use super::{layers, logs, members, messages, tally};
+use crate::model::{Model, Selection, outcome, raft_log};
+use crate::render::draw_list::{Align, Point, Token};
+use crate::render::text_box::{fit, text_width};
+use crate::text::format;
+use crate::views::common::drawing::Size;
+use crate::views::common::sheet::{Sheet, Spot};
+
+/// The time for which the votes of a decided election stay between the members, outside demos. Its tally remains.
+const VOTES_SHOWN_FOR: Duration = Duration::from_secs(3);
+
+/// Draws the Raft group.
+pub(super) fn draw(model: &Model, size: Size, now: Time) -> Sheet {
+    let Some(group) = Group::of(model) else { return Sheet::only_words(&notice(model)) };
+    let has_summary = model.focus.shows(&layers::SUMMARY);
+    let layout = Layout::new(size, group.members.len(), usize::from(has_summary) + usize::from(!model.is_real));
+    let tallies = tally::tallies(&group);
+    let mut sheet = Sheet { words: words(&group, &tallies), ..Sheet::default() };
+    if let Some(circle) = &layout.circle {
+        let election = election_on_display(&group, now);
+        members::draw_cuts(&mut sheet.list, &group, circle);
+        members::draw(&mut sheet, &group, circle, &election, layout.font, now);
+        messages::draw(&mut sheet.list, &group, circle, &election, layout.font, now);
+    }
+    draw_header(&mut sheet, &group, &layout, has_summary);
+    logs::draw(&mut sheet, &group, &layout);
+    tally::draw(&mut sheet.list, &group, &tallies, layout.tallies, layout.font);
+    sheet
+}
+
+/// Explains why there is no Raft group to show.
+pub(super) fn notice(model: &Model) -> String {
+    match &model.no_strong_keys {
+        Some(reason) => format::sentence(reason),
+        None if model.is_real && model.view.strong.is_none() => "Fetching the Raft logs …".into(),
+        None if model.view.strong.is_none() => {
+            "This run has no strong keys. Press n to start a run that has them.".into()
+        }
+        None if model.is_real || model.view.raft_activity.as_ref().is_some_and(|seen| !seen.down.is_empty()) => {
+            "No Raft member is running.".into()
+        }
+        None => "The nodes are about to bootstrap the Raft group.".into(),
+    }
+}
+
+fn election_on_display<'a>(group: &Group<'a>, now: Time) -> Vec<&'a CampaignView> {
+    let focus = &group.model.focus;
+    let election = group.election();
+    let is_current =
+        focus.step_start.is_some() || election.iter().any(|campaign| now.since(campaign.started_at) < VOTES_SHOWN_FOR);
+    if is_current && focus.shows(&layers::VOTES) { election } else { Vec::new() }
+}
+
+fn draw_header(sheet: &mut Sheet, group: &Group<'_>, layout: &Layout, has_summary: bool) {
+    let (font, area) = (layout.font, layout.header);
+    let mut at = Point::new(area.left, area.top + font * LINE / 2.0);
+    if has_summary {
+        let summary = fit(&raft_log::headline(group.view), font, 600, area.width);
+        sheet.list.label(at, summary, font, 600, Align::Start, Token::Ink);
+        at.y += font * LINE;
+    }
+    let is_shown = group.model.focus.shows(&layers::CLIENT) && !group.model.is_real;
+    let Some(operation) = group.request().filter(|_| is_shown) else { return };
+    let (request, (response, colour)) = (describe_request(operation), describe_response(group.model, operation));
+    let says = format!("{request} {response}");
+    let response = fit(&response, font, 700, area.width / 2.0);
+    let request = fit(&request, font, 400, area.width - text_width(&response, font, 700) - font);
+    let response_at = Point::new(at.x + text_width(&request, font, 400) + 2.0, at.y);
+    sheet.list.label(at, request, font, 400, Align::Start, Token::Ink);
+    sheet.list.label(response_at, response, font, 700, Align::Start, colour);
+    let half = font * LINE / 2.0;
+    let (from, to) = (Point::new(area.left, at.y - half), Point::new(area.right(), at.y + half));
+    sheet.spots.push(Spot { from, to, says, selects: Selection::Operation(operation.id) });
+}
+
+fn describe_request(operation: &OperationView) -> String {
+    let OperationView { client, node, key, value, .. } = operation;
+    let action = match (operation.operation, value) {
+        (OperationKind::Put, Some(value)) => format!("write {key}={}", format::short(value, 24)),
+        (kind, _) => format!("{} {key}", format::verb(kind)),
+    };
+    format!("Client {client} asks {node} to {action}: ")
+}
+
+fn describe_response(model: &Model, operation: &OperationView) -> (String, Token) {
+    match &operation.outcome {
+        None => ("waiting".into(), Token::Ink2),
+        Some(OutcomeView::Written) => ("acknowledged".into(), Token::Quorum),
+        Some(OutcomeView::Failed { code, .. }) => (format!("failed, {}", code.replace('_', " ")), Token::Lost),
+        Some(OutcomeView::Found(_)) => {
+            let (summary, class) = outcome::summary(operation, &model.operations);
+            (summary, if class == "ok" { Token::Quorum } else { Token::Lost })
+        }
+    }
+}
+
+fn words(group: &Group<'_>, tallies: &[Tally<'_>]) -> Vec<String> {
+    let mut words = vec![raft_log::headline(group.view)];
+    words.extend(raft_log::waits(group.view));
+    words.extend(tallies.iter().map(|tally| format!("{}: {}.", tally.title, tally.detail)));
+    let shown = logs::unfolded(group);
+    for member in &group.members {
+        words.push(members::describe(member));
+        let Some(state) = member.state else { continue };
+        let entries = state.log.iter().filter(|entry| shown.contains(&entry.index));
+        words.extend(entries.map(|entry| raft_log::describe_entry(state, entry)));
+        words.extend(logs::overwritten(group, member).map(|entry| {
+            format!("{}: entry {} ({}) was overwritten", member.node, entry.index, entry_label(&entry.content))
+        }));
+    }
+    words
+}

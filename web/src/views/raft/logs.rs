@@ -1,0 +1,208 @@
+//! Draws the logs: a row for each member and a column for each of the latest entries.
+
+use std::ops::RangeInclusive;
+
+use quorate_core::limits::STRONG_SHOWN_MAX;
+use quorate_core::view::{ContentView, EntryView, SeatRole};
+
+use super::group::{Group, Member, entry_label};
+use super::layout::{LINE, Layout};
+use super::members;
+use crate::model::{Selection, raft_log};
+use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
+use crate::render::text_box::{fit, text_width};
+use crate::views::common::node_badge;
+use crate::views::common::sheet::{Sheet, Spot};
+
+/// The tints of consecutive terms.
+const TERM_TINTS: [Token; 5] = [Token::Gossip, Token::Client, Token::Copy, Token::Repair, Token::Hint];
+/// The width that is kept free for a remark at the end of a row, in font sizes.
+const REMARK: f64 = 7.4;
+
+/// The horizontal geometry that all rows share.
+struct Columns {
+    indices: RangeInclusive<u64>,
+    /// The left edge of the stub that stands for the earlier entries.
+    stub: f64,
+    left: f64,
+    /// The distance between two columns.
+    pitch: f64,
+    right: f64,
+}
+
+impl Columns {
+    fn new(group: &Group<'_>, layout: &Layout, stub: f64) -> Self {
+        let (font, right) = (layout.font, layout.logs.right());
+        let left = stub + font * 1.5;
+        let wanted = unfolded(group);
+        let entries = group.members.iter().flat_map(|member| wanted.clone().filter_map(|index| member.entry(index)));
+        let width = |entry: &EntryView| {
+            text_width(&entry_label(&entry.content), font, 700).max(text_width(
+                &format!("term {}", entry.term),
+                font,
+                400,
+            ))
+        };
+        let space = (right - left - font * REMARK).max(0.0);
+        let least = (space / 4.0).clamp(font * 4.4, font * 7.0);
+        let pitch =
+            (entries.map(width).fold(0.0, f64::max) + font).clamp(least, (space / 2.0).clamp(least, font * 9.0));
+        let count = (1..=10_u32).rfind(|count| f64::from(*count) * pitch <= space + 0.5).unwrap_or(1);
+        let first = (*wanted.start()).max((wanted.end() + 1).saturating_sub(count.into()));
+        Self { indices: first..=*wanted.end(), stub, left, pitch, right }
+    }
+
+    fn left_of(&self, index: u64) -> f64 {
+        self.left + index.saturating_sub(*self.indices.start()) as f64 * self.pitch
+    }
+}
+
+/// Returns the indices from the first write or election on. The entries before it only set up the group.
+pub(super) fn unfolded(group: &Group<'_>) -> RangeInclusive<u64> {
+    let states = || group.members.iter().filter_map(|member| member.state);
+    let last = states().map(|state| state.last).max().unwrap_or_default();
+    let is_of_interest = |entry: &&EntryView| match entry.content {
+        ContentView::Transaction { .. } => true,
+        ContentView::Empty => entry.term > 1,
+        ContentView::Seats { .. } | ContentView::Time => false,
+    };
+    // A member that has been down for long has entries that the others no longer report.
+    let oldest = group.view.seats.iter().filter_map(|state| state.log.first()).map(|entry| entry.index).min();
+    let indices = states().flat_map(|state| &state.log).filter(is_of_interest).map(|entry| entry.index);
+    indices.filter(|index| Some(*index) >= oldest).min().unwrap_or(last + 1)..=last
+}
+
+/// Draws the logs.
+pub(super) fn draw(sheet: &mut Sheet, group: &Group<'_>, layout: &Layout) {
+    let (font, area) = (layout.font, layout.logs);
+    let radius = font * 0.98;
+    let roles = if layout.circle.is_some() { 0.0 } else { (area.width * 0.22).clamp(font * 6.0, font * 12.0) };
+    let columns = Columns::new(group, layout, area.left + 2.0 * radius + font * 0.5 + roles);
+    let heading = area.top + font * LINE / 2.0;
+    let title = match *columns.indices.end() {
+        _ if !columns.indices.is_empty() => "Logs",
+        ..=STRONG_SHOWN_MAX => "Logs: no writes yet",
+        _ => "Logs: no recent writes",
+    };
+    sheet.list.label(Point::new(area.left, heading), title, font, 600, Align::Start, Token::Ink2);
+    for index in columns.indices.clone() {
+        let at = Point::new(columns.left_of(index) + (columns.pitch - font * 0.3) / 2.0, heading);
+        sheet.list.label(at, fit(&index.to_string(), font, 400, columns.pitch), font, 400, Align::Middle, Token::Ink3);
+    }
+    for (row, member) in (0_u32..).zip(&group.members) {
+        let middle = area.top + font * LINE + (f64::from(row) + 0.5) * layout.row;
+        if middle + layout.row / 2.0 > area.bottom() + 1.0 {
+            break;
+        }
+        let at = Point::new(area.left + radius, middle);
+        node_badge::draw(&mut sheet.list, group.model, member.node, at, radius);
+        sheet.spots.push(members::spot(member, at, radius));
+        if roles > 0.0 {
+            let (upper, lower) = match member.live() {
+                _ if member.node.as_str().len() > 2 => (member.node.to_string(), member.title()),
+                Some(state) => (member.role.into(), format!("term {}", state.term)),
+                None => (member.role.into(), String::new()),
+            };
+            let weight = if member.has_role(SeatRole::Leader) { 700 } else { 400 };
+            for (text, offset) in [(upper, -0.55), (lower, 0.55)] {
+                let at = Point::new(at.x + radius + font * 0.4, middle + offset * font);
+                sheet.list.label(at, fit(&text, font, weight, roles), font, weight, Align::Start, Token::Ink2);
+            }
+        }
+        draw_row(sheet, group, member, &columns, layout, middle);
+    }
+}
+
+fn draw_row(
+    sheet: &mut Sheet,
+    group: &Group<'_>,
+    member: &Member<'_>,
+    columns: &Columns,
+    layout: &Layout,
+    middle: f64,
+) {
+    let font = layout.font;
+    let half = (layout.row - (layout.row - font * 2.25).min(font * 0.45)) / 2.0;
+    let cell = |left: f64, width: f64| (Point::new(left, middle - half), Point::new(left + width, middle + half));
+    let remark = |list: &mut DrawList, left: f64, text: &str, colour: Token| {
+        let text = fit(text, font, 400, columns.right - left);
+        list.label(Point::new(left, middle), text, font, 400, Align::Start, colour);
+    };
+    let Some(state) = member.state else { return remark(&mut sheet.list, columns.stub, "log not known", Token::Ink3) };
+    let selects = || Selection::Node(member.node.clone());
+    let (from, to) = cell(columns.stub, columns.right - columns.stub);
+    sheet.list.push(Shape::Rounded(from, to, font * 0.4), Style::stroke(Token::Fainter, 1.0));
+    let (from, to) = cell(columns.stub, font * 1.2);
+    sheet.list.push(Shape::Rounded(from, to, font * 0.3), Style::fill(Token::Fainter));
+    sheet.list.label(from.towards(to, 0.5), "…", font, 400, Align::Middle, Token::OnSegment);
+    let says = format!("{}: the entries before {} are not shown", member.node, columns.indices.start());
+    sheet.spots.push(Spot { from, to, says, selects: selects() });
+    for index in columns.indices.clone().filter(|index| *index <= state.last) {
+        let (from, to) = cell(columns.left_of(index), columns.pitch - font * 0.3);
+        let says = if let Some(entry) = member.entry(index) {
+            draw_entry(&mut sheet.list, entry, is_committed(group, entry), (from, to), font);
+            raft_log::describe_entry(state, entry)
+        } else {
+            sheet.list.push(Shape::Rounded(from, to, font * 0.4), Style::fill(Token::Fainter));
+            format!("{}: entry {index} is part of a snapshot", member.node)
+        };
+        sheet.spots.push(Spot { from, to, says, selects: selects() });
+    }
+    let left = columns.left_of(state.last + 1);
+    if let Some(entry) = overwritten(group, member).filter(|entry| columns.indices.contains(&entry.index)) {
+        draw_overwritten(&mut sheet.list, entry, cell(left, (columns.right - left).min(font * REMARK)), font);
+    } else if member
+        .entry(state.last)
+        .is_some_and(|last| columns.indices.contains(&last.index) && !is_committed(group, last))
+    {
+        remark(&mut sheet.list, left + font * 0.3, "uncommitted", Token::Ink2);
+    } else if state.last < group.view.committed() {
+        remark(&mut sheet.list, left + font * 0.3, "behind", Token::Lost);
+    }
+}
+
+/// Returns true if any member knows that an entry is committed.
+fn is_committed(group: &Group<'_>, entry: &EntryView) -> bool {
+    group.members.iter().any(|member| {
+        member.state.is_some_and(|state| state.committed >= entry.index)
+            && member.entry(entry.index).is_some_and(|own| own.term == entry.term)
+    })
+}
+
+/// Returns the first entry that a member lost when its log was last truncated; in a demo, only during this step.
+pub(super) fn overwritten<'a>(group: &Group<'a>, member: &Member<'_>) -> Option<&'a EntryView> {
+    let own = || group.activity.overwritten.iter().filter(|old| old.node == *member.node);
+    let at = own().next_back().map(|old| old.at).filter(|at| Some(*at) >= group.model.focus.step_start)?;
+    own().find(|old| old.at == at).map(|old| &old.entry)
+}
+
+fn draw_entry(list: &mut DrawList, entry: &EntryView, is_committed: bool, (from, to): (Point, Point), font: f64) {
+    let tint = TERM_TINTS[usize::try_from(entry.term.saturating_sub(1) % 5).unwrap_or_default()];
+    let shape = Shape::Rounded(from, to, font * 0.4);
+    list.push(shape.clone(), Style::fill(tint).opacity(if is_committed { 0.28 } else { 0.1 }));
+    let outline = Style::stroke(Token::Ink, font / 10.0);
+    list.push(shape, if is_committed { outline } else { Style::stroke(Token::Ink2, 1.3).dashed(&[5.0, 4.0]) });
+    let (middle, width) = (from.towards(to, 0.5), to.x - from.x - font * 0.3);
+    for (text, weight, offset) in
+        [(entry_label(&entry.content), 700, -0.54), (format!("term {}", entry.term), 400, 0.54)]
+    {
+        let at = Point::new(middle.x, middle.y + offset * font);
+        list.label(at, fit(&text, font, weight, width), font, weight, Align::Middle, Token::OnSegment);
+    }
+}
+
+/// Draws an entry that has been removed, struck through.
+fn draw_overwritten(list: &mut DrawList, entry: &EntryView, (from, to): (Point, Point), font: f64) {
+    list.push(Shape::Rounded(from, to, font * 0.4), Style::stroke(Token::Lost, 1.3).dashed(&[5.0, 4.0]));
+    let middle = from.towards(to, 0.5);
+    let (label, y) = (fit(&entry_label(&entry.content), font, 700, to.x - from.x - font), middle.y - 0.54 * font);
+    let half = text_width(&label, font, 700) / 2.0 + 2.0;
+    list.label(Point::new(middle.x, y), label, font, 700, Align::Middle, Token::Lost);
+    list.line(
+        Point::new(middle.x - half, y + 2.0),
+        Point::new(middle.x + half, y - 2.0),
+        Style::stroke(Token::Lost, 1.3),
+    );
+    let caption = fit("overwritten", font, 400, to.x - from.x);
+    list.label(Point::new(middle.x, middle.y + 0.54 * font), caption, font, 400, Align::Middle, Token::Lost);
+}

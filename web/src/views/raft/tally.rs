@@ -1,0 +1,163 @@
+//! Tallies against the majority: the votes of an election, and the members that have an entry.
+
+use quorate_core::id::NodeId;
+use quorate_core::view::{CampaignView, ContentView, EntryView, SeatRole, SeatView, VoteDecision, WaitView};
+
+use super::group::{Group, entry_label, refusals, supporters};
+use super::layers;
+use super::layout::{Area, LINE, TALLY};
+use super::messages::draw_vote;
+use crate::model::raft_log;
+use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
+use crate::render::text_box::fit;
+use crate::text::format;
+use crate::views::common::node_badge;
+
+/// A count of members, and what follows from it.
+pub(super) struct Tally<'a> {
+    /// The members that count.
+    pub(super) supporters: Vec<&'a NodeId>,
+    /// The number of members that have refused.
+    refused: usize,
+    pub(super) title: String,
+    pub(super) detail: String,
+    /// The colour of the detail.
+    colour: Token,
+}
+
+/// Returns the tallies of the layers that are shown, the most important first.
+pub(super) fn tallies<'a>(group: &Group<'a>) -> Vec<Tally<'a>> {
+    let focus = &group.model.focus;
+    let (mut pending, mut committed) = (Vec::new(), None);
+    if focus.shows(&layers::REPLICATION) {
+        let leaders = group.view.seats.iter().filter(|state| state.role == SeatRole::Leader);
+        pending.extend(leaders.filter_map(|leader| of_pending(group, leader)));
+        committed = of_committed(group).filter(|_| pending.is_empty());
+    }
+    let mut campaigns = if focus.shows(&layers::VOTES) { group.election() } else { Vec::new() };
+    // At full speed the next election follows within a second, and would hide why this one failed.
+    if focus.step_start.is_none() && !campaigns.is_empty() && !campaigns.iter().any(|campaign| is_behind(campaign)) {
+        campaigns.splice(..0, group.campaigns().rfind(|campaign| is_behind(campaign)));
+    }
+    pending
+        .into_iter()
+        .chain(campaigns.into_iter().map(|campaign| of_campaign(group, campaign)))
+        .chain(committed)
+        .collect()
+}
+
+fn is_behind(campaign: &CampaignView) -> bool {
+    campaign.ballots.iter().any(|ballot| ballot.decision == Some(VoteDecision::LogBehind))
+}
+
+fn of_campaign<'a>(group: &Group<'_>, campaign: &'a CampaignView) -> Tally<'a> {
+    let (supporters, refusals, candidate) = (supporters(campaign), refusals(campaign), &campaign.candidate);
+    let votes = format::count(supporters.len(), if campaign.is_pre_vote { "pre-vote" } else { "vote" });
+    let result = if campaign.is_won { "elected".into() } else { format!("{} needed", group.view.majority) };
+    let mut reasons: Vec<(String, Vec<&NodeId>)> = Vec::new();
+    for (voter, decision) in &refusals {
+        let reason = reason(decision, candidate);
+        match reasons.iter_mut().find(|(other, _)| *other == reason) {
+            Some((_, voters)) => voters.push(voter),
+            None => reasons.push((reason, vec![voter])),
+        }
+    }
+    let reasons: Vec<String> =
+        reasons.iter().map(|(reason, voters)| format!("{} {reason}", format::list(voters))).collect();
+    let (detail, colour) = if !reasons.is_empty() {
+        (reasons.join("; "), Token::Lost)
+    } else if campaign.is_won {
+        (format!("a majority of {}", group.voters().count()), Token::Quorum)
+    } else {
+        ("no majority so far".into(), Token::Ink2)
+    };
+    let title = format!("{candidate}, term {}: {votes}, {result}", campaign.term);
+    Tally { supporters, refused: refusals.len(), title, detail, colour }
+}
+
+/// Describes a decision, to follow the names of the voters.
+pub(super) fn reason(decision: &VoteDecision, candidate: &NodeId) -> String {
+    match decision {
+        VoteDecision::Granted => format!("voted for {candidate}"),
+        VoteDecision::LogBehind => format!("refused: {candidate}’s log is behind"),
+        VoteDecision::AlreadyVoted(other) => format!("already voted for {other}"),
+        VoteDecision::StaleTerm => format!("refused: {candidate}’s term is stale"),
+        VoteDecision::HasLeader => "ignored it: there is a leader".into(),
+    }
+}
+
+/// Counts the acks that a leader has for its first uncommitted entry.
+pub(super) fn of_pending<'a>(group: &Group<'a>, leader: &'a SeatView) -> Option<Tally<'a>> {
+    let (entry, wait) = leader.log.iter().find_map(|entry| Some((entry, entry.wait.as_ref()?)))?;
+    let (supporters, detail) = match wait {
+        WaitView::Votes { needed, of } => {
+            let mut acked: Vec<_> =
+                group.voters().map(|member| member.node).filter(|node| !of.contains(node)).collect();
+            acked.sort_by_key(|node| **node != leader.node);
+            (acked, format!("{} waits for {}", leader.node, raft_log::more_acks(*needed)))
+        }
+        WaitView::OlderTerm => (holders(group, entry), format!("waits for an entry of term {}", leader.term)),
+    };
+    let title = format!("{} is not committed", label(entry));
+    Some(Tally { supporters, refused: 0, title, detail, colour: Token::Ink2 })
+}
+
+/// Counts the members that have the latest committed write.
+pub(super) fn of_committed<'a>(group: &Group<'a>) -> Option<Tally<'a>> {
+    let state = group.view.seats.iter().max_by_key(|state| state.committed)?;
+    let is_write = |entry: &&EntryView| matches!(entry.content, ContentView::Transaction { .. });
+    let entry = state.log.iter().filter(is_write).rfind(|entry| entry.index <= state.committed)?;
+    let supporters = holders(group, entry);
+    let verb = if group.model.is_real { "report" } else { "have" };
+    let detail =
+        format!("{} of {} {verb} it; {} needed", supporters.len(), group.voters().count(), group.view.majority);
+    let title = format!("{} is committed", label(entry));
+    Some(Tally { supporters, refused: 0, title, detail, colour: Token::Quorum })
+}
+
+fn label(entry: &EntryView) -> String {
+    format::short(&entry_label(&entry.content), 14)
+}
+
+/// Returns the voters that have an entry on disk.
+fn holders<'a>(group: &Group<'a>, entry: &EntryView) -> Vec<&'a NodeId> {
+    let holders = group.voters().filter(|member| {
+        member.state.is_some_and(|state| state.saved >= entry.index)
+            && member.entry(entry.index).is_none_or(|own| own.term == entry.term)
+    });
+    holders.map(|member| member.node).collect()
+}
+
+/// Draws as many tallies as fit: a slot for each voter, with a box around those that make a majority.
+pub(super) fn draw(list: &mut DrawList, group: &Group<'_>, tallies: &[Tally<'_>], area: Area, font: f64) {
+    let (radius, pitch, pad) = (font * 0.98, font * 2.15, font * 0.2);
+    let majority = group.view.majority as f64;
+    let slots = group.voters().count().min(7);
+    let text_left = area.left + slots as f64 * pitch + 3.0 * pad + font * 0.3;
+    for (row, tally) in (0_u32..).zip(tallies) {
+        let middle = area.top + (f64::from(row) + 0.5) * font * TALLY;
+        if middle > area.bottom() {
+            break;
+        }
+        let from = Point::new(area.left, middle - radius - pad * 1.4);
+        let to = Point::new(area.left + majority * pitch + 2.0 * pad, middle + radius + pad * 1.4);
+        let is_met = tally.supporters.len() as f64 >= majority;
+        let style = if is_met { Style::stroke(Token::Quorum, 2.0) } else { Style::stroke(Token::Ink3, 1.2) };
+        list.push(Shape::Rounded(from, to, radius + pad), style);
+        for slot in 0..slots {
+            let beyond = if slot as f64 >= majority { 2.0 * pad } else { 0.0 };
+            let at = Point::new(area.left + pad + (slot as f64 + 0.5) * pitch + beyond, middle);
+            match tally.supporters.get(slot) {
+                Some(node) => node_badge::draw(list, group.model, node, at, radius),
+                None if slot + tally.refused >= slots => draw_vote(list, at, font * 0.7, false),
+                None => list.push(Shape::Disc(at, font * 0.7), Style::fill(Token::Fainter)),
+            }
+        }
+        for (text, weight, colour, side) in
+            [(&tally.title, 700, Token::Ink, -0.5), (&tally.detail, 400, tally.colour, 0.5)]
+        {
+            let at = Point::new(text_left, middle + side * font * LINE);
+            list.label(at, fit(text, font, weight, area.right() - text_left), font, weight, Align::Start, colour);
+        }
+    }
+}
