@@ -47,7 +47,7 @@ fn headline(model: &Model, change: Option<&Change<'_>>) -> Option<(String, Vec<S
     model
         .focus
         .shows(&KEYS)
-        .then(|| (format::count(keys, "key"), vec!["hashes from 0 to 4.3 billion,".into(), "clockwise".into()]))
+        .then(|| (format::count(keys, "key"), vec!["at their hashes,".into(), "0 to 4.3 billion".into()]))
 }
 
 /// Names the node that all keys moved from or to, if there is one.

@@ -2,7 +2,7 @@
 
 use super::labels::Area;
 use super::layers::{COMPARISON, MOVES, SHARES};
-use super::owner_style::{badge_radius, colour};
+use super::owner_style::badge_radius;
 use super::ownership::{Change, Shares, percent};
 use crate::model::Model;
 use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
@@ -105,7 +105,7 @@ impl Chart {
         for (row, (node, share)) in shown.into_iter().enumerate() {
             let y = top + (row as f64 + 0.5) * pitch;
             node_badge::draw(list, model, node, Point::new(self.area.from.x + radius, y), radius);
-            self.bar(list, Point::new(left, y), share * scale, colour(model, node));
+            self.bar(list, Point::new(left, y), share * scale, node_badge::colour(model, node));
             let is_new = model.focus.shows(&MOVES) && change.is_some_and(|change| change.added(node));
             let at = Point::new(left + share.max(equal) * scale + font * 0.5, y);
             list.label(at, percent(share), font, if is_new { 700 } else { 450 }, Align::Start, Token::Ink);

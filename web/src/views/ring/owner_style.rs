@@ -11,7 +11,7 @@ use crate::views::common::node_badge;
 /// Returns the colour of an owner's ranges and keys. Owners without a colour get one of three greys.
 pub(super) fn colour(model: &Model, owner: &NodeId) -> Token {
     let grey =
-        || [Token::Node2, Token::Faint, Token::Ink3][model.view.ring.owners.binary_search(owner).unwrap_or(0) % 3];
+        || [Token::Node2, Token::Faint, Token::Ink2][model.view.ring.owners.binary_search(owner).unwrap_or(0) % 3];
     node_badge::palette_index(model, owner).map_or_else(grey, Token::Member)
 }
 
