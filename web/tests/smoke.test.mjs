@@ -21,7 +21,7 @@ async function comesUp(address) {
 test("from a node, at every address that leads to it", async () => {
   const node = await serveQuorate();
   try {
-    for (const path of ["/", "/playground"]) await comesUp(node.address + path);
+    for (const path of ["/", "/playground", "/playground#", "/playground#demo=quorums"]) await comesUp(node.address + path);
   } finally {
     await node.stop();
   }
@@ -30,7 +30,7 @@ test("from a node, at every address that leads to it", async () => {
 test("from a directory of files, under a path", async () => {
   const files = await serveFiles();
   try {
-    await comesUp(files.address);
+    for (const fragment of ["", "#", "#demo=quorums"]) await comesUp(files.address + fragment);
   } finally {
     await files.stop();
   }
@@ -43,6 +43,8 @@ test("a node forbids scripts that are not its own, and says what a file is", asy
     assert.equal(document.headers.get("content-type"), "text/html; charset=utf-8");
     assert.match(document.headers.get("content-security-policy") ?? "", /script-src 'self' 'wasm-unsafe-eval';/);
     assert.doesNotMatch(await document.text(), /<script(?![^>]*\ssrc=)/, "no script stands inside the document");
+
+    assert.equal((await fetch(`${node.address}/manual/docs/demos.html`)).status, 200);
 
     const wasm = await fetch(`${node.address}/quorate-web_bg.wasm`, { headers: { "accept-encoding": "br" } });
     assert.equal(wasm.headers.get("content-type"), "application/wasm");

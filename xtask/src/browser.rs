@@ -1,7 +1,6 @@
 //! Runs scripts from `web/tests` against the built web UI in the installed Chromium, to check performance budgets and
 //! take screenshots. Each script reports its own results.
 
-use std::ffi::OsStr;
 use std::process::Command;
 
 use anyhow::Result;
@@ -10,7 +9,7 @@ use clap::Args;
 use crate::page::Quality;
 use crate::progress::Progress;
 use crate::workspace::Workspace;
-use crate::{command, components, tools, trained};
+use crate::{command, components, page, tools, trained};
 
 #[derive(Args)]
 pub(crate) struct Screenshots {
@@ -19,10 +18,11 @@ pub(crate) struct Screenshots {
     into: String,
 }
 
-/// Takes a screenshot of every view in both themes.
+/// Takes the manual's screenshots in both themes.
 pub(crate) fn screenshots(workspace: &Workspace, progress: &mut Progress, options: &Screenshots) -> Result<()> {
     let into = workspace.root().join(&options.into);
-    script(workspace, progress, "screenshots.mjs", &[into.as_os_str()])?;
+    let mut script = script(workspace, progress, "screenshots.mjs")?;
+    command::run(script.arg(&into).env("QUORATE_PAGE", page::build(workspace, progress, Quality::Tested)?))?;
     progress.say(&format!("the screenshots are in {}", into.display()));
     Ok(())
 }
@@ -30,16 +30,17 @@ pub(crate) fn screenshots(workspace: &Workspace, progress: &mut Progress, option
 /// Checks the web UI against its budgets, standalone and on real nodes. Fails if one is exceeded.
 pub(crate) fn budgets(workspace: &Workspace, progress: &mut Progress) -> Result<()> {
     let components = components::fast(workspace)?;
-    script(workspace, progress, "budgets.mjs", &[components.as_os_str()])
+    // This installs wasm-opt, which optimises the web UI that the server embeds.
+    let mut script = script(workspace, progress, "budgets.mjs")?;
+    script.arg(components).env("QUORATE_PAGE", Quality::Release.directory(workspace));
+    command::run(script.env("QUORATE_BINARY", trained::server(workspace, progress)?))
 }
 
-fn script(workspace: &Workspace, progress: &mut Progress, name: &str, arguments: &[&OsStr]) -> Result<()> {
+/// Installs the browser and the npm packages, and returns the command that runs a script.
+fn script(workspace: &Workspace, progress: &mut Progress, name: &str) -> Result<Command> {
     let (node, chromium) = (tools::node()?, tools::chromium(progress)?);
-    // The npm packages provide wasm-opt, which optimises the web UI that the server embeds.
     tools::ensure_npm_packages(workspace, progress)?;
-    let server = trained::server(workspace, progress)?;
     let mut script = Command::new(node);
-    script.arg(workspace.browser_tests().join(name)).args(arguments).current_dir(workspace.root());
-    script.env("CHROMIUM", chromium).env("QUORATE_PAGE", Quality::Release.directory(workspace));
-    command::run(script.env("QUORATE_BINARY", server))
+    script.arg(workspace.browser_tests().join(name)).current_dir(workspace.root()).env("CHROMIUM", chromium);
+    Ok(script)
 }

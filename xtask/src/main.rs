@@ -65,7 +65,7 @@ enum Task {
     Package,
     /// Measure the web UI in a browser, and fail if it exceeds a budget
     Budgets,
-    /// Take screenshots of every view of the web UI in both themes, for the documentation
+    /// Take the screenshots of the README and the manual, in both themes
     Screenshots(browser::Screenshots),
     /// Check formatting, lints, repository structure and dependencies
     Lint,

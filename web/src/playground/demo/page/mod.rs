@@ -171,7 +171,7 @@ impl DemoPage {
             }
             <div class="demo-footer">
                 if is_summary {
-                    <p class="demo-sentence">{"That was the demo. Break the same cluster yourself in the sandbox, or try a lesson."}</p>
+                    <p class="demo-sentence">{"Now break the same cluster yourself, or try a lesson."}</p>
                 } else {
                     {parts::sentence(presenter.caption(), self.open_term, &link.callback(Msg::Term))}
                 }
