@@ -235,3 +235,47 @@ fn unknown_field<'a>(json: &'a Value, known: &Value) -> Option<&'a str> {
         Some(_) => None,
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const FILE: &str = r#"{"title": "T", "terms": {"quorum": "Enough."}, "setting": {"nodes": "$n"},
+        "controls": {"n": {"label": "N", "options": [2, 3, 5], "default": 3},
+                     "w": {"label": "W", "options": [1, 2, 3, 4], "at_most": "n"}},
+        "steps": [{"view": "ring", "show": ["keys"], "run": [{"wait_ms": 5}], "say": "A **quorum**."},
+                  {"view": "ring", "controls": ["n", "w"], "set": {"w": 2}, "say": "Try it."}]}"#;
+
+    #[test]
+    fn a_choice_counts_only_in_steps_that_offer_its_control() {
+        let demo = Demo::read(&format!("\u{feff}{}", FILE.replace('\n', "\r\n"))).expect("valid, as Notepad saves it");
+        for (step, chosen, nodes, w_position) in
+            [(0, Some((2, 3)), 3, 0), (1, None, 3, 1), (1, Some((2, 3)), 5, 3), (1, Some((0, 3)), 2, 1)]
+        {
+            let chosen = chosen.map(|(n, w)| Positions::from([("n".into(), n), ("w".into(), w)])).unwrap_or_default();
+            let scene = demo.scene(step, &chosen).expect("valid");
+            assert_eq!((scene.script.setting.nodes, scene.positions["w"]), (nodes, w_position), "{step} {chosen:?}");
+        }
+    }
+
+    #[test]
+    fn an_invalid_file_is_rejected_with_its_place_and_cause() {
+        for (good, bad, message) in [
+            ("\"title\"", "\"titel\"", "unknown field `titel`"),
+            ("\"nodes\"", "\"node\"", "setting: unknown field `node`"),
+            ("\"$n\"", "99", "setting: use 1 to 64 nodes"),
+            ("[\"keys\"]", "[\"key\"]", "step 1: this view has no layer `key`; it has: "),
+            ("\"ring\"", "\"history\"", "step 1: this view has no drawing"),
+            ("\"wait_ms\": 5", "\"wait_ms\": 999999", "step 1: `wait_ms` may be at most"),
+            ("\"wait_ms\": 5", "\"until\": {\"event\": \"done\"}", "step 1: unknown variant `done`"),
+            ("**quorum**", "**quota**", "step 1: “quota” is in bold, but has no definition"),
+            ("[\"n\", \"w\"]", "[\"r\"]", "step 2: there is no control `r`"),
+            ("{\"w\": 2}", "{\"w\": 9}", "step 2: `set`: there is no control `w` with the option 9"),
+            ("\"default\": 3", "\"default\": 4", "control `n`: `default` must be"),
+            ("[1, 2, 3, 4]", "[]", "control `w`: `options` is empty"),
+        ] {
+            let error = Demo::read(&FILE.replacen(good, bad, 1)).expect_err(bad);
+            assert!(error.starts_with(message), "{error}");
+        }
+    }
+}

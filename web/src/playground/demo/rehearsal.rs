@@ -10,6 +10,7 @@ use quorate_core::sim::player::{Command, Player};
 
 use super::control::Positions;
 use super::file::Demo;
+use super::page::stage::{NARROW_MIN, WIDE_MIN};
 use super::presenter::{ANIMATION_MS, Presenter};
 use crate::model::Model;
 use crate::render::text_box::layout_problems;
@@ -18,10 +19,11 @@ use crate::views::common::drawing::Size;
 use crate::views::common::sheet::Sheet;
 
 /// The canvas of a demo on each screen that it must fit, and the smallest font there.
-pub const SCREENS: [(&str, Size, f64); 3] = [
+pub const SCREENS: [(&str, Size, f64); 4] = [
     ("projector", Size::new(1_280.0, 500.0), 16.0),
     ("laptop", Size::new(1_366.0, 430.0), 16.0),
-    ("phone", Size::new(390.0, 460.0), 12.0),
+    ("phone", NARROW_MIN, 12.0),
+    ("tablet", WIDE_MIN, 12.0),
 ];
 /// The number of frames in a rehearsed animation.
 const FRAMES: u32 = 4;
