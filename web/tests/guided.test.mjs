@@ -150,7 +150,7 @@ describe("a teacher's own demo", () => {
       async (page) => {
         await shows(page, 2);
         assert.match(await sentence(page), /is acknowledged/);
-        await page.locator(".term").click();
+        await page.locator(".demo-term").click();
         await page.locator(".demo-definition", { hasText: JSON.parse(example).terms.quorum }).waitFor();
         await page.getByRole("slider").press("End");
         await page.locator(".demo-sentence", { hasText: "fails" }).waitFor();

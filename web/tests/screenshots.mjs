@@ -1,4 +1,4 @@
-// Takes a picture of every view in both themes, for the documentation: node screenshots.mjs DIRECTORY
+// Takes the pictures of the README and the manual, in both themes: node screenshots.mjs DIRECTORY
 // Run by `cargo xtask screenshots`. Every picture is of the same run, at a moment that is reached and not slept for.
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -48,30 +48,7 @@ const PICTURES = [
   ["help", DESK, (page) => page.keyboard.press("?")],
   ["palette", DESK, (page) => page.keyboard.press("Control+k")],
   ["phone", PHONE, setTheScene],
-  [
-    "merkle",
-    DESK,
-    async (page) => {
-      await setTheScene(page);
-      await page.getByRole("tab", { name: "Merkle", exact: true }).click();
-      await page.locator(".sheet-about", { hasText: "differ in 1 key" }).waitFor({ state: "attached" });
-    },
-  ],
-  [
-    "raft",
-    DESK,
-    async (page) => {
-      await page.getByRole("tab", { name: "Raft", exact: true }).click();
-      await type(page, "strong put lock alice @B");
-      await answered(page, "strong put lock alice");
-      await type(page, "split A B");
-      await type(page, "strong put lock bob @A");
-      await page.locator(".sheet-words", { hasText: "one more ack from C, D and E" }).waitFor({ state: "attached" });
-      await page.locator("#command-line").blur();
-      await page.keyboard.press("Space");
-    },
-  ],
-  ...["Gossip", "Vector clocks", "History", "Metrics"].map((view) => [
+  ...["History", "Metrics"].map((view) => [
     view === "Vector clocks" ? "versions" : view.toLowerCase(),
     DESK,
     async (page) => {
@@ -95,12 +72,36 @@ async function smaller(page, png) {
   return Buffer.from(base64, "base64");
 }
 
+/** The steps that the README shows. */
+const DEMO_STEPS = ["consistent-hashing&step=12", "quorums&step=5", "merkle-trees&step=8", "raft&step=9"];
+
+/** A picture of these steps, two in a row. */
+async function collage(colorScheme) {
+  const { page, problems, close } = await open(browser, { viewport: { width: 1120, height: 680 }, colorScheme });
+  const images = [];
+  for (const step of DEMO_STEPS) {
+    await page.goto("about:blank");
+    await page.goto(`${files.address}#demo=${step}`);
+    await page.locator('.demo[data-state="still"]').waitFor();
+    images.push(`<img src="data:image/png;base64,${(await page.screenshot({ animations: "disabled" })).toString("base64")}">`);
+  }
+  await page.setViewportSize({ width: 1800, height: 1098 });
+  const style = "body { display: grid; grid-template-columns: 1fr 1fr; gap: 4px; margin: 4px; background: gray } img { width: 100% }";
+  await page.goto("about:blank");
+  await page.setContent(`<style>${style}</style>${images.join("")}`);
+  const png = await page.screenshot();
+  if (problems.length > 0) throw new Error(problems.join("\n"));
+  await close();
+  return png;
+}
+
 await mkdir(directory, { recursive: true });
 const browser = await launch();
 const files = await serveFiles();
 const blank = await browser.newPage();
 try {
   for (const colorScheme of ["light", "dark"]) {
+    await writeFile(join(directory, `demos-${colorScheme}.webp`), await smaller(blank, await collage(colorScheme)));
     for (const [name, options, prepare] of PICTURES) {
       const { page, problems, close } = await open(browser, { ...options, colorScheme, reducedMotion: "no-preference" });
       await load(page, files.address);

@@ -18,9 +18,9 @@ use crate::views::ring;
 
 /// The cluster and its first keys, as a demo of one step.
 const OPENING: &str = r#"{"title": "", "steps": [{"view": "ring", "show": ["nodes", "keys", "requests"], "say": "",
-    "run": [{"stock": {"count": 40}}, {"wait_ms": 100}]}]}"#;
-/// At the default speed, one request every two seconds.
-const REQUESTS_PER_SECOND: u16 = 50;
+    "run": [{"stock": {"count": 60}}, {"wait_ms": 100}]}]}"#;
+/// At the default speed, a little more than one request a second.
+const REQUESTS_PER_SECOND: u16 = 120;
 
 /// An event of the live cluster.
 pub(super) enum Msg {

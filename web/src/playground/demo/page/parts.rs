@@ -99,7 +99,7 @@ fn buttons(control: &Control, position: usize, on_position: &Callback<usize>) ->
 pub(super) fn sentence(caption: &Caption, open: Option<usize>, on_term: &Callback<usize>) -> Html {
     let phrase = |(index, phrase): (usize, &Phrase)| match phrase.definition {
         Some(_) => html! {
-            <button class="term" aria-expanded={(open == Some(index)).to_string()} onclick={on_term.reform(move |_| index)}>{&phrase.text}</button>
+            <button class="demo-term" aria-expanded={(open == Some(index)).to_string()} onclick={on_term.reform(move |_| index)}>{&phrase.text}</button>
         },
         None => html! { {&phrase.text} },
     };
