@@ -1,0 +1,163 @@
+//! The geometry of the drawing: a column for each node that matters to the key, and from top to bottom the rows of the
+//! clients, the messages, the nodes, their values and the quorum sets. Further nodes share a strip at the bottom.
+
+use quorate_core::id::NodeId;
+use quorate_core::view::NodeView;
+
+use super::scene::Scene;
+use crate::model::Model;
+use crate::render::draw_list::Point;
+use crate::render::text_box::{fit, text_width};
+use crate::views::common::drawing::Size;
+
+/// The most columns, however wide the canvas is, unless a key has more replicas.
+const COLUMNS_MAX: usize = 8;
+/// The height of all rows but the messages and the strip, in units.
+const FIXED_UNITS: f64 = 20.0;
+
+/// A horizontal stripe of the canvas.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Row {
+    pub(super) top: f64,
+    pub(super) bottom: f64,
+}
+
+impl Row {
+    pub(super) fn middle(self) -> f64 {
+        self.top.midpoint(self.bottom)
+    }
+
+    pub(super) fn height(self) -> f64 {
+        self.bottom - self.top
+    }
+
+    /// Returns the point at `x` and at a share of its height.
+    pub(super) fn at(self, x: f64, share: f64) -> Point {
+        Point::new(x, self.top + share * self.height())
+    }
+
+    /// Returns the corners of a box that is centred on `x`.
+    pub(super) fn corners(self, x: f64, width: f64) -> (Point, Point) {
+        (Point::new(x - width / 2.0, self.top), Point::new(x + width / 2.0, self.bottom))
+    }
+}
+
+/// The positions of all parts.
+#[derive(Clone, Debug)]
+pub(super) struct Layout<'a> {
+    /// The length from which all others are derived.
+    pub(super) unit: f64,
+    /// The size of labels.
+    pub(super) font: f64,
+    /// The size of values.
+    pub(super) large_font: f64,
+    pub(super) left: f64,
+    pub(super) right: f64,
+    /// The nodes that have a column: the replicas, then other nodes.
+    pub(super) columns: Vec<&'a NodeView>,
+    /// The distance between two columns.
+    pub(super) pitch: f64,
+    pub(super) radius: f64,
+    pub(super) card_width: f64,
+    /// The nodes that have no column.
+    pub(super) rest: Vec<&'a NodeView>,
+    pub(super) header: Row,
+    pub(super) clients: Row,
+    pub(super) lanes: Row,
+    pub(super) discs: Row,
+    pub(super) roles: Row,
+    pub(super) cards: Row,
+    pub(super) write_set: Row,
+    pub(super) read_set: Row,
+    pub(super) summary: Row,
+    pub(super) strip: Row,
+}
+
+impl<'a> Layout<'a> {
+    pub(super) fn of(model: &'a Model, scene: &Scene<'_>, size: Size) -> Self {
+        let margin = if size.is_narrow() { 8.0 } else { 24.0 };
+        let width = (size.width - 2.0 * margin).max(1.0);
+        let wanted = COLUMNS_MAX.max(scene.holdings.replicas.len() + 1);
+        let capacity = (1..=wanted).rfind(|count| *count as f64 * 5.6 * size.font() <= width).unwrap_or(1);
+        let (columns, rest) = choose_columns(model, scene, capacity);
+        let pitch = width / columns.len().max(1) as f64;
+        let rows = if rest.is_empty() { 25.0 } else { 29.0 };
+        let unit = (size.height / rows).min(pitch / 5.0).min(size.width / 26.0).min(32.0).max(size.font());
+        let (pitch, font) = (pitch.min(19.0 * unit), (0.86 * unit).floor().max(size.font()));
+        let spare = size.height / unit - FIXED_UNITS;
+        let strip = if rest.is_empty() { 0.0 } else { (spare - 5.0).clamp(2.4, 8.0) };
+        let lanes = (spare - strip).clamp(1.0, 7.5);
+        let mut y = ((spare - strip - lanes) * unit / 2.0).max(0.0);
+        let mut row = |gap: f64, height: f64| {
+            y += (gap + height) * unit;
+            Row { top: y - height * unit, bottom: y }
+        };
+        Self {
+            header: row(0.2, 1.4),
+            clients: row(0.1, 3.1),
+            lanes: row(0.0, lanes),
+            discs: row(0.0, 3.2),
+            roles: row(0.2, 1.3),
+            cards: row(0.2, 3.4),
+            write_set: row(0.6, 1.8),
+            read_set: row(0.3, 1.8),
+            summary: row(0.5, 1.7),
+            strip: row(0.0, strip),
+            unit,
+            font,
+            large_font: (1.25 * font).max(1.15 * unit).round(),
+            left: margin,
+            right: margin + width,
+            radius: (1.6 * unit).min(0.27 * pitch),
+            card_width: (pitch - 0.6 * unit).min(12.0 * unit),
+            columns,
+            pitch,
+            rest,
+        }
+    }
+
+    pub(super) fn center(&self) -> f64 {
+        self.left.midpoint(self.right)
+    }
+
+    /// Returns the centre of the column with this index.
+    pub(super) fn x(&self, column: usize) -> f64 {
+        self.center() + (column as f64 + 0.5 - self.columns.len() as f64 / 2.0) * self.pitch
+    }
+
+    /// Returns the centre of a node's column, if it has one.
+    pub(super) fn x_of(&self, node: &NodeId) -> Option<f64> {
+        self.columns.iter().position(|column| column.node == *node).map(|column| self.x(column))
+    }
+
+    /// Returns the height at which a line that is `offset` beside a column's centre meets its disc.
+    pub(super) fn disc_edge(&self, offset: f64) -> f64 {
+        self.discs.middle() - ((self.radius + 0.25 * self.unit).powi(2) - offset.powi(2)).max(0.0).sqrt()
+    }
+}
+
+/// Splits the nodes into those with a column and the rest. Replicas have priority, then fallback nodes in use.
+fn choose_columns<'a>(model: &'a Model, scene: &Scene<'_>, capacity: usize) -> (Vec<&'a NodeView>, Vec<&'a NodeView>) {
+    let replicas = scene.holdings.replicas.iter().map(|replica| replica.node);
+    let holders = scene.holdings.others.iter().map(|holding| holding.node);
+    let voters = scene.sets().flat_map(|set| set.members.iter().copied());
+    let all = model.view.nodes.iter().map(|node| &node.node);
+    let mut chosen: Vec<&NodeId> = Vec::new();
+    for node in replicas.chain(holders).chain(voters).chain(scene.fallbacks).chain(all) {
+        if chosen.len() == capacity {
+            break;
+        }
+        if !chosen.contains(&node) {
+            chosen.push(node);
+        }
+    }
+    let (mut columns, rest): (Vec<_>, Vec<_>) = model.view.nodes.iter().partition(|node| chosen.contains(&&node.node));
+    columns.sort_by_key(|node| !scene.holdings.is_replica(&node.node));
+    (columns, rest)
+}
+
+/// Returns the first wording that fits, or else the last one, shortened.
+pub(super) fn best_fit<T: AsRef<str>>(wordings: &[T], size: f64, weight: u16, width: f64) -> String {
+    let fitting = wordings.iter().find(|text| text_width(text.as_ref(), size, weight) <= width);
+    fitting.or(wordings.last()).map(|text| fit(text.as_ref(), size, weight, width)).unwrap_or_default()
+}

@@ -1,0 +1,231 @@
+//! Tests of the drawing: its facts against the simulator's events, and its layout on every canvas.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use quorate_core::event::{EventKind, OperationKind};
+use quorate_core::id::NodeId;
+use quorate_core::sim::player::{Command, Player};
+use quorate_core::sim::script::{Instruction, Script};
+use quorate_core::sim::{Action, ClientOperation, DiskFate, RequestOptions, Setting};
+use quorate_core::time::Time;
+use quorate_core::view::{NodeView, ProcessState};
+
+use super::scene::Scene;
+use super::sets::Progress;
+use super::{DRAWING, draw};
+use crate::fixture::{self, key, node};
+use crate::model::{Model, Selection};
+use crate::render::text_box::layout_problems;
+use crate::views::common::drawing::Size;
+
+const SIZES: [Size; 6] = [
+    Size::new(360.0, 300.0),
+    Size::new(390.0, 460.0),
+    Size::new(560.0, 300.0),
+    Size::new(800.0, 400.0),
+    Size::new(1_366.0, 430.0),
+    Size::new(1_920.0, 850.0),
+];
+
+/// A simulated cluster of five nodes, in which A, D and E own the watched key.
+struct Run {
+    player: Player,
+    model: Model,
+    /// The start and end of the instructions.
+    span: (Time, Time),
+}
+
+impl Run {
+    fn of(instructions: Vec<Instruction>) -> Self {
+        let script = Script { setting: Setting::sandbox(), steps: vec![instructions] };
+        let mut run = Self { player: Player::new(&script.setting), model: Model::default(), span: Default::default() };
+        run.model.topic = Some(key("cart"));
+        run.send(Command::Script(Box::new(script)));
+        run.send(Command::Watch(Some(key("cart"))));
+        run.send(Command::Cue { step: 0, number: 1 });
+        let first = run.model.operations.values().next().expect("every run has a request");
+        run.span = (first.started_at, run.model.playback.now);
+        run
+    }
+
+    fn send(&mut self, command: Command) {
+        self.player.command(command);
+        while self.player.is_in_a_hurry() {
+            self.player.turn(Duration::ZERO, || false);
+        }
+        while let Some(update) = self.player.update() {
+            self.model.absorb(update, 0.0);
+        }
+    }
+
+    /// Replays the instructions, and passes the model to `see` after each millisecond.
+    fn replay(&mut self, mut see: impl FnMut(&Model)) {
+        for ms in self.span.0.as_ms()..self.span.1.as_ms() {
+            self.send(Command::Seek(Time::from_ms(ms)));
+            see(&self.model);
+        }
+    }
+
+    fn assert_facts(&self, expected: &[(&str, &str)]) {
+        let facts = (DRAWING.facts)(&self.model).0;
+        for (name, value) in expected {
+            assert_eq!(facts[*name], *value, "{name} in {facts:?}");
+        }
+    }
+}
+
+fn request(client: &str, at: &str, operation: ClientOperation, quorum: Option<u8>) -> Instruction {
+    let options = RequestOptions { quorum, ..RequestOptions::default() };
+    Instruction::Do(Action::Client { client: client.into(), node: node(at), operation, options })
+}
+
+fn put(value: &str, informed: bool) -> ClientOperation {
+    ClientOperation::Put { key: key("cart"), value: value.into(), informed }
+}
+
+fn get() -> ClientOperation {
+    ClientOperation::Get { key: key("cart") }
+}
+
+const fn wait(ms: u64) -> Instruction {
+    Instruction::Wait(Duration::from_millis(ms))
+}
+
+fn isolate(name: &str) -> Instruction {
+    Instruction::Do(Action::Partition { groups: vec![vec![node(name)]] })
+}
+
+/// Writes milk to all replicas, and goes on with further instructions.
+fn after_milk(more: Vec<Instruction>) -> Run {
+    Run::of([request("alice", "A", put("milk", false), None), wait(50)].into_iter().chain(more).collect())
+}
+
+fn assert_legible(model: &Model, case: &str) {
+    for size in SIZES {
+        let sheet = draw(model, size, model.playback.now);
+        assert_eq!(layout_problems(&sheet.list, size.width, size.height, 12.0), [""; 0], "{case}, {size:?}");
+    }
+}
+
+#[test]
+fn a_stale_read_has_sets_that_do_not_overlap() {
+    let (write, read) = (request("alice", "A", put("eggs", true), None), request("bob", "D", get(), Some(1)));
+    let run = after_milk(vec![isolate("D"), write, wait(50), read, wait(30)]);
+    run.assert_facts(&[("write_set", "A and E"), ("read_set", "D"), ("overlap", "none"), ("r", "1"), ("stale", "D")]);
+    let words = draw(&run.model, SIZES[3], run.model.playback.now).words;
+    for line in ["Bob reads via D: got milk: stale", "R + W ≤ N (1 + 2 ≤ 3): the sets do not overlap."] {
+        assert!(words.iter().any(|other| other == line), "{line} in {words:?}");
+    }
+}
+
+#[test]
+fn a_crashed_replica_keeps_its_value_and_a_fallback_node_has_its_hint() {
+    let crash = Instruction::Do(Action::Crash { node: node("D"), disk: DiskFate::Kept });
+    let run = after_milk(vec![crash, request("alice", "A", put("eggs", true), Some(3)), wait(400)]);
+    let fallback = &run.model.watched_key().expect("it is watched").fallbacks[0];
+    assert_eq!(run.model.node(fallback).expect("it exists").hints[&node("D")], 1);
+    run.assert_facts(&[("hints", &format!("{fallback} for D")), ("stale", "D"), ("down", "D"), ("write", "ok")]);
+    let words = draw(&run.model, SIZES[3], run.model.playback.now).words;
+    for line in [format!("Node {fallback}: hint for D: eggs."), "Node D (down): replica, holds milk (stale).".into()] {
+        assert!(words.contains(&line), "{line} in {words:?}");
+    }
+}
+
+#[test]
+fn of_two_concurrent_values_neither_is_stale() {
+    let writes = [request("alice", "A", put("eggs", true), None), request("bob", "D", put("rice", true), Some(1))];
+    let read = request("bob", "D", get(), None);
+    let run = after_milk([read, wait(50), isolate("D")].into_iter().chain(writes).chain([wait(50)]).collect());
+    let scene = Scene::of(&run.model, run.model.playback.now);
+    let labels: Vec<_> = scene.holdings.replicas.iter().map(|replica| replica.freshness.label()).collect();
+    assert_eq!((scene.holdings.newest.len(), labels), (2, vec!["lacks a sibling"; 3]));
+}
+
+#[test]
+fn at_every_moment_the_sets_agree_with_the_events_and_the_labels_are_legible() {
+    let value = "a value that is much too long for any card, 日本茶";
+    let (write, read) = (request("carol", "B", put(value, false), None), request("bob", "A", get(), None));
+    let mut run = after_milk(vec![write, wait(70), isolate("E"), read, wait(50)]);
+    let mut met = BTreeSet::new();
+    run.replay(|model| {
+        assert_legible(model, &format!("at {:?}", model.playback.now));
+        let scene = Scene::of(model, model.playback.now);
+        for set in scene.sets() {
+            let (log, operation) = (model.trace.log(), set.operation);
+            let effects = operation.event.and_then(|event| log.number(event)).map(|root| log.future(root));
+            let voters = effects.into_iter().flatten().find_map(|number| match &log.get(number)?.kind {
+                EventKind::QuorumMet { by, .. } => Some(by.iter().collect::<BTreeSet<_>>()),
+                _ => None,
+            });
+            assert_eq!(voters.is_some(), set.progress == Progress::Met);
+            if let Some(voters) = voters {
+                assert_eq!(set.members, Vec::from_iter(voters));
+                met.insert(operation.id);
+            }
+            // The responses to the read before a write are not part of its write set.
+            for member in set.members.iter().filter(|_| operation.operation == OperationKind::Put) {
+                let mut versions = scene.holdings.at(member).flat_map(|holding| holding.versions);
+                assert!(versions.any(|version| version.value == operation.value), "{member} lacks the write");
+            }
+        }
+    });
+    assert_eq!(met.len(), 3);
+}
+
+/// Builds a real cluster with long names, whose first nodes own the key.
+fn real_cluster(nodes: usize, replicas: usize) -> Model {
+    let mut model = fixture::model(fixture::cluster(1));
+    let template = model.view.nodes[0].clone();
+    let names: Vec<NodeId> = (0..nodes).map(|index| node(&format!("node-eu-west-1a-{index:03}"))).collect();
+    model.view.nodes = names.iter().map(|name| NodeView { node: name.clone(), ..template.clone() }).collect();
+    let mut cart = fixture::cart();
+    (cart.primaries, cart.fallbacks) = (names[..replicas].to_vec(), names[replicas..].to_vec());
+    cart.replicas.truncate(replicas);
+    cart.replicas.iter_mut().zip(&names).for_each(|(replica, name)| replica.node = name.clone());
+    (model.topic, model.key, model.is_real) = (Some(cart.key.clone()), Some(cart), true);
+    model
+}
+
+#[test]
+fn every_node_is_selectable_and_every_label_legible_in_clusters_of_any_size() {
+    let simulated = [1, 2, 5, 9, 26, 64].map(|nodes| fixture::model(fixture::cluster(nodes)));
+    let real = [(1, 1), (3, 3), (12, 3), (20, 16), (64, 5), (1_000, 3)].map(|(nodes, n)| real_cluster(nodes, n));
+    for mut model in simulated.into_iter().chain(real) {
+        let names: Vec<_> = model.view.nodes.iter().map(|view| view.node.clone()).collect();
+        let case = format!("{} nodes, real: {}", names.len(), model.is_real);
+        assert_legible(&model, &case);
+        for size in SIZES {
+            model.selection = Selection::Nothing;
+            let sheet = draw(&model, size, Time::ZERO);
+            let mut selectable = BTreeSet::new();
+            for spot in &sheet.spots {
+                assert!(spot.from.x >= 0.0 && spot.to.x <= size.width && spot.to.y <= size.height, "{case}, {size:?}");
+                let hit = sheet.spot_at(spot.from.towards(spot.to, 0.5)).expect("it holds its own centre");
+                if let Selection::Node(name) = &sheet.spots[hit].selects {
+                    selectable.insert(name.clone());
+                }
+            }
+            assert_eq!(selectable, names.iter().cloned().collect(), "{case}, {size:?}");
+            for name in [&names[0], &names[names.len() - 1]] {
+                model.selection = Selection::Node(name.clone());
+                assert!(draw(&model, size, Time::ZERO).list.marks.len() > sheet.list.marks.len(), "{name} is marked");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_real_node_that_is_down_holds_nothing_known() {
+    let mut model = real_cluster(3, 3);
+    model.view.nodes[0].process = ProcessState::Crashed;
+    let scene = Scene::of(&model, Time::ZERO);
+    let labels: Vec<_> = scene.holdings.replicas.iter().map(|replica| replica.freshness.label()).collect();
+    assert_eq!(labels, ["unknown", "newest", "missing"]);
+}
+
+#[test]
+fn without_a_key_it_says_what_to_do() {
+    let model = fixture::model(fixture::cluster(3));
+    assert!(draw(&model, Size::default(), Time::ZERO).words[0].starts_with("Select"));
+}
