@@ -186,7 +186,7 @@ async fn a_thousand_nodes_are_laid_out_in_every_view() {
     let now = model.playback.now;
     let looks: [(&str, Look<'_>); 4] = [
         ("ring", &|model| ring::picture(model, Size::new(size.0, size.1), now).list.marks.len()),
-        ("gossip", &|model| gossip::matrix::sheet(model, size.0, size.1).list.marks.len()),
+        ("gossip", &|model| (gossip::DRAWING.draw)(model, Size::new(size.0, size.1), now).list.marks.len()),
         ("versions", &|model| (versions::DRAWING.draw)(model, Size::new(size.0, size.1), now).list.marks.len()),
         ("lanes", &|model| spacetime::picture(model, &spacetime::lanes(model, size, now)).list.marks.len()),
     ];

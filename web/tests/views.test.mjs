@@ -67,19 +67,21 @@ describe("the tabs", () => {
 });
 
 describe("gossip", () => {
-  test("shows who gave up whom, and how the news spread", () =>
+  test("shows who declared whom dead, and how the rumour spread", () =>
     onPage(DESK, async (page) => {
       await page.keyboard.press("2");
       await isDrawn(page);
       await page.locator(".sheet-words li", { hasText: "all the others as alive" }).waitFor({ state: "attached" });
       await command(page, "crash B");
       await realTime(page);
-      await about(page, "B is declared dead: known to 4 of 4");
+      await about(page, "B is dead: known to 4 of 4");
       await page.locator(".sheet-words li", { hasText: "B: dead for A, C, D and E" }).waitFor({ state: "attached" });
       await ground(page).focus();
-      await said(page, "A itself");
-      await page.keyboard.press("ArrowRight");
       await said(page, "A sees B as dead");
+      await page.keyboard.press("End");
+      await said(page, "E itself");
+      for (let column = 0; column < 3; column += 1) await page.keyboard.press("ArrowLeft");
+      await said(page, "E sees B as dead");
       await page.keyboard.press("Enter");
       await page.locator(".right .title", { hasText: "B" }).waitFor();
     }));

@@ -6,6 +6,7 @@ use std::collections::{BTreeSet, HashMap, VecDeque};
 
 use quorate_core::event::{Event, EventId, EventKind};
 use quorate_core::id::Key;
+use quorate_core::membership::Change;
 use quorate_core::time::Time;
 
 /// Maximum number of events kept.
@@ -49,6 +50,8 @@ pub struct Log {
     votes: HashMap<u64, Vec<u64>>,
     joins: HashMap<u64, Vec<u64>>,
     joined_by: HashMap<u64, Vec<u64>>,
+    /// The numbers of the membership changes, in ascending order.
+    member_changes: VecDeque<u64>,
 }
 
 impl Default for Log {
@@ -72,6 +75,7 @@ impl Log {
             votes: HashMap::new(),
             joins: HashMap::new(),
             joined_by: HashMap::new(),
+            member_changes: VecDeque::new(),
         }
     }
 
@@ -85,6 +89,9 @@ impl Log {
         self.numbers.insert(event.id, number);
         if matches!(event.kind, EventKind::Minted { .. }) {
             self.writes.push_back(number);
+        }
+        if matches!(event.kind, EventKind::MemberChanged { .. }) {
+            self.member_changes.push_back(number);
         }
         let event = event.clone();
         let (id, cause) = (event.id, event.cause);
@@ -127,6 +134,7 @@ impl Log {
         let number = self.evicted + to_number(self.entries.len());
         self.numbers.remove(&entry.event.id);
         self.writes.pop_back_if(|write| *write == number);
+        self.member_changes.pop_back_if(|newest| *newest == number);
         // It heads its cause's list, because newer effects are already gone.
         if let Some(cause) = self.entry_mut(entry.cause).filter(|cause| cause.newest_effect == number) {
             cause.newest_effect = entry.older_sibling;
@@ -226,6 +234,14 @@ impl Log {
         self.writes.iter().filter_map(|number| self.get(*number))
     }
 
+    /// Returns the membership changes, oldest first, without scanning the other events.
+    pub fn member_changes(&self) -> impl DoubleEndedIterator<Item = (&Event, &Change)> {
+        self.member_changes.iter().filter_map(|number| match self.get(*number)? {
+            event @ Event { kind: EventKind::MemberChanged { change }, .. } => Some((event, change)),
+            _ => None,
+        })
+    }
+
     /// Returns the key of an event, or of its nearest cause that has one.
     #[must_use]
     pub fn key(&self, number: u64) -> Option<&Key> {
@@ -289,6 +305,7 @@ impl Log {
         self.evicted += 1;
         self.numbers.remove(&entry.event.id);
         self.writes.pop_front_if(|write| *write == number);
+        self.member_changes.pop_front_if(|oldest| *oldest == number);
         self.votes.remove(&number);
         self.joins.remove(&number);
         for quorum in self.joined_by.remove(&number).unwrap_or_default() {

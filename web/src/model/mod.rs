@@ -12,6 +12,7 @@ pub mod filter;
 pub mod focus;
 pub mod freshness;
 pub mod live;
+pub mod membership;
 pub mod metrics;
 mod node_status;
 pub mod outcome;
@@ -24,8 +25,9 @@ pub mod trace;
 pub mod traffic;
 pub mod ttl;
 
+pub use membership::member;
 pub use node_status::NodeStatus;
 pub use selection::Selection;
 pub use snapshot::Snapshot;
 pub use stage_view::StageView;
-pub use state::{LastChange, Model, member};
+pub use state::{LastChange, Model};

@@ -12,10 +12,11 @@ use quorate_core::sim::{
     Action, Asking, ClientOperation, DiskFault, Distribution, Finding, KeyOnDisk, Setting, Step, Violation,
 };
 use quorate_core::time::Time;
-use quorate_core::view::{ClusterView, KeyView, MemberView, NodeView, OPERATIONS_MAX, OperationView, ProcessState};
+use quorate_core::view::{ClusterView, KeyView, NodeView, OPERATIONS_MAX, OperationView, ProcessState};
 use quorate_core::view::{TreePair, TreePairView};
 
 use super::camera::{Camera, Change};
+use super::membership::StateMatrix;
 use super::node_status;
 use super::node_status::{NodeStatus, Standings};
 use super::selection::Selection;
@@ -103,6 +104,8 @@ pub struct Model {
     pub findings: Vec<Finding>,
     /// The status of each node, cached per frame because every panel needs it.
     standings: OnceCell<Standings>,
+    /// The membership matrix, cached per frame because it is drawn on every animation frame.
+    matrix: OnceCell<StateMatrix>,
     /// The number of the run's actions already added to the story.
     actions_narrated: usize,
     /// The last change of what was selected at that time.
@@ -175,6 +178,7 @@ impl Model {
         self.view = frame.view;
         self.distribution = frame.distribution;
         self.standings.take();
+        self.matrix.take();
         if let Some(record) = frame.record {
             self.setting = record.setting.clone();
             self.record = record;
@@ -423,6 +427,12 @@ impl Model {
         self.view.nodes.iter().find(|node| node.node == *name)
     }
 
+    /// Returns the state in which each node sees each other node.
+    #[must_use]
+    pub fn membership(&self) -> &StateMatrix {
+        self.matrix.get_or_init(|| StateMatrix::of(&self.view.nodes))
+    }
+
     /// Returns whether a node's process is running.
     #[must_use]
     pub fn runs(&self, node: &NodeId) -> bool {
@@ -494,14 +504,6 @@ impl Model {
 
 fn runs(view: &ClusterView, node: &NodeId) -> bool {
     view.nodes.iter().any(|seen| seen.node == *node && seen.process == ProcessState::Running)
-}
-
-/// Returns the observer's entry for a member. `at` is the index where it usually is.
-#[must_use]
-pub fn member<'a>(observer: &'a NodeView, at: usize, subject: &NodeId) -> Option<&'a MemberView> {
-    // Comparing `NodeId`s takes three times as long as comparing strings, and 1,000 nodes need a million comparisons.
-    let expected = observer.members.get(at).filter(|member| member.node.as_str() == subject.as_str());
-    expected.or_else(|| observer.members.iter().find(|member| member.node == *subject))
 }
 
 #[cfg(test)]

@@ -1,0 +1,66 @@
+//! `Subject`: the node that the view is about, and what the other nodes believe about it.
+
+use quorate_core::id::NodeId;
+use quorate_core::view::{MemberView, ProcessState};
+
+use super::rumour::{Receipt, Rumour, index_of};
+use crate::model::membership::SeenState;
+use crate::model::{Model, Selection, member};
+
+/// The node that the view is about. Nodes are identified by their index in the cluster view.
+pub(super) struct Subject<'a> {
+    pub(super) model: &'a Model,
+    pub(super) index: usize,
+    /// The newest update about it, if the log has its events.
+    pub(super) rumour: Option<Rumour<'a>>,
+}
+
+impl<'a> Subject<'a> {
+    /// Chooses the selected node, the one in focus, the one of the latest membership change, or else the first.
+    pub(super) fn of(model: &'a Model) -> Option<Self> {
+        let selected = match &model.selection {
+            Selection::Node(node) => Some(node),
+            _ => None,
+        };
+        let changed = model.trace.log().member_changes().rev().map(|(_, change)| &change.node);
+        let first = model.view.nodes.first().map(|first| &first.node);
+        let mut candidates = selected.into_iter().chain(model.focus.nodes.first()).chain(changed).chain(first);
+        let index = candidates.find_map(|node| index_of(model, node))?;
+        Some(Self { model, index, rumour: Rumour::about(model, index) })
+    }
+
+    pub(super) fn name(&self) -> &'a NodeId {
+        &self.model.view.nodes[self.index].node
+    }
+
+    /// Returns the true state of its process, which the other nodes can only guess.
+    pub(super) fn process(&self) -> &'static str {
+        let is_paused = self.model.view.machines.iter().any(|machine| machine.paused && machine.node == *self.name());
+        match self.model.view.nodes[self.index].process {
+            ProcessState::Running if is_paused => "paused",
+            ProcessState::Running => "running",
+            _ if self.model.is_real => "not reporting",
+            ProcessState::Crashed => "crashed",
+            ProcessState::Stopped => "stopped",
+        }
+    }
+
+    /// Returns the state in which a node sees it.
+    pub(super) fn belief(&self, observer: usize) -> SeenState {
+        match self.model.membership().belief(observer, self.index) {
+            SeenState::Behind => SeenState::Alive,
+            state => state,
+        }
+    }
+
+    /// Returns a running node's entry for it.
+    pub(super) fn entry(&self, observer: usize) -> Option<&'a MemberView> {
+        let viewer = &self.model.view.nodes[observer];
+        member(viewer, self.index, self.name()).filter(|_| viewer.process == ProcessState::Running)
+    }
+
+    /// Returns how a node learned the rumour.
+    pub(super) fn receipt(&self, observer: usize) -> Option<&Receipt> {
+        self.rumour.as_ref()?.receipts.get(&observer)
+    }
+}
