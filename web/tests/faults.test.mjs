@@ -30,7 +30,7 @@ const FAULTS = [
   ["One way", "X", ["B", "D"], "B → D cut"],
   ["Lossy", "y", ["B", "D"], "B ↔ D loses 30 %"],
   ["Slow link", "Y", ["B", "D"], "B ↔ D slow"],
-  ["Cut off", "p", ["B", "D"], "split A C E | B D"],
+  ["Partition", "p", ["B", "D"], "split A C E | B D"],
   ["Lose disk", "d", ["B"], "B crashed"],
 ];
 

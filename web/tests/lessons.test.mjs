@@ -22,7 +22,7 @@ async function lessons() {
 /** A pattern for a text of a lesson whose places in braces are filled by what happened. */
 function filled(text) {
   const parts = text.replaceAll("`", "").split(/\{\w+\}/);
-  return new RegExp(parts.map((part) => part.replace(/[.*+?^${}()|[\]\\]/g, "\\$&")).join(".+"));
+  return new RegExp(parts.map((part) => part.replace(/[.*+?^${}()|[\]\\]/g, "\\$&").replaceAll(" ", "\\s")).join(".+"));
 }
 
 /** Begins a lesson by its address, without loading the page again. */
@@ -106,9 +106,9 @@ describe("a learner", () => {
       await page.keyboard.press("L");
       await page.getByRole("dialog", { name: "Lessons" }).getByRole("button", { name: "Quorums: stale reads" }).click();
       await lesson(page).locator("h2", { hasText: "Cause a stale read" }).waitFor();
-      assert.deepEqual(await page.locator(".tools button").allTextContents(), ["Cut link", "Cut off", "Heal all"]);
+      assert.deepEqual(await page.locator(".tools button").allTextContents(), ["Cut link", "Partition", "Heal all"]);
       await page.locator('.node[data-node="D"]').click();
-      await page.locator(".tools").getByRole("button", { name: "Cut off" }).click();
+      await page.locator(".tools").getByRole("button", { name: "Partition" }).click();
       await page.locator(".active-faults li", { hasText: "D" }).first().waitFor();
       await page.getByLabel("Value", { exact: true }).fill("eggs");
       await page.getByRole("button", { name: "Send", exact: true }).click();
@@ -138,7 +138,7 @@ describe("a learner", () => {
       await page.keyboard.press("Escape");
       await closed(page);
 
-      await lesson(page).getByRole("button", { name: "Next: Quorums: fault tolerance" }).click();
+      await lesson(page).getByRole("button", { name: "Next lesson" }).click();
       await lesson(page).locator("h2", { hasText: "tolerate two failures" }).waitFor();
       await page.getByLabel("replicas N").fill("5");
       await page.getByLabel("read R").fill("3");
@@ -198,7 +198,7 @@ describe("a learner", () => {
       await closed(page);
       await page.getByRole("button", { name: "Controls", exact: true }).tap();
       await page.locator(".picks button", { hasText: "D" }).tap();
-      await page.locator(".tools").getByRole("button", { name: "Cut off" }).tap();
+      await page.locator(".tools").getByRole("button", { name: "Partition" }).tap();
       await page.getByLabel("Value", { exact: true }).fill("eggs");
       await page.getByRole("button", { name: "Send", exact: true }).tap();
       await page.locator(".console .history li", { hasText: "put cart eggs" }).locator(".outcome.ok").waitFor();
@@ -211,7 +211,7 @@ describe("a learner", () => {
         assert.ok(await strip.isVisible(), `on ${pane}`);
       }
       await strip.getByRole("button", { name: "Takeaway" }).tap();
-      await sheet.getByRole("button", { name: "Next: Quorums: fault tolerance" }).waitFor();
+      await sheet.getByRole("button", { name: "Next lesson" }).waitFor();
     }));
 });
 
@@ -245,7 +245,7 @@ describe("a teacher", () => {
         assert.equal(await page.locator(".app header").isVisible(), false);
         assert.equal(await lesson(page).getByRole("button", { name: /Tip/ }).count(), 0);
         assert.equal(await page.locator(".bars").count(), 0);
-        assert.ok(await page.locator(".tools").getByRole("button", { name: "Cut off" }).isVisible());
+        assert.ok(await page.locator(".tools").getByRole("button", { name: "Partition" }).isVisible());
         for (const part of [".app main", ".stage", ".left .lesson-body"]) {
           const { height } = await page.locator(part).first().boundingBox();
           assert.ok(height > 120, `${part} is ${height} pixels high`);

@@ -212,7 +212,7 @@ describe("faults", () => {
       await page.mouse.up();
       await hasClass(page, "B", "marked");
       await hasClass(page, "C", "marked");
-      await page.getByRole("button", { name: "Cut off" }).click();
+      await page.getByRole("button", { name: "Partition", exact: true }).click();
       await fault(page, "split A D E | B C").waitFor();
       await page.getByRole("button", { name: "Heal: split" }).click();
       await fault(page, "split").waitFor({ state: "detached" });

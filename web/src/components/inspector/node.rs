@@ -106,7 +106,7 @@ fn actions(model: &Model, node: &NodeView, tell: &Dispatch) -> Html {
                     {button("Pause", Action::Pause { node: name() })}
                 }
                 {button("Stop", Action::Stop { node: name() })}
-                {button("Cut off", Action::Partition { groups: vec![vec![name()]] })}
+                {button("Partition", Action::Partition { groups: vec![vec![name()]] })}
             } else {
                 {button("Restart", Action::Restart { node: name() })}
             }

@@ -105,11 +105,18 @@ fn button(tell: &Dispatch, class: &'static str, text: impl Into<AttrValue>, msg:
 
 /// Renders text, with backquoted parts as code and `**terms**` in bold.
 fn rich(text: &str) -> Html {
-    let term = |(at, part): (usize, &str)| html! { if at % 2 == 1 { <b>{part}</b> } else { {part} } };
+    let term =
+        |(at, part): (usize, &str)| html! { if at % 2 == 1 { <b>{part}</b> } else { {keep_formulas_together(part)} } };
     let code = |(at, part): (usize, &str)| {
         html! { if at % 2 == 1 { <code>{part}</code> } else { {for part.split("**").enumerate().map(term)} } }
     };
     html! { {for text.split('`').enumerate().map(code)} }
+}
+
+/// Replaces the spaces in formulas such as `R + W > N` with non-breaking ones.
+fn keep_formulas_together(text: &str) -> String {
+    let join = |text: String, sign: char| text.replace(&format!(" {sign} "), &format!("\u{a0}{sign}\u{a0}"));
+    "=+−>≤".chars().fold(text.replace(" %", "\u{a0}%"), join)
 }
 
 /// Renders the feedback on the learner's latest mistake.
@@ -163,7 +170,10 @@ fn solved(course: &Course, reached: &ReachedView, tell: &Dispatch) -> Html {
     let again = if course.source == ActionSource::Own { "Start again" } else { "Try it yourself" };
     let next = catalog::place(id).and_then(|place| catalog::all().nth(place + 1)).filter(|_| !course.invitation.alone);
     let next_button = match next {
-        Some(next) => button(tell, "", format!("Next: {}", next.title), LessonMsg::Begin(next.id)),
+        Some(next) => {
+            let onclick = on_click(tell, LessonMsg::Begin(next.id));
+            html! { <button class="button" title={next.title} {onclick}>{"Next lesson"}</button> }
+        }
         None if course.invitation.alone => html! {},
         None => {
             let onclick = tell.reform(|_: MouseEvent| Msg::Shortcut(Shortcut::Lessons));
