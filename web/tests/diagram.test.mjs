@@ -133,7 +133,7 @@ describe("the space-time diagram", () => {
       const box = await lanes(page).boundingBox();
       // What a busy browser draws late changes the picture, too: only then is there another round.
       await until("the picture changes with the pointer, and back", async () => {
-        await page.locator("h1").hover();
+        await page.locator(".app h1").hover();
         await drawn(page);
         const calm = await picture();
         for (let x = box.x + box.width - 20; x > box.x && (await picture()) === calm; x -= 15) {
@@ -141,7 +141,7 @@ describe("the space-time diagram", () => {
           await drawn(page);
         }
         const lit = await picture();
-        await page.locator("h1").hover();
+        await page.locator(".app h1").hover();
         await drawn(page);
         return lit !== calm && (await picture()) === calm;
       });
