@@ -1,9 +1,6 @@
-//! Small symbols for use in text: inline SVG icons in the text's colour, symbols for messages and node badges.
+//! Small symbols for use in text: inline SVG icons in the text's colour, and symbols for messages.
 
-use quorate_core::id::NodeId;
 use yew::prelude::*;
-
-use crate::text::format;
 
 /// Wraps shapes in a 20 by 20 icon.
 pub fn drawing(class: &'static str, content: Html) -> Html {
@@ -52,10 +49,4 @@ impl Sign {
         };
         drawing("legend-sign", content)
     }
-}
-
-/// Renders a node as a small disc with its letter.
-pub fn disc(node: &NodeId, is_replica: bool) -> Html {
-    let badge = format::badge(node.as_str());
-    html! { <span class={classes!("disc", is_replica.then_some("replica"))} title={node.to_string()}>{badge}</span> }
 }

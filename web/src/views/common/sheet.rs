@@ -4,17 +4,6 @@
 use crate::model::Selection;
 use crate::render::draw_list::{DrawList, Point};
 
-/// Below this width of the stage, in pixels, it is laid out for a phone.
-pub const PHONE_WIDTH: f64 = 560.0;
-/// Top margin for the tabs on a desktop, in pixels.
-pub const HEAD: f64 = 8.0;
-/// Top margin for the tabs on a phone, in pixels.
-pub const HEAD_PHONE: f64 = 8.0;
-/// Margin below and at the sides, in pixels.
-pub const MARGIN: f64 = 20.0;
-/// Bottom margin for the description of the inspected spot, in pixels.
-pub const FOOT: f64 = 8.0;
-
 /// An inspectable rectangle.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Spot {
@@ -85,17 +74,6 @@ impl Sheet {
         let ahead = self.spots.iter().enumerate().filter_map(|(at, spot)| Some((at, far(spot)?)));
         ahead.min_by(|a, b| a.1.total_cmp(&b.1)).map(|(at, _)| at).or(Some(index))
     }
-}
-
-/// Returns the top left and bottom right corners of the content area on a canvas of this size, and whether it is
-/// narrow.
-#[must_use]
-pub fn room(width: f64, height: f64) -> (Point, Point, bool) {
-    let narrow = width < PHONE_WIDTH;
-    let head = if narrow { HEAD_PHONE } else { HEAD };
-    let side = if narrow { 12.0 } else { MARGIN };
-    let low = Point::new((width - side).max(side + 1.0), (height - FOOT).max(head + 1.0));
-    (Point::new(side, head), low, narrow)
 }
 
 #[cfg(test)]
