@@ -231,6 +231,13 @@ impl TreeRow<'_> {
             _ if slot.is_folded && self.layout.size.is_narrow() => {
                 (format!("{sign}+{}", slot.cells.len()), "more".into())
             }
+            _ if slot.is_folded && look == Look::Different => {
+                let differing = self.cells(slot).filter(|cell| cell.differs).count();
+                (
+                    format!("{} more", slot.cells.len()),
+                    format!("{differing} differ{}", if differing == 1 { "s" } else { "" }),
+                )
+            }
             _ if slot.is_folded => (format!("{sign}{} more", slot.cells.len()), count),
             None => (format!("{sign}{}", hash.unwrap_or("none")), count),
             Some(entry) => {
