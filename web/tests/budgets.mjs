@@ -25,7 +25,7 @@ const DESK = { viewport: { width: 1440, height: 900 } };
 const PHONE = { viewport: { width: 360, height: 780 }, hasTouch: true, isMobile: true };
 const PHONE_VISITS = 5;
 /** What is seen one after the other. */
-const PHONE_STEPS = { read: ".shell h2:visible, main", drawn: "main", running: '.app[data-state="ready"]' };
+const PHONE_STEPS = { read: ".shell h2:visible, .app main", drawn: ".app main", running: '.app[data-state="ready"]' };
 
 const rows = [];
 
@@ -58,7 +58,7 @@ async function phoneVisits(browser, names) {
   for (let visit = 0; visit < PHONE_VISITS; visit += 1) {
     const { page, close } = await open(browser, PHONE);
     const began = Date.now();
-    await page.goto(address, { waitUntil: "commit" });
+    await page.goto(`${address}#sandbox`, { waitUntil: "commit" });
     for (const [step, selector] of Object.entries(PHONE_STEPS)) {
       await page.locator(selector).first().waitFor();
       waits[step].push((Date.now() - began) / 1_000);

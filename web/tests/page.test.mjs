@@ -109,8 +109,8 @@ describe("comes up", () => {
   test("with words to read before the program is there", async () => {
     const { page, close } = await open(shared.browser, DESK);
     await page.route("**/*.wasm", () => {});
-    await page.goto(shared.files.address, { waitUntil: "commit" });
-    await page.getByText("whose every decision can be watched").waitFor();
+    await page.goto(`${shared.files.address}#sandbox`, { waitUntil: "commit" });
+    await page.getByText("Quorate: a replicated key-value store").waitFor();
     await close();
   });
 });

@@ -27,6 +27,7 @@ use crate::model::{Model, Selection, Snapshot};
 use crate::platform::browser::{is_embedded, media_matches, now_ms, post_to_parent, show_address, toggle_theme};
 use crate::platform::worker::{self, Link};
 use crate::playground::share::{self, Look, Shared};
+use crate::views::catalog;
 
 /// The properties of the page. A link to another demo needs a new component.
 #[derive(PartialEq, Properties)]
@@ -262,11 +263,19 @@ impl DemoPage {
             let link = context.link().clone();
             self.frame = Some(request_animation_frame(move |_| link.send_message(Msg::Tick)));
         }
+        // The canvas repaints by itself while time moves, so the frames of an animation need no rendering.
+        if !is_still && Rc::ptr_eq(&self.shown.model, &self.model) && self.is_drawing_animated() {
+            return false;
+        }
         self.shown = Snapshot { model: Rc::clone(&self.model), revision: self.shown.revision + 1 };
         if let Some(animate) = self.pending.take() {
             self.present(context, animate);
         }
         true
+    }
+
+    fn is_drawing_animated(&self) -> bool {
+        catalog::drawing(self.model.borrow().stage).is_some_and(|drawing| drawing.is_animated)
     }
 
     fn send(&self, commands: impl IntoIterator<Item = Command>) {
@@ -276,13 +285,13 @@ impl DemoPage {
     }
 
     /// Returns the URL fragment of the sandbox with the cluster as it is at the end of the step.
-    fn sandbox_fragment(&self) -> String {
-        let Some(end) = self.demo.as_ref().and_then(|(_, presenter)| presenter.end()) else { return "sandbox".into() };
+    fn sandbox_fragment(&self) -> Option<String> {
+        let end = self.demo.as_ref()?.1.end()?;
         let model = self.shown.model.borrow();
         let steps = model.record.steps.iter().take_while(|step| step.at <= end).cloned().collect();
         let look =
             Look { view: model.stage, selection: model.topic.clone().map_or(Selection::Nothing, Selection::Key) };
         let schedule = Schedule { setting: model.setting.clone(), steps };
-        share::encode(&Shared { schedule, moment: end, hash: None, look, bookmarks: Vec::new() })
+        Some(share::encode(&Shared { schedule, moment: end, hash: None, look, bookmarks: Vec::new() }))
     }
 }

@@ -19,8 +19,8 @@ use crate::playground::lesson::url::LessonLink;
 
 /// The links that lead out of a demo.
 pub(super) struct Exits {
-    /// The fragment of the sandbox with the cluster on display.
-    pub(super) sandbox: String,
+    /// The fragment of the sandbox with the cluster on display; `None` until there is one.
+    pub(super) sandbox: Option<String>,
     /// True in slides, where links open a new tab.
     pub(super) is_embedded: bool,
 }
@@ -46,7 +46,7 @@ pub(super) fn header(title: &str, exits: &Exits, on_input: &Callback<Input>) -> 
                 </nav>
             }
             <h1>{title}</h1>
-            {exits.link("button quiet to-sandbox", &exits.sandbox, html! { "Open in sandbox" })}
+            {exits.sandbox.as_ref().map(|run| exits.link("button quiet", run, html! { "Open in sandbox" }))}
             <button class="button quiet full-screen" onclick={emits(Input::FullScreen)} title="Full screen (f)">{"Full screen"}</button>
             <button class="icon-button" onclick={emits(Input::Theme)} aria-label="Light or dark" title="Light or dark (t)">
                 {icon::button(Shortcut::Theme, false)}
@@ -140,7 +140,7 @@ pub(super) fn summary(demo: &Rc<Demo>, source: &str, exits: &Exits) -> Html {
             <section>
                 <h2>{"What next"}</h2>
                 <ul>
-                    {card(&exits.sandbox, "Sandbox", "Keep going with this cluster")}
+                    {exits.sandbox.as_ref().map(|run| card(run, "Sandbox", "Keep going with this cluster"))}
                     for lesson in lessons {
                         {card(&LessonLink::to(lesson.id).to_string(), &format!("Lesson · {} min", lesson.minutes), lesson.title)}
                     }
