@@ -38,6 +38,8 @@ const fn word(finding: &Finding) -> &'static str {
         (Judgement::Unknown, _) if finding.key.is_none() => "untested",
         (Judgement::Unknown, _) => "unknown",
         (Judgement::Broken, true) => "violated",
+        // Only a lesson can turn off the check that leaders make before a read.
+        (Judgement::Broken, false) if matches!(finding.guarantee, Guarantee::StrongAnswers) => "violated: check is off",
         (Judgement::Broken, false) => "violated, not guaranteed here",
     }
 }
@@ -84,6 +86,8 @@ fn findings(model: &Model) -> Vec<Finding> {
 const fn severity(finding: &Finding) -> u8 {
     match (finding.judgement, finding.promised) {
         (Judgement::Broken, true) => 2,
+        // Only a lesson can turn off the check that leaders make before a read.
+        (Judgement::Broken, false) if matches!(finding.guarantee, Guarantee::StrongAnswers) => "violated: check is off",
         (Judgement::Broken, false) => 1,
         (Judgement::Holds | Judgement::Unknown, _) => 0,
     }
