@@ -60,6 +60,7 @@ describe("every lesson", () => {
         await page.getByRole("button", { name: "Play", exact: true }).waitFor();
       }
       await page.keyboard.press("L");
+      await page.locator(".lessons li").first().waitFor();
       assert.equal(await page.locator(".lessons .done").count(), 0, "a solution that was shown is not one's own");
     }));
 
@@ -107,7 +108,7 @@ describe("a learner", () => {
       await page.getByRole("dialog", { name: "Lessons" }).getByRole("button", { name: "Quorums: stale reads" }).click();
       await lesson(page).locator("h2", { hasText: "Cause a stale read" }).waitFor();
       assert.deepEqual(await page.locator(".tools button").allTextContents(), ["Cut link", "Partition", "Heal all"]);
-      await page.locator('.node[data-node="D"]').click();
+      await page.locator(".picks button", { hasText: "D" }).click();
       await page.locator(".tools").getByRole("button", { name: "Partition" }).click();
       await page.locator(".active-faults li", { hasText: "D" }).first().waitFor();
       await page.getByLabel("Value", { exact: true }).fill("eggs");
@@ -147,6 +148,7 @@ describe("a learner", () => {
       await solved(page).waitFor();
 
       await page.keyboard.press("L");
+      await page.locator(".lessons li").first().waitFor();
       assert.equal(await page.locator(".lessons .done").count(), 2);
       await page.getByRole("button", { name: "Reset progress" }).click();
       await page.locator(".lessons .done").first().waitFor({ state: "detached" });
