@@ -104,7 +104,7 @@ mod tests {
                 let mut parts: Vec<&str> = name.split('/').collect();
                 parts.pop_if(|_| !path.is_empty());
                 for part in path.split_terminator('/') {
-                    if part == ".." { drop(parts.pop()) } else { parts.push(part) }
+                    if part == ".." { parts.truncate(parts.len() - 1) } else { parts.push(part) }
                 }
                 let found = files.get(&*parts.join("/")).unwrap_or_else(|| panic!("{name}: {target} is missing"));
                 assert!(fragment.is_empty() || found.contains(&format!(" id=\"{fragment}\"")), "{name}: {target}");

@@ -152,14 +152,7 @@ impl App {
                 focus_on(".node[tabindex='0']");
             }
             Shortcut::NewRun => self.open_dialog(Dialog::NewRun),
-            Shortcut::RunBefore => {
-                self.dialog = None;
-                if !playback.has_before {
-                    self.remark = Some("There is no previous run.".into());
-                }
-                self.send(Command::Before);
-                self.reset_focus(None);
-            }
+            Shortcut::RunBefore => self.return_to_previous_run(playback.has_before),
             Shortcut::Palette => self.open_dialog(Dialog::Palette),
             Shortcut::Pane(pane) => self.panes.toggle(pane),
             Shortcut::Demos => follow_fragment("demos"),
@@ -176,6 +169,15 @@ impl App {
                 self.select(Selection::Nothing);
             }
         }
+    }
+
+    fn return_to_previous_run(&mut self, has_one: bool) {
+        self.dialog = None;
+        if !has_one {
+            self.remark = Some("There is no previous run.".into());
+        }
+        self.send(Command::Before);
+        self.reset_focus(None);
     }
 
     /// Opens a dialog and clears the remark, which does not apply to it.

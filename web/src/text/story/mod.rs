@@ -272,6 +272,21 @@ fn done(node: &NodeId, operation: OperationKind, key: &Key) -> (String, Tone) {
     }
 }
 
+fn describe_layout_change(node: &NodeId, change: &LayoutChange) -> String {
+    match change {
+        LayoutChange::Leave => format!("you asked {node} to leave"),
+        LayoutChange::Remove { node } => format!("you removed {node}"),
+        LayoutChange::Replace { old, new } => format!("you replaced {old} with {new}"),
+        LayoutChange::Weigh { node, weight } => format!("you gave {node} the weight {weight}"),
+        LayoutChange::Raise => "you raised the cluster version".into(),
+        LayoutChange::Strategy { prefix, strategy } => {
+            format!("you gave keys that begin with “{prefix}” the strategy {}", strategy.as_str())
+        }
+        LayoutChange::Revert => "you reverted the layout change".into(),
+        LayoutChange::Force { lost } => format!("you forced a layout without {}", format::list(lost)),
+    }
+}
+
 /// Describes an action. Returns `None` if the resulting event describes it.
 #[must_use]
 pub fn describe_action(action: &Action) -> Option<String> {
@@ -288,18 +303,7 @@ pub fn describe_action(action: &Action) -> Option<String> {
         }
         Action::AddApart => Some("you started a node without seeds".into()),
         Action::Add => Some("you added a node".into()),
-        Action::Layout { node, change } => Some(match change {
-            LayoutChange::Leave => format!("you asked {node} to leave"),
-            LayoutChange::Remove { node } => format!("you removed {node}"),
-            LayoutChange::Replace { old, new } => format!("you replaced {old} with {new}"),
-            LayoutChange::Weigh { node, weight } => format!("you gave {node} the weight {weight}"),
-            LayoutChange::Raise => "you raised the cluster version".into(),
-            LayoutChange::Strategy { prefix, strategy } => {
-                format!("you gave keys that begin with “{prefix}” the strategy {}", strategy.as_str())
-            }
-            LayoutChange::Revert => "you reverted the layout change".into(),
-            LayoutChange::Force { lost } => format!("you forced a layout without {}", format::list(lost)),
-        }),
+        Action::Layout { node, change } => Some(describe_layout_change(node, change)),
         Action::Partition { groups } => {
             let sides: Vec<_> = groups.iter().map(|group| format::list(group)).collect();
             Some(match sides.as_slice() {

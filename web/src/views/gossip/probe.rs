@@ -142,7 +142,7 @@ impl<'a> Probe<'a> {
         let message = Message { id: *id, kind, from, to, fate: fate.unwrap_or(Fate::Pending) };
         match self.messages.iter_mut().find(|known| (known.kind, known.from, known.to) == (kind, from, to)) {
             Some(known) if matches!((known.fate, message.fate), (Fate::Lost(_), Fate::Delivered(_))) => {
-                *known = message
+                *known = message;
             }
             Some(_) => {}
             None => self.messages.push(message),

@@ -159,5 +159,5 @@ fn choose_columns<'a>(model: &'a Model, scene: &Scene<'_>, capacity: usize) -> (
 /// Returns the first wording that fits, or else the last one, shortened.
 pub(super) fn best_fit<T: AsRef<str>>(wordings: &[T], size: f64, weight: u16, width: f64) -> String {
     let fitting = wordings.iter().find(|text| text_width(text.as_ref(), size, weight) <= width);
-    fitting.or(wordings.last()).map(|text| fit(text.as_ref(), size, weight, width)).unwrap_or_default()
+    fitting.or_else(|| wordings.last()).map(|text| fit(text.as_ref(), size, weight, width)).unwrap_or_default()
 }

@@ -95,8 +95,9 @@ impl<'a> Scene<'a> {
     /// Returns N, R and W: those of the last operations, or else the cluster's defaults.
     pub(super) fn quorums(&self, model: &Model) -> (usize, usize, usize) {
         let (n, defaults) = (self.holdings.replicas.len(), model.setting.replication);
-        let needed =
-            |set: Option<&QuorumSet<'_>>, default: u8| set.map_or(usize::from(default).min(n), |set| set.needed);
+        let needed = |set: Option<&QuorumSet<'_>>, default: u8| {
+            set.map_or_else(|| usize::from(default).min(n), |set| set.needed)
+        };
         (n, needed(self.read.as_ref(), defaults.r.get()), needed(self.write.as_ref(), defaults.w.get()))
     }
 

@@ -45,7 +45,7 @@ impl<'a> QuorumSet<'a> {
         let default = if is_write(operation) { replication.w } else { replication.r };
         // A real cluster does not report the quorum that a client asked for.
         let counted = decisive.filter(|_| model.is_real).map(|at| operation.votes[at].count);
-        let needed = usize::from(operation.quorum.or(counted).unwrap_or(default.get())).min(replicas);
+        let needed = usize::from(operation.quorum.or(counted).unwrap_or_else(|| default.get())).min(replicas);
         Self { operation, members, needed, progress }
     }
 

@@ -61,8 +61,10 @@ fn lanes<'a>(requests: &[&'a Request<'a>], layout: &Layout<'_>) -> (Vec<Vec<&'a 
         .rfind(|count| *count as f64 * (label_height(layout) + 0.4 * layout.unit) <= height)
         .unwrap_or(0);
     let mut lanes: Vec<Vec<&Request<'_>>> = Vec::new();
-    for request in
-        requests.iter().copied().filter(|request| layout.x_of(request.from).and(layout.x_of(request.to)).is_some())
+    for request in requests
+        .iter()
+        .copied()
+        .filter(|request| layout.x_of(request.from).is_some() && layout.x_of(request.to).is_some())
     {
         let shares_lane =
             |other: &Request<'_>| other.from == request.from && colour(other.purpose) == colour(request.purpose);

@@ -156,7 +156,8 @@ fn the_comparison_agrees_with_what_simulated_replicas_keep_and_replace() {
 #[test]
 fn the_newest_pair_is_compared_entry_by_entry() {
     let (a1, a2, a3, a4, c1) = ((0, 1), (0, 2), (0, 3), (0, 4), (2, 1));
-    let cases: [(&[Write<'_>], &[&[(usize, u64)]], &str); 7] = [
+    type Case<'a> = (&'a [Write<'a>], &'a [&'a [(usize, u64)]], &'a str);
+    let cases: [Case<'_>; 7] = [
         (&[(a1, &[]), (c1, &[a1])], &[&[c1]], "A 1 = 1; B 0 = 0; C 0 < 1. C:1 descends from A:1"),
         (&[(a1, &[]), (a2, &[a1]), (c1, &[a1])], &[&[a2], &[c1]], "A 2 > 1; B 0 = 0; C 0 < 1. Concurrent"),
         (&[(a1, &[]), (a2, &[a1]), (a3, &[a1])], &[&[a2, a3]], "A 2 ≠ 1,3; B 0 = 0; C 0 = 0. Concurrent"),

@@ -245,7 +245,7 @@ impl DemoPage {
         match presenter.go(self.step, &self.chosen, animate) {
             Ok(commands) => self.send(commands),
             Err(cause) => {
-                self.failure = Some(format!("This demo file is invalid: {cause}. Fix the file and open it again."))
+                self.failure = Some(format!("This demo file is invalid: {cause}. Fix the file and open it again."));
             }
         }
     }
