@@ -98,6 +98,13 @@ impl App {
     /// Starts a lesson once it has loaded, or replays the requested solution.
     pub(super) fn begin_lesson(&mut self, handout: Handout, replay: Option<&[u8]>) {
         let PendingLesson { mut invitation, solution } = std::mem::take(&mut self.pending_lesson);
+        let layers = handout.layers.iter().flatten();
+        if let Some(Err(cause)) =
+            crate::views::catalog::drawing(handout.view).map(|drawing| drawing.check_layers(layers))
+        {
+            (self.remark, self.opening) = (Some(format!("This lesson cannot be played: {cause}.")), None);
+            return;
+        }
         invitation.id.clone_from(&handout.id);
         self.dialog = None;
         self.remark = None;

@@ -197,10 +197,7 @@ impl Demo {
     fn validate_step(&self, step: &Step) -> Result<(), String> {
         let drawing = catalog::drawing(step.view)
             .ok_or("this view has no drawing; use ring, quorum, versions, merkle, gossip or raft")?;
-        let layers: Vec<&str> = drawing.layers.iter().map(|layer| layer.name).collect();
-        if let Some(name) = step.show.iter().flatten().find(|name| !layers.contains(&name.as_str())) {
-            return Err(format!("this view has no layer `{name}`; it has: {}", layers.join(", ")));
-        }
+        drawing.check_layers(step.show.iter().flatten())?;
         if let Some(name) = step.controls.iter().find(|name| !self.controls.contains_key(*name)) {
             return Err(format!("there is no control `{name}`; define it under `controls`"));
         }

@@ -95,10 +95,8 @@ mod tests {
         for (id, _) in FILES {
             let lesson = find(id).expect(id);
             assert!(lesson.view.is_some() && lesson.traffic.is_some(), "{id}");
-            let layers = views::catalog::drawing(Handout::of(&lesson, None).view).expect("a drawing").layers;
-            for name in lesson.show.iter().flatten() {
-                assert!(layers.iter().any(|layer| layer.name == name), "{id} shows the unknown layer {name}");
-            }
+            let drawing = views::catalog::drawing(Handout::of(&lesson, None).view).expect("a drawing");
+            assert_eq!(drawing.check_layers(lesson.show.iter().flatten()), Ok(()), "{id}");
         }
     }
 

@@ -29,6 +29,18 @@ pub struct Drawing {
     pub controls: Option<fn(&Model, &Dispatch) -> Html>,
 }
 
+impl Drawing {
+    /// Checks the names of layers that a demo or a lesson asks for.
+    ///
+    /// # Errors
+    /// Fails on an unknown name, and lists the known ones.
+    pub fn check_layers<'a>(&self, mut names: impl Iterator<Item = &'a String>) -> Result<(), String> {
+        let known: Vec<&str> = self.layers.iter().map(|layer| layer.name).collect();
+        let unknown = names.find(|name| !known.contains(&name.as_str()));
+        unknown.map_or(Ok(()), |name| Err(format!("this view has no layer `{name}`; it has: {}", known.join(", "))))
+    }
+}
+
 /// The size of a canvas, in CSS pixels.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Size {

@@ -86,8 +86,6 @@ fn findings(model: &Model) -> Vec<Finding> {
 const fn severity(finding: &Finding) -> u8 {
     match (finding.judgement, finding.promised) {
         (Judgement::Broken, true) => 2,
-        // Only a lesson can turn off the check that leaders make before a read.
-        (Judgement::Broken, false) if matches!(finding.guarantee, Guarantee::StrongAnswers) => "violated: check is off",
         (Judgement::Broken, false) => 1,
         (Judgement::Holds | Judgement::Unknown, _) => 0,
     }
