@@ -21,8 +21,10 @@ async function visit(options, fragment, body, prepare = async () => {}) {
   const { page, problems, close } = await open(shared.browser, { reducedMotion: "reduce", ...options });
   await prepare(page);
   await page.goto(shared.files.address + fragment);
-  await body(page, problems);
-  assert.deepEqual(problems, []);
+  await body(page);
+  // Leaving a page aborts its downloads, and turning JavaScript off blocks the program.
+  const isExpected = (problem) => problem.startsWith(options.javaScriptEnabled === false ? "csp" : "net::ERR_ABORTED");
+  assert.deepEqual(problems.filter((problem) => !isExpected(problem)), []);
   await close();
 }
 
@@ -88,7 +90,8 @@ describe("every step is true, and fits each screen", () => {
           await shows(page, step);
           assert.deepEqual(await page.locator(".demo-problem").allTextContents(), []);
           assert.notEqual(await page.locator(".demo-words li").count(), 0, "the drawing has a text alternative");
-          for (const { viewport } of [PROJECTOR, LAPTOP, PHONE]) {
+          // The phone is the tightest fit for a sentence, and `rehearsal` checks the drawings at every size.
+          for (const { viewport } of steps[step - 1].controls ? [PROJECTOR, LAPTOP, PHONE] : [PHONE]) {
             await page.setViewportSize(viewport);
             await assertFits(page, `step ${step} at ${viewport.width}`);
           }

@@ -15,6 +15,8 @@ use crate::time::Time;
 
 /// The longest simulated time that one instruction waits.
 pub const WAIT_MAX: Duration = Duration::from_secs(120);
+/// The simulated time after which a script stops, so that a faulty file cannot keep the simulator busy.
+pub const RUN_MAX: Duration = Duration::from_secs(300);
 /// The interval at which a waiting script checks whether the cluster has settled.
 const SETTLED_STRIDE: Duration = Duration::from_millis(50);
 /// The gap between two steps, so that the end of one shows none of the next one's actions.
@@ -146,7 +148,7 @@ const fn trigger_of(kind: &EventKind) -> Option<(Trigger, Option<&NodeId>)> {
 pub struct ScriptProgress {
     /// The start and end time of each step.
     pub steps: Vec<(Time, Time)>,
-    /// The index of the first step that gave up waiting.
+    /// The index of the first step that gave up waiting, or ran beyond [`RUN_MAX`]. No later instruction is executed.
     pub timed_out: Option<usize>,
     /// The number of the latest [`Command::Cue`](super::player::Command::Cue).
     pub cue: u32,
@@ -168,11 +170,11 @@ impl ScriptRun {
     pub(super) fn run_through(&mut self, step: usize, timeline: &mut Timeline) -> Option<Time> {
         let done = self.progress.steps.len();
         for (index, instructions) in self.script.steps.iter().enumerate().take(step.saturating_add(1)).skip(done) {
-            let mut is_on_time = index > 0 || settle(timeline);
+            let mut is_on_time = self.progress.timed_out.is_none() && (index > 0 || settle(timeline));
             advance_to(timeline, timeline.end() + STEP_GAP);
             let start = timeline.now();
             for instruction in instructions {
-                is_on_time &= execute(instruction, timeline);
+                is_on_time = is_on_time && execute(instruction, timeline) && timeline.now() <= Time::ZERO + RUN_MAX;
             }
             advance_to(timeline, timeline.now());
             self.progress.steps.push((start, timeline.now()));
@@ -273,5 +275,14 @@ mod tests {
         let (mut run, mut timeline) = crash_and_wait(until(Trigger::DeclaredDead, 1, 1));
         assert_eq!(run.run_through(9, &mut timeline), None);
         assert_eq!(run.progress.timed_out, Some(2));
+    }
+
+    #[test]
+    fn a_script_stops_at_its_time_limit() {
+        let setting = Setting { nodes: 1, ..Setting::sandbox() };
+        let steps = vec![vec![Instruction::Wait(WAIT_MAX); 1_000]; 2];
+        let mut run = ScriptRun::new(Script { setting: setting.clone(), steps });
+        let end = run.run_through(1, &mut Timeline::of(&setting)).expect("the step exists");
+        assert!(end < Time::ZERO + RUN_MAX + WAIT_MAX && run.progress.timed_out == Some(0));
     }
 }

@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_core::config::Replication;
 use quorate_core::id::{Key, NodeId};
-use quorate_core::sim::script::Script;
-use quorate_core::sim::{Schedule, Setting};
+use quorate_core::sim::script::{Instruction, Script};
+use quorate_core::sim::{Action, Schedule, Setting};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -12,6 +13,7 @@ use super::control::{Control, Positions, substitute};
 use super::instruction::{self, typed};
 use super::sentence::{self, Variant};
 use crate::model::StageView;
+use crate::playground::lesson::catalog as lessons;
 use crate::views::catalog;
 
 /// The largest file, in bytes.
@@ -114,6 +116,9 @@ impl Demo {
         for (name, control) in &demo.controls {
             demo.validate_control(name, control).map_err(|cause| format!("control `{name}`: {cause}"))?;
         }
+        if let Some(id) = demo.lessons.iter().find(|id| lessons::all().all(|lesson| lesson.id != *id)) {
+            return Err(format!("`lessons`: there is no lesson `{id}`; use the id from a lesson's address"));
+        }
         demo.scene(0, &Positions::new())?;
         Ok(demo)
     }
@@ -142,12 +147,21 @@ impl Demo {
         let setting = self.setting.as_ref().map_or_else(|| Ok(Setting::default()), |json| setting(&filled(json)));
         let setting = Setting { unsparing: true, trace: true, ..setting.map_err(|cause| format!("setting: {cause}"))? };
         let (mut steps, mut script) = (Vec::new(), Script { setting, steps: Vec::new() });
+        let mut nodes = script.setting.nodes;
         for (number, json) in (1..).zip(&self.steps) {
             let located = |cause| format!("step {number}: {cause}");
             let step: Step = typed(&filled(json)).map_err(located)?;
             self.validate_step(&step).map_err(located)?;
             let mut instructions = Vec::new();
             step.run.iter().try_for_each(|json| instruction::parse(json, &mut instructions)).map_err(located)?;
+            for _ in instructions.iter().filter(|next| matches!(next, Instruction::Do(Action::Add | Action::AddApart)))
+            {
+                nodes = (nodes + 1).min(Schedule::NODES_MAX);
+            }
+            // Other steps may be written for other values of the controls.
+            if number == index + 1 {
+                instruction::check_nodes(&instructions, &step.nodes, nodes).map_err(located)?;
+            }
             script.steps.push(instructions);
             if script.steps.iter().map(Vec::len).sum::<usize>() > INSTRUCTIONS_MAX {
                 return Err(located(format!("a demo may run at most {INSTRUCTIONS_MAX} instructions")));
@@ -215,22 +229,11 @@ fn offers(step: &Value, control: &str) -> bool {
 }
 
 fn setting(json: &Value) -> Result<Setting, String> {
-    let known = serde_json::to_value(Setting::default()).expect("a setting is JSON");
-    if let Some(name) = unknown_field(json, &known) {
-        return Err(format!("unknown field `{name}`"));
-    }
-    let schedule = Schedule { setting: typed(json)?, steps: Vec::new() };
+    let schedule = Schedule { setting: instruction::exactly(json)?, steps: Vec::new() };
+    let Replication { n, r, w } = schedule.setting.replication;
+    Replication::new(n.get(), r.get(), w.get()).map_err(|error| error.to_string())?;
     let is_playable = schedule.is_playable();
     is_playable.then_some(schedule.setting).ok_or_else(|| "use 1 to 64 nodes, and intervals above zero".into())
-}
-
-/// Returns the first misspelt field of a setting. Its types ignore those, so that runs from newer versions open.
-fn unknown_field<'a>(json: &'a Value, known: &Value) -> Option<&'a str> {
-    json.as_object()?.iter().find_map(|(name, value)| match known.get(name) {
-        None => Some(name.as_str()),
-        Some(known) if ["network", "timing", "repair"].contains(&name.as_str()) => unknown_field(value, known),
-        Some(_) => None,
-    })
 }
 
 #[cfg(test)]
@@ -265,6 +268,15 @@ mod tests {
             ("\"ring\"", "\"history\"", "step 1: this view has no drawing"),
             ("\"wait_ms\": 5", "\"wait_ms\": 999999", "step 1: `wait_ms` may be at most"),
             ("\"wait_ms\": 5", "\"until\": {\"event\": \"done\"}", "step 1: unknown variant `done`"),
+            ("\"nodes\"", "\"replication\": {\"n\": 3, \"r\": 5, \"w\": 1}, \"nodes\"", "setting: "),
+            ("\"title\"", "\"lessons\": [\"old\"], \"title\"", "`lessons`: there is no lesson `old`"),
+            ("\"wait_ms\": 5", r#""pause": {"node": "D"}"#, "step 1: there is no node D; the nodes are A to C"),
+            ("\"wait_ms\": 5", r#""pause": {"node": "A", "ms": 5}"#, "step 1: unknown field `ms`"),
+            (
+                "\"wait_ms\": 5",
+                r#""client": {"client": "$who", "node": "A", "operation": {"get": {"key": "k"}}}"#,
+                "step 1: there is no control `who`",
+            ),
             ("**quorum**", "**quota**", "step 1: “quota” is in bold, but has no definition"),
             ("[\"n\", \"w\"]", "[\"r\"]", "step 2: there is no control `r`"),
             ("{\"w\": 2}", "{\"w\": 9}", "step 2: `set`: there is no control `w` with the option 9"),

@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use quorate_core::sim::player::{Command, Update};
-use quorate_core::sim::script::{ScriptProgress, WAIT_MAX};
+use quorate_core::sim::script::{RUN_MAX, ScriptProgress, WAIT_MAX};
 use quorate_core::time::Time;
 use quorate_core::view::TreePair;
 
@@ -193,10 +193,12 @@ impl Presenter {
             }
             break;
         }
-        let timed_out = progress
-            .timed_out
-            .filter(|late| late <= index)
-            .map(|late| format!("step {} waited {} s for an event that never occurred", late + 1, WAIT_MAX.as_secs()));
+        let timed_out = progress.timed_out.filter(|late| late <= index).map(|late| {
+            let (number, wait_s, run_s) = (late + 1, WAIT_MAX.as_secs(), RUN_MAX.as_secs());
+            format!(
+                "step {number} waited {wait_s} s for an event that never occurred, or ran beyond the limit of {run_s} s"
+            )
+        });
         let phrases = sentence::phrases(say, &facts, &self.demo.terms);
         let problem =
             timed_out.or(problem).or_else(|| phrases.clone().err()).or_else(|| sentence::verify(checks, &facts).err());

@@ -39,7 +39,7 @@ pub(super) fn freshness(model: &Model, scene: &Scene<'_>) -> [String; 2] {
     let short = format!("{fresh} of {replicas} up to date");
     let (down, hints) =
         (holdings.replicas.iter().filter(|held| !model.runs(held.node)).count(), holdings.hints().count());
-    let down = if down > 0 { format!(", {down} down") } else { String::new() };
+    let down = if down > 0 { format!(", {down} of the {} down", holdings.replicas.len()) } else { String::new() };
     let hints = if hints > 0 { format!(", {}", format::count(hints, "hint")) } else { String::new() };
     [format!("{short}{down}{hints}"), short]
 }

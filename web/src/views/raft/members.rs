@@ -123,6 +123,10 @@ fn draw_label(
     };
     match place.lines {
         _ if notes.is_empty() => {}
+        // Of two lines that do not fit into one, the first says the most.
+        3 if lines.len() > 1 && text_width(&notes.join(" "), font, 500) > place.label_width => {
+            lines.push((notes[0].trim_end_matches([',', ':']).to_owned(), 500, colour));
+        }
         3 if lines.len() > 1 => lines.push((notes.join(" "), 500, colour)),
         3 => lines.extend(notes.into_iter().map(|note| (note, 500, colour))),
         2 => lines.push((notes.join(" "), 500, colour)),

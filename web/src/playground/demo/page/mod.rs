@@ -58,6 +58,8 @@ pub enum Msg {
 pub struct DemoPage {
     demo: Option<(Rc<Demo>, Presenter)>,
     failure: Option<String>,
+    /// The reason why this step cannot be played with the chosen controls. Other steps may still work.
+    invalid: Option<String>,
     simulator: Option<Link>,
     model: Rc<RefCell<Model>>,
     /// The model on display. While a step is being prepared, it is a copy that stands still.
@@ -85,6 +87,7 @@ impl Component for DemoPage {
         Self {
             demo: None,
             failure: simulator.as_ref().err().map(|cause| format!("The simulator could not start: {cause}")),
+            invalid: None,
             simulator: simulator.ok(),
             model: Rc::default(),
             shown: Snapshot { model: Rc::default(), revision: 0 },
@@ -133,7 +136,7 @@ impl Component for DemoPage {
         let on_input = context.link().callback(Msg::Input);
         let exits = Exits { sandbox: self.sandbox_fragment(), is_embedded: is_embedded() };
         let title = self.demo.as_ref().map_or("Demo", |(demo, _)| &demo.title);
-        let (state, content) = match (&self.failure, &self.demo) {
+        let (state, content) = match (self.failure.as_ref().or(self.invalid.as_ref()), &self.demo) {
             (Some(message), _) => ("failed", html! { <p class="demo-notice" role="alert">{message}</p> }),
             (None, Some((demo, presenter))) if self.shown.revision > 0 => {
                 let state = if presenter.is_still() { "still" } else { "moving" };
@@ -162,6 +165,7 @@ impl DemoPage {
             } else {
                 <div class="demo-stage">
                     <Stage snapshot={self.shown.clone()} theme={self.theme} />
+                    if presenter.is_preparing() { <p class="demo-busy">{"Simulating …"}</p> }
                     if let Some(problem) = &presenter.caption().problem {
                         <p class="demo-problem" role="alert">{format!("This step is not true of the cluster: {problem}.")}</p>
                     }
@@ -226,28 +230,33 @@ impl DemoPage {
     fn present(&mut self, context: &Context<Self>, animate: bool) {
         let Some((demo, presenter)) = &mut self.demo else { return };
         self.open_term = None;
-        let label = |(name, position): (&String, &usize)| {
-            Some((name.clone(), demo.controls[name].options.get(*position)?.label()))
-        };
-        let controls = self.chosen.iter().filter_map(label).collect();
-        show_address(&DemoLink { source: context.props().link.source.clone(), step: self.step, controls }.to_string());
         if presenter.is_preparing() {
             self.pending = Some(animate);
             return;
-        }
-        if is_embedded() {
-            post_to_parent(&format!("quorate step {} of {}", self.step + 1, demo.step_count()));
         }
         let still = self.shown.model.borrow().clone();
         self.shown.model = Rc::new(RefCell::new(still));
         // The canvas keeps its old properties unless the revision changes.
         self.shown.revision += u64::from(self.shown.revision > 0);
-        match presenter.go(self.step, &self.chosen, animate) {
-            Ok(commands) => self.send(commands),
-            Err(cause) => {
-                self.failure = Some(format!("This demo file is invalid: {cause}. Fix the file and open it again."));
-            }
+        let commands = presenter.go(self.step, &self.chosen, animate);
+        let shown = presenter.scene().filter(|_| commands.is_ok()).map(|scene| &scene.positions);
+        let label = |name: &String| Some((name.clone(), demo.controls[name].options[shown?[name]].label()));
+        let offered = presenter.scene().iter().flat_map(|scene| &scene.step.controls).collect::<Vec<_>>();
+        let controls = self.chosen.keys().filter(|name| offered.contains(name)).filter_map(label).collect();
+        show_address(&DemoLink { source: context.props().link.source.clone(), step: self.step, controls }.to_string());
+        if is_embedded() {
+            let (number, count) = (self.step + 1, demo.step_count());
+            post_to_parent(&if number > count {
+                "quorate end".into()
+            } else {
+                format!("quorate step {number} of {count}")
+            });
         }
+        self.invalid = commands
+            .as_ref()
+            .err()
+            .map(|cause| format!("This demo file is invalid: {cause}. Fix the file and open it again."));
+        self.send(commands.unwrap_or_default());
     }
 
     /// Handles an update from the simulator. Returns true if it is to be shown.

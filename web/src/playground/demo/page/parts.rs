@@ -38,7 +38,7 @@ pub(super) fn header(title: &str, exits: &Exits, on_input: &Callback<Input>) -> 
     html! {
         <header class="site-header">
             if !exits.is_embedded {
-                <a class="site-name" href="#">{icon::logo()}<span>{"Quorate"}</span></a>
+                <a class="site-name" href="#" aria-label="Quorate: start page">{icon::logo()}<span>{"Quorate"}</span></a>
                 <nav aria-label="Site">
                     <a href="#demos">{"Demos"}</a>
                     <a href="#lessons">{"Lessons"}</a>
@@ -97,10 +97,19 @@ fn buttons(control: &Control, position: usize, on_position: &Callback<usize>) ->
 
 /// Renders the sentence. `open` is the index of the phrase whose definition is shown.
 pub(super) fn sentence(caption: &Caption, open: Option<usize>, on_term: &Callback<usize>) -> Html {
+    // A line may break after any button, so the punctuation that follows a term is kept with it.
+    let split = |index: usize| {
+        let text = caption.phrases.get(index).map_or("", |phrase| &phrase.text);
+        text.split_at(text.len() - text.trim_start_matches(['.', ',', ':', ';', '?', '!']).len())
+    };
     let phrase = |(index, phrase): (usize, &Phrase)| match phrase.definition {
         Some(_) => html! {
-            <button class="demo-term" aria-expanded={(open == Some(index)).to_string()} onclick={on_term.reform(move |_| index)}>{&phrase.text}</button>
+            <span class="demo-unbroken">
+                <button class="demo-term" aria-expanded={(open == Some(index)).to_string()} onclick={on_term.reform(move |_| index)}>{&phrase.text}</button>
+                {split(index + 1).0}
+            </span>
         },
+        None if index > 0 && caption.phrases[index - 1].definition.is_some() => html! { {split(index).1} },
         None => html! { {&phrase.text} },
     };
     html! {
