@@ -128,7 +128,7 @@ describe("presenting", () => {
     }));
 
   test("slides embed a demo and drive it by messages", () =>
-    visit(PROJECTOR, "manual/index.html", async (page) => {
+    visit(PROJECTOR, "manual/docs/demos.html", async (page) => {
       await page.evaluate((address) => {
         window.heard = [];
         addEventListener("message", ({ data }) => window.heard.push(data));

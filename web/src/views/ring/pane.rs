@@ -286,10 +286,10 @@ fn classes(face: &Face) -> Classes {
     )
 }
 
-/// Returns the CSS that puts an element on an area of the canvas.
+/// Returns the CSS that puts an element on an area of the canvas. Moving it causes no layout.
 fn position(area: Area) -> String {
     let (Point { x, y }, width, height) = (area.from, area.width(), area.height());
-    format!("left:{x:.1}px;top:{y:.1}px;width:{width:.1}px;height:{height:.1}px")
+    format!("translate:{x:.1}px {y:.1}px;width:{width:.1}px;height:{height:.1}px")
 }
 
 /// Renders the button that makes a client send the next request.
