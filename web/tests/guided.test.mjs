@@ -19,13 +19,16 @@ const example = /```json\n(.*?)```/s.exec(await read("../../docs/demos.md"))[1];
 
 async function visit(options, fragment, body, prepare = async () => {}) {
   const { page, problems, close } = await open(shared.browser, { reducedMotion: "reduce", ...options });
-  await prepare(page);
-  await page.goto(shared.files.address + fragment);
-  await body(page);
   // Leaving a page aborts its downloads, and turning JavaScript off blocks the program.
   const isExpected = (problem) => problem.startsWith(options.javaScriptEnabled === false ? "csp" : "net::ERR_ABORTED");
-  assert.deepEqual(problems.filter((problem) => !isExpected(problem)), []);
-  await close();
+  try {
+    await prepare(page);
+    await page.goto(shared.files.address + fragment);
+    await body(page);
+    assert.deepEqual(problems.filter((problem) => !isExpected(problem)), []);
+  } finally {
+    await close();
+  }
 }
 
 const shows = (page, step) => page.locator(`.demo[data-state="still"][data-step="${step}"]`).waitFor();

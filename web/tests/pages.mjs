@@ -24,13 +24,17 @@ after(async () => {
 export function pages({ prepare = async () => {}, pace = null } = {}) {
   return async function onPage(options, body, address = shared.files.address) {
     const { page, problems, close } = await open(shared.browser, options);
-    await prepare(page);
-    await load(page, address);
-    await ready(page);
-    if (pace) await speedUp(page, pace);
-    await body(page);
-    assert.deepEqual(problems, []);
-    await close();
+    // A page that is left open keeps its cluster running, and slows down every later test.
+    try {
+      await prepare(page);
+      await load(page, address);
+      await ready(page);
+      if (pace) await speedUp(page, pace);
+      await body(page);
+      assert.deepEqual(problems, []);
+    } finally {
+      await close();
+    }
   };
 }
 

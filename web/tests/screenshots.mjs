@@ -17,7 +17,7 @@ const PHONE = { viewport: { width: 360, height: 780 }, hasTouch: true, isMobile:
 async function setTheScene(page) {
   await page.locator('.app[data-state="ready"]').waitFor();
   const act = page.getByRole("button", { name: "Controls", exact: true });
-  const isPhone = await act.isVisible();
+  const isPhone = page.viewportSize().width === PHONE.viewport.width;
   if (isPhone) await act.tap();
   await type(page, "cut A > D");
   await type(page, "put cart milk");
@@ -73,7 +73,7 @@ async function smaller(page, png) {
 }
 
 /** The steps that the README shows. */
-const DEMO_STEPS = ["consistent-hashing&step=12", "quorums&step=5", "merkle-trees&step=8", "raft&step=9"];
+const DEMO_STEPS = ["consistent-hashing&step=12", "vector-clocks&step=8", "merkle-trees&step=9", "raft&step=9"];
 
 /** A picture of these steps, two in a row. */
 async function collage(colorScheme) {
