@@ -62,7 +62,7 @@ pub struct DemoPage {
     invalid: Option<String>,
     simulator: Option<Link>,
     model: Rc<RefCell<Model>>,
-    /// The model on display. While a step is being prepared, it is a copy that stands still.
+    /// The model on display. While a step is being prepared, it is a frozen copy.
     shown: Snapshot,
     /// The index of the step; the summary follows the last one.
     step: usize,
