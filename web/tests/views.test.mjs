@@ -7,7 +7,9 @@ import { pages, speedUp } from "./pages.mjs";
 const DESK = { viewport: { width: 1440, height: 900 } };
 const SMALL_DESK = { viewport: { width: 1280, height: 720 } };
 const PHONE = { viewport: { width: 360, height: 740 }, hasTouch: true, isMobile: true };
-const VIEWS = ["Ring", "Gossip", "Vector clocks", "Merkle", "History", "Metrics", "Raft"];
+const VIEWS = ["Ring", "Quorums", "Gossip", "Vector clocks", "Merkle", "History", "Metrics", "Raft"];
+/** The views in the order of their keys, from 1. */
+const NUMBERED = [...VIEWS.filter((name) => name !== "Quorums"), "Quorums"];
 
 const onPage = pages();
 
@@ -44,7 +46,7 @@ describe("the tabs", () => {
         await page.keyboard.press("ArrowRight");
         await page.locator(`[role="tab"][aria-selected="true"]:focus`, { hasText: name }).waitFor();
       }
-      for (const [index, name] of VIEWS.entries()) {
+      for (const [index, name] of NUMBERED.entries()) {
         await page.keyboard.press(String(index + 1));
         await page.locator(`[role="tab"][aria-selected="true"]`, { hasText: name }).waitFor();
       }
@@ -172,7 +174,7 @@ test("a death stays in sight among the requests of busy clients, in every view a
     await page.locator(".status-line .newest").waitFor();
     for (const width of [800, 390]) {
       await page.setViewportSize({ width, height: 844 });
-      for (const [index, name] of VIEWS.entries()) {
+      for (const [index, name] of NUMBERED.entries()) {
         await page.keyboard.press(String(index + 1));
         await page.locator(`[role="tab"][aria-selected="true"]`, { hasText: name }).waitFor();
         const box = await page.locator(".status-line .newest").boundingBox();
