@@ -114,7 +114,7 @@ fn a_stale_read_has_sets_that_do_not_overlap() {
     let run = after_milk(vec![isolate("D"), write, wait(50), read, wait(30)]);
     run.assert_facts(&[("write_set", "A and E"), ("read_set", "D"), ("overlap", "none"), ("r", "1"), ("stale", "D")]);
     let words = draw(&run.model, SIZES[3], run.model.playback.now).words;
-    for line in ["Bob reads via D: got milk: stale", "R + W ≤ N (1 + 2 ≤ 3): the sets do not overlap."] {
+    for line in ["Bob reads via D: got milk: stale", "R + W ≤ N (1 + 2 ≤ 3): these sets do not overlap."] {
         assert!(words.iter().any(|other| other == line), "{line} in {words:?}");
     }
 }

@@ -50,7 +50,7 @@ pub(super) fn rule(model: &Model, scene: &Scene<'_>) -> [String; 3] {
     let sign = if r + w > n { ">" } else { "≤" };
     let (outcome, short) = match scene.overlap() {
         Some(nodes) if nodes.is_empty() && r + w > n => ("yet the sets do not overlap".into(), "yet no overlap".into()),
-        Some(nodes) if nodes.is_empty() => ("the sets do not overlap".into(), "no overlap".into()),
+        Some(nodes) if nodes.is_empty() => ("these sets do not overlap".into(), "no overlap".into()),
         Some(nodes) => (format!("the sets overlap at {}", format::list(&nodes)), "they overlap".to_owned()),
         None if r + w > n => ("strict quorums always overlap".into(), "strict quorums overlap".into()),
         None => ("a read can miss a write".into(), "reads can be stale".into()),
