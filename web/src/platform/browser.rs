@@ -1,5 +1,7 @@
 //! Wrappers around browser APIs: focus, preferences, local storage, clocks, URL, clipboard and files.
 
+use std::cell::Cell;
+
 use gloo::events::EventListener;
 use gloo::timers::callback::Timeout;
 use gloo::utils::{document, window};
@@ -71,14 +73,20 @@ pub fn keep(name: &str, value: &str) {
     }
 }
 
-/// Focuses an element: immediately if it is visible, otherwise after the pending render.
+/// Focuses an element as soon as it is visible. That can take several renders: a view first measures its canvas.
 pub fn focus_on(selector: &'static str) {
-    if !try_focus(selector) {
-        Timeout::new(0, move || {
-            try_focus(selector);
-        })
-        .forget();
+    const ATTEMPTS: u32 = 60;
+    const RETRY_MS: u32 = 16;
+    thread_local! {
+        /// The pending retry. A newer request replaces it.
+        static RETRY: Cell<Option<Timeout>> = const { Cell::new(None) };
     }
+    fn attempt(selector: &'static str, number: u32) {
+        let is_over = try_focus(selector) || number == ATTEMPTS;
+        let delay_ms = if number == 0 { 0 } else { RETRY_MS };
+        RETRY.set((!is_over).then(|| Timeout::new(delay_ms, move || attempt(selector, number + 1))));
+    }
+    attempt(selector, 0);
 }
 
 fn try_focus(selector: &str) -> bool {
