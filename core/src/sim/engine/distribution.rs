@@ -66,7 +66,8 @@ mod tests {
         run_until(&mut world, |world| world.key_view(&key).is_some_and(|key| key.replicas.len() == 3));
         let before = world.view().ring;
         world.apply(&Action::Add);
-        run_until(&mut world, |world| world.view().ring.owners.len() == 4);
+        run_until(&mut world, |world| world.distribution().previous.is_some());
+        assert_eq!(world.view().ring.owners.len(), 4);
         let Distribution { keys, previous } = world.distribution();
         assert_eq!(keys, [Position::of(&key).short()]);
         assert_eq!(previous.map(|(ring, _)| ring.tokens), Some(before.tokens));
