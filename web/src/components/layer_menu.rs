@@ -12,7 +12,7 @@ use crate::views::catalog;
 use crate::views::common::msg::{Dispatch, ViewMsg};
 
 /// Renders the menu, or nothing if the view has no layer with a label.
-pub(super) fn menu(model: &Model, dispatch: &Dispatch) -> Html {
+pub fn menu(model: &Model, dispatch: &Dispatch) -> Html {
     let layers = catalog::drawing(model.stage).map_or(&[][..], |drawing| drawing.layers);
     let item = |layer: &Layer| {
         let (label, names) = (layer.label?, toggled(&model.focus, layers, layer));

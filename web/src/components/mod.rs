@@ -4,7 +4,7 @@
 pub mod icon;
 pub mod inspector;
 pub mod key_listener;
-mod layer_menu;
+pub mod layer_menu;
 pub mod node_disc;
 pub mod pane_buttons;
 pub mod panes;

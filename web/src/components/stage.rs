@@ -64,7 +64,7 @@ pub fn StageBeside(props: &StageProps) -> Html {
 
 /// Renders N, R and W, preceded by the branch name if two branches are shown. In a simulated run, clicking them opens
 /// the settings form.
-fn quorums(model: &Model, is_one_of_two: bool, tell: &Dispatch) -> Html {
+pub fn quorums(model: &Model, is_one_of_two: bool, tell: &Dispatch) -> Html {
     let replication = model.setting.replication;
     let (r, w) = model.asking.quorums(replication);
     let branch = model.record.branches.iter().find(|branch| branch.id == model.record.branch);
@@ -100,7 +100,8 @@ fn tab(props: &StageProps, view: StageView, shown: StageView) -> Html {
     }
 }
 
-fn view(props: StageProps, shown: StageView) -> Html {
+/// Renders one view, without the tabs.
+pub fn view(props: StageProps, shown: StageView) -> Html {
     match shown {
         StageView::Ring => html! { <RingPane ..props /> },
         StageView::Quorum | StageView::Gossip | StageView::Versions | StageView::Merkle => {

@@ -11,20 +11,20 @@ pub enum Contact {
     Connecting,
     /// Events are streaming.
     Connected,
-    /// There is no stream, so the dashboard polls.
-    Fallback,
+    /// A node responds to requests, but there is no stream.
+    Polling,
     /// No node responds.
     Disconnected,
 }
 
 impl Contact {
-    /// Returns the label shown in the header.
+    /// Returns its name.
     #[must_use]
     pub const fn label(self) -> &'static str {
         match self {
             Self::Connecting => "Connecting",
             Self::Connected => "Connected",
-            Self::Fallback => "Fallback",
+            Self::Polling => "Polling",
             Self::Disconnected => "Disconnected",
         }
     }
@@ -32,7 +32,7 @@ impl Contact {
 
 /// The nodes to connect to, as `host:port`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Route {
+pub struct Endpoints {
     /// The node that served the dashboard comes first.
     known: Vec<String>,
     at: usize,
@@ -40,7 +40,7 @@ pub struct Route {
     failures: usize,
 }
 
-impl Route {
+impl Endpoints {
     /// Starts with the node that served the dashboard.
     #[must_use]
     pub fn new(own: String) -> Self {
@@ -98,30 +98,30 @@ mod tests {
 
     #[test]
     fn failover_tries_all_nodes_and_running_ones_first() {
-        let mut route = Route::new("A:1".into());
+        let mut endpoints = Endpoints::new("A:1".into());
         let view = cluster(4).down("B", ProcessState::Crashed).view;
-        route.learn(view.nodes.iter());
-        let mut asked = vec![route.current().to_owned()];
+        endpoints.learn(view.nodes.iter());
+        let mut asked = vec![endpoints.current().to_owned()];
         let mut all_tried = Vec::new();
         for _ in 0..4 {
-            all_tried.push(route.failed());
-            asked.push(route.current().into());
+            all_tried.push(endpoints.failed());
+            asked.push(endpoints.current().into());
         }
         assert_eq!(asked, ["A:1", "C:1", "D:1", "B:1", "A:1"]);
         assert_eq!(all_tried, [false, false, false, true]);
-        route.failed();
-        route.learn(cluster(4).view.nodes.iter());
-        assert_eq!(route.current(), "C:1", "the current node is kept");
+        endpoints.failed();
+        endpoints.learn(cluster(4).view.nodes.iter());
+        assert_eq!(endpoints.current(), "C:1", "the current node is kept");
     }
 
     #[test]
     fn loopback_aliases_are_deduplicated() {
-        let mut route = Route::new("localhost:8081".into());
+        let mut endpoints = Endpoints::new("localhost:8081".into());
         let mut nodes = cluster(2).view.nodes;
         for (node, port) in nodes.iter_mut().zip([8_081, 8_082]) {
             node.address = format!("127.0.0.1:{port}").parse().expect("a valid address");
         }
-        route.learn(nodes.iter());
-        assert_eq!(route.known, ["localhost:8081", "127.0.0.1:8082"]);
+        endpoints.learn(nodes.iter());
+        assert_eq!(endpoints.known, ["localhost:8081", "127.0.0.1:8082"]);
     }
 }

@@ -1,109 +1,253 @@
-//! The dashboard's client for a node's HTTP API. Responses are JSON, and errors carry a human-readable message.
+//! HTTP requests from the browser, with timeouts. `Session` adds the node's address and the token.
 
-use gloo::timers::callback::Interval;
-use js_sys::Uint8Array;
-use serde_json::Value;
+use std::fmt;
+use std::rc::Rc;
+
+use gloo::timers::callback::Timeout;
+use js_sys::{Reflect, Uint8Array};
+use quorate_client::api::{ErrorBody, ErrorResponse};
+use serde::{Deserialize, Serialize};
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;
-use web_sys::{Headers, RequestInit, Response};
-use yew::{Component, Context};
+use web_sys::{AbortController, Headers, ReadableStreamDefaultReader, RequestInit};
 
 /// The content type of JSON.
 pub const JSON: &str = "application/json";
+/// The default timeout, in milliseconds.
+const TIMEOUT_MS: u32 = 10_000;
 
-/// A node's base URL and the credentials for it.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Address {
-    /// `http://host:port`, without a trailing slash.
-    pub base: String,
-    /// The bearer token; empty for none.
-    pub token: String,
-}
-
-/// Parses the body of a successful response.
-///
-/// # Errors
-/// Fails with the node's error message if the status is not 2xx.
-pub fn parse(status: u16, text: &str) -> Result<Value, String> {
-    let body: Value = serde_json::from_str(text).unwrap_or_default();
-    if (200..300).contains(&status) {
-        return Ok(body);
-    }
-    let message = body["error"]["message"].as_str();
-    Err(message.map_or_else(|| format!("the node returned status {status}"), str::to_owned))
-}
-
-/// A request body and its headers.
-#[derive(Clone, Copy, Debug)]
-pub struct Sent<'a> {
-    /// The content type.
-    pub content_type: &'a str,
-    /// The body.
-    pub bytes: &'a [u8],
-    /// The causal context from a read, which identifies the versions that a write replaces.
-    pub context: Option<&'a str>,
-}
-
-/// Sends a JSON request to a node and parses the response.
-///
-/// # Errors
-/// Fails if the node does not respond, or responds with an error.
-pub async fn ask(address: &Address, method: &str, path: &str, body: Option<&Value>) -> Result<Value, String> {
-    let text = body.map(Value::to_string);
-    let sent = text.as_ref().map(|text| Sent { content_type: JSON, bytes: text.as_bytes(), context: None });
-    let (status, text) = send(address, method, path, sent).await?;
-    parse(status, &text)
-}
-
-/// Sends a request to a node and returns the status and text of the response.
-///
-/// # Errors
-/// Fails if the node does not respond.
-pub async fn send(
-    address: &Address,
-    method: &str,
-    path: &str,
-    sent: Option<Sent<'_>>,
-) -> Result<(u16, String), String> {
-    let request = || -> Result<RequestInit, JsValue> {
-        let (init, headers) = (RequestInit::new(), Headers::new()?);
-        init.set_method(method);
-        if let Some(sent) = sent {
-            headers.set("content-type", sent.content_type)?;
-            if let Some(context) = sent.context {
-                headers.set("x-quorate-context", context)?;
-            }
-            init.set_body(&Uint8Array::from(sent.bytes));
-        }
-        if !address.token.is_empty() {
-            headers.set("authorization", &format!("Bearer {}", address.token))?;
-        }
-        init.set_headers(&headers);
-        Ok(init)
-    };
-    let answer = async {
-        let url = format!("{}{path}", address.base);
-        let response: Response =
-            JsFuture::from(gloo::utils::window().fetch_with_str_and_init(&url, &request()?)).await?.dyn_into()?;
-        let text = JsFuture::from(response.text()?).await?.as_string().unwrap_or_default();
-        Ok::<_, JsValue>((response.status(), text))
-    };
-    answer.await.map_err(|_| format!("{} is not responding", address.base))
-}
-
-/// Percent-encodes a path segment.
+/// A request to a node.
+#[derive(Clone, Debug)]
 #[must_use]
-pub fn in_path(text: &str) -> String {
-    js_sys::encode_uri_component(text).into()
+pub struct Request {
+    method: &'static str,
+    path: String,
+    headers: Vec<(&'static str, String)>,
+    body: Option<Vec<u8>>,
+    timeout_ms: u32,
 }
 
-/// Sends a message to a component now, and then every `interval_ms`.
-pub(super) fn poll_every<Part: Component>(
-    context: &Context<Part>,
-    interval_ms: u32,
-    poll: fn() -> Part::Message,
-) -> Interval {
-    let link = context.link().clone();
-    link.send_message(poll());
-    Interval::new(interval_ms, move || link.send_message(poll()))
+impl Request {
+    fn new(method: &'static str, path: String) -> Self {
+        Self { method, path, headers: Vec::new(), body: None, timeout_ms: TIMEOUT_MS }
+    }
+
+    /// Creates a GET request. The path includes the query.
+    pub fn get(path: impl Into<String>) -> Self {
+        Self::new("GET", path.into())
+    }
+
+    /// Creates a PUT request.
+    pub fn put(path: impl Into<String>) -> Self {
+        Self::new("PUT", path.into())
+    }
+
+    /// Creates a POST request.
+    pub fn post(path: impl Into<String>) -> Self {
+        Self::new("POST", path.into())
+    }
+
+    /// Creates a DELETE request.
+    pub fn delete(path: impl Into<String>) -> Self {
+        Self::new("DELETE", path.into())
+    }
+
+    /// Adds a header.
+    pub fn header(mut self, name: &'static str, value: impl Into<String>) -> Self {
+        self.headers.push((name, value.into()));
+        self
+    }
+
+    /// Sets the body.
+    pub fn bytes(mut self, content_type: &str, body: Vec<u8>) -> Self {
+        self.body = Some(body);
+        self.header("content-type", content_type)
+    }
+
+    /// Sets a JSON body.
+    pub fn json(self, body: &impl Serialize) -> Self {
+        self.bytes(JSON, serde_json::to_vec(body).expect("all map keys are strings"))
+    }
+
+    /// Sets the timeout. For a stream, it ends when the headers arrive.
+    pub const fn timeout_ms(mut self, timeout_ms: u32) -> Self {
+        self.timeout_ms = timeout_ms;
+        self
+    }
+
+    fn init(&self, abort: &AbortController) -> Result<RequestInit, JsValue> {
+        let (init, headers) = (RequestInit::new(), Headers::new()?);
+        for (name, value) in &self.headers {
+            headers.set(name, value)?;
+        }
+        init.set_method(self.method);
+        init.set_headers(&headers);
+        init.set_signal(Some(&abort.signal()));
+        if let Some(body) = &self.body {
+            init.set_body(&Uint8Array::from(body.as_slice()));
+        }
+        Ok(init)
+    }
+}
+
+/// A complete response, of any status.
+#[derive(Clone, Debug)]
+pub struct Response {
+    /// The status code.
+    pub status: u16,
+    /// The body.
+    pub body: Vec<u8>,
+    headers: Headers,
+}
+
+impl Response {
+    /// Returns the value of a header.
+    #[must_use]
+    pub fn header(&self, name: &str) -> Option<String> {
+        self.headers.get(name).ok().flatten()
+    }
+
+    /// Returns the response if its status is 2xx.
+    ///
+    /// # Errors
+    /// Fails with the node's error otherwise.
+    pub fn success(self) -> Result<Self, Error> {
+        if (200..300).contains(&self.status) { Ok(self) } else { Err(Error::of(self.status, &self.body)) }
+    }
+
+    /// Parses the body.
+    ///
+    /// # Errors
+    /// Fails if the body is not a `T`.
+    pub fn json<'a, T: Deserialize<'a>>(&'a self) -> Result<T, Error> {
+        serde_json::from_slice(&self.body)
+            .map_err(|error| Error::Invalid(format!("cannot parse the node's response: {error}")))
+    }
+}
+
+/// The reason why a request failed.
+#[derive(Clone, Debug)]
+pub enum Error {
+    /// No response arrived. A write may or may not have been applied.
+    NoResponse(String),
+    /// The status was not 2xx.
+    Status(u16, Rc<ErrorResponse>),
+    /// The request could not be built, or the response could not be parsed.
+    Invalid(String),
+}
+
+impl Error {
+    /// Parses an error response. One that a proxy has sent gets an empty code.
+    #[must_use]
+    pub fn of(status: u16, body: &[u8]) -> Self {
+        let response = serde_json::from_slice(body).unwrap_or_else(|_| {
+            let message = format!("the request failed with HTTP status {status}");
+            ErrorResponse { error: ErrorBody { message, ..ErrorBody::default() }, context: None }
+        });
+        Self::Status(status, Rc::new(response))
+    }
+
+    /// Returns the status code, if a response arrived.
+    #[must_use]
+    pub const fn status(&self) -> Option<u16> {
+        if let Self::Status(status, _) = self { Some(*status) } else { None }
+    }
+
+    /// Returns the error response.
+    #[must_use]
+    pub fn body(&self) -> Option<&ErrorResponse> {
+        if let Self::Status(_, body) = self { Some(body) } else { None }
+    }
+
+    /// Returns the API's error code.
+    #[must_use]
+    pub fn code(&self) -> Option<&str> {
+        self.body().map(|body| body.error.code.as_str())
+    }
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NoResponse(message) | Self::Invalid(message) => formatter.write_str(message),
+            Self::Status(_, body) => formatter.write_str(&body.error.message),
+        }
+    }
+}
+
+/// Aborts a request when it is dropped.
+pub struct AbortGuard(AbortController);
+
+impl Drop for AbortGuard {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+/// The body of a streaming response. Dropping it aborts the request.
+pub struct Chunks {
+    reader: ReadableStreamDefaultReader,
+    abort: AbortGuard,
+}
+
+impl Chunks {
+    /// Returns the next chunk, or `None` once the stream has ended or broken.
+    pub async fn next(&self) -> Option<Vec<u8>> {
+        let result = JsFuture::from(self.reader.read()).await.ok()?;
+        Some(Reflect::get(&result, &"value".into()).ok()?.dyn_into::<Uint8Array>().ok()?.to_vec())
+    }
+
+    /// Returns a guard that ends the stream when it is dropped, even during [`Self::next`].
+    #[must_use]
+    pub fn abort_guard(&self) -> AbortGuard {
+        AbortGuard(self.abort.0.clone())
+    }
+}
+
+/// A request whose response headers have arrived.
+pub(super) struct Exchange {
+    response: web_sys::Response,
+    abort: AbortController,
+    base: String,
+    _timeout: Timeout,
+}
+
+impl Exchange {
+    /// Sends a request to the node at `base`, and waits for the response headers.
+    pub(super) async fn start(base: &str, request: &Request) -> Result<Self, Error> {
+        let invalid = |_| Error::Invalid("a request header contains characters that HTTP does not allow".into());
+        let abort = AbortController::new().map_err(invalid)?;
+        let init = request.init(&abort).map_err(invalid)?;
+        let timed = abort.clone();
+        let timeout = Timeout::new(request.timeout_ms, move || timed.abort());
+        let fetch = gloo::utils::window().fetch_with_str_and_init(&format!("{base}{}", request.path), &init);
+        let response = JsFuture::from(fetch).await.map_err(|_| no_response(base, &abort))?;
+        Ok(Self { response: response.unchecked_into(), abort, base: base.to_owned(), _timeout: timeout })
+    }
+
+    pub(super) fn status(&self) -> u16 {
+        self.response.status()
+    }
+
+    /// Reads the whole body.
+    pub(super) async fn finish(self) -> Result<Response, Error> {
+        let failed = |_| no_response(&self.base, &self.abort);
+        let buffer = JsFuture::from(self.response.array_buffer().map_err(failed)?).await.map_err(failed)?;
+        Ok(Response {
+            status: self.status(),
+            body: Uint8Array::new(&buffer).to_vec(),
+            headers: self.response.headers(),
+        })
+    }
+
+    /// Cancels the timeout, and returns the body as a stream.
+    pub(super) fn into_chunks(self) -> Result<Chunks, Error> {
+        let body = self.response.body().ok_or_else(|| Error::Invalid("the response has no body".into()))?;
+        Ok(Chunks { reader: body.get_reader().unchecked_into(), abort: AbortGuard(self.abort) })
+    }
+}
+
+fn no_response(base: &str, abort: &AbortController) -> Error {
+    let cause = if abort.signal().aborted() { "did not respond in time" } else { "is not reachable" };
+    Error::NoResponse(format!("the node at {base} {cause}"))
 }

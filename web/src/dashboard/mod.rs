@@ -1,16 +1,23 @@
-//! The dashboard of a real cluster: its connection to the nodes and its own panels. `app` is its root component. It
-//! makes no decisions for a cluster, and contacts only its members. The cluster's state belongs in `model::live`.
+//! The dashboard of a real cluster: its connection to the nodes and its pages. `app` is its root component. It makes no
+//! decisions for a cluster, and contacts only its members. The stream's state belongs in `model::live`.
 
-pub mod affected_ranges;
-pub mod alerts;
 pub mod app;
-pub mod console;
+pub mod connection;
+pub mod drawings;
 pub mod event_stream;
 pub mod failover;
+pub mod frame;
+pub mod header;
 pub mod http;
-pub mod layout;
-pub mod merge;
-pub mod metrics;
-pub mod raft_status;
-pub mod value;
+pub mod keys;
+pub mod live;
+pub mod nodes;
+pub mod notice;
+pub mod overview;
+pub mod poll;
+pub mod rights;
+pub mod route;
+pub mod session;
+pub mod sign_in;
 pub mod vector_clocks;
+pub mod verdict;

@@ -1,12 +1,18 @@
 //! The vector clock timeline: recent client operations on one node, each with the key's clock afterwards. Puts, gets
 //! and deletes differ in both colour and shape.
 
-use gloo::timers::callback::Interval;
-use quorate_core::id::{Key, NodeId};
-use serde_json::Value;
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
+
+use quorate_client::api::{OperationLogEntry, VectorClockResponse};
+use quorate_core::id::Key;
+use quorate_core::view::NodeView;
+use yew::platform::spawn_local;
 use yew::prelude::*;
 
-use super::http::{Address, ask, poll_every};
+use super::live::Live;
+use super::poll::use_poll;
+use super::session::Session;
 use crate::model::Selection;
 use crate::platform::browser::value_of;
 use crate::text::format;
@@ -15,105 +21,91 @@ use crate::views::common::msg::{Dispatch, select};
 /// The polling interval, in milliseconds.
 const POLL_INTERVAL_MS: u32 = 1_000;
 /// The maximum number of operations shown.
-const SHOWN_MAX: usize = 60;
+const SHOWN_MAX: usize = 200;
 
 /// The timeline's properties.
-#[derive(Clone, PartialEq, Properties)]
+#[derive(PartialEq, Properties)]
 pub struct Props {
-    /// The nodes whose log can be shown, with their base URLs.
-    pub nodes: Vec<(NodeId, String)>,
-    /// The bearer token.
-    pub token: AttrValue,
-    /// The callback for user actions.
-    pub tell: Dispatch,
+    /// The session.
+    pub session: Session,
+    /// The stream's state.
+    pub live: Live,
 }
 
-/// A message to the timeline.
-pub enum Msg {
-    /// The poll timer fired.
-    Poll,
-    /// A node's log entries since the last known one.
-    Received(NodeId, Result<Value, String>),
-    /// The user selected another node.
-    Node(String),
+/// The part of one node's operation log that has been read.
+#[derive(Default)]
+struct Log {
+    /// The operations, oldest first; `None` until the node has responded.
+    entries: RefCell<Option<Vec<OperationLogEntry>>>,
+    /// The error of the last poll.
+    error: RefCell<Option<String>>,
+    is_polling: Cell<bool>,
 }
 
-/// The timeline.
-pub struct Clocks {
-    node: Option<NodeId>,
-    entries: Vec<Value>,
-    _poll_timer: Interval,
-}
-
-impl Component for Clocks {
-    type Message = Msg;
-    type Properties = Props;
-
-    fn create(context: &Context<Self>) -> Self {
-        Self { node: None, entries: Vec::new(), _poll_timer: poll_every(context, POLL_INTERVAL_MS, || Msg::Poll) }
+impl Log {
+    /// Reads the new operations. The last known one is read again: if it differs, the node has restarted.
+    async fn poll(&self, session: &Session) {
+        let identity = |entry: &OperationLogEntry| (entry.id, entry.timestamp);
+        let last = self.entries.borrow().iter().flatten().last().map(identity);
+        let since = last.map_or(0, |(id, _)| id.saturating_sub(1));
+        let result = session.get::<VectorClockResponse>(&format!("/api/v1/vector-clock?since={since}")).await;
+        self.error.replace(result.as_ref().err().map(ToString::to_string));
+        let Ok(response) = result else { return };
+        let fresh = response.event_log.events;
+        let mut entries = self.entries.borrow_mut();
+        let entries = entries.get_or_insert_default();
+        let is_continued = fresh.first().map(identity) == last;
+        entries.truncate(if is_continued { entries.len().saturating_sub(1) } else { 0 });
+        entries.extend(fresh);
+        entries.drain(..entries.len().saturating_sub(SHOWN_MAX));
     }
+}
 
-    fn update(&mut self, context: &Context<Self>, msg: Msg) -> bool {
-        match msg {
-            Msg::Poll => {
-                self.poll(context);
-                return false;
-            }
-            Msg::Received(node, Ok(log)) if self.shown(context).is_some_and(|(shown, _)| *shown == node) => {
-                let fresh = log["event_log"]["events"].as_array().cloned().unwrap_or_default();
-                if fresh.is_empty() {
-                    return false;
-                }
-                self.entries.extend(fresh);
-                let excess = self.entries.len().saturating_sub(SHOWN_MAX);
-                self.entries.drain(..excess);
-            }
-            Msg::Received(..) => return false,
-            Msg::Node(name) => {
-                self.node = NodeId::new(&name).ok();
-                self.entries.clear();
-                self.poll(context);
-            }
+/// Renders the timeline.
+#[component]
+pub fn Clocks(props: &Props) -> Html {
+    let chosen = use_state(|| None::<String>);
+    let redraw = use_force_update();
+    let cluster = props.live.cluster.borrow();
+    let is_other = |node: &&NodeView| Some(node.node.as_str()) != props.live.served_by.as_deref();
+    let other = cluster.nodes().filter(is_other).find(|node| Some(node.node.as_str()) == chosen.as_deref());
+    let shown = other.map(|node| node.node.to_string()).or_else(|| props.live.served_by.clone()).unwrap_or_default();
+    let session = other.map_or_else(|| props.session.clone(), |node| props.session.at(&node.address.to_string()));
+    let log = use_memo(session.base.clone(), |_| Log::default());
+    let polled = Rc::clone(&log);
+    use_poll(session.clone(), POLL_INTERVAL_MS, move || {
+        let (log, session, redraw) = (Rc::clone(&polled), session.clone(), redraw.clone());
+        if !log.is_polling.replace(true) {
+            spawn_local(async move {
+                log.poll(&session).await;
+                log.is_polling.set(false);
+                redraw.force_update();
+            });
         }
-        true
-    }
-
-    fn view(&self, context: &Context<Self>) -> Html {
-        let props = context.props();
-        let shown = self.shown(context).map(|(node, _)| node.clone());
-        let onchange = context.link().callback(|event: Event| Msg::Node(value_of(&event)));
-        let option = |(node, _): &(NodeId, String)| {
-            html! { <option value={node.to_string()} selected={Some(node) == shown.as_ref()}>{node.as_str()}</option> }
-        };
-        html! {
-            <section class="clocks" aria-label="Clock timeline: client operations on one node">
-                <div class="clocks-head">
-                    <label>{"Node "}<select {onchange}>{for props.nodes.iter().map(option)}</select></label>
-                    <ul class="clock-legend" aria-label="Legend">
-                        {for ["put", "get", "delete"].map(|kind| html! { <li>{sign(kind)}{kind}</li> })}
-                    </ul>
-                </div>
-                if self.entries.is_empty() { <p class="quiet-text">{"No client requests on this node yet."}</p> }
-                <ol class="clock-line" tabindex="0">{for self.entries.iter().rev().map(|entry| line(entry, &props.tell))}</ol>
-            </section>
-        }
-    }
-}
-
-impl Clocks {
-    fn shown<'a>(&self, context: &'a Context<Self>) -> Option<&'a (NodeId, String)> {
-        let nodes = &context.props().nodes;
-        nodes.iter().find(|(node, _)| Some(node) == self.node.as_ref()).or_else(|| nodes.first())
-    }
-
-    fn poll(&self, context: &Context<Self>) {
-        let Some((node, base)) = self.shown(context).cloned() else { return };
-        let address = Address { base, token: context.props().token.to_string() };
-        let since = self.entries.last().map_or(0, |entry| entry["id"].as_u64().unwrap_or(0));
-        context.link().send_future(async move {
-            let answer = ask(&address, "GET", &format!("/api/v1/vector-clock?since={since}"), None).await;
-            Msg::Received(node, answer)
-        });
+    });
+    let onchange = move |event: Event| chosen.set(Some(value_of(&event)));
+    let option = |node: &NodeView| {
+        let name = node.node.as_str();
+        html! { <option key={name} value={name.to_owned()} selected={name == shown}>{name}</option> }
+    };
+    let (entries, error) = (log.entries.borrow(), log.error.borrow());
+    html! {
+        <section class="clocks" aria-label="Clock timeline: client operations on one node">
+            <div class="clocks-head">
+                <label>{"Node "}<select {onchange}>{for cluster.nodes().map(option)}</select></label>
+                <ul class="clock-legend" aria-label="Legend">
+                    {for ["put", "get", "delete"].map(|kind| html! { <li>{sign(kind)}{kind}</li> })}
+                </ul>
+            </div>
+            if let Some(error) = &*error {
+                <p class="error">{format!("Cannot read the operations of {shown} from this browser: {error}.")}</p>
+            } else if entries.as_ref().is_some_and(Vec::is_empty) {
+                <p class="quiet-text">{format!("{shown} has logged no operations on eventual keys since it started.")}</p>
+            }
+            <ol class="clock-line" tabindex="0" aria-label="Operations, newest first">
+                {for entries.iter().flatten().rev().map(|entry| line(entry, &props.live.dispatch))}
+            </ol>
+        </section>
     }
 }
 
@@ -127,17 +119,18 @@ fn sign(kind: &str) -> Html {
     html! { <svg {class} viewBox="0 0 12 12" aria-hidden="true"><path d={path} /></svg> }
 }
 
-fn line(entry: &Value, tell: &Dispatch) -> Html {
-    let (kind, name) = (entry["type"].as_str().unwrap_or_default(), entry["key"].as_str().unwrap_or_default());
-    let onclick = select(tell, Key::new(name).ok().map_or(Selection::Nothing, Selection::Key));
-    let clocks = entry["vector_clock"]["clocks"].as_object().into_iter().flatten();
-    let value = if entry["value"].is_null() { String::new() } else { format::short(&entry["value"].to_string(), 32) };
+fn line(entry: &OperationLogEntry, dispatch: &Dispatch) -> Html {
+    let onclick = select(dispatch, Key::new(&entry.key).ok().map_or(Selection::Nothing, Selection::Key));
+    let value = entry.value.as_ref().map(|value| format::short(value.get(), 80));
+    let counters = entry.vector_clock.clocks.iter();
     html! {
-        <li key={entry["id"].to_string()}>
-            {sign(kind)}<span class="what">{kind}</span>
-            <button class="key-link" {onclick}>{format::short(name, 28)}</button>
+        <li key={entry.id}>
+            {sign(&entry.kind)}<span class="what">{&entry.kind}</span>
+            <button class="key-link" {onclick}>{format::short(&entry.key, 60)}</button>
             <span class="mono clock-value">{value}</span>
-            <span class="clock">{for clocks.map(|(node, count)| html! { <span><i>{node}</i>{count.to_string()}</span> })}</span>
+            <span class="clock">
+                {for counters.map(|(node, count)| html! { <span><i>{node.to_string()}</i>{count.to_string()}</span> })}
+            </span>
         </li>
     }
 }

@@ -149,7 +149,8 @@ fn workspace_crates_have_only_the_allowed_dependencies() {
     for (package, used) in dependencies() {
         let allowed = match package.as_str() {
             "quorate" => &["quorate-client", "quorate-core", "quorate-local"][..],
-            "quorate-protocol" | "quorate-wasm" | "quorate-web" => &["quorate-core"],
+            "quorate-protocol" | "quorate-wasm" => &["quorate-core"],
+            "quorate-web" => &["quorate-client", "quorate-core"],
             "xtask" => &["quorate-local"],
             "quorate-client" | "quorate-core" | "quorate-local" | "xtask-bindgen" | "xtask-others" => &[],
             _ => panic!("the package {package} has no rule here"),

@@ -21,6 +21,7 @@ mod status;
 mod strong;
 mod transaction;
 mod upgrade;
+mod whoami;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
 
@@ -42,6 +43,7 @@ pub use self::status::*;
 pub use self::strong::*;
 pub use self::transaction::*;
 pub use self::upgrade::*;
+pub use self::whoami::*;
 
 /// The path of an eventual key, without the key.
 pub const DATA: &str = "/api/v1/data/";

@@ -207,6 +207,12 @@ impl Cluster {
         self.reports.values().filter_map(|report| report.view.as_ref())
     }
 
+    /// Returns the replicas of a watched key, once they have been reported.
+    #[must_use]
+    pub fn key(&self, key: &Key) -> Option<&KeyView> {
+        self.keys.get(key)
+    }
+
     fn trees(&self, pair: &TreePair) -> TreePairView {
         let tree = |node: &NodeId| -> Option<MerkleView> {
             let trees = self.reports.get(node)?.trees.as_ref()?;

@@ -1,0 +1,270 @@
+//! The connection to the cluster: sign-in, the event stream, and failover. Each attempt first asks a node for the
+//! user's rights, because a browser does not reveal why a WebSocket was refused, and then opens the stream.
+
+use gloo::utils::window;
+use quorate_client::api::WhoamiResponse;
+use quorate_core::view::{NodeView, ServerView, WatchView};
+use yew::Callback;
+use yew::platform::spawn_local;
+
+use super::event_stream::{Link, LinkEvent};
+use super::failover::{Contact, Endpoints};
+use super::http::{Error, Request};
+use super::live::is_hidden;
+use super::rights::Rights;
+use super::session::{Session, UNAUTHORIZED};
+use super::sign_in::{Prompt, store_token, stored_token};
+use crate::platform::browser::now_ms;
+
+/// Silence after which a stream counts as broken, in milliseconds. A healthy node sends its time every second.
+const SILENCE_MAX_MS: f64 = 3_000.0;
+/// The timeout of the request for the rights, in milliseconds.
+const WHOAMI_TIMEOUT_MS: u32 = 3_000;
+/// The delay before the next attempt after a round of failures, or while there is no stream, in milliseconds.
+const RETRY_MS: f64 = 1_500.0;
+/// The interval at which the rights are read again, in milliseconds. A node reloads them while it runs.
+const RECHECK_MS: f64 = 15_000.0;
+
+/// Something that happened in one attempt.
+pub enum Event {
+    /// The response to the request for the rights.
+    Whoami(Result<WhoamiResponse, Error>),
+    /// An event on the stream.
+    Stream(LinkEvent),
+}
+
+/// The connection.
+pub struct Connection {
+    /// The session on the node that responded last.
+    pub session: Session,
+    /// The connection status.
+    pub contact: Contact,
+    /// The reason to show the sign-in form.
+    pub prompt: Option<Prompt>,
+    /// The name of the node that responded last; `None` until one has accepted the user.
+    pub node: Option<String>,
+    /// The name of its cluster.
+    pub cluster_name: Option<String>,
+    /// The browser time of its last response or message.
+    pub received_ms: Option<f64>,
+    /// The stream id and sequence number after which a new stream resumes.
+    pub resume_after: Option<(u32, u64)>,
+    endpoints: Endpoints,
+    stream: Option<Link>,
+    /// What the stream has been asked to watch; `None` until its first message.
+    watched: Option<WatchView>,
+    /// The current attempt's number. Events of earlier attempts are ignored.
+    attempt: u32,
+    /// The browser time of the next request for the rights; `None` while one is in flight, or the user must sign in.
+    due_ms: Option<f64>,
+    /// False if the node is of a release that does not report rights.
+    reports_rights: bool,
+    on_event: Callback<(u32, Event)>,
+}
+
+impl Connection {
+    /// Connects to the node that served the page. Pass what `on_event` receives to [`Self::handle`].
+    #[must_use]
+    pub fn open(on_event: Callback<(u32, Event)>, on_unauthorized: Callback<()>) -> Self {
+        let location = window().location();
+        let base = location.origin().unwrap_or_default();
+        let mut connection = Self {
+            session: Session { base, token: stored_token(), on_unauthorized, ..Session::default() },
+            contact: Contact::Connecting,
+            prompt: None,
+            node: None,
+            cluster_name: None,
+            received_ms: None,
+            resume_after: None,
+            endpoints: Endpoints::new(location.host().unwrap_or_default()),
+            stream: None,
+            watched: None,
+            attempt: 0,
+            due_ms: None,
+            reports_rights: true,
+            on_event,
+        };
+        connection.reconnect();
+        connection
+    }
+
+    /// Tries a token.
+    pub fn sign_in(&mut self, token: String) {
+        self.prompt = Some(Prompt::Checking);
+        self.session.token = token;
+        self.reconnect();
+    }
+
+    /// Forgets the token and the node.
+    pub fn sign_out(&mut self) {
+        self.suspend(Prompt::Required);
+        (self.node, self.cluster_name, self.resume_after) = (None, None, None);
+    }
+
+    /// Closes the stream, and starts a new attempt on the current node.
+    pub fn reconnect(&mut self) {
+        self.close();
+        self.request_rights();
+    }
+
+    /// Reads the rights again soon, because a request was rejected.
+    pub fn recheck(&mut self) {
+        self.due_ms = self.due_ms.map(|_| 0.0);
+    }
+
+    /// Checks the timeouts. Call this several times a second.
+    pub fn tick(&mut self) {
+        let now_ms = now_ms();
+        if self.stream.is_some() && self.received_ms.is_some_and(|received_ms| now_ms - received_ms > SILENCE_MAX_MS) {
+            if self.watched.is_some() { self.fail_over() } else { self.stream_ended() }
+        } else if self.due_ms.is_some_and(|due_ms| now_ms >= due_ms) {
+            let is_routine = self.stream.is_some() || self.contact == Contact::Polling;
+            if !(is_routine && is_hidden()) {
+                self.request_rights();
+            }
+        }
+    }
+
+    /// Handles an event. Returns the text of a stream message.
+    pub fn handle(&mut self, attempt: u32, event: Event) -> Option<String> {
+        match event {
+            _ if attempt != self.attempt => {}
+            Event::Whoami(result) => self.handle_whoami(result),
+            Event::Stream(LinkEvent::Ended) => self.stream_ended(),
+            Event::Stream(LinkEvent::Text(text)) => {
+                self.contact = Contact::Connected;
+                self.received_ms = Some(now_ms());
+                self.watched.get_or_insert_default();
+                return Some(text);
+            }
+        }
+        None
+    }
+
+    /// Learns the serving node and the addresses for failover from the stream.
+    pub fn learn<'a>(&mut self, server: &ServerView, nodes: impl Iterator<Item = &'a NodeView>) {
+        self.endpoints.learn(nodes);
+        if !self.reports_rights {
+            self.node = Some(server.node.to_string());
+            self.cluster_name = Some(server.name.to_string());
+            self.session.rights.dashboard_write = server.may_write;
+        }
+    }
+
+    /// Subscribes to keys and a slice, if they have changed.
+    pub fn watch(&mut self, wanted: WatchView) {
+        if let (Some(stream), Some(watched)) = (&self.stream, &mut self.watched)
+            && *watched != wanted
+        {
+            stream.watch(&wanted);
+            *watched = wanted;
+        }
+    }
+
+    fn request_rights(&mut self) {
+        self.due_ms = None;
+        let session = Session { is_suspended: false, ..self.session.at(self.endpoints.current()) };
+        let (attempt, on_event) = (self.attempt, self.on_event.clone());
+        spawn_local(async move {
+            let result = session.call(Request::get("/api/v1/whoami").timeout_ms(WHOAMI_TIMEOUT_MS)).await;
+            on_event.emit((attempt, Event::Whoami(result)));
+        });
+    }
+
+    fn handle_whoami(&mut self, result: Result<WhoamiResponse, Error>) {
+        match result {
+            Ok(whoami) => {
+                self.session.rights = Rights::of(&whoami);
+                (self.node, self.cluster_name) = (Some(whoami.node_id), Some(whoami.cluster_name));
+                self.accept(true);
+            }
+            Err(error) if error.code() == Some("not_found") => self.accept(false),
+            // `Invalid` means that the token cannot be sent in a header.
+            Err(Error::Status(UNAUTHORIZED, _)) => self.reject(),
+            Err(Error::Invalid(_)) if !self.session.token.is_ascii() => self.reject(),
+            // The stream shows whether the node is alive.
+            Err(_) if self.stream.is_some() => self.due_ms = Some(now_ms() + RECHECK_MS),
+            Err(_) => self.fail_over(),
+        }
+    }
+
+    /// Makes the current node the serving node, and opens its stream if the token may.
+    fn accept(&mut self, reports_rights: bool) {
+        self.reports_rights = reports_rights;
+        if reports_rights && self.session.rights.role.is_none() {
+            self.session.token.clear();
+        }
+        store_token(&self.session.token);
+        self.session.base = self.session.at(self.endpoints.current()).base;
+        (self.prompt, self.session.is_suspended) = (None, false);
+        self.endpoints.succeeded();
+        if self.session.rights.is_limited() {
+            self.close();
+            self.contact = Contact::Polling;
+            self.received_ms = Some(now_ms());
+            self.due_ms = Some(now_ms() + 2.0 * RETRY_MS);
+            return;
+        }
+        self.due_ms = Some(now_ms() + RECHECK_MS);
+        if self.stream.is_none() {
+            self.open_stream();
+        }
+    }
+
+    fn open_stream(&mut self) {
+        self.received_ms = Some(now_ms());
+        let query = self.resume_after.map_or_else(String::new, |(stream, seq)| format!("?stream={stream}&since={seq}"));
+        let url = format!("{}/ws{query}", self.session.base.replacen("http", "ws", 1));
+        let (attempt, on_event) = (self.attempt, self.on_event.clone());
+        match Link::open(&url, &self.session.token, move |event| on_event.emit((attempt, Event::Stream(event)))) {
+            Ok(stream) => self.stream = Some(stream),
+            Err(_) => self.stream_ended(),
+        }
+    }
+
+    /// Asks the same node again, since it also closes the stream when the token is revoked.
+    fn stream_ended(&mut self) {
+        let was_streaming = self.watched.is_some();
+        self.close();
+        self.contact = if was_streaming { Contact::Connecting } else { Contact::Polling };
+        self.due_ms = Some(now_ms() + if was_streaming { 0.0 } else { RETRY_MS });
+    }
+
+    /// Tries the next node at once, or after a pause if a whole round has failed.
+    fn fail_over(&mut self) {
+        self.close();
+        if self.endpoints.failed() {
+            self.endpoints.succeeded();
+            self.contact = Contact::Disconnected;
+            self.prompt = self.prompt.map(|_| Prompt::Unreachable);
+            self.due_ms = Some(now_ms() + RETRY_MS);
+        } else {
+            if self.contact != Contact::Disconnected {
+                self.contact = Contact::Connecting;
+            }
+            self.request_rights();
+        }
+    }
+
+    fn reject(&mut self) {
+        self.suspend(match self.prompt {
+            _ if self.session.token.is_empty() => Prompt::Required,
+            Some(_) => Prompt::Rejected,
+            None => Prompt::Revoked,
+        });
+    }
+
+    /// Stops all requests until the user signs in.
+    fn suspend(&mut self, prompt: Prompt) {
+        self.close();
+        store_token("");
+        self.session.token.clear();
+        (self.prompt, self.session.is_suspended) = (Some(prompt), true);
+        (self.contact, self.due_ms) = (Contact::Connecting, None);
+    }
+
+    fn close(&mut self) {
+        (self.stream, self.watched) = (None, None);
+        self.attempt += 1;
+    }
+}

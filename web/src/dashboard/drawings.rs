@@ -1,0 +1,118 @@
+//! The pages Ring, Raft and Trace: the playground's drawings of the real cluster, with the inspector beside them.
+
+use yew::prelude::*;
+
+use super::header::page_name;
+use super::live::Live;
+use super::route::{Route, TraceView};
+use super::session::Session;
+use super::vector_clocks::Clocks;
+use crate::components::inspector::Inspector;
+use crate::components::shortcuts::Shortcut;
+use crate::components::status_line::status_line;
+use crate::components::story::spoken;
+use crate::components::{layer_menu, pane_buttons, stage};
+use crate::model::StageView;
+use crate::platform::browser::media_matches;
+use crate::views::common::props::StageProps;
+use crate::views::spacetime::pane::LanesPane;
+
+/// The views of all three pages, with their labels.
+const VIEWS: [(Route, &str); 9] = [
+    (Route::Stage(StageView::Ring), "Ring"),
+    (Route::Stage(StageView::Gossip), "Gossip"),
+    (Route::Stage(StageView::Merkle), "Merkle"),
+    (Route::Stage(StageView::Quorum), "Quorums"),
+    (Route::Stage(StageView::Versions), "Vector clocks"),
+    (Route::Stage(StageView::Raft), "Raft"),
+    (Route::Trace(TraceView::Messages), "Messages"),
+    (Route::Trace(TraceView::Clocks), "Clock timeline"),
+    (Route::Stage(StageView::History), "History"),
+];
+
+/// The state that outlasts a change of page.
+#[derive(Clone, PartialEq)]
+pub struct Controls {
+    /// The number of theme changes so far.
+    pub theme: u32,
+    /// True if the inspector is open.
+    pub is_inspecting: bool,
+    /// True while the stream is being recorded.
+    pub is_recording: bool,
+    /// Starts a recording, or stops and saves it.
+    pub on_record: Callback<()>,
+    /// Receives the shortcut of a button.
+    pub on_shortcut: Callback<Shortcut>,
+}
+
+/// The page's properties.
+#[derive(PartialEq, Properties)]
+pub struct Props {
+    /// The session.
+    pub session: Session,
+    /// The stream's state.
+    pub live: Live,
+    /// The view to show.
+    pub route: Route,
+    /// The state that outlasts the page.
+    pub controls: Controls,
+}
+
+/// Renders the page.
+#[component]
+pub fn DrawingsPage(props: &Props) -> Html {
+    let Props { live, route, controls, .. } = props;
+    let model = live.snapshot.model.borrow();
+    let on_record = controls.on_record.reform(|_: MouseEvent| ());
+    html! {
+        <div class={classes!("drawings", controls.is_inspecting.then_some("inspecting"))}>
+            <section class="stage" aria-label="Drawing">
+                <div class="stage-head">
+                    {tabs(route)}
+                    <div class="stage-options">
+                        if matches!(route, Route::Stage(_)) { {layer_menu::menu(&model, &live.dispatch)} }
+                        if page_name(route) == "Ring" { {stage::quorums(&model, false, &live.dispatch)} }
+                        <button class="button quiet" onclick={on_record} title="Record events for replay in the playground">
+                            {if controls.is_recording { "Save recording" } else { "Record" }}
+                        </button>
+                    </div>
+                </div>
+                <div class="stage-view" id="stage-view">{drawing(props)}</div>
+                {status_line(&model, None, &live.dispatch)}
+            </section>
+            if controls.is_inspecting {
+                <aside class="right" aria-label="Inspector">
+                    {pane_buttons::close_inspector(&controls.on_shortcut)}
+                    <Inspector snapshot={live.snapshot.clone()} tell={&live.dispatch} />
+                </aside>
+            }
+            <p class="spoken" aria-live="polite">{spoken(&model, None)}</p>
+        </div>
+    }
+}
+
+/// Renders the links to the views of the current page.
+fn tabs(current: &Route) -> Html {
+    let link = |(route, label): &(Route, &'static str)| {
+        html! { <a href={route.href()} aria-current={(route == current).then_some("page")}>{*label}</a> }
+    };
+    let views = VIEWS.iter().filter(|(route, _)| page_name(route) == page_name(current));
+    html! { <nav class="views" aria-label="Views">{for views.map(link)}</nav> }
+}
+
+fn drawing(props: &Props) -> Html {
+    let stage = StageProps {
+        snapshot: props.live.snapshot.clone(),
+        tell: props.live.dispatch.clone(),
+        theme: props.controls.theme,
+        reduced_motion: media_matches("(prefers-reduced-motion: reduce)"),
+        failure: None,
+    };
+    match props.route {
+        Route::Stage(view) => stage::view(stage, view),
+        Route::Trace(TraceView::Clocks) => {
+            html! { <Clocks session={props.session.clone()} live={props.live.clone()} /> }
+        }
+        _ => html! { <LanesPane ..stage /> },
+    }
+}

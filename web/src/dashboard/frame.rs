@@ -1,0 +1,106 @@
+//! The frame around every page: the header, the tab's title, and the warning about stale data.
+
+use yew::prelude::*;
+
+use super::drawings::{Controls, DrawingsPage};
+use super::failover::Contact;
+use super::header::{Header, page_name};
+use super::keys::KeysPage;
+use super::live::Live;
+use super::nodes::NodesPage;
+use super::notice;
+use super::overview::{self, Health, OverviewPage, use_health};
+use super::route::Route;
+use super::session::Session;
+use super::sign_in::{Prompt, SignIn};
+use super::verdict::{Level, Verdict};
+use crate::components::shortcuts::Shortcut;
+
+/// The frame's properties.
+#[derive(PartialEq, Properties)]
+pub struct Props {
+    /// The current page.
+    pub route: Route,
+    /// The session.
+    pub session: Session,
+    /// The stream's state.
+    pub live: Live,
+    /// The name of the cluster.
+    pub cluster_name: Option<String>,
+    /// The reason to show the sign-in form.
+    pub prompt: Option<Prompt>,
+    /// The warning about stale data, or the news of a failover.
+    pub banner: Html,
+    /// The state of the pages with drawings.
+    pub controls: Controls,
+    /// Receives an entered token.
+    pub on_token: Callback<String>,
+    /// Signs the user out.
+    pub on_sign_out: Callback<()>,
+}
+
+/// Renders the frame and the current page.
+#[component]
+pub fn Frame(props: &Props) -> Html {
+    let Props { route, session, live, .. } = props;
+    let health = use_health(session, live);
+    let verdict = verdict(props, &health);
+    let is_signed_in = props.prompt.is_none();
+    let page = if is_signed_in { page_name(route) } else { "Sign in" };
+    use_effect_with(title(verdict.as_ref(), page, props.cluster_name.as_deref()), |title| {
+        gloo::utils::document().set_title(title);
+    });
+    let responds = is_signed_in && matches!(live.contact, Contact::Connected | Contact::Polling);
+    let on_shortcut: Callback<Shortcut> = props.controls.on_shortcut.clone();
+    html! {
+        <div class="dashboard" data-state={live.contact.label().to_lowercase()}>
+            <Header route={is_signed_in.then(|| route.clone())} cluster_name={props.cluster_name.clone()}
+                node={live.served_by.clone().filter(|_| responds)} {verdict} rights={session.rights.clone()}
+                on_sign_out={&props.on_sign_out} {on_shortcut} />
+            <div role="status">if is_signed_in { {props.banner.clone()} }</div>
+            if let Some(prompt) = props.prompt { <SignIn {prompt} on_token={&props.on_token} /> }
+            // The page stays mounted behind the sign-in form, so that an unsaved edit survives a revoked token.
+            <main class="page" hidden={!is_signed_in}>
+                <h1 class="spoken">{page_name(route)}</h1>
+                if live.served_by.is_some() { {content(props, health)} }
+            </main>
+        </div>
+    }
+}
+
+/// Returns the verdict to show. Without contact, the last one may no longer be true.
+fn verdict(props: &Props, health: &Health) -> Option<Verdict> {
+    match props.live.contact {
+        _ if props.prompt.is_some() => None,
+        Contact::Connecting => Some(Verdict { level: Level::Unknown, label: "Connecting".into() }),
+        Contact::Disconnected => Some(Verdict { level: Level::Critical, label: "No contact".into() }),
+        _ if props.session.rights.is_limited() => None,
+        Contact::Connected | Contact::Polling => Some(overview::verdict(health, &props.live)),
+    }
+}
+
+/// Returns the tab's title. The verdict comes first, because a tab shows only the beginning.
+fn title(verdict: Option<&Verdict>, page: &str, cluster_name: Option<&str>) -> String {
+    let verdict = verdict.map(|verdict| format!("{} {}", verdict.level.symbol(), verdict.label));
+    let parts = [verdict.as_deref(), cluster_name, Some(page), Some("Quorate")];
+    parts.into_iter().flatten().collect::<Vec<_>>().join(" · ")
+}
+
+fn content(props: &Props, health: Health) -> Html {
+    let (session, live) = (props.session.clone(), props.live.clone());
+    match props.route.clone() {
+        Route::Keys(route) => html! { <KeysPage {session} {live} {route} /> },
+        Route::Unknown => html! {
+            <section class="panel message">
+                <h2>{"There is no page at this address"}</h2>
+                <p><a href="#/">{"Go to the overview"}</a></p>
+            </section>
+        },
+        _ if session.rights.is_limited() => notice::limited(&session.rights),
+        Route::Overview => html! { <OverviewPage {session} {live} {health} /> },
+        Route::Nodes(node) => html! { <NodesPage {session} {live} {health} {node} /> },
+        route @ (Route::Stage(_) | Route::Trace(_)) => {
+            html! { <DrawingsPage {session} {live} {route} controls={props.controls.clone()} /> }
+        }
+    }
+}

@@ -1,0 +1,41 @@
+//! `Live`, through which pages read what the event stream has reported.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use quorate_core::id::Key;
+use yew::Callback;
+
+use super::failover::Contact;
+use crate::model::Snapshot;
+use crate::model::live::cluster::Cluster;
+use crate::views::common::msg::Dispatch;
+
+/// The stream's state at one revision.
+#[derive(Clone)]
+pub struct Live {
+    /// The model that the drawings show.
+    pub snapshot: Snapshot,
+    /// The nodes' reports.
+    pub cluster: Rc<RefCell<Cluster>>,
+    /// The state of the connection. The reports are current only while it is `Connected`.
+    pub contact: Contact,
+    /// The node that serves the dashboard.
+    pub served_by: Option<String>,
+    /// Sets the key whose replicas the stream reports to [`Cluster::key`].
+    pub watch: Callback<Option<Key>>,
+    /// The callback for user actions in the drawings and the inspector.
+    pub dispatch: Dispatch,
+}
+
+impl PartialEq for Live {
+    fn eq(&self, other: &Self) -> bool {
+        self.snapshot == other.snapshot
+    }
+}
+
+/// Returns true while the tab is in the background.
+#[must_use]
+pub fn is_hidden() -> bool {
+    gloo::utils::document().hidden()
+}

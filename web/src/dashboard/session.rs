@@ -1,0 +1,85 @@
+//! `Session`, through which pages send requests: the serving node, the token and the user's rights.
+
+use serde::de::DeserializeOwned;
+use yew::Callback;
+
+use super::http::{Chunks, Error, Exchange, Request, Response};
+use super::rights::Rights;
+
+/// The status of a request without a valid token.
+pub const UNAUTHORIZED: u16 = 401;
+
+/// A node and the credentials for it. It changes only on failover, on sign-in, and when the rights change.
+#[derive(Clone, Default, PartialEq)]
+pub struct Session {
+    /// `http://host:port`, without a trailing slash.
+    pub base: String,
+    /// What the user may do.
+    pub rights: Rights,
+    /// The bearer token; empty for none.
+    pub(super) token: String,
+    /// True while the sign-in is shown. The pages behind it send nothing.
+    pub(super) is_suspended: bool,
+    /// Called when the node rejects the token.
+    pub(super) on_unauthorized: Callback<()>,
+}
+
+impl Session {
+    /// Returns the same session on the node at `host:port`, which the browser may be unable to reach.
+    #[must_use]
+    pub fn at(&self, address: &str) -> Self {
+        let scheme = self.base.split_once("://").map_or("http", |(scheme, _)| scheme);
+        Self { base: format!("{scheme}://{address}"), on_unauthorized: Callback::noop(), ..self.clone() }
+    }
+
+    /// Gets and parses a JSON resource.
+    ///
+    /// # Errors
+    /// Fails like [`Self::call`].
+    pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Error> {
+        self.call(Request::get(path)).await
+    }
+
+    /// Sends a request and parses the JSON response.
+    ///
+    /// # Errors
+    /// Fails if the node does not respond, responds with an error, or sends something other than a `T`.
+    pub async fn call<T: DeserializeOwned>(&self, request: Request) -> Result<T, Error> {
+        self.send(request).await?.success()?.json()
+    }
+
+    /// Sends a request and returns the response, whatever its status.
+    ///
+    /// # Errors
+    /// Fails if the node does not respond.
+    pub async fn send(&self, request: Request) -> Result<Response, Error> {
+        self.start(request).await?.finish().await
+    }
+
+    /// Sends a request and returns the response's body as a stream.
+    ///
+    /// # Errors
+    /// Fails if the node does not respond, or responds with an error.
+    pub async fn stream(&self, request: Request) -> Result<Chunks, Error> {
+        let exchange = self.start(request).await?;
+        if exchange.status() == 200 {
+            return exchange.into_chunks();
+        }
+        let response = exchange.finish().await?;
+        Err(Error::of(response.status, &response.body))
+    }
+
+    async fn start(&self, mut request: Request) -> Result<Exchange, Error> {
+        if self.is_suspended {
+            return Err(Error::Invalid("you are not signed in".into()));
+        }
+        if !self.token.is_empty() {
+            request = request.header("authorization", format!("Bearer {}", self.token));
+        }
+        let exchange = Exchange::start(&self.base, &request).await?;
+        if exchange.status() == UNAUTHORIZED {
+            self.on_unauthorized.emit(());
+        }
+        Ok(exchange)
+    }
+}

@@ -1,0 +1,99 @@
+//! The sign-in form, and the token's storage. The token lasts as long as the tab, and is never part of a URL.
+
+use gloo::utils::window;
+use web_sys::{HtmlInputElement, Storage};
+use yew::prelude::*;
+
+use crate::platform::browser::focus_on;
+
+/// The token's name in session storage.
+const STORAGE_KEY: &str = "quorate.token";
+
+/// The reason why the form is shown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Prompt {
+    /// No token has been entered.
+    Required,
+    /// A token has been entered, and the node has not responded yet.
+    Checking,
+    /// The node does not know the entered token.
+    Rejected,
+    /// The node no longer accepts a token that it accepted before.
+    Revoked,
+    /// No node responded to the entered token.
+    Unreachable,
+}
+
+impl Prompt {
+    const fn error(self) -> &'static str {
+        match self {
+            Self::Required | Self::Checking => "",
+            Self::Rejected => "The node does not know this token. Check it against the node’s tokens file.",
+            Self::Revoked => "The node no longer accepts your token: it was revoked or replaced. Sign in again.",
+            Self::Unreachable => "The node is not responding, so the token has not been checked. Retrying …",
+        }
+    }
+}
+
+fn storage() -> Option<Storage> {
+    window().session_storage().ok().flatten()
+}
+
+/// Returns this tab's token; empty for none.
+#[must_use]
+pub fn stored_token() -> String {
+    storage().and_then(|storage| storage.get_item(STORAGE_KEY).ok().flatten()).unwrap_or_default()
+}
+
+/// Stores this tab's token; an empty one removes it. Without storage, the user signs in again after a reload.
+pub fn store_token(token: &str) {
+    if let Some(storage) = storage() {
+        drop(if token.is_empty() { storage.remove_item(STORAGE_KEY) } else { storage.set_item(STORAGE_KEY, token) });
+    }
+}
+
+/// Returns true if the browser would send the token over a network without encryption.
+fn is_unencrypted() -> bool {
+    !window().is_secure_context()
+}
+
+/// The form's properties.
+#[derive(PartialEq, Properties)]
+pub struct Props {
+    /// The reason why it is shown.
+    pub prompt: Prompt,
+    /// Receives the entered token.
+    pub on_token: Callback<String>,
+}
+
+/// Renders the form.
+#[component]
+pub fn SignIn(props: &Props) -> Html {
+    let field = use_node_ref();
+    use_effect_with((), |()| focus_on("#token"));
+    let (input, on_token) = (field.clone(), props.on_token.clone());
+    let onsubmit = move |event: SubmitEvent| {
+        event.prevent_default();
+        if let Some(input) = input.cast::<HtmlInputElement>() {
+            on_token.emit(input.value().trim().to_owned());
+            input.select();
+        }
+    };
+    html! {
+        <main class="page">
+            <form class="panel message sign-in" {onsubmit}>
+                <h1>{"Sign in"}</h1>
+                <p>{"This node requires a token from its "}<code>{"--tokens-file"}</code>
+                    {". The token is kept until you sign out or close this tab."}</p>
+                <label for="token">{"Token"}</label>
+                <input id="token" ref={field} type="password" required=true autocomplete="current-password"
+                    aria-describedby="token-error" aria-invalid={(props.prompt == Prompt::Rejected).to_string()} />
+                <p id="token-error" class="error" role="alert">{props.prompt.error()}</p>
+                <button class="button">{if props.prompt == Prompt::Checking { "Signing in …" } else { "Sign in" }}</button>
+                if is_unencrypted() {
+                    <p class="warn">{"This connection does not use TLS, so the token is sent unencrypted."}</p>
+                }
+            </form>
+        </main>
+    }
+}

@@ -1,0 +1,48 @@
+//! The health verdict that the header and the tab's title show.
+
+/// How healthy the cluster is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Level {
+    /// No node has reported it.
+    #[default]
+    Unknown,
+    /// Nothing needs attention.
+    Healthy,
+    /// Requests succeed, but something needs attention.
+    Degraded,
+    /// Some requests fail.
+    Critical,
+}
+
+impl Level {
+    /// Returns its CSS class.
+    #[must_use]
+    pub const fn class(self) -> &'static str {
+        match self {
+            Self::Unknown => "unknown",
+            Self::Healthy => "healthy",
+            Self::Degraded => "degraded",
+            Self::Critical => "critical",
+        }
+    }
+
+    /// Returns a symbol that tells the levels apart without colour.
+    #[must_use]
+    pub const fn symbol(self) -> &'static str {
+        match self {
+            Self::Unknown => "○",
+            Self::Healthy => "●",
+            Self::Degraded => "▲",
+            Self::Critical => "■",
+        }
+    }
+}
+
+/// The cluster's health in a word or two.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Verdict {
+    /// The severity.
+    pub level: Level,
+    /// The text.
+    pub label: String,
+}
