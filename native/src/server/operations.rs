@@ -211,6 +211,20 @@ impl OperationLog {
         let several = by_key.into_iter().filter(|(_, (siblings, _))| *siblings > 1);
         several.map(|(key, (siblings, events))| Conflict { key: key.clone(), siblings, events }).collect()
     }
+
+    /// Returns the sibling count and the timestamp of the latest entry of each key that `wanted` selects by its count.
+    #[must_use]
+    pub fn latest(&self, wanted: impl Fn(&Key, usize) -> bool) -> BTreeMap<Key, (usize, u64)> {
+        let mut latest = BTreeMap::new();
+        for kept in &self.0.entries().kept {
+            if wanted(kept.key(), kept.siblings()) {
+                latest.insert(kept.key().clone(), (kept.siblings(), kept.timestamp()));
+            } else {
+                latest.remove(kept.key());
+            }
+        }
+        latest
+    }
 }
 
 impl Shared {
@@ -264,6 +278,13 @@ impl Kept {
         match self {
             Self::Restored(entry) => entry.siblings,
             Self::Noted(noted) => noted.siblings,
+        }
+    }
+
+    const fn timestamp(&self) -> u64 {
+        match self {
+            Self::Restored(entry) => entry.timestamp,
+            Self::Noted(noted) => noted.timestamp,
         }
     }
 

@@ -4,7 +4,13 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::status::{AffectedKeys, ClusterSummary, CollectionStatus, HintCounts, RequestCounts, StorageStatus};
+use super::history::HistoryInterval;
+use super::layout::LayoutResponse;
+use super::status::{
+    AffectedKeys, ClusterSummary, CollectionStatus, HintCounts, ReplicationStatus, RequestCounts, SiblingReport,
+    StorageStatus, StrongKeysSummary, UnderReplicatedKeys,
+};
+use super::upgrade::UpgradeResponse;
 
 /// Every member's own view of the cluster, and where the views differ.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -24,9 +30,30 @@ pub struct ClusterHealthResponse {
     pub affected: Option<AffectedKeys>,
     /// The facts on which the members disagree.
     pub disagreements: Vec<Disagreement>,
+    /// The eventual keys with an owner that is down. This and the following fields are absent in earlier releases.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub under_replicated: Option<UnderReplicatedKeys>,
+    /// The replication factor and the default quorums.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replication: Option<ReplicationStatus>,
+    /// The layout and the progress of rebalancing, as the querying node sees them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub layout: Option<LayoutResponse>,
+    /// The progress of a rolling upgrade, as the querying node sees it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub upgrade: Option<UpgradeResponse>,
+    /// The number of Raft voters that the layout calls for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub voters_wanted: Option<usize>,
+    /// The requests that the responding members completed in the last minute.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_minute: Option<HistoryInterval>,
+    /// Up to 5 keys that had siblings in recent requests. Other keys may have siblings too.
+    #[serde(default)]
+    pub siblings: Vec<SiblingReport>,
 }
 
-/// The health of one member. If it did not respond, only `address`, `status`, `lag` and `error` are present.
+/// The health of one member. If it did not respond, only the fields up to `error` are present.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct MemberHealth {
@@ -36,6 +63,21 @@ pub struct MemberHealth {
     pub status: String,
     /// How far it is behind.
     pub lag: MemberLag,
+    /// The seconds for which the querying node has seen it in that state.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub status_for_s: Option<u64>,
+    /// True if it shut down gracefully.
+    #[serde(default)]
+    pub stopped: bool,
+    /// Its failure domain.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub zone: Option<String>,
+    /// Its share of all replicas in the newest layout, 0 to 100.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub share_percent: Option<f64>,
+    /// If it did not respond: the responding members that consider it alive.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub seen_alive_by: Vec<String>,
     /// Why its status is missing; absent if it responded.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
@@ -69,6 +111,15 @@ pub struct MemberHealth {
     /// Its response time, in milliseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub answered_in_ms: Option<u64>,
+    /// Its release, such as `0.2.0`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
+    /// The commit that its binary was built from.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub commit: Option<String>,
+    /// Its view of the strong keys.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub strong_keys: Option<StrongKeysSummary>,
 }
 
 /// How far a member is behind the others.

@@ -4,6 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::history::HistoryInterval;
+use super::raft::StrongMember;
+
 /// The status of one node, and of the cluster as that node sees it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
@@ -31,6 +34,15 @@ pub struct StatusResponse {
     pub replication: ReplicationStatus,
     /// The keys affected by owners that are down; null while a quorum of owners serves every key.
     pub affected: Option<AffectedKeys>,
+    /// The eventual keys with an owner that is down; absent if the node's release does not report them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub under_replicated: Option<UnderReplicatedKeys>,
+    /// The members that it suspects or has declared dead; absent if its release does not report them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unreachable: Option<Vec<String>>,
+    /// Up to 5 keys that had siblings when they were last read or written through this node, within 15 minutes.
+    #[serde(default)]
+    pub siblings: Vec<SiblingReport>,
     /// The node's store.
     pub storage: StorageStatus,
     /// The hash ring.
@@ -50,6 +62,9 @@ pub struct StatusResponse {
     pub collection: Option<CollectionStatus>,
     /// The requests in flight.
     pub requests: RequestCounts,
+    /// The requests completed in the last minute; absent if the node has no history of it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_minute: Option<HistoryInterval>,
     /// The messages to and from other nodes since the process started.
     pub messages: MessageCounts,
 }
@@ -119,6 +134,30 @@ pub struct AffectedShare {
     pub keys: u64,
 }
 
+/// The eventual keys that have fewer live owners than replicas, including those that lack a quorum.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct UnderReplicatedKeys {
+    /// Their share of the ring, 0 to 100.
+    pub ring_percent: f64,
+    /// Their number, with tombstones, as counted by their first live owner; null if not all of those have counted.
+    pub keys: Option<u64>,
+    /// The fewest live owners that any part of the ring has.
+    pub fewest_replicas: usize,
+}
+
+/// A key that had siblings when it was last read or written through a node.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct SiblingReport {
+    /// The key.
+    pub key: String,
+    /// The sibling count.
+    pub siblings: usize,
+    /// The seconds since that request.
+    pub seen_s_ago: u64,
+}
+
 /// A range of the ring that lacks a quorum of owners.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
@@ -145,6 +184,15 @@ pub struct StorageStatus {
     pub engine: String,
     /// The durability setting; null for an in-memory store.
     pub durability: Option<String>,
+    /// The free bytes on its file system; absent in memory, or if the node's release does not report them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub free_bytes: Option<u64>,
+    /// True if it rejects writes for lack of space; absent if the node's release does not report that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub full: Option<bool>,
+    /// The seconds since it last detected a checksum mismatch; absent if this process has reported none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub corruption_s_ago: Option<u64>,
 }
 
 /// The version and size of the hash ring.
@@ -179,6 +227,15 @@ pub struct StrongKeysSummary {
     pub revision: Option<u64>,
     /// True for a voter, false for a learner; null if this node is not a Raft member.
     pub votes: Option<bool>,
+    /// The Raft term; absent if the node's release does not report it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub term: Option<u64>,
+    /// The Raft members; empty if this node is not one, or its release does not report them.
+    #[serde(default)]
+    pub members: Vec<StrongMember>,
+    /// What is corrupt in this node's replica, until it is repaired.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub corruption: Option<String>,
 }
 
 /// The hints that a node holds: writes that their owners have missed.

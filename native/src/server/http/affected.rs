@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use quorate_client::api::{AffectedKeys, AffectedRange, AffectedShare};
+use quorate_client::api::{AffectedKeys, AffectedRange, AffectedShare, UnderReplicatedKeys};
+use quorate_core::config::Replication;
+use quorate_core::hash::Slice;
 use quorate_core::id::NodeId;
 use quorate_core::node::Node;
 use quorate_core::outage::{Affected, ByService, Outage, Service};
@@ -28,7 +30,31 @@ impl App {
     /// Computes availability from this node's view of the owners. Counts no keys while all owners are alive.
     pub(super) async fn served(&self) -> Result<Served, ApiError> {
         let (rings, down) = self.runtime.node(|node| (node.rings().clone(), down(node))).await?;
-        let outage = Outage::of(&rings, self.settings.core.cluster.replication, |owner| down.contains(owner));
+        self.count_keys(Outage::of(&rings, self.settings.core.cluster.replication, |owner| down.contains(owner))).await
+    }
+
+    /// Finds the keys with an owner that is down: those for which a read of all replicas would fail.
+    pub(super) async fn under_replicated(&self) -> Result<UnderReplicatedKeys, ApiError> {
+        let (rings, down) = self.runtime.node(|node| (node.rings().clone(), down(node))).await?;
+        let replication = self.settings.core.cluster.replication;
+        if down.is_empty() {
+            let fewest_replicas = usize::from(replication.n.get()).min(rings.layout().len());
+            return Ok(UnderReplicatedKeys { ring_percent: 0.0, keys: Some(0), fewest_replicas });
+        }
+        let all = Replication { r: replication.n, ..replication };
+        let served = self.count_keys(Outage::of(&rings, all, |owner| down.contains(owner))).await?;
+        let [(_, fallback_ppm, fallback_keys), (_, refused_ppm, refused_keys), ..] = served.amounts();
+        let live = |(_, owners): (_, &[NodeId])| owners.iter().filter(|owner| !down.contains(owner)).count();
+        let fewest = Slice::all().filter_map(|slice| rings.reading(slice).ring.arcs_of(slice).map(live).min()).min();
+        Ok(UnderReplicatedKeys {
+            ring_percent: percent(fallback_ppm + refused_ppm),
+            keys: Some(fallback_keys + refused_keys),
+            fewest_replicas: fewest.unwrap_or(0),
+        })
+    }
+
+    /// Counts this node's keys in each part of an outage.
+    async fn count_keys(&self, outage: Outage) -> Result<Served, ApiError> {
         if outage.affected().is_empty() {
             return Ok(Served::default());
         }

@@ -15,10 +15,11 @@ use quorate_client::api::{
 use quorate_core::hash::Position;
 use quorate_core::id::NodeId;
 use quorate_core::layout::Rings;
-use quorate_core::membership::Known;
+use quorate_core::membership::{Known, State as MemberState};
 use quorate_core::node::Node;
 use quorate_core::ring::{Owner, Token};
 use quorate_core::shard::Shard;
+use quorate_core::storage::Storage as _;
 use quorate_core::time::{Time, WallTime};
 use quorate_core::view::{AntiEntropyView, CollectionView};
 
@@ -26,7 +27,7 @@ use super::access::check_key;
 use super::convert::strings;
 use super::error::ApiError;
 use super::query::Query;
-use super::{App, rebalancing, response};
+use super::{App, rebalancing, response, siblings, strong};
 use crate::epoch;
 use crate::server::observability::trace::operation_text;
 use crate::server::operations::{Conflict, Entry};
@@ -50,6 +51,8 @@ pub(super) async fn status_of(app: &App) -> Result<StatusResponse, ApiError> {
     let needed = usize::from(r.max(w)).min(rings.layout().len());
     let [sent, dropped, received, malformed] = app.runtime.message_counts();
     let store = app.runtime.store();
+    let corrupt_at = app.history().corrupt_at();
+    let last_minute = app.history().last_minute();
     Ok(StatusResponse {
         node_id: app.settings.node_id.to_string(),
         version: crate::version::RELEASE.into(),
@@ -70,11 +73,17 @@ pub(super) async fn status_of(app: &App) -> Result<StatusResponse, ApiError> {
         },
         replication: ReplicationStatus { n, r, w, quorum_available: id.is_some() && quorum >= needed },
         affected: app.served().await?.affected_keys(),
+        under_replicated: Some(app.under_replicated().await?),
+        unreachable: Some(app.runtime.node(unreachable_members).await?),
+        siblings: siblings::recent(&app.operations),
         storage: StorageStatus {
             keys: store.keys(),
             bytes: store.disk_bytes(),
             engine: store.engine_name().into(),
             durability: store.durability().map(|durability| durability.to_string()),
+            free_bytes: store.free_bytes(),
+            full: Some(!store.has_room()),
+            corruption_s_ago: corrupt_at.map(|at| at.elapsed().as_secs()),
         },
         ring: RingSummary { layout_version: rings.id.version, virtual_nodes: rings.ring().tokens().len() },
         rebalancing: rebalancing::status(&app.runtime.node(Node::outlook).await?),
@@ -83,13 +92,18 @@ pub(super) async fn status_of(app: &App) -> Result<StatusResponse, ApiError> {
         anti_entropy: anti_entropy(app).await?,
         collection: Some(collection(app).await?),
         requests: RequestCounts { http: app.requests_in_flight(), coordinated },
+        last_minute,
         messages: MessageCounts { sent, dropped, received, malformed },
     })
 }
 
 async fn strong_keys(app: &App) -> Result<StrongKeysSummary, ApiError> {
     let strong = app.runtime.strong_status().await?;
+    let members = strong.seats.iter().map(|seat| strong::member(seat, &strong)).collect();
     Ok(StrongKeysSummary {
+        term: Some(strong.term.0),
+        members,
+        corruption: strong.corruption,
         open: strong.is_open,
         leader: strong.leader.map(String::from),
         revision: strong.seat.map(|_| strong.revision.0),
@@ -130,6 +144,11 @@ async fn hints(app: &App) -> Result<HintCounts, ApiError> {
         hints.total += count;
     }
     Ok(hints)
+}
+
+fn unreachable_members(node: &Node<Store>) -> Vec<String> {
+    let members = node.membership().members().map(|known| &known.member);
+    strings(members.filter(|member| member.state != MemberState::Alive).map(|member| &member.node))
 }
 
 /// Counts the owners that are not known to be dead or to have left.

@@ -12,26 +12,33 @@ use hyper::HeaderMap;
 use hyper::header::AUTHORIZATION;
 use quorate_client::api::{
     AffectedKeys, ClusterHealthResponse, Disagreement, MemberHealth, MemberLag, MemberLoad, StatusResponse,
+    UnderReplicatedKeys,
 };
 use quorate_client::transport::Call;
 use quorate_core::id::{Address, NodeId};
 use quorate_core::membership::State as MemberState;
+use quorate_core::node::Node;
 use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 
 use super::error::ApiError;
-use super::{App, affected, cluster, response};
+use super::local_facts::LocalFacts;
+use super::{App, affected, cluster, response, siblings};
 use crate::server::config::Endpoint;
 use crate::server::observability::trace::state_text;
+use crate::server::storage::Store;
 
 /// The timeout of a request to another member.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// The error of a member that is not queried.
+pub(super) const NOT_QUERIED: &str = "not queried: declared dead";
+
 /// A member, and its state, which determines whether it is queried.
-struct Candidate {
-    node: NodeId,
-    address: Address,
-    state: MemberState,
+pub(super) struct Candidate {
+    pub(super) node: NodeId,
+    pub(super) address: Address,
+    pub(super) state: MemberState,
 }
 
 /// The result of querying one member.
@@ -45,22 +52,22 @@ struct View {
 /// Returns every member's own view, and where the views differ.
 pub(crate) async fn gathered(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
     let token = authorization(request.headers());
-    let candidates: Vec<Candidate> = app
-        .runtime
-        .node(|node| {
-            let members = node.membership().members().map(|known| &known.member);
-            let listed = members.filter(|member| member.state != MemberState::Left);
-            listed
-                .map(|member| Candidate {
-                    node: member.node.clone(),
-                    address: member.address.clone(),
-                    state: member.state,
-                })
-                .collect()
-        })
-        .await?;
+    let (candidates, local) = app.runtime.node(|node| (candidates(node), LocalFacts::of(node))).await?;
+    let now = app.runtime.now();
     let views = join_all(candidates.into_iter().map(|candidate| view(&app, candidate, token.as_deref()))).await;
-    Ok(response::json(&summary(&app.settings.node_id, &views)))
+    let mut health = summary(&app.settings.node_id, &views);
+    health.siblings = siblings::merged(&app.operations, statuses(&views).flat_map(|(_, status)| &status.siblings));
+    local.add_to(&mut health, now);
+    Ok(response::json(&health))
+}
+
+/// Lists the members that have not left.
+pub(super) fn candidates(node: &Node<Store>) -> Vec<Candidate> {
+    let members = node.membership().members().map(|known| &known.member);
+    members
+        .filter(|member| member.state != MemberState::Left)
+        .map(|member| Candidate { node: member.node.clone(), address: member.address.clone(), state: member.state })
+        .collect()
 }
 
 async fn view(app: &App, candidate: Candidate, authorization: Option<&str>) -> View {
@@ -70,7 +77,7 @@ async fn view(app: &App, candidate: Candidate, authorization: Option<&str>) -> V
     } else if candidate.state.is_present() {
         app.query_member(&candidate.address, "/api/v1/status", authorization).await.map(|(status, _)| status)
     } else {
-        Err("not queried: declared dead".into())
+        Err(NOT_QUERIED.into())
     };
     View { candidate, status, took: begun.elapsed() }
 }
@@ -119,12 +126,43 @@ fn summary(me: &NodeId, views: &[View]) -> ClusterHealthResponse {
         nodes: views.iter().map(|view| (view.candidate.node.to_string(), member_health(view, views))).collect(),
         affected: affected_keys(me, views),
         disagreements,
+        under_replicated: under_replicated(me, views),
+        replication: own_status(me, views).map(|status| status.replication.clone()),
+        last_minute: statuses(views)
+            .filter_map(|(_, status)| status.last_minute.clone())
+            .reduce(|sum, more| sum.with(&more)),
+        ..ClusterHealthResponse::default()
     }
+}
+
+fn own_status<'a>(me: &NodeId, views: &'a [View]) -> Option<&'a StatusResponse> {
+    statuses(views).find(|(node, _)| *node == me).map(|(_, status)| status)
+}
+
+/// Returns the under-replicated keys as this node sees them. Their number is known only if every member that is not dead
+/// has counted its part, with the same owners down.
+fn under_replicated(me: &NodeId, views: &[View]) -> Option<UnderReplicatedKeys> {
+    let own = own_status(me, views)?;
+    let own_part = own.under_replicated.clone()?;
+    let count = |view: &View| {
+        let status = view.status.as_ref().ok().filter(|status| status.unreachable == own.unreachable)?;
+        status.under_replicated.as_ref()?.keys
+    };
+    let keys = views.iter().filter(|view| view.candidate.state.is_present()).map(count).sum();
+    Some(UnderReplicatedKeys { keys, ..own_part })
+}
+
+/// Lists the members that consider `member` alive.
+fn seen_alive_by(member: &NodeId, views: &[View]) -> Vec<String> {
+    let sees = |status: &StatusResponse| {
+        status.unreachable.as_ref().is_some_and(|down| !down.iter().any(|node| node == member.as_str()))
+    };
+    statuses(views).filter(|(_, status)| sees(status)).map(|(node, _)| node.to_string()).collect()
 }
 
 /// Returns the affected ranges as this node sees them, with the key counts of all members.
 fn affected_keys(me: &NodeId, views: &[View]) -> Option<AffectedKeys> {
-    let (_, own) = statuses(views).find(|(node, _)| *node == me)?;
+    let own = own_status(me, views)?;
     let others = statuses(views).filter(|(node, _)| *node != me).filter_map(|(_, status)| status.affected.as_ref());
     Some(others.fold(own.affected.clone()?, affected::add_counts))
 }
@@ -151,10 +189,13 @@ fn member_health(view: &View, all: &[View]) -> MemberHealth {
             collection: Some(status.collection),
             cluster: Some(status.cluster),
             layout_version,
+            version: Some(status.version),
+            commit: status.commit,
+            strong_keys: status.strong_keys,
             answered_in_ms: Some(u64::try_from(view.took.as_millis()).unwrap_or(u64::MAX)),
             ..known
         },
-        Err(reason) => MemberHealth { error: Some(reason), ..known },
+        Err(reason) => MemberHealth { error: Some(reason), seen_alive_by: seen_alive_by(node, all), ..known },
     }
 }
 
@@ -210,6 +251,24 @@ mod tests {
         let sum = affected_keys(&views[1].candidate.node, &views).expect("b sees affected keys");
         assert_eq!((sum.keys_counted, sum.reads_only_newer.keys, sum.reads_only_newer.ring_percent), (100, 33, 30.5));
         assert!(affected_keys(&views[2].candidate.node, &views).is_none());
+    }
+
+    #[test]
+    fn under_replicated_keys_are_counted_only_if_all_live_members_agree_on_who_is_down() {
+        let counting = |name, keys, down: &[&str]| {
+            let under_replicated =
+                Some(UnderReplicatedKeys { ring_percent: 60.0, keys: Some(keys), fewest_replicas: 2 });
+            let unreachable = Some(down.iter().map(ToString::to_string).collect());
+            View {
+                status: Ok(StatusResponse { under_replicated, unreachable, ..StatusResponse::default() }),
+                ..view(name, 1, 2)
+            }
+        };
+        let me = NodeId::new("a").expect("good");
+        let keys = |other| under_replicated(&me, &[counting("a", 4, &["c"]), other]).expect("reported").keys;
+        assert_eq!(keys(counting("b", 3, &["c"])), Some(7));
+        assert_eq!(keys(counting("b", 0, &[])), None);
+        assert_eq!(keys(view("b", 1, 2)), None, "an earlier release");
     }
 
     #[test]

@@ -40,7 +40,7 @@ pub(crate) async fn show(State(app): State<Arc<App>>) -> Result<Response, ApiErr
 }
 
 /// Describes the newest layout, except for the nodes that rebalancing waits for.
-fn newest_layout(node: &Node<Store>) -> LayoutResponse {
+pub(super) fn newest_layout(node: &Node<Store>) -> LayoutResponse {
     let (layout, Progress { active, synced, read, passed }) = (node.rings().layout(), node.progress());
     let owner = |(id, role): (&NodeId, &Role)| LayoutOwner {
         node_id: id.to_string(),

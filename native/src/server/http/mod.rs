@@ -23,11 +23,13 @@ mod form;
 mod gossip;
 mod headers;
 mod health;
+mod history;
 mod kv;
 mod layout;
 mod layout_version;
 mod lingering;
 mod list;
+mod local_facts;
 mod members;
 mod merkle;
 mod metrics;
@@ -46,6 +48,7 @@ mod route;
 mod routes;
 mod schema;
 mod server;
+mod siblings;
 mod strong;
 mod traceparent;
 #[cfg(any(test, fuzzing))]
@@ -55,7 +58,7 @@ mod watch;
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use axum::body::Body;
 use axum::extract::{Request, State};
@@ -75,6 +78,7 @@ pub use self::server::Server;
 pub(crate) use self::untrusted::{read_body, read_target};
 use crate::server::config::Settings;
 use crate::server::memory::Memory;
+use crate::server::observability::history::History;
 use crate::server::observability::metrics::Metrics;
 use crate::server::operations::OperationLog;
 use crate::server::peer::UPGRADE;
@@ -95,6 +99,7 @@ pub struct App {
     trust: Trust,
     audit: OnceLock<AuditLog>,
     metrics: Arc<Metrics>,
+    history: std::sync::Mutex<History>,
     /// Held during a metrics scrape.
     scraping: Mutex<()>,
     /// Held while a CPU profile is recorded.
@@ -147,6 +152,7 @@ impl App {
             trust,
             audit: OnceLock::new(),
             metrics,
+            history: History::new(Instant::now()).into(),
             separates_callers: AtomicBool::new(false),
             scraping: Mutex::default(),
             profiling: Mutex::default(),

@@ -16,8 +16,8 @@ use super::access::{self, Gate};
 use super::route::{Access, Kind, Parameter, Route, TIMEOUT, deletes, posts, puts, reads};
 use super::server::Answer;
 use super::{
-    App, batch, cluster, data, events, gossip, health, kv, layout, list, members, merkle, metrics, openapi, page,
-    profile, schema, strong, upgrade, watch,
+    App, batch, cluster, data, events, gossip, health, history, kv, layout, list, members, merkle, metrics, openapi,
+    page, profile, schema, strong, upgrade, watch,
 };
 use crate::server::peer;
 
@@ -273,6 +273,14 @@ pub(crate) const ROUTES: &[Route] = &[
         "Get the health of every member, and where their views of the cluster disagree.",
     )
     .returns::<api::ClusterHealthResponse>(),
+    reads(
+        "/api/v1/cluster/history",
+        Access::Read,
+        || get(history::gathered),
+        "Get the requests, errors, latency and hints of the last 15 minutes, summed over the members.",
+    )
+    .with(history::PARAMETERS)
+    .returns::<api::HistoryResponse>(),
     reads("/api/v1/cluster/members", Access::Read, || get(members::list), "List the members and their ring ownership.")
         .returns::<api::ClusterMembersResponse>(),
     posts("/api/v1/cluster/members", Access::Admin, || post(members::change), "Add, remove or replace a node.")

@@ -21,7 +21,7 @@ pub(crate) async fn status(State(app): State<Arc<App>>) -> Result<Response, ApiE
     Ok(response::json(&app.runtime.node(progress).await?))
 }
 
-fn progress(node: &Node<Store>) -> UpgradeResponse {
+pub(super) fn progress(node: &Node<Store>) -> UpgradeResponse {
     let members = node.membership().members().map(|known| &known.member.node);
     let nodes: BTreeSet<&NodeId> = members.chain(node.rings().layout().owners()).collect();
     let row = |id: &NodeId| UpgradeNode { node_id: id.to_string(), speaks: node.speaks(id).map(Level::number) };

@@ -68,6 +68,7 @@ pub struct Metrics {
     registry: Registry,
     responses: IntCounterVec,
     requests: IntCounterVec,
+    durations: HistogramVec,
     usual: [CachedSeries; 3],
     siblings: Histogram,
     hints: IntCounterVec,
@@ -75,6 +76,7 @@ pub struct Metrics {
     conflicts: IntCounter,
     hedged: IntCounter,
     damaged: IntCounter,
+    damaged_reads: Option<IntCounter>,
     collected: IntCounter,
     layout_refusals: IntCounter,
     rejected: IntCounter,
@@ -144,6 +146,7 @@ impl Metrics {
     #[must_use]
     pub(crate) fn new(store: Option<StoreMeters>) -> Self {
         let names = Registrar(Registry::new());
+        let damaged_reads = store.as_ref().map(|store| store.damaged_reads.clone());
         if let Some(store) = store {
             names.add(store.fsync);
             names.add(store.damaged_reads);
@@ -181,6 +184,8 @@ impl Metrics {
                 &["method", "path", "status"],
             ),
             requests,
+            durations,
+            damaged_reads,
             usual,
             siblings: names.add(Histogram::with_opts(siblings.buckets(SIBLINGS.to_vec())).expect("a good name")),
             hints: names.counters(
@@ -289,6 +294,17 @@ impl Metrics {
             }
             _ => {}
         }
+    }
+
+    /// Lists the sources of requests that the history covers: each one's name, its counters with the label `outcome`,
+    /// and its latencies. A request must be counted by only one source.
+    pub(super) const fn request_sources(&self) -> [(&'static str, &IntCounterVec, &HistogramVec); 2] {
+        [("eventual", &self.requests, &self.durations), ("strong", &self.strong_requests, &self.strong_durations)]
+    }
+
+    /// Returns the number of checksum mismatches since the process started.
+    pub(super) fn corruptions(&self) -> u64 {
+        self.damaged.get() + self.damaged_reads.as_ref().map_or(0, IntCounter::get)
     }
 
     /// Returns the load figures for the dashboard.

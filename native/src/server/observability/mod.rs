@@ -1,6 +1,7 @@
 //! The node's reports to operators: logs, metrics, traces and events for the dashboard. Nothing here affects a request.
 
 pub(crate) mod clocks;
+pub(crate) mod history;
 pub mod logging;
 pub mod metrics;
 pub(crate) mod trace;

@@ -125,6 +125,7 @@ pub async fn serve(settings: Settings, reloads: &Reloads) -> Result<(), ServeErr
     tracing::info!("{} listens on {scheme}://{listen}, advertised as {}", settings.node_id, settings.advertise);
     let app = App::new(settings, runtime.clone(), operations.clone(), metrics, Trust { tokens, tls: peer_tls });
     audit.into_iter().for_each(|log| app.audit_to(log));
+    tokio::spawn(app.clone().record_history());
     let (stop, stopped) = watch::channel(false);
     let routes = Routes::of(app.clone());
     let (server, second) = (server.charging(app.memory()), second.map(|second| second.charging(app.memory())));

@@ -15,7 +15,7 @@ use crate::server::http::query::Query;
 use crate::server::http::{App, response};
 use crate::server::runtime::NoAnswer;
 
-fn member(seat: &SeatStatus, status: &StrongStatus) -> StrongMember {
+pub(crate) fn member(seat: &SeatStatus, status: &StrongStatus) -> StrongMember {
     let lag = seat.match_index.filter(|_| status.leads).map(|index| status.last_index.0.saturating_sub(index.0));
     StrongMember { node_id: seat.node.to_string(), votes: seat.votes, lag }
 }
