@@ -62,10 +62,15 @@ fn layout_changes_are_planned_first_and_need_confirmation() {
     let shown = |arguments: &[&str]| cli(node, arguments).expect("it works");
     let failed = |arguments: &[&str]| cli(node, arguments).expect_err("it fails");
 
+    // Bootstrapping the strong keys makes the second layout.
+    wait_until("the second layout is the only one", || {
+        let layout = node.get("/api/v1/layout").json();
+        layout["active_versions"] == json!([2]) && layout["not_ready"].is_null()
+    });
     let layout = shown(&["layout", "show"]);
-    assert!(layout.starts_with("NODE") && layout.contains("64 of 64") && layout.contains("layout 1 "), "{layout}");
+    assert!(layout.starts_with("NODE") && layout.contains("64 of 64") && layout.contains("layout 2 "), "{layout}");
     let plan = shown(&["layout", "plan", "--weight", "node-1=2"]);
-    assert!(plan.contains("100.00%") && plan.contains("planned for layout 1, which would become 2"), "{plan}");
+    assert!(plan.contains("100.00%") && plan.contains("planned for layout 2, which would become 3"), "{plan}");
     assert_eq!(shown(&["layout", "show"]), layout);
 
     assert!(failed(&["layout", "revert"]).0.contains("nothing to revert"));
@@ -75,7 +80,7 @@ fn layout_changes_are_planned_first_and_need_confirmation() {
     let (message, _) = failed(&[&change[..], &["--base", "7", "--yes"]].concat());
     assert!(message.contains("plan again"), "{message}");
     let changed = shown(&[&change[..], &["--yes"]].concat());
-    assert!(changed.contains("TAKES") && changed.contains("the layout is at version 2 now"), "{changed}");
+    assert!(changed.contains("TAKES") && changed.contains("the layout is at version 3 now"), "{changed}");
     let json: Value = serde_json::from_str(&shown(&["layout", "show", "--json"])).expect("JSON");
     assert_eq!((&json["owners"][0]["weight"], &json["owners"][0]["zone"]), (&2.into(), &"a".into()));
 
