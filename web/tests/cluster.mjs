@@ -54,14 +54,15 @@ export function begin(...all) {
 export async function serveCluster(count, flags = []) {
   const directory = await mkdtemp(join(tmpdir(), "quorate-cluster-"));
   const nodes = [];
-  const add = async () => {
+  const add = async (flagsOf = () => []) => {
     const port = await freePort();
     const node = { name: `node-${nodes.length + 1}`, port, address: `http://127.0.0.1:${port}`, log: "" };
     const seeds = nodes.map((other) => `127.0.0.1:${other.port}`);
+    const ownFlags = await flagsOf(node);
     node.start = () => {
       const own = ["serve", "--node-id", node.name, "--port", String(port), "--data-dir", join(directory, node.name)];
       const seeding = seeds.length > 0 ? ["--seed-nodes", seeds.join(",")] : [];
-      node.process = spawn(process.env.QUORATE_BINARY, [...own, ...seeding, ...flags], { stdio: ["ignore", "pipe", "pipe"] });
+      node.process = spawn(process.env.QUORATE_BINARY, [...own, ...seeding, ...flags, ...ownFlags], { stdio: ["ignore", "pipe", "pipe"] });
       node.exited = once(node.process, "exit");
       for (const stream of [node.process.stdout, node.process.stderr]) stream.on("data", (text) => (node.log += text));
     };

@@ -5,11 +5,12 @@ use yew::prelude::*;
 use super::drawings::{Controls, DrawingsPage};
 use super::failover::Contact;
 use super::header::{Header, page_name};
+use super::health::{Health, use_health};
 use super::keys::KeysPage;
 use super::live::Live;
 use super::nodes::NodesPage;
 use super::notice;
-use super::overview::{self, Health, OverviewPage, use_health};
+use super::overview::OverviewPage;
 use super::route::Route;
 use super::session::Session;
 use super::sign_in::{Prompt, SignIn};
@@ -75,7 +76,7 @@ fn verdict(props: &Props, health: &Health) -> Option<Verdict> {
         Contact::Connecting => Some(Verdict { level: Level::Unknown, label: "Connecting".into() }),
         Contact::Disconnected => Some(Verdict { level: Level::Critical, label: "No contact".into() }),
         _ if props.session.rights.is_limited() => None,
-        Contact::Connected | Contact::Polling => Some(overview::verdict(health, &props.live)),
+        Contact::Connected | Contact::Polling => Some(health.verdict()),
     }
 }
 
@@ -97,8 +98,8 @@ fn content(props: &Props, health: Health) -> Html {
             </section>
         },
         _ if session.rights.is_limited() => notice::limited(&session.rights),
-        Route::Overview => html! { <OverviewPage {session} {live} {health} /> },
-        Route::Nodes(node) => html! { <NodesPage {session} {live} {health} {node} /> },
+        Route::Overview => html! { <OverviewPage {session} {health} /> },
+        Route::Nodes(node) => html! { <NodesPage {session} {health} {node} /> },
         route @ (Route::Stage(_) | Route::Trace(_)) => {
             html! { <DrawingsPage {session} {live} {route} controls={props.controls.clone()} /> }
         }

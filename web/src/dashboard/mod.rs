@@ -2,12 +2,14 @@
 //! decisions for a cluster, and contacts only its members. The stream's state belongs in `model::live`.
 
 pub mod app;
+pub mod charts;
 pub mod connection;
 pub mod drawings;
 pub mod event_stream;
 pub mod failover;
 pub mod frame;
 pub mod header;
+pub mod health;
 pub mod http;
 pub mod keys;
 pub mod live;

@@ -1,9 +1,19 @@
-//! The Nodes page.
+//! The Nodes page: the node table, the layout and the upgrade, or the details of one node.
+
+mod action;
+mod columns;
+mod details;
+mod edits;
+mod layout;
+mod plan;
+pub mod table;
+mod upgrade;
 
 use yew::prelude::*;
 
-use super::live::Live;
-use super::overview::Health;
+use self::layout::LayoutPanel;
+use self::table::NodeTable;
+use super::health::Health;
 use super::session::Session;
 
 /// The page's properties.
@@ -11,8 +21,6 @@ use super::session::Session;
 pub struct Props {
     /// The session.
     pub session: Session,
-    /// The stream's state.
-    pub live: Live,
     /// The cluster's health.
     pub health: Health,
     /// The node to show; `None` for all.
@@ -21,6 +29,30 @@ pub struct Props {
 
 /// Renders the page.
 #[component]
-pub fn NodesPage(_props: &Props) -> Html {
-    Html::default()
+pub fn NodesPage(Props { session, health, node }: &Props) -> Html {
+    let Some(report) = &health.report.value else {
+        return html! { <p class="callout" role="status">{&health.assessment.headline}</p> };
+    };
+    html! {<>
+        {stale_notice(health)}
+        if let Some(node) = node {
+            {details::view(session, health, report, node)}
+        } else {
+            <NodeTable report={health.report.clone()} />
+            <div class="cluster-changes">
+                <LayoutPanel session={session.clone()} report={health.report.clone()} />
+                {upgrade::view(session, report, &health.report.refresh)}
+            </div>
+        }
+    </>}
+}
+
+/// Warns that the nodes are shown as of an earlier report. Empty while the report is current.
+#[must_use]
+pub fn stale_notice(health: &Health) -> Html {
+    html! {
+        if let (Some(_), Some(error)) = (&health.report.value, &health.report.error) {
+            <p class="callout warning" role="status"><b>{"The nodes' states below are stale: "}</b>{error}{"."}</p>
+        }
+    }
 }

@@ -1,40 +1,61 @@
-//! The Overview page, and the cluster's health.
+//! The Overview page: the verdict with its alerts, the state of the keys, the charts and the node table.
+
+mod affected_ranges;
+mod banner;
+mod command;
 
 use yew::prelude::*;
 
-use super::live::Live;
+use super::charts::Charts;
+use super::health::Health;
+use super::health::availability::{Finding, RaftGroup, eventual_unavailable, eventual_under_replicated};
+use super::health::report::Report;
+use super::nodes::stale_notice;
+use super::nodes::table::NodeTable;
 use super::session::Session;
-use super::verdict::{Level, Verdict};
-
-/// The cluster's health, as of the last poll.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Health;
-
-/// Polls the cluster's health.
-#[hook]
-pub fn use_health(_session: &Session, _live: &Live) -> Health {
-    Health
-}
-
-/// Summarises the cluster's health.
-#[must_use]
-pub fn verdict(_health: &Health, _live: &Live) -> Verdict {
-    Verdict { level: Level::Unknown, label: "Unknown".into() }
-}
 
 /// The page's properties.
 #[derive(PartialEq, Properties)]
 pub struct Props {
     /// The session.
     pub session: Session,
-    /// The stream's state.
-    pub live: Live,
     /// The cluster's health.
     pub health: Health,
 }
 
 /// Renders the page.
 #[component]
-pub fn OverviewPage(_props: &Props) -> Html {
-    Html::default()
+pub fn OverviewPage(Props { session, health }: &Props) -> Html {
+    let report = health.report.value.as_deref();
+    html! {<>
+        {banner::view(&health.assessment, session)}
+        if let Some(report) = report.filter(|_| health.report.error.is_none()) { {findings(report)} }
+        <Charts session={session.clone()} nodes={report.map_or(1, |report| report.members)} />
+        {stale_notice(health)}
+        <NodeTable report={health.report.clone()} />
+    </>}
+}
+
+fn findings(report: &Report) -> Html {
+    let raft = RaftGroup::of(report);
+    let finding = |name: &'static str, tone: &'static str, finding: Finding| {
+        let tone = finding.is_affected.map_or(Some("is-unknown"), |is_affected| is_affected.then_some(tone));
+        html! {
+            <div class={tone}>
+                <dt>{name}</dt>
+                <dd><b>{finding.amount}</b>{" "}<span class="muted">{finding.detail}</span></dd>
+            </div>
+        }
+    };
+    html! {
+        <div class="panel key-findings">
+            <dl>
+                {finding("Unavailable eventual keys", "is-critical", eventual_unavailable(report))}
+                {finding("Under-replicated eventual keys", "is-warning", eventual_under_replicated(report))}
+                {finding("Unavailable strong keys", "is-critical", raft.unavailable())}
+                {finding("Under-replicated strong keys", "is-warning", raft.under_replicated())}
+            </dl>
+            if let Some(affected) = &report.affected { {affected_ranges::view(affected)} }
+        </div>
+    }
 }

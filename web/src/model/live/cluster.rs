@@ -14,10 +14,8 @@ use quorate_core::view::{
 };
 use serde_json::Value;
 
-use super::availability::Affected;
 use super::rates::Rates;
 use super::requests::Requests;
-use super::tombstone_gc::Collection;
 
 /// Nanoseconds in a millisecond.
 const NS_PER_MS: u64 = 1_000_000;
@@ -33,10 +31,6 @@ pub struct Cluster {
     pub rates: Rates,
     /// The keys known to have siblings, with their sibling counts.
     pub conflicts: BTreeMap<Key, u32>,
-    /// The status of tombstone GC for expired and deleted keys, as of the last poll.
-    pub collection: Collection,
-    /// The keys affected by owners that are down, as of the last poll.
-    pub affected: Affected,
     /// The Raft group for strong keys, as of the last poll.
     pub strong: Option<StrongView>,
     /// The stream id and sequence number of the last message received.

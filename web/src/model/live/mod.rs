@@ -1,9 +1,7 @@
 //! The state of a real cluster, live or recorded. Node reports are converted to the simulator's frames, so both share
 //! all views. Network access belongs in `dashboard`.
 
-pub mod availability;
 pub mod cluster;
 pub mod rates;
 pub mod recording;
 pub mod requests;
-pub mod tombstone_gc;

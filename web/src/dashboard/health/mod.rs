@@ -1,0 +1,89 @@
+//! The cluster's health: polls it through the serving node, and derives the verdict and the alerts from the response.
+//! Everything but this file and `fetch` is pure. The thresholds are those of `deploy/prometheus/alerts.yml`.
+
+pub mod alert;
+pub mod assessment;
+pub mod availability;
+mod cluster_alerts;
+pub mod fetch;
+mod node_alerts;
+pub mod report;
+#[cfg(test)]
+mod tests;
+pub mod wording;
+
+use std::rc::Rc;
+
+use gloo::timers::callback::Timeout;
+use quorate_core::id::NodeId;
+use quorate_core::membership::State;
+use yew::prelude::*;
+
+use self::alert::Cli;
+use self::assessment::Assessment;
+use self::fetch::{Fetched, use_fetch};
+use self::report::Report;
+use super::live::Live;
+use super::session::Session;
+use super::verdict::{Level, Verdict};
+
+/// The delays of the polls after a node's state has changed, in milliseconds. They keep the title of a hidden tab
+/// current: at once, after an election, and after the errors of the last minute have passed.
+const FOLLOW_UPS_MS: [u32; 3] = [300, 8_000, 75_000];
+
+/// The cluster's health, as of the last poll.
+#[derive(Clone, PartialEq)]
+pub struct Health {
+    /// The last report, and the error of any later poll.
+    pub report: Fetched<Report>,
+    /// The verdict on it; `Unknown` while the report is missing or stale.
+    pub assessment: Rc<Assessment>,
+}
+
+impl Health {
+    /// Returns the verdict for the header and the tab's title.
+    #[must_use]
+    pub fn verdict(&self) -> Verdict {
+        let level = self.assessment.level;
+        let label = match level {
+            Level::Unknown => "Unknown",
+            Level::Healthy => "Healthy",
+            Level::Degraded => "Degraded",
+            Level::Critical => "Unavailable",
+        };
+        Verdict { level, label: label.into() }
+    }
+}
+
+/// Polls the cluster's health. Each poll queries every member, so larger clusters are polled less often.
+#[hook]
+pub fn use_health(session: &Session, live: &Live) -> Health {
+    let (size, troubled) = membership(live);
+    let is_permitted = live.served_by.is_some() && !session.rights.is_limited();
+    let path = is_permitted.then(|| "/api/v1/cluster/health".to_owned());
+    let report = use_fetch::<Report>(session, path, (100 * size).max(2_000));
+    let refresh = report.refresh.clone();
+    use_effect_with((size, troubled, refresh), |(.., refresh)| {
+        let timers = FOLLOW_UPS_MS.map(|delay| {
+            let refresh = refresh.clone();
+            Timeout::new(delay, move || refresh.emit(()))
+        });
+        move || drop(timers)
+    });
+    let assessment =
+        use_memo((report.clone(), session.base.to_string()), |(report, base)| match (&report.value, &report.error) {
+            (_, Some(error)) => Assessment::unknown(format!("The cluster's health is unknown: {error}.")),
+            (Some(report), None) => Assessment::of(report, &Cli::new(base)),
+            (None, None) => Assessment::unknown("Checking the cluster's health…".into()),
+        });
+    Health { report, assessment }
+}
+
+/// Returns the number of nodes on the event stream, and those that the serving node does not see as alive.
+fn membership(live: &Live) -> (u32, Vec<(NodeId, State)>) {
+    let model = live.snapshot.model.borrow();
+    let serving = model.view.nodes.iter().filter(|node| live.served_by.as_deref() == Some(node.node.as_str()));
+    let troubled = serving.flat_map(|node| &node.members).filter(|member| member.state != State::Alive);
+    let size = u32::try_from(model.view.nodes.len()).unwrap_or(u32::MAX).min(1_000);
+    (size, troubled.map(|member| (member.node.clone(), member.state)).collect())
+}

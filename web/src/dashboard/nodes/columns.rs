@@ -1,0 +1,154 @@
+//! The columns of the node table: the text and the sort order of each. Pure.
+
+use std::cmp::Ordering;
+
+use quorate_client::api::MemberHealth;
+
+use crate::dashboard::health::availability::RaftGroup;
+use crate::dashboard::health::report::{NodeState, Report, build, is_low_on_space, storage};
+use crate::dashboard::health::wording::{duration, number, percent};
+use crate::text::format;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Column {
+    Node,
+    State,
+    Address,
+    Zone,
+    Version,
+    Uptime,
+    Share,
+    Keys,
+    Disk,
+    Raft,
+}
+
+impl Column {
+    pub(super) const ALL: [Self; 10] = [
+        Self::Node,
+        Self::State,
+        Self::Address,
+        Self::Zone,
+        Self::Version,
+        Self::Uptime,
+        Self::Share,
+        Self::Keys,
+        Self::Disk,
+        Self::Raft,
+    ];
+
+    pub(super) const fn title(self) -> &'static str {
+        match self {
+            Self::Node => "Node",
+            Self::State => "State",
+            Self::Address => "Address",
+            Self::Zone => "Zone",
+            Self::Version => "Version",
+            Self::Uptime => "Uptime",
+            Self::Share => "Ring share",
+            Self::Keys => "Keys",
+            Self::Disk => "Disk used / free",
+            Self::Raft => "Raft",
+        }
+    }
+
+    pub(super) const fn is_numeric(self) -> bool {
+        matches!(self, Self::Uptime | Self::Share | Self::Keys | Self::Disk)
+    }
+}
+
+/// One node's row.
+pub(super) struct Row<'a> {
+    pub(super) name: &'a str,
+    pub(super) member: &'a MemberHealth,
+    pub(super) state: NodeState,
+    role: Option<String>,
+    /// True if the version needs its commit to tell it from that of other nodes.
+    shows_commit: bool,
+}
+
+impl<'a> Row<'a> {
+    pub(super) fn all(report: &'a Report) -> Vec<Self> {
+        let raft = RaftGroup::of(report);
+        let mut builds = report.nodes.values().filter_map(build);
+        let shows_commit = builds.next().is_some_and(|first| builds.any(|other| other != first));
+        let row = |(name, member): (&'a String, &'a MemberHealth)| Self {
+            name,
+            member,
+            state: report.state(member),
+            role: raft.role(name),
+            shows_commit,
+        };
+        report.nodes.iter().map(row).collect()
+    }
+
+    /// Returns a cell's text; `None` if it is unknown.
+    pub(super) fn text(&self, column: Column) -> Option<String> {
+        let member = self.member;
+        match column {
+            Column::Node => Some(self.name.into()),
+            Column::State => Some(match member.status_for_s.filter(|_| self.state.is_down()) {
+                Some(seconds) => format!("{} for {}", self.state.label(), duration(seconds)),
+                None => self.state.label().into(),
+            }),
+            Column::Address => Some(member.address.clone()),
+            Column::Zone => member.zone.clone(),
+            Column::Version if self.shows_commit => build(member),
+            Column::Version => member.version.clone(),
+            Column::Uptime => member.uptime_s.map(duration),
+            Column::Share => member.share_percent.map(percent),
+            Column::Keys => storage(member).map(|storage| number(storage.keys)),
+            Column::Disk => storage(member).map(|storage| match (&storage.durability, storage.free_bytes) {
+                (None, _) => "in memory".into(),
+                (_, free) => format!(
+                    "{} / {}",
+                    format::bytes(storage.bytes),
+                    free.map_or_else(|| "unknown".into(), format::bytes)
+                ),
+            }),
+            Column::Raft => self.role.clone(),
+        }
+    }
+
+    /// Returns true if a cell shows a problem.
+    pub(super) fn is_problem(&self, column: Column) -> bool {
+        match column {
+            Column::State => self.state != NodeState::Alive,
+            Column::Disk => is_low_on_space(self.member),
+            _ => false,
+        }
+    }
+
+    /// Returns true if some cell contains each word of the filter.
+    pub(super) fn matches(&self, filter: &str) -> bool {
+        let cells = [Column::Node, Column::State, Column::Address, Column::Zone, Column::Version, Column::Raft];
+        let text =
+            cells.into_iter().filter_map(|column| self.text(column)).collect::<Vec<_>>().join(" ").to_lowercase();
+        filter.to_lowercase().split_whitespace().all(|word| text.contains(word))
+    }
+
+    /// Orders two rows by a column, and then by name. The state puts problems first, and the disk the fullest.
+    pub(super) fn compare(&self, other: &Self, column: Column) -> Ordering {
+        let amount = |row: &Self| match column {
+            Column::State => Some(2 * row.state as u64 + u64::from(!row.is_problem(Column::Disk))),
+            Column::Uptime => row.member.uptime_s,
+            Column::Share => row.member.share_percent.map(|share| (share * 1e4) as u64),
+            Column::Keys => storage(row.member).map(|storage| storage.keys),
+            Column::Disk => storage(row.member).and_then(|storage| storage.free_bytes),
+            Column::Raft => {
+                row.role.as_ref().map(|role| u64::from(!role.starts_with("leader")) + u64::from(role == "not a voter"))
+            }
+            _ => None,
+        };
+        let text = |row: &Self| {
+            row.text(column).filter(|_| column != Column::State && !column.is_numeric()).map(|text| natural(&text))
+        };
+        (amount(self), text(self), natural(self.name)).cmp(&(amount(other), text(other), natural(other.name)))
+    }
+}
+
+/// Returns a key that sorts `node-2` before `node-10`.
+pub(super) fn natural(text: &str) -> Vec<(usize, Vec<u8>)> {
+    let runs = text.as_bytes().chunk_by(|one, next| one.is_ascii_digit() == next.is_ascii_digit());
+    runs.map(|run| (if run[0].is_ascii_digit() { run.len() } else { usize::MAX }, run.to_vec())).collect()
+}

@@ -1,0 +1,57 @@
+//! The preview of a layout change: each node's share before and after, and the data that would move.
+
+use quorate_client::api::{PlanNode, PlanResponse, PlanTransfer};
+use yew::prelude::*;
+
+use super::columns::natural;
+use crate::dashboard::health::wording::{agree, names, percent};
+use crate::text::format;
+
+pub(super) fn view(plan: &PlanResponse) -> Html {
+    let mut moving: Vec<&PlanNode> =
+        plan.nodes.iter().filter(|node| node.takes.ranges + node.gives.ranges > 0).collect();
+    moving.sort_by_key(|node| natural(&node.node_id));
+    let waits_for = &plan.waits_for;
+    html! {
+        <div class="layout-plan">
+            <h3>{format!("Plan for layout version {}", plan.version)}<span class="muted">{" · nothing has moved yet"}</span></h3>
+            if moving.is_empty() {
+                <p>{"No data would move."}</p>
+            } else {
+                <div class="table-scroll" tabindex="0" role="region" aria-label="Planned changes">
+                    <table class="grid">
+                        <thead><tr>
+                            <th scope="col">{"Node"}</th>
+                            for title in ["Ring share", "Receives", "Gives up"] { <th scope="col" class="number">{title}</th> }
+                        </tr></thead>
+                        <tbody>{for moving.into_iter().map(row)}</tbody>
+                    </table>
+                </div>
+            }
+            if !waits_for.is_empty() {
+                <p class="callout warning">
+                    {format!("This change cannot complete without {}, which {} down.", names(waits_for), agree(waits_for, "is", "are"))}
+                </p>
+            }
+        </div>
+    }
+}
+
+fn row(node: &PlanNode) -> Html {
+    html! {
+        <tr>
+            <th scope="row">{&node.node_id}</th>
+            <td class="number">{format!("{:.1} % → {:.1} %", node.share_before_percent, node.share_after_percent)}</td>
+            <td class="number">{transfer(&node.takes)}</td>
+            <td class="number">{transfer(&node.gives)}</td>
+        </tr>
+    }
+}
+
+fn transfer(transfer: &PlanTransfer) -> String {
+    match transfer.bytes {
+        _ if transfer.ranges == 0 => "nothing".into(),
+        Some(bytes) => format!("{}, about {}", percent(transfer.percent), format::bytes(bytes)),
+        None => percent(transfer.percent),
+    }
+}

@@ -1,0 +1,218 @@
+// The pages Overview and Nodes on three real nodes, which the cases share and run in order. Each failure is real,
+// except for the last cases, which rewrite a real response. The table of all alerts is in web/src/dashboard/health/tests.rs.
+import assert from "node:assert/strict";
+import { execFile, spawnSync } from "node:child_process";
+import { mkdir, readFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { after, before, test } from "node:test";
+import { ask, put, serveCluster, until } from "./cluster.mjs";
+import { launch, open, required } from "./harness.mjs";
+import { network } from "./proxy.mjs";
+
+const HEALTH = "**/api/v1/cluster/health";
+const RULES = { runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"] };
+const axe = await readFile(new URL("node_modules/axe-core/axe.min.js", import.meta.url), "utf8");
+const proxies = network();
+let browser, cluster, page, problems, first, second, third, disk;
+
+const mount = (...options) => spawnSync("mount", [...options, disk]).status === 0;
+const text = async (selector) => (await page.locator(selector).allInnerTexts()).join(" ").replace(/\s+/g, " ");
+const cell = (node, column) => `[data-node="${node}"] [data-column="${column}"]`;
+const button = (name) => page.getByRole("button", { name, exact: true });
+const go = (fragment) => page.goto(`${first.address}/#/${fragment}`);
+
+/** Waits until the elements' text matches every pattern, and returns it. */
+async function shows(selector, ...patterns) {
+  let seen = "";
+  const matches = async () => {
+    seen = await text(selector);
+    return patterns.every((pattern) => pattern.test(seen));
+  };
+  await until(`${selector} matches ${patterns}`, matches).catch((error) => assert.fail(`${error.message}: ${seen}`));
+  return seen;
+}
+
+const banner = (...patterns) => shows(".health-banner", ...patterns);
+const recovered = () => banner(/3 of 3 nodes are up\. All keys are available\./, /^(?!.*(Warning|Outage))/);
+
+/** Runs a command of the banner in a shell, as it is printed. */
+async function run(part) {
+  const command = await page.locator(".shell-command code", { hasText: part }).first().innerText();
+  const env = { PATH: `${dirname(required("QUORATE_BINARY"))}:${process.env.PATH}` };
+  return new Promise((resolve) => {
+    execFile("sh", ["-c", command], { env }, (error, out, err) => resolve({ code: error?.code ?? 0, output: out + err }));
+  });
+}
+
+async function assertAccessible() {
+  await page.evaluate(axe);
+  const { violations } = await page.evaluate((rules) => globalThis.axe.run(document, rules), RULES);
+  assert.deepEqual(violations.map(({ id, nodes }) => `${id}: ${nodes.map((node) => node.target)}`), []);
+}
+
+/** Rewrites the health that the page receives. */
+async function rewrite(change) {
+  const health = await ask(first, "/api/v1/cluster/health");
+  change(health);
+  await page.unroute(HEALTH);
+  await page.route(HEALTH, (route) => route.fulfill({ json: health }));
+}
+
+before(async () => {
+  [browser, cluster] = await Promise.all([launch(), serveCluster(0, ["--dashboard-write"])]);
+  disk = join(cluster.directory, "node-3");
+  await mkdir(disk);
+  if (!mount("-t", "tmpfs", "-o", "size=8g", "tmpfs")) disk = null;
+  for (let added = 0; added < 3; added++) await cluster.add(proxies.front);
+  [first, second, third] = cluster.nodes;
+  await until("there are three voters", async () => {
+    return (await ask(first, "/api/v1/strong/status")).seats.filter((member) => member.votes).length === 3;
+  });
+  for (let number = 0; number < 20; number++) await put(cluster.nodes[number % 3], `key-${number}`, number);
+  await until("the history has the writes", async () => {
+    const { intervals } = await ask(first, "/api/v1/cluster/history");
+    return intervals.reduce((sum, interval) => sum + (interval?.requests?.eventual ?? 0), 0) === 20;
+  });
+  const permissions = ["clipboard-read", "clipboard-write"];
+  ({ page, problems } = await open(browser, { viewport: { width: 1366, height: 650 }, permissions }));
+  await go("");
+});
+
+after(async () => {
+  await browser?.close();
+  if (disk) spawnSync("umount", ["--lazy", disk]);
+  await cluster?.stop();
+  proxies.stop();
+});
+
+test("a healthy cluster has a verdict, a full table, and charts of the time before the page was opened", async () => {
+  await recovered();
+  assert.match(await page.title(), /Healthy/);
+  await shows('[data-metric="Requests"] figcaption', /peak [0-9.]*[1-9]/);
+  await shows('[data-node="node-2"]', /node-2 alive 127\.0\.0\.1:\d+ \S+ \d\.\d\.\d \d+ s 33 % 20 [\d.]+ .?B \/ [\d.]+ .B (leader|follower)/);
+  const slider = page.getByRole("slider", { name: /^Requests/ });
+  await slider.press("Home");
+  await until("the oldest interval is a gap", async () => /14 min 55 s ago: – no data/.test(await slider.getAttribute("aria-valuetext")));
+  await slider.blur();
+  await assertAccessible();
+  assert.deepEqual(problems, []);
+});
+
+test("a key with siblings is named as text, with a command that reads it", async () => {
+  const key = "<b>it's $HOME";
+  const { context } = await put(second, encodeURIComponent(key), "base");
+  for (const value of ["left", "right"]) await put(second, encodeURIComponent(key), value, context);
+  await banner(/<b>it's \$HOME had 2 siblings/);
+  assert.match((await run("quorate get")).output, /left[^]*right|right[^]*left/);
+  await put(first, encodeURIComponent(key), "resolved");
+  await banner(/^(?!.*siblings)/);
+});
+
+test("a full disk is shown with its node", async (context) => {
+  if (!disk && !process.env.CI) return context.skip("this user may not mount a file system");
+  assert.ok(mount("-o", "remount,size=150m"));
+  await banner(/All keys are available/, /The disk of node-3 is full/);
+  assert.equal(await text(cell("node-3", "State")), "disk full");
+  assert.ok(mount("-o", "remount,size=8g"));
+  await recovered();
+});
+
+test("a node that only this node cannot query is not called dead", async () => {
+  proxies.block(({ target, opening }) => target === "node-3" && opening.startsWith("GET /api/"));
+  await banner(/node-3 does not respond to node-1/, /node-2 still sees node-3 as alive/, /is unknown/);
+  await shows(".key-findings", /Unavailable eventual keys unknown/);
+  assert.equal(await text(cell("node-3", "Keys")), "unknown");
+});
+
+test("the minority of a partition does not claim that the others are down", async () => {
+  proxies.block(({ target, opening }) => target === "node-1" || opening.includes("node-1"));
+  const said = await banner(/node-1 has not reached node-2 and node-3/, /network partition/, /no Raft leader through node-1/);
+  assert.doesNotMatch(said, /dead/);
+  assert.equal((await run("quorate status")).code, 0, "the other side responds");
+  assert.equal((await put(second, "key-0", "majority")).error, undefined);
+  proxies.block(() => false);
+  await recovered();
+});
+
+test("with one node dead, keys are under-replicated, and the alert's commands work", async () => {
+  await third.kill();
+  await banner(/All keys are available; 100 % of eventual keys have 2 of 3 replicas/, /node-3 has been dead for/, /quorum is at risk/);
+  assert.match(await page.title(), /Degraded/);
+  await shows(".key-findings", /Under-replicated eventual keys 100 % 21 keys/, /2 of 3 voters are up/);
+  await shows(".history-charts", /no data from node-3 \(declared dead\)/);
+  assert.equal((await run("strong status")).code, 0);
+  assert.match((await run("quorate remove")).output, /--yes/, "it shows the plan, and asks first");
+  await page.getByRole("button", { name: /^Copy: quorate remove/ }).press("Enter");
+  assert.equal(await page.evaluate(() => navigator.clipboard.readText()), `quorate remove node-3 --endpoint 127.0.0.1:${first.port}`);
+  await assertAccessible();
+  await page.getByRole("link", { name: "Preview what moves" }).click();
+  await shows(".layout-plan", /node-3 33\.3 % → 0\.0 %/);
+  await assertAccessible();
+  await go("");
+});
+
+test("with a majority dead, both kinds of keys are unavailable, and the survivor is alive", async () => {
+  await second.kill();
+  await banner(/All eventual and strong keys are unavailable/, /no Raft leader/, /1 of 3 voters up, 2 needed/);
+  assert.match(await page.title(), /Unavailable/);
+  assert.equal(await text(cell("node-1", "State")), "alive, no quorum");
+  assert.match((await run("quorate members")).output, /node-2.*dead/);
+  assert.match((await run("layout force")).output, /--yes/, "it shows the risk, and asks first");
+  for (const node of [second, third]) node.start();
+  await recovered();
+});
+
+test("a layout change is previewed, and then applied", async () => {
+  await go("nodes");
+  await page.getByLabel("Weight of node-2").fill("0");
+  await shows(".layout-editor", /must be a whole number from 1 to 100/);
+  await page.getByLabel("Weight of node-2").fill("2");
+  assert.equal(await button("Apply").count(), 0);
+  await button("Preview").press("Enter");
+  await shows(".layout-plan", /nothing has moved yet/);
+  await assertAccessible();
+  await button("Apply").press("Enter");
+  await shows(".layout-editor", /Applied as layout version/);
+  assert.equal((await ask(first, "/api/v1/layout")).owners[1].weight, 2);
+});
+
+test("finishing an upgrade asks first", async () => {
+  await rewrite(({ upgrade }) => Object.assign(upgrade, { level: upgrade.newest - 1, finished: false }));
+  const finishes = [];
+  page.on("request", (request) => request.url().endsWith("/upgrade/finish") && finishes.push(request));
+  await button("Finish the upgrade…").press("Enter");
+  await shows("dialog[open]", /no node can be downgraded/);
+  await page.keyboard.press("Enter");
+  await button("Finish the upgrade…").press("Enter");
+  assert.equal(finishes.length, 0, "the default is to cancel");
+  await button("Finish the upgrade").click();
+  assert.equal((await (await until("it is sent", () => finishes[0])).response()).status(), 200);
+});
+
+test("with 100 nodes, problems come first, and the table can be filtered and sorted, also on a phone", async () => {
+  await rewrite((health) => {
+    for (let number = 4; number <= 100; number++) health.nodes[`node-${number}`] = { ...health.nodes["node-1"], strong_keys: undefined };
+    health.nodes["node-77"] = { address: "127.0.0.1:1", status: "dead", lag: { hints_for_it: 0 }, error: "not queried" };
+    Object.assign(health, { members: 100, answered: 99 });
+  });
+  await go("");
+  await shows(".node-table tbody th", /^node-77 node-1 node-2 node-3 node-4 /);
+  await button("Node").press("Enter");
+  await button("Node").press("Enter");
+  await shows(".node-table tbody th", /^node-100 node-99 /);
+  await page.getByLabel("Filter nodes").fill("dead");
+  await shows(".node-filter", /1 of 100 nodes/);
+  await page.setViewportSize({ width: 360, height: 780 });
+  await page.emulateMedia({ colorScheme: "dark" });
+  assert.equal(await page.locator("main").evaluate((main) => main.scrollWidth - main.clientWidth), 0);
+  await assertAccessible();
+});
+
+test("without a current report, the verdict is unknown and the table is marked as stale", async () => {
+  await page.unroute(HEALTH);
+  await page.route(HEALTH, (route) => route.abort());
+  await banner(/health is unknown/);
+  await shows("main", /states below are stale/);
+  assert.equal(await page.locator(".key-findings").count(), 0);
+  assert.deepEqual(problems.filter((problem) => problem.startsWith("uncaught")), []);
+});
