@@ -10,12 +10,14 @@ pub struct WhoamiResponse {
     pub node_id: String,
     /// The name of its cluster.
     pub cluster_name: String,
-    /// The token's name; null if it has none, or if the node requires no token.
+    /// The token's name, as in the audit log; null if the node requires no token.
     pub name: Option<String>,
     /// The token's role: `read`, `write` or `admin`; null if the node requires no token.
     pub role: Option<String>,
     /// The key prefixes to which the token is limited; null if it is not limited.
     pub prefixes: Option<Vec<String>>,
-    /// True if the calling web page may write as far as the role permits. False means that it needs the `admin` role.
+    /// False if the node rejects writes and WebSockets from the calling page, whose origin `--allow-origin` must list.
+    pub origin_allowed: bool,
+    /// True if the calling page may write as far as the role permits. Otherwise it needs the `admin` role.
     pub dashboard_write: bool,
 }

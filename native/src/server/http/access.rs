@@ -199,7 +199,7 @@ pub(super) fn check_prefix(request: &Extensions, prefix: &str) -> Result<(), Api
 }
 
 /// Looks up the token of a request.
-fn presented_token(tokens: &Tokens, headers: &HeaderMap) -> Result<Token, ApiError> {
+pub(super) fn presented_token(tokens: &Tokens, headers: &HeaderMap) -> Result<Token, ApiError> {
     let how = "send the header Authorization: Bearer TOKEN (quorate: --token or QUORATE_TOKEN)";
     let Some(shown) = headers.get(AUTHORIZATION) else {
         let token = token_of_socket(headers).and_then(|token| tokens.find(&token));

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use axum::extract::{Request, State};
 use axum::response::Response;
+use hyper::{HeaderMap, Uri};
 use quorate_client::api::{
     AntiEntropyStatus, ClusterSummary, CollectionBlocker, CollectionStatus, HintCounts, KeyConflict, LivenessResponse,
     MessageCounts, OperationLogEntries, OperationLogEntry, ReadinessResponse, ReplicationStatus, RequestCounts,
@@ -223,8 +224,15 @@ pub(crate) async fn ready(State(app): State<Arc<App>>) -> Result<Response, ApiEr
 }
 
 /// Returns the recent client operations through this node, and the keys that they left with siblings.
-pub(crate) async fn vector_clock(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
-    let query = Query::of(request.uri())?;
+pub(crate) async fn vector_clock(
+    State(app): State<Arc<App>>,
+    uri: Uri,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    if let Some(response) = app.relay(&uri, &headers, &["since"]).await? {
+        return Ok(response);
+    }
+    let query = Query::of(&uri)?;
     let events = app.operations.since(query.number("since")?.unwrap_or(0)).into_iter().map(log_entry).collect();
     let conflict = |Conflict { key, siblings, events }| KeyConflict { key: key.to_string(), siblings, events };
     let mut clocks = BTreeMap::new();

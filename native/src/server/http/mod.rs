@@ -40,6 +40,7 @@ mod page;
 mod profile;
 mod query;
 mod rebalancing;
+mod relay;
 mod request_id;
 mod response;
 mod revocation;
@@ -55,6 +56,7 @@ mod traceparent;
 mod untrusted;
 mod upgrade;
 mod watch;
+mod whoami;
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};

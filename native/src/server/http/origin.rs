@@ -88,20 +88,28 @@ impl App {
 
     /// Classifies the client by its `Origin`, and rejects origins that are not allowed.
     pub(super) async fn sender(&self, headers: &HeaderMap) -> Result<Sender, ApiError> {
-        let Some(origin) = headers.get(ORIGIN) else { return Ok(Sender::Program) };
+        self.classify_sender(headers).await?.ok_or_else(|| {
+            let text = headers.get(ORIGIN).and_then(|origin| origin.to_str().ok()).unwrap_or_default();
+            ApiError::forbidden(format!(
+                "cross-origin requests from {text} are not allowed: start the node with --allow-origin {text} to allow them"
+            ))
+        })
+    }
+
+    /// Classifies the client by its `Origin`. Returns `None` for an origin that is not allowed.
+    pub(super) async fn classify_sender(&self, headers: &HeaderMap) -> Result<Option<Sender>, ApiError> {
+        let Some(origin) = headers.get(ORIGIN) else { return Ok(Some(Sender::Program)) };
         let text = origin.to_str().unwrap_or_default();
         if let Ok(origin) = text.parse::<Origin>() {
             if self.origins.pages.allow(&origin) {
-                return Ok(Sender::Program);
+                return Ok(Some(Sender::Program));
             }
             let serves_it = |address: &Address| self.origins.is_of_member(&origin, address);
             if self.origins.own.contains(&origin) || self.member_addresses().await?.iter().any(serves_it) {
-                return Ok(Sender::MemberPage);
+                return Ok(Some(Sender::MemberPage));
             }
         }
-        Err(ApiError::forbidden(format!(
-            "cross-origin requests from {text} are not allowed: start the node with --allow-origin {text} to allow them"
-        )))
+        Ok(None)
     }
 
     /// Returns the members' addresses. Includes dead members, because the pages that they served fail over to other

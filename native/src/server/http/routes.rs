@@ -13,11 +13,12 @@ use quorate_client::api;
 use schemars::JsonSchema;
 
 use super::access::{self, Gate};
+use super::relay::NODE;
 use super::route::{Access, Kind, Parameter, Route, TIMEOUT, deletes, posts, puts, reads};
 use super::server::Answer;
 use super::{
     App, batch, cluster, data, events, gossip, health, history, kv, layout, list, members, merkle, metrics, openapi,
-    page, profile, schema, strong, upgrade, watch,
+    page, profile, schema, strong, upgrade, watch, whoami,
 };
 use crate::server::peer;
 
@@ -197,7 +198,7 @@ pub(crate) const ROUTES: &[Route] = &[
         || get(strong::status),
         "Get the status of the Raft group: its leader, its members and their replication lag.",
     )
-    .with(&[TIMEOUT])
+    .with(&[NODE, TIMEOUT])
     .returns::<api::StrongStatusResponse>(),
     reads(
         "/api/v1/strong/log",
@@ -205,7 +206,11 @@ pub(crate) const ROUTES: &[Route] = &[
         || get(strong::log),
         "Get the latest entries of this node's Raft log, and the progress of each.",
     )
-    .with(&[Parameter("from", Kind::Whole, "the index of the first entry; defaults to the latest entries"), TIMEOUT])
+    .with(&[
+        Parameter("from", Kind::Whole, "the index of the first entry; defaults to the latest entries"),
+        NODE,
+        TIMEOUT,
+    ])
     .returns::<api::StrongLogResponse<serde_json::Value>>(),
     posts(
         "/api/v1/strong/force",
@@ -245,8 +250,12 @@ pub(crate) const ROUTES: &[Route] = &[
         || get(cluster::vector_clock),
         "List recent operations through this node, with their vector clocks.",
     )
-    .with(&[Parameter("since", Kind::Whole, "return only the events after this event id")])
+    .with(&[Parameter("since", Kind::Whole, "return only the events after this event id"), NODE])
     .returns::<api::VectorClockResponse>(),
+    reads("/api/v1/whoami", Access::Read, || get(whoami::get), "Get the caller's token name, role and key prefixes.")
+        .with(&[Parameter("origin", Kind::Text, "the origin of the calling page; defaults to the Origin header")])
+        .limited("allowed")
+        .returns::<api::WhoamiResponse>(),
     reads("/api/v1/merkle-tree", Access::Read, || get(merkle::tree), "Get this node's Merkle trees.")
         .with(&[
             Parameter("depth", Kind::Whole, "tree levels to return below the roots, 0 to 3; defaults to 1"),

@@ -59,6 +59,12 @@ impl fmt::Display for Role {
 pub struct Prefixes(Arc<[String]>);
 
 impl Prefixes {
+    /// Returns the prefixes.
+    #[must_use]
+    pub fn to_vec(&self) -> Vec<String> {
+        self.0.to_vec()
+    }
+
     /// Returns true if the key starts with one of the prefixes.
     #[must_use]
     pub fn allow(&self, key: &str) -> bool {

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use axum::extract::{Request, State};
+use axum::extract::State;
 use axum::response::Response;
+use hyper::{HeaderMap, Uri};
 use quorate_client::api::{StrongLogResponse, StrongMember, StrongStatusResponse};
 use quorate_core::limits;
 use quorate_core::raft::Index;
@@ -21,8 +22,11 @@ pub(crate) fn member(seat: &SeatStatus, status: &StrongStatus) -> StrongMember {
 }
 
 /// Returns the leader, the Raft members and their replication lag.
-pub(crate) async fn status(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
-    let status = in_time(&Query::of(request.uri())?, app.runtime.strong_status()).await?;
+pub(crate) async fn status(State(app): State<Arc<App>>, uri: Uri, headers: HeaderMap) -> Result<Response, ApiError> {
+    if let Some(response) = app.relay(&uri, &headers, &["timeout_ms"]).await? {
+        return Ok(response);
+    }
+    let status = in_time(&Query::of(&uri)?, app.runtime.strong_status()).await?;
     let has_replica = status.seat.is_some();
     Ok(response::json(&StrongStatusResponse {
         node_id: app.settings.node_id.to_string(),
@@ -41,8 +45,11 @@ pub(crate) async fn status(State(app): State<Arc<App>>, request: Request) -> Res
 }
 
 /// Returns this node's Raft state and some entries of its log.
-pub(crate) async fn log(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
-    let query = Query::of(request.uri())?;
+pub(crate) async fn log(State(app): State<Arc<App>>, uri: Uri, headers: HeaderMap) -> Result<Response, ApiError> {
+    if let Some(response) = app.relay(&uri, &headers, &["from", "timeout_ms"]).await? {
+        return Ok(response);
+    }
+    let query = Query::of(&uri)?;
     let from = query.number("from")?.map(Index);
     let seat = in_time(&query, app.runtime.strong_seat(from)).await?;
     Ok(response::json(&StrongLogResponse { node_id: app.settings.node_id.to_string(), seat }))
