@@ -100,8 +100,13 @@ impl Panes {
     pub fn toggle(&mut self, pane: Pane) {
         if media_matches(PHONE) {
             self.current = pane;
-            return;
+        } else {
+            self.flip(pane);
         }
+    }
+
+    /// Opens or closes a pane on any screen, and remembers that.
+    pub fn flip(&mut self, pane: Pane) {
         if self.open.remove(&pane) {
             self.preferred.remove(&pane);
         } else {

@@ -11,18 +11,21 @@ use quorate_core::sim::player::Update;
 use quorate_core::view::{LiveMessage, WatchView};
 use yew::prelude::*;
 
+use super::banner;
 use super::connection::{self, Connection};
 use super::drawings::Controls;
 use super::failover::Contact;
 use super::frame::Frame;
 use super::live::Live;
+use super::raft_status::Group;
+use super::recorder::Recorder;
 use super::route::{KeysRoute, Route, TraceView};
 use crate::components::key_listener::on_shortcut;
 use crate::components::panes::{Pane, Panes};
 use crate::components::shortcuts::Shortcut;
 use crate::model::live::cluster::Cluster;
 use crate::model::{Model, Selection, Snapshot, StageView};
-use crate::platform::browser::{after, blur_field, focus_on, now_ms, save, toggle_theme, zone_ms};
+use crate::platform::browser::{after, blur_field, focus_on, now_ms, toggle_theme, zone_ms};
 use crate::views::common::msg::{Dispatch, ViewMsg};
 use crate::views::merkle;
 
@@ -34,8 +37,6 @@ const PAGE_REFRESH_MS: f64 = 500.0;
 const TICK_MS: u32 = 200;
 /// The maximum number of keys watched at once.
 const KEYS_MAX: usize = 8;
-/// The maximum size of a recording, in bytes.
-const RECORDING_BYTES_MAX: usize = 64 * 1_024 * 1_024;
 
 /// A message to the dashboard.
 pub enum Msg {
@@ -61,6 +62,10 @@ pub enum Msg {
     Watch(Option<Key>),
     /// Start recording, or stop and save the recording.
     Record,
+    /// The user dismissed the remark.
+    Dismiss,
+    /// The result of a poll of the Raft group; `None` when polling ends.
+    Raft(Option<Result<Group, String>>),
 }
 
 /// The callbacks for the pages. They are created once, so that they compare equal and cause no redraws.
@@ -69,6 +74,8 @@ struct Callbacks {
     watch: Callback<Option<Key>>,
     shortcut: Callback<Shortcut>,
     record: Callback<()>,
+    dismiss: Callback<()>,
+    raft: Callback<Option<Result<Group, String>>>,
     sign_in: Callback<String>,
     sign_out: Callback<()>,
 }
@@ -80,7 +87,7 @@ pub struct Dashboard {
     model: Rc<RefCell<Model>>,
     cluster: Rc<RefCell<Cluster>>,
     watched_key: Option<Key>,
-    recording: Option<String>,
+    recording: Option<Recorder>,
     /// News about the connection, until the user dismisses it.
     remark: Option<String>,
     panes: Panes,
@@ -123,6 +130,8 @@ impl Component for Dashboard {
                 watch: link.callback(Msg::Watch),
                 shortcut: link.callback(Msg::Shortcut),
                 record: link.callback(|()| Msg::Record),
+                dismiss: link.callback(|()| Msg::Dismiss),
+                raft: link.callback(Msg::Raft),
                 sign_in: link.callback(Msg::SignIn),
                 sign_out: link.callback(|()| Msg::SignOut),
             },
@@ -155,6 +164,12 @@ impl Component for Dashboard {
             Msg::Unauthorized => self.connection.recheck(),
             Msg::Watch(key) => self.watched_key = key,
             Msg::Record => self.record(),
+            Msg::Dismiss => self.remark = None,
+            Msg::Raft(result) => {
+                self.model.borrow_mut().no_strong_keys = result.clone().and_then(Result::err);
+                self.cluster.borrow_mut().strong = result.and_then(Result::ok).map(|group| group.view());
+                self.update_model(Vec::new());
+            }
             Msg::View(ViewMsg::Diagram(change)) => {
                 if !self.model.borrow_mut().move_camera(change, now_ms()) {
                     return false;
@@ -181,11 +196,21 @@ impl Component for Dashboard {
             is_inspecting: self.panes.is_open(Pane::Inspector),
             is_recording: self.recording.is_some(),
             on_record: callbacks.record.clone(),
+            on_raft: callbacks.raft.clone(),
             on_shortcut: callbacks.shortcut.clone(),
+        };
+        let banner = html! {
+            <>
+                {banner::contact(connection)}
+                if let Some(remark) = &self.remark { {banner::news(remark, "Dismiss", &callbacks.dismiss)} }
+                if self.recording.is_some() && !self.shows_drawing() {
+                    {banner::news("Recording the cluster’s events.", "Save recording", &callbacks.record)}
+                }
+            </>
         };
         html! {
             <Frame key={self.sign_outs} route={self.route.clone()} session={connection.session.clone()} {live} {controls}
-                cluster_name={connection.cluster_name.clone()} prompt={connection.prompt} banner={Html::default()}
+                cluster_name={connection.cluster_name.clone()} prompt={connection.prompt} {banner}
                 on_token={&callbacks.sign_in} on_sign_out={&callbacks.sign_out} />
         }
     }
@@ -217,9 +242,12 @@ impl Dashboard {
             self.remark = Some("Cannot parse this node’s events: reload the dashboard.".into());
             return;
         };
-        if let Some(recording) = self.recording.as_mut().filter(|kept| kept.len() < RECORDING_BYTES_MAX) {
-            recording.push_str(text);
-            recording.push('\n');
+        if let Some(recording) = &mut self.recording {
+            recording.append(text);
+        }
+        if let Some(recording) = self.recording.take_if(|recording| recording.is_full()) {
+            recording.save();
+            self.remark = Some("The recording reached its maximum size, and was saved.".into());
         }
         let mut cluster = self.cluster.borrow_mut();
         let events = cluster.apply(message);
@@ -279,9 +307,9 @@ impl Dashboard {
     /// Starts a recording with a full snapshot, or stops it and saves the file.
     fn record(&mut self) {
         if let Some(recording) = self.recording.take() {
-            save("quorate-recording.jsonl", &recording);
+            recording.save();
         } else {
-            self.recording = Some(String::new());
+            self.recording = Some(Recorder::default());
             self.connection.resume_after = None;
             self.connection.reconnect();
         }
@@ -316,7 +344,7 @@ impl Dashboard {
             Shortcut::View(view) => Route::Stage(view).go(),
             Shortcut::Ring => Route::Stage(StageView::Ring).go(),
             Shortcut::Pane(Pane::Diagram) => Route::Trace(TraceView::Messages).go(),
-            Shortcut::Pane(Pane::Inspector) => self.panes.toggle(Pane::Inspector),
+            Shortcut::Pane(Pane::Inspector) => self.panes.flip(Pane::Inspector),
             Shortcut::Theme => {
                 toggle_theme();
                 self.theme += 1;
@@ -353,9 +381,10 @@ impl Dashboard {
 
     fn redraw(&mut self) -> bool {
         let (model, cluster) = (self.model.borrow(), self.cluster.borrow());
+        let slice = merkle::wanted(&model).filter(|_| self.shows_drawing()).map(|pair| pair.slice);
         let chosen = self.watched_key.clone().into_iter().chain(model.key_to_watch());
         let keys = chosen.chain(cluster.conflicts.keys().cloned()).take(KEYS_MAX).collect();
-        self.connection.watch(WatchView { keys, slice: merkle::wanted(&model).map(|pair| pair.slice) });
+        self.connection.watch(WatchView { keys, slice });
         (self.refresh, self.drawn_at_ms) = (None, now_ms());
         self.revision += 1;
         true

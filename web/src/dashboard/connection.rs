@@ -2,7 +2,7 @@
 //! user's rights, because a browser does not reveal why a WebSocket was refused, and then opens the stream.
 
 use gloo::utils::window;
-use quorate_client::api::WhoamiResponse;
+use quorate_client::api::{WhoamiResponse, encoded};
 use quorate_core::view::{NodeView, ServerView, WatchView};
 use yew::Callback;
 use yew::platform::spawn_local;
@@ -57,6 +57,8 @@ pub struct Connection {
     attempt: u32,
     /// The browser time of the next request for the rights; `None` while one is in flight, or the user must sign in.
     due_ms: Option<f64>,
+    /// True if the last check found the stream silent.
+    was_silent: bool,
     /// False if the node is of a release that does not report rights.
     reports_rights: bool,
     on_event: Callback<(u32, Event)>,
@@ -81,6 +83,7 @@ impl Connection {
             watched: None,
             attempt: 0,
             due_ms: None,
+            was_silent: false,
             reports_rights: true,
             on_event,
         };
@@ -115,7 +118,9 @@ impl Connection {
     /// Checks the timeouts. Call this several times a second.
     pub fn tick(&mut self) {
         let now_ms = now_ms();
-        if self.stream.is_some() && self.received_ms.is_some_and(|received_ms| now_ms - received_ms > SILENCE_MAX_MS) {
+        let is_silent = self.received_ms.is_some_and(|received_ms| now_ms - received_ms > SILENCE_MAX_MS);
+        // It takes two checks in a row: if the page was busy, messages are still queued at the first.
+        if std::mem::replace(&mut self.was_silent, is_silent) && is_silent && self.stream.is_some() {
             if self.watched.is_some() { self.fail_over() } else { self.stream_ended() }
         } else if self.due_ms.is_some_and(|due_ms| now_ms >= due_ms) {
             let is_routine = self.stream.is_some() || self.contact == Contact::Polling;
@@ -165,8 +170,9 @@ impl Connection {
         self.due_ms = None;
         let session = Session { is_suspended: false, ..self.session.at(self.endpoints.current()) };
         let (attempt, on_event) = (self.attempt, self.on_event.clone());
+        let path = format!("/api/v1/whoami?origin={}", encoded(&window().location().origin().unwrap_or_default()));
         spawn_local(async move {
-            let result = session.call(Request::get("/api/v1/whoami").timeout_ms(WHOAMI_TIMEOUT_MS)).await;
+            let result = session.call(Request::get(path).timeout_ms(WHOAMI_TIMEOUT_MS)).await;
             on_event.emit((attempt, Event::Whoami(result)));
         });
     }

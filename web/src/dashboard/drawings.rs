@@ -1,10 +1,14 @@
 //! The pages Ring, Raft and Trace: the playground's drawings of the real cluster, with the inspector beside them.
 
+use quorate_core::id::Key;
+use web_sys::HtmlInputElement;
 use yew::prelude::*;
 
 use super::header::page_name;
 use super::live::Live;
-use super::route::{Route, TraceView};
+use super::raft_status::Group;
+use super::raft_table::RaftMembers;
+use super::route::{Keyspace, Route, TraceView};
 use super::session::Session;
 use super::vector_clocks::Clocks;
 use crate::components::inspector::Inspector;
@@ -12,8 +16,9 @@ use crate::components::shortcuts::Shortcut;
 use crate::components::status_line::status_line;
 use crate::components::story::spoken;
 use crate::components::{layer_menu, pane_buttons, stage};
-use crate::model::StageView;
+use crate::model::{Model, Selection, StageView};
 use crate::platform::browser::media_matches;
+use crate::views::common::msg::{Dispatch, ViewMsg};
 use crate::views::common::props::StageProps;
 use crate::views::spacetime::pane::LanesPane;
 
@@ -41,6 +46,8 @@ pub struct Controls {
     pub is_recording: bool,
     /// Starts a recording, or stops and saves it.
     pub on_record: Callback<()>,
+    /// Receives the result of each poll of the Raft group, and `None` when polling ends.
+    pub on_raft: Callback<Option<Result<Group, String>>>,
     /// Receives the shortcut of a button.
     pub on_shortcut: Callback<Shortcut>,
 }
@@ -70,6 +77,7 @@ pub fn DrawingsPage(props: &Props) -> Html {
                 <div class="stage-head">
                     {tabs(route)}
                     <div class="stage-options">
+                        if page_name(route) == "Ring" { {key_form(&live.dispatch)} }
                         if matches!(route, Route::Stage(_)) { {layer_menu::menu(&model, &live.dispatch)} }
                         if page_name(route) == "Ring" { {stage::quorums(&model, false, &live.dispatch)} }
                         <button class="button quiet" onclick={on_record} title="Record events for replay in the playground">
@@ -78,12 +86,19 @@ pub fn DrawingsPage(props: &Props) -> Html {
                     </div>
                 </div>
                 <div class="stage-view" id="stage-view">{drawing(props)}</div>
+                if *route == Route::Stage(StageView::Raft) {
+                    <RaftMembers session={props.session.clone()} live={live.clone()} on_poll={&controls.on_raft} />
+                }
+                if page_name(route) == "Trace" && *route != Route::Trace(TraceView::Clocks) {
+                    <p class="sampling">{"A sample of the requests since this page was opened. Under load, most are not traced."}</p>
+                }
                 {status_line(&model, None, &live.dispatch)}
             </section>
             if controls.is_inspecting {
                 <aside class="right" aria-label="Inspector">
                     {pane_buttons::close_inspector(&controls.on_shortcut)}
                     <Inspector snapshot={live.snapshot.clone()} tell={&live.dispatch} />
+                    {page_link(&model)}
                 </aside>
             }
             <p class="spoken" aria-live="polite">{spoken(&model, None)}</p>
@@ -98,6 +113,35 @@ fn tabs(current: &Route) -> Html {
     };
     let views = VIEWS.iter().filter(|(route, _)| page_name(route) == page_name(current));
     html! { <nav class="views" aria-label="Views">{for views.map(link)}</nav> }
+}
+
+/// Renders the field that selects the key whose replicas the drawings show.
+fn key_form(dispatch: &Dispatch) -> Html {
+    let dispatch = dispatch.clone();
+    let onchange = move |event: Event| {
+        let input: HtmlInputElement = event.target_unchecked_into();
+        let name = input.value();
+        let selection = if name.is_empty() { Ok(Selection::Nothing) } else { Key::new(&name).map(Selection::Key) };
+        input.set_custom_validity(&selection.as_ref().err().map(ToString::to_string).unwrap_or_default());
+        match selection {
+            Ok(selection) => dispatch.emit(ViewMsg::Select(selection)),
+            Err(_) => _ = input.report_validity(),
+        }
+    };
+    html! {
+        <input id="ring-key" placeholder="Locate a key" aria-label="Locate an eventual key" autocomplete="off"
+            autocapitalize="off" spellcheck="false" {onchange} />
+    }
+}
+
+/// Renders the link to the page of the selected node or key.
+fn page_link(model: &Model) -> Html {
+    let (route, label) = match &model.selection {
+        Selection::Node(node) => (Route::node(node.as_str()), "Open in Nodes"),
+        Selection::Key(key) => (Route::key(Keyspace::Eventual, key.as_str()), "Open in Keys"),
+        _ => return Html::default(),
+    };
+    html! { <a class="button quiet" href={route.href()}>{label}</a> }
 }
 
 fn drawing(props: &Props) -> Html {

@@ -3,6 +3,9 @@
 use quorate_core::view::NodeView;
 use quorate_core::view::ProcessState;
 
+/// The most nodes that one round of attempts tries.
+const ROUND_MAX: usize = 5;
+
 /// The dashboard's connection status.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Contact {
@@ -58,10 +61,16 @@ impl Endpoints {
         self.failures = 0;
     }
 
-    /// Records a failure and moves to the next node. Returns true if all nodes have been tried.
+    /// Records a failure and moves to the next node. Returns true at the end of a round. In a large cluster, each round
+    /// tries other nodes, but starts with the one that served the dashboard: it may be the only one within reach.
     pub fn failed(&mut self) -> bool {
-        self.at = (self.at + 1) % self.known.len().max(1);
         self.failures += 1;
+        if self.failures >= ROUND_MAX && self.known.len() > ROUND_MAX {
+            self.known[1..].rotate_left(self.at);
+            self.at = 0;
+            return true;
+        }
+        self.at = (self.at + 1) % self.known.len().max(1);
         self.failures >= self.known.len()
     }
 
@@ -112,6 +121,21 @@ mod tests {
         endpoints.failed();
         endpoints.learn(cluster(4).view.nodes.iter());
         assert_eq!(endpoints.current(), "C:1", "the current node is kept");
+    }
+
+    #[test]
+    fn each_round_in_a_large_cluster_tries_the_first_node_and_some_others() {
+        let mut endpoints = Endpoints::new("A:1".into());
+        endpoints.learn(cluster(8).view.nodes.iter());
+        let mut tried = String::new();
+        for _ in 0..10 {
+            tried.push_str(endpoints.current().trim_end_matches(":1"));
+            if endpoints.failed() {
+                endpoints.succeeded();
+                tried.push(' ');
+            }
+        }
+        assert_eq!(tried, "ABCDE AFGHB ");
     }
 
     #[test]

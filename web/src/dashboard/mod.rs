@@ -2,6 +2,7 @@
 //! decisions for a cluster, and contacts only its members. The stream's state belongs in `model::live`.
 
 pub mod app;
+pub mod banner;
 pub mod charts;
 pub mod connection;
 pub mod drawings;
@@ -17,6 +18,9 @@ pub mod nodes;
 pub mod notice;
 pub mod overview;
 pub mod poll;
+pub mod raft_status;
+pub mod raft_table;
+pub mod recorder;
 pub mod rights;
 pub mod route;
 pub mod session;

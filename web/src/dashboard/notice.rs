@@ -14,6 +14,11 @@ pub fn read_only(rights: &Rights, needed: Role) -> Html {
     let flag = html! { <code>{"--dashboard-write"}</code> };
     let role = |role: Role| html! { <code>{role.name()}</code> };
     let remedy = match rights.role {
+        _ if rights.is_origin_rejected => html! {<>
+            {"The node does not accept changes from this address. To make changes here, start it with "}{allow_origin()}
+            if rights.role.is_some_and(|held| held < needed) { {", and sign in with the "}{role(needed)}{" role"} }
+            {"."}
+        </>},
         None => html! { <>{"To make changes here, start the node with "}{flag}{"."}</> },
         Some(held) if held >= needed => html! {<>
             {"To make changes here, start the node with "}{flag}{", or sign in with an "}{role(Role::Admin)}{" token."}
@@ -28,6 +33,13 @@ pub fn read_only(rights: &Rights, needed: Role) -> Html {
         </>},
     };
     html! { <p class="read-only"><b>{"Read-only. "}</b>{remedy}</p> }
+}
+
+/// Renders the flag that admits this page's address.
+#[must_use]
+pub fn allow_origin() -> Html {
+    let origin = gloo::utils::window().location().origin().unwrap_or_default();
+    html! { <code>{format!("--allow-origin '{}'", origin.replace('\'', "%27"))}</code> }
 }
 
 /// Explains why a prefix-limited token cannot open a page.

@@ -1,127 +1,117 @@
-//! Polls the Raft group of a real cluster: its leader, its members and the tail of each log.
+//! Polls the Raft group of a real cluster through the serving node: its members, and the tail of each log.
 
+use quorate_client::api::{StrongLogResponse, StrongMember, StrongStatusResponse};
 use quorate_core::id::NodeId;
 use quorate_core::view::{EntryView, SeatView, StrongView};
-use serde_json::Value;
+use yew::platform::pinned::oneshot;
+use yew::platform::spawn_local;
 
-use super::http::{Address, ask};
+use super::session::Session;
 
-/// The polling interval, in milliseconds.
-const POLL_INTERVAL_MS: f64 = 1_000.0;
-/// The timeout for a poll, in milliseconds.
-const TIMEOUT_MS: f64 = 3_000.0;
+/// The most nodes to ask for the members, if neither the serving node nor a leader knows them.
+const CANDIDATES_MAX: usize = 8;
 
-/// The polling schedule.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Polls {
-    /// The number of the latest poll. Responses to earlier polls are ignored.
-    number: u32,
-    begun_ms: f64,
-    is_open: bool,
+/// A member of the Raft group.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Member {
+    /// Its node.
+    pub node: NodeId,
+    /// False for a learner.
+    pub is_voter: bool,
+    /// The number of the leader's entries that it lacks, if a leader has reported that.
+    pub lag: Option<u64>,
+    /// The state that it reported, or the reason why there is none.
+    pub state: Result<SeatView, String>,
 }
 
-impl Polls {
-    /// Starts a poll if one is due, and returns its number.
-    pub fn begin(&mut self, now_ms: f64) -> Option<u32> {
-        let pause_ms = if self.is_open { TIMEOUT_MS } else { POLL_INTERVAL_MS };
-        if self.number > 0 && now_ms - self.begun_ms < pause_ms {
-            return None;
-        }
-        *self = Self { number: self.number + 1, begun_ms: now_ms, is_open: true };
-        Some(self.number)
-    }
-
-    /// Ends a poll. Returns false if it had already timed out.
-    pub const fn end(&mut self, number: u32) -> bool {
-        if self.number != number {
-            return false;
-        }
-        self.is_open = false;
-        true
-    }
-}
-
-/// The Raft group, as reported by one node.
+/// The Raft group, as of one poll.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Group {
-    is_open: bool,
-    /// The reason why the group does not serve clients yet.
-    closed: Option<String>,
-    leader: Option<NodeId>,
-    /// The Raft members, each with a flag that is true for a voter.
-    seats: Vec<(NodeId, bool)>,
+pub struct Group {
+    /// True if it serves clients.
+    pub is_open: bool,
+    /// Its members, by name.
+    pub members: Vec<Member>,
+    /// The leader's state before the others were queried.
+    leader_before: Option<SeatView>,
 }
 
 impl Group {
-    /// Parses a response from `/api/v1/strong/status`.
-    fn of(status: &Value) -> Self {
-        let node = |value: &Value| NodeId::new(value.as_str()?).ok();
-        let seat = |seat: &Value| Some((node(&seat["node_id"])?, seat["votes"].as_bool()?));
-        Self {
-            is_open: status["open"].as_bool().unwrap_or_default(),
-            closed: status["not_ready_reason"].as_str().map(Into::into),
-            leader: node(&status["leader"]),
-            seats: status["seats"].as_array().into_iter().flatten().filter_map(seat).collect(),
+    /// Returns the view for the drawing.
+    #[must_use]
+    pub fn view(&self) -> StrongView {
+        let voters = self.members.iter().filter(|member| member.is_voter).count();
+        let mut states: Vec<SeatView> = self.members.iter().filter_map(|member| member.state.clone().ok()).collect();
+        if let Some(before) = &self.leader_before {
+            for state in &mut states {
+                show_as_of(state, before);
+            }
         }
-    }
-
-    fn majority(&self) -> u64 {
-        let voters = self.seats.iter().filter(|(_, votes)| *votes).count();
-        u64::try_from(voters / 2 + 1).unwrap_or(u64::MAX)
-    }
-
-    /// Builds the group's view from its members' reports.
-    fn view(self, mut seats: Vec<SeatView>) -> StrongView {
-        seats.sort_by(|one, other| one.node.cmp(&other.node));
-        let is_silent = |node: &NodeId| seats.iter().all(|seat| seat.node != *node);
-        let mut down: Vec<NodeId> =
-            self.seats.iter().map(|(node, _)| node).filter(|node| is_silent(node)).cloned().collect();
-        down.sort_unstable();
-        StrongView { is_open: self.is_open, majority: self.majority(), seats, down }
+        let silent = self.members.iter().filter(|member| member.state.is_err());
+        StrongView {
+            is_open: self.is_open,
+            majority: u64::try_from(voters / 2 + 1).unwrap_or(u64::MAX),
+            seats: states,
+            down: silent.map(|member| member.node.clone()).collect(),
+        }
     }
 }
 
-/// Fetches the group from the first node, then the log of each member.
+/// Fetches the members, then the log of each. `running` are the nodes that may know the members.
 ///
 /// # Errors
-/// Fails if no node responds or the strong keys are not available yet.
-pub async fn poll(nodes: Vec<(NodeId, String)>, token: String) -> Result<StrongView, String> {
-    let get = async |base: &str, path: &str| {
-        let address = Address { base: base.to_owned(), token: token.clone() };
-        ask(&address, "GET", path, None).await
-    };
-    let base_of = |node: &NodeId| nodes.iter().find(|(other, _)| other == node).map(|(_, base)| base.as_str());
-    let (_, first) = nodes.first().ok_or("no node is responding")?;
-    let mut group = Group::of(&get(first, "/api/v1/strong/status").await?);
-    if let Some(reason) = group.closed {
-        return Err(format!("there are no strong keys yet: {reason}"));
-    }
-    // A node outside the Raft group knows only the leader.
-    if group.seats.is_empty()
-        && let Some(base) = group.leader.as_ref().and_then(base_of)
-    {
-        group = Group::of(&get(base, "/api/v1/strong/status").await?);
-    }
-    let seat = async |node: &NodeId, from: Option<u64>| {
-        let query = from.map_or_else(String::new, |from| format!("?from={from}"));
-        let answer = get(base_of(node)?, &format!("/api/v1/strong/log{query}")).await.ok()?;
-        serde_json::from_value::<Option<SeatView>>(answer["seat"].clone()).ok()?
-    };
-    // Query the leader first and last. In between, every follower has had time to receive its entries.
-    let before = match &group.leader {
-        Some(leader) => seat(leader, None).await,
+/// Fails if the serving node does not respond, or no node reports a Raft group.
+pub async fn poll(session: &Session, running: &[NodeId]) -> Result<Group, String> {
+    let status = status(session, running).await?;
+    // Query the leader first. In the meantime, every follower has had time to receive its entries.
+    let leader_before = match &status.leader {
+        Some(leader) => state(session, leader, None).await.ok(),
         None => None,
     };
-    let from = before.as_ref().map(|seat| SeatView::first_shown(seat.last));
-    let mut seats = Vec::new();
-    let others = group.seats.iter().map(|(node, _)| node).filter(|node| Some(*node) != group.leader.as_ref());
-    for node in others.chain(&group.leader) {
-        seats.extend(seat(node, from).await);
+    let from = leader_before.as_ref().map(|leader| SeatView::first_shown(leader.last));
+    let mut pending = Vec::new();
+    for StrongMember { node_id, votes, lag } in status.seats {
+        let node = NodeId::new(&node_id).map_err(|error| error.to_string())?;
+        let (session, (sender, receiver)) = (session.clone(), oneshot::channel());
+        spawn_local(async move {
+            let state = state(&session, &node_id, from).await;
+            drop(sender.send(Member { node, is_voter: votes, lag, state }));
+        });
+        pending.push(receiver);
     }
-    if let Some(before) = before {
-        seats.iter_mut().for_each(|seat| show_as_of(seat, &before));
+    let mut members = Vec::new();
+    for receiver in pending {
+        members.extend(receiver.await);
     }
-    Ok(group.view(seats))
+    members.sort_by(|one, other| one.node.cmp(&other.node));
+    Ok(Group { is_open: status.open, members, leader_before })
+}
+
+/// Returns the leader's status, since only it knows the lag. Without one, returns that of a node that knows the members.
+async fn status(session: &Session, running: &[NodeId]) -> Result<StrongStatusResponse, String> {
+    const PATH: &str = "/api/v1/strong/status";
+    let own: StrongStatusResponse = session.get(PATH).await.map_err(|error| error.to_string())?;
+    if let Some(reason) = &own.not_ready_reason {
+        return Err(format!("strong keys are not available: {reason}"));
+    }
+    let leader = own.leader.as_deref().filter(|leader| *leader != own.node_id);
+    let others = running.iter().map(NodeId::as_str).filter(|_| own.seats.is_empty());
+    for node in leader.into_iter().chain(others.take(CANDIDATES_MAX)) {
+        if let Ok(status) = session.get_from::<StrongStatusResponse>(node, PATH).await
+            && !status.seats.is_empty()
+        {
+            return Ok(status);
+        }
+    }
+    if own.seats.is_empty() {
+        return Err(format!("{} is not a Raft member, and no member has responded to it", own.node_id));
+    }
+    Ok(own)
+}
+
+async fn state(session: &Session, node: &str, from: Option<u64>) -> Result<SeatView, String> {
+    let query = from.map_or_else(String::new, |from| format!("?from={from}"));
+    let log = session.get_from::<StrongLogResponse<SeatView>>(node, &format!("/api/v1/strong/log{query}")).await;
+    log.map_err(|error| error.to_string())?.seat.ok_or_else(|| "it has no replica".into())
 }
 
 /// Truncates a member's log to the leader's last index in `before`, since followers may not have later entries yet.
@@ -145,7 +135,6 @@ mod tests {
     use super::*;
     use crate::fixture::node;
     use quorate_core::view::{ContentView, SeatRole};
-    use serde_json::json;
 
     /// Returns a member that has applied all entries up to `last` and reports the entries in `log`.
     fn seat(name: &str, last: u64, log: std::ops::RangeInclusive<u64>) -> SeatView {
@@ -181,20 +170,17 @@ mod tests {
     }
 
     #[test]
-    fn members_that_do_not_respond_count_as_down() {
-        let seat_of = |node: &str, votes: bool| json!({ "node_id": node, "votes": votes });
-        let seats = [seat_of("C", true), seat_of("A", true), seat_of("B", true), seat_of("D", false)];
-        let group = Group::of(&json!({ "open": true, "leader": "A", "not_ready_reason": null, "seats": seats }));
-        let view = group.view(vec![seat("C", 3, 1..=3), seat("A", 3, 1..=3)]);
+    fn the_majority_counts_voters_whether_or_not_they_respond() {
+        let member = |name: &str, is_voter: bool, responds: bool| Member {
+            node: node(name),
+            is_voter,
+            lag: None,
+            state: if responds { Ok(seat(name, 3, 1..=3)) } else { Err("no response".into()) },
+        };
+        let members =
+            vec![member("A", true, true), member("B", true, false), member("C", true, true), member("D", false, false)];
+        let view = Group { members, ..Group::default() }.view();
         assert_eq!((view.majority, view.down.clone()), (2, vec![node("B"), node("D")]));
-        assert_eq!(view.seats.iter().map(|seat| seat.node.as_str()).collect::<Vec<_>>(), ["A", "C"]);
-    }
-
-    #[test]
-    fn a_poll_without_a_response_times_out() {
-        let mut polls = Polls::default();
-        assert_eq!([0.0, 1_500.0, 3_100.0].map(|now_ms| polls.begin(now_ms)), [Some(1), None, Some(2)]);
-        assert!(!polls.end(1) && polls.end(2));
-        assert_eq!([3_900.0, 4_200.0].map(|now_ms| polls.begin(now_ms)), [None, Some(3)]);
+        assert_eq!(view.seats.iter().map(|state| state.node.as_str()).collect::<Vec<_>>(), ["A", "C"]);
     }
 }

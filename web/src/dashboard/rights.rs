@@ -36,6 +36,8 @@ pub struct Rights {
     pub prefixes: Vec<String>,
     /// True if the node lets this page write without the admin role.
     pub dashboard_write: bool,
+    /// True if the page was loaded from an address that the node does not know, such as a proxy's. It can only read.
+    pub is_origin_rejected: bool,
 }
 
 impl Rights {
@@ -48,13 +50,15 @@ impl Rights {
             role: whoami.role.as_deref().map(|name| role(name).unwrap_or(Role::Read)),
             prefixes: whoami.prefixes.clone().unwrap_or_default(),
             dashboard_write: whoami.dashboard_write,
+            is_origin_rejected: !whoami.origin_allowed,
         }
     }
 
     /// Returns true if the node accepts requests from this page that need the role.
     #[must_use]
     pub fn permits(&self, needed: Role) -> bool {
-        let page_may = needed == Role::Read || self.dashboard_write || self.role == Some(Role::Admin);
+        let page_may_write = !self.is_origin_rejected && (self.dashboard_write || self.role == Some(Role::Admin));
+        let page_may = needed == Role::Read || page_may_write;
         page_may && self.role.is_none_or(|role| role >= needed)
     }
 
@@ -98,9 +102,15 @@ mod tests {
             (Some("admin"), false, (true, true)),
             (Some("auditor"), true, (false, false)),
         ] {
-            let whoami = WhoamiResponse { role: role.map(Into::into), dashboard_write, ..WhoamiResponse::default() };
+            let whoami = WhoamiResponse {
+                role: role.map(Into::into),
+                dashboard_write,
+                origin_allowed: true,
+                ..WhoamiResponse::default()
+            };
             let rights = Rights::of(&whoami);
             assert_eq!((rights.can_write(), rights.can_admin()), expected, "{role:?} {dashboard_write}");
+            assert!(!Rights { is_origin_rejected: true, ..rights }.can_write());
         }
     }
 

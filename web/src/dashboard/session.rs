@@ -1,5 +1,7 @@
 //! `Session`, through which pages send requests: the serving node, the token and the user's rights.
 
+use quorate_client::api::encoded;
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use yew::Callback;
 
@@ -8,6 +10,9 @@ use super::rights::Rights;
 
 /// The status of a request without a valid token.
 pub const UNAUTHORIZED: u16 = 401;
+
+/// The status of an invalid request.
+const BAD_REQUEST: u16 = 400;
 
 /// A node and the credentials for it. It changes only on failover, on sign-in, and when the rights change.
 #[derive(Clone, Default, PartialEq)]
@@ -38,6 +43,28 @@ impl Session {
     /// Fails like [`Self::call`].
     pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Error> {
         self.call(Request::get(path)).await
+    }
+
+    /// Gets a JSON resource of any member, through the serving node. The route must have the parameter `node`.
+    ///
+    /// # Errors
+    /// Fails like [`Self::call`], or if the serving node is of a release that cannot relay requests.
+    pub async fn get_from<T: DeserializeOwned>(&self, node: &str, path: &str) -> Result<T, Error> {
+        #[derive(Deserialize)]
+        struct Responder {
+            node_id: String,
+        }
+        let separator = if path.contains('?') { '&' } else { '?' };
+        let mut response = self.send(Request::get(format!("{path}{separator}node={}", encoded(node)))).await?;
+        // An older release rejects or ignores the parameter, but can still respond for itself.
+        if response.status == BAD_REQUEST {
+            response = self.send(Request::get(path)).await?;
+        }
+        let response = response.success()?;
+        match response.json::<Responder>()?.node_id {
+            responder if responder == node => response.json(),
+            responder => Err(Error::Invalid(format!("{responder} runs an older release, which cannot query {node}"))),
+        }
     }
 
     /// Sends a request and parses the JSON response.

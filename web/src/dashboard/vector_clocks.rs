@@ -35,6 +35,7 @@ pub struct Props {
 /// The part of one node's operation log that has been read.
 #[derive(Default)]
 struct Log {
+    node: String,
     /// The operations, oldest first; `None` until the node has responded.
     entries: RefCell<Option<Vec<OperationLogEntry>>>,
     /// The error of the last poll.
@@ -48,7 +49,8 @@ impl Log {
         let identity = |entry: &OperationLogEntry| (entry.id, entry.timestamp);
         let last = self.entries.borrow().iter().flatten().last().map(identity);
         let since = last.map_or(0, |(id, _)| id.saturating_sub(1));
-        let result = session.get::<VectorClockResponse>(&format!("/api/v1/vector-clock?since={since}")).await;
+        let result =
+            session.get_from::<VectorClockResponse>(&self.node, &format!("/api/v1/vector-clock?since={since}")).await;
         self.error.replace(result.as_ref().err().map(ToString::to_string));
         let Ok(response) = result else { return };
         let fresh = response.event_log.events;
@@ -67,13 +69,11 @@ pub fn Clocks(props: &Props) -> Html {
     let chosen = use_state(|| None::<String>);
     let redraw = use_force_update();
     let cluster = props.live.cluster.borrow();
-    let is_other = |node: &&NodeView| Some(node.node.as_str()) != props.live.served_by.as_deref();
-    let other = cluster.nodes().filter(is_other).find(|node| Some(node.node.as_str()) == chosen.as_deref());
-    let shown = other.map(|node| node.node.to_string()).or_else(|| props.live.served_by.clone()).unwrap_or_default();
-    let session = other.map_or_else(|| props.session.clone(), |node| props.session.at(&node.address.to_string()));
-    let log = use_memo(session.base.clone(), |_| Log::default());
+    let shown = (*chosen).clone().or_else(|| props.live.served_by.clone()).unwrap_or_default();
+    let log = use_memo(shown.clone(), |node| Log { node: node.clone(), ..Log::default() });
+    let session = props.session.clone();
     let polled = Rc::clone(&log);
-    use_poll(session.clone(), POLL_INTERVAL_MS, move || {
+    use_poll((session.clone(), shown.clone()), POLL_INTERVAL_MS, move || {
         let (log, session, redraw) = (Rc::clone(&polled), session.clone(), redraw.clone());
         if !log.is_polling.replace(true) {
             spawn_local(async move {
@@ -98,7 +98,7 @@ pub fn Clocks(props: &Props) -> Html {
                 </ul>
             </div>
             if let Some(error) = &*error {
-                <p class="error">{format!("Cannot read the operations of {shown} from this browser: {error}.")}</p>
+                <p class="error">{format!("Cannot read the operations of {shown}: {error}.")}</p>
             } else if entries.as_ref().is_some_and(Vec::is_empty) {
                 <p class="quiet-text">{format!("{shown} has logged no operations on eventual keys since it started.")}</p>
             }

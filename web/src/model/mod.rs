@@ -14,7 +14,7 @@ pub mod freshness;
 pub mod live;
 pub mod membership;
 pub mod metrics;
-mod node_status;
+pub mod node_status;
 pub mod outcome;
 pub mod raft_log;
 mod selection;

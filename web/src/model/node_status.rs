@@ -22,8 +22,17 @@ pub enum NodeStatus {
     Dead,
     /// Running, and known to be leaving permanently.
     Leaving,
-    /// Running, but not ready yet.
+    /// Running, but not ready: it is starting, lacks a quorum, or sends no reports.
     Starting,
+}
+
+/// The `not_ready` reason with which the serving node marks a member whose view it has filled in from gossip.
+const NO_REPORTS: &str = "it sends no reports";
+
+/// Returns true if the view comes from the node itself. Otherwise its keys, hints and members are unknown.
+#[must_use]
+pub fn is_reporting(node: &NodeView) -> bool {
+    node.process == ProcessState::Running && node.not_ready.as_deref() != Some(NO_REPORTS)
 }
 
 /// Each node's status, and the nodes that do not consider it alive.

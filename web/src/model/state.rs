@@ -18,7 +18,7 @@ use quorate_core::view::{TreePair, TreePairView};
 use super::camera::{Camera, Change};
 use super::membership::StateMatrix;
 use super::node_status;
-use super::node_status::{NodeStatus, Standings};
+use super::node_status::{NodeStatus, Standings, is_reporting};
 use super::selection::Selection;
 use super::stage_view::StageView;
 use crate::model::clients::{ANONYMOUS_CLIENT, CLIENTS};
@@ -274,15 +274,26 @@ impl Model {
         let lines = match &self.selection {
             Selection::Node(name) => {
                 let found = |view: &'_ ClusterView| view.nodes.iter().find(|node| node.node == *name).cloned();
-                found(&self.view).zip(found(&frame.view)).map(|(before, after)| diff::node(&before, &after))
+                let is_comparable = |(before, after): &(NodeView, NodeView)| {
+                    before.process != after.process || is_reporting(before) && is_reporting(after)
+                };
+                let both = found(&self.view).zip(found(&frame.view)).filter(is_comparable);
+                both.map(|(before, after)| diff::node(&before, &after))
             }
             Selection::Key(_) | Selection::Operation(_) => {
                 let both = self.key.as_ref().zip(frame.key.as_ref()).filter(|(before, after)| before.key == after.key);
                 both.map(|(before, after)| {
                     // The data of a node that is down is hidden, not lost.
-                    let mut seen = before.clone();
-                    seen.replicas.retain(|replica| runs(&frame.view, &replica.node));
-                    diff::key(&seen, after)
+                    // In a real cluster, a node's first report is no change either, and only owners are awaited.
+                    let is_compared = |node: &NodeId| {
+                        reports(&frame.view, node)
+                            && (!self.is_real || reports(&self.view, node) && after.primaries.contains(node))
+                    };
+                    let [before, after] = [before, after].map(|key| {
+                        let replicas = key.replicas.iter().filter(|replica| is_compared(&replica.node));
+                        KeyView { replicas: replicas.cloned().collect(), ..key.clone() }
+                    });
+                    diff::key(&before, &after)
                 })
             }
             _ => None,
@@ -439,6 +450,12 @@ impl Model {
         runs(&self.view, node)
     }
 
+    /// Returns whether a node's data is known: it runs, and in a real cluster also reports.
+    #[must_use]
+    pub fn reports(&self, node: &NodeId) -> bool {
+        reports(&self.view, node)
+    }
+
     /// Returns the host faults of a node that is not down.
     pub fn host_faults(&self, node: &NodeId) -> impl Iterator<Item = HostFault> {
         let machine = self.view.machines.iter().find(|machine| machine.node == *node);
@@ -504,6 +521,10 @@ impl Model {
 
 fn runs(view: &ClusterView, node: &NodeId) -> bool {
     view.nodes.iter().any(|seen| seen.node == *node && seen.process == ProcessState::Running)
+}
+
+fn reports(view: &ClusterView, node: &NodeId) -> bool {
+    view.nodes.iter().any(|seen| seen.node == *node && is_reporting(seen))
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use quorate_core::event::OperationKind;
 use quorate_core::id::{Key, NodeId};
 use quorate_core::view::{KeyView, OperationView, OutcomeView, ReplicaView, VersionView};
 use yew::prelude::*;
@@ -16,7 +17,13 @@ use crate::views::common::msg::{Dispatch, select};
 /// Renders the inspector for a key.
 pub(super) fn panel(model: &Model, name: &Key, tell: &Dispatch) -> Html {
     let Some(key) = model.watched_key() else {
-        return html! { <><p class="eyebrow">{"Key"}</p><p class="title">{name.as_str()}</p></> };
+        return html! {
+            <>
+                <p class="eyebrow">{"Key"}</p>
+                <p class="title">{name.as_str()}</p>
+                if model.is_real { <p class="sub">{"Its owners have not reported their replicas yet."}</p> }
+            </>
+        };
     };
     html! {
         <>
@@ -34,7 +41,11 @@ pub(super) fn panel(model: &Model, name: &Key, tell: &Dispatch) -> Html {
 
 /// Explains, for each owner that missed the last write, why it did.
 fn behind(model: &Model, key: &KeyView, tell: &Dispatch) -> Html {
-    let writes = model.operations.values().rev().filter(|operation| operation.is_of(&key.key));
+    let writes = model
+        .operations
+        .values()
+        .rev()
+        .filter(|operation| operation.is_of(&key.key) && operation.operation != OperationKind::Get);
     let Some(last) = writes.into_iter().find(|write| write.outcome == Some(OutcomeView::Written)) else {
         return html! {};
     };
@@ -44,12 +55,17 @@ fn behind(model: &Model, key: &KeyView, tell: &Dispatch) -> Html {
 
 /// Summarises a key: whether its replicas agree, which owners are down, and its expiry.
 pub(super) fn summary(model: &Model, key: &KeyView) -> String {
-    let (seen, down): (Vec<_>, Vec<_>) = key.primaries.iter().cloned().partition(|owner| model.runs(owner));
-    let agreement = agreement(&KeyView { primaries: seen, ..key.clone() });
-    let down = match down.as_slice() {
+    let (seen, silent): (Vec<_>, Vec<_>) = key.primaries.iter().cloned().partition(|owner| model.reports(owner));
+    let agreement = match seen.len() {
+        0 => "Its replicas are unknown.".into(),
+        _ if key.replicas.is_empty() && !silent.is_empty() => format!("It is not on {}.", format::list(&seen)),
+        _ => agreement(&KeyView { primaries: seen, ..key.clone() }),
+    };
+    let state = if silent.iter().any(|owner| model.runs(owner)) { "not reporting" } else { "down" };
+    let down = match silent.as_slice() {
         [] => String::new(),
-        [one] => format!(" {one} is down."),
-        several => format!(" {} are down.", format::list(several)),
+        [one] => format!(" {one} is {state}."),
+        several => format!(" {} are {state}.", format::list(several)),
     };
     let term = match TtlState::of_key(key, model.wall_ms(model.playback.now)) {
         None => String::new(),
@@ -94,7 +110,11 @@ pub(super) fn replicas(model: &Model, key: &KeyView) -> Html {
                 {disc(model, node)}
                 <div>
                     <p class="part">{named(node)}{part}</p>
-                    if model.runs(node) { {versions(model, holding(node))} } else { <p class="quiet-text">{"is down"}</p> }
+                    if model.reports(node) {
+                        {versions(model, holding(node))}
+                    } else {
+                        <p class="quiet-text">{if model.runs(node) { "is not reporting" } else { "is down" }}</p>
+                    }
                 </div>
             </li>
         }
@@ -126,7 +146,8 @@ fn operations(model: &Model, key: &Key, tell: &Dispatch) -> Html {
     if rows.is_empty() {
         return html! {};
     }
-    html! { <section><h2>{"Requests"}</h2><ol class="history">{for rows}</ol></section> }
+    let heading = if model.is_real { "Traced requests" } else { "Requests" };
+    html! { <section><h2>{heading}</h2><ol class="history">{for rows}</ol></section> }
 }
 
 /// Returns a node's full name as a prefix, if its badge abbreviates it.
@@ -181,6 +202,16 @@ mod tests {
     fn an_owner_that_is_down_is_not_reported_as_diverged() {
         let model = model(cluster(5).down("D", ProcessState::Crashed));
         assert_eq!(summary(&model, &cart()), "A and C are in sync. D is down.");
+    }
+
+    #[test]
+    fn a_key_is_not_called_absent_while_an_owner_is_down() {
+        let mut key = cart();
+        key.replicas.clear();
+        let one_down = cluster(5).down("D", ProcessState::Crashed);
+        assert_eq!(summary(&model(one_down), &key), "It is not on A and C. D is down.");
+        let all_down = ["A", "C", "D"].iter().fold(cluster(5), |nodes, name| nodes.down(name, ProcessState::Crashed));
+        assert_eq!(summary(&model(all_down), &key), "Its replicas are unknown. A, C and D are down.");
     }
 
     #[test]

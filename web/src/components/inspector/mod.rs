@@ -16,6 +16,7 @@ use yew::prelude::*;
 use super::story;
 use crate::components::node_disc::disc;
 use crate::model::faults::link;
+use crate::model::node_status::is_reporting;
 use crate::model::ttl::TtlState;
 use crate::model::{Model, NodeStatus, Selection, Snapshot};
 use crate::text::format;
@@ -58,13 +59,15 @@ fn overview(model: &Model, tell: &Dispatch, with_requests: &UseStateHandle<bool>
     let count =
         |wanted: &[NodeStatus]| model.view.nodes.iter().filter(|node| wanted.contains(&model.standing(node).0)).count();
     let alive = count(&[NodeStatus::Alive]);
-    let keys: u64 = model.view.nodes.iter().map(|node| node.keys).sum();
     let (nodes, ring) = (model.view.nodes.len(), &model.view.ring);
     let rows = [
         ("suspected", count(&[NodeStatus::Suspected])),
         ("declared dead, but running", count(&[NodeStatus::Dead])),
-        ("crashed or stopped", count(&[NodeStatus::Crashed, NodeStatus::Stopped])),
-        ("starting", count(&[NodeStatus::Starting])),
+        (
+            if model.is_real { "dead or stopped" } else { "crashed or stopped" },
+            count(&[NodeStatus::Crashed, NodeStatus::Stopped]),
+        ),
+        ("not ready", count(&[NodeStatus::Starting])),
         ("leaving", count(&[NodeStatus::Leaving])),
     ];
     let others = rows.iter().filter(|(_, count)| *count > 0).map(|(word, count)| format!("{count} {word}"));
@@ -79,13 +82,25 @@ fn overview(model: &Model, tell: &Dispatch, with_requests: &UseStateHandle<bool>
             <dl class="facts">
                 <dt>{"ring"}</dt><dd>{format!("{}, layout {}", format::count(tokens, "token"), ring.layout_version)}</dd>
                 if !model.is_real { <dt>{"rebalancing"}</dt><dd>{rebalancing(model)}</dd> }
-                <dt>{"stored replicas"}</dt><dd>{keys}</dd>
-                <dt>{"in flight"}</dt>
-                <dd>{format::count(model.view.messages.len(), "message")}</dd>
+                <dt>{"stored replicas"}</dt><dd>{stored_replicas(model)}</dd>
+                if !model.is_real {
+                    <dt>{"in flight"}</dt><dd>{format::count(model.view.messages.len(), "message")}</dd>
+                }
             </dl>
             {guarantees::list(model, tell)}
             {known_keys(model, tell)}
         </>
+    }
+}
+
+/// Counts the stored replicas. In a real cluster, only those of reporting nodes are known.
+fn stored_replicas(model: &Model) -> String {
+    let known: Vec<_> = model.view.nodes.iter().filter(|node| !model.is_real || is_reporting(node)).collect();
+    let keys: u64 = known.iter().map(|node| node.keys).sum();
+    match known.len() {
+        0 if model.is_real => "unknown".into(),
+        count if count < model.view.nodes.len() => format!("{keys} on {}", format::count(count, "reporting node")),
+        _ => keys.to_string(),
     }
 }
 
@@ -115,7 +130,8 @@ fn known_keys(model: &Model, tell: &Dispatch) -> Html {
             </button>
         }
     };
-    html! { <section><h2>{"Keys"}</h2><div class="key-chips">{for keys.iter().take(24).map(chip)}</div></section> }
+    let heading = if model.is_real { "Keys of traced requests" } else { "Keys" };
+    html! { <section><h2>{heading}</h2><div class="key-chips">{for keys.iter().take(24).map(chip)}</div></section> }
 }
 
 fn link_panel(model: &Model, a: &NodeId, b: &NodeId, tell: &Dispatch) -> Html {
@@ -146,6 +162,7 @@ fn link_panel(model: &Model, a: &NodeId, b: &NodeId, tell: &Dispatch) -> Html {
 
 fn link_words(model: &Model, seen: Option<&LinkView>) -> String {
     match seen {
+        None if model.is_real => "not reported".into(),
         None => "healthy".into(),
         Some(link) if link.cut => format!("cut for {}", format::span(model.playback.now.since(link.since))),
         Some(link) if link.loss_per_million == 0 => "slow: messages take longer".into(),

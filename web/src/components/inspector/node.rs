@@ -9,6 +9,7 @@ use yew::prelude::*;
 use super::changes::last_change;
 use crate::components::node_disc::disc;
 use crate::model::faults::HostFault;
+use crate::model::node_status::is_reporting;
 use crate::model::{Model, NodeStatus, Selection, explain};
 use crate::text::format;
 use crate::views::common::msg::{Dispatch, ViewMsg, select};
@@ -21,6 +22,9 @@ pub(super) fn panel(model: &Model, node: &NodeView, tell: &Dispatch) -> Html {
     let (standing, suspecters) = model.standing(node);
     let process = match (node.process, &node.not_ready) {
         (ProcessState::Running, None) => "running and ready".into(),
+        (ProcessState::Running, _) if !is_reporting(node) => {
+            "it sends no reports, and has not been declared dead".into()
+        }
         (ProcessState::Running, Some(reason)) => format!("running, but not ready: {reason}"),
         (ProcessState::Crashed, _) if model.is_real => "unreachable and declared dead".into(),
         (ProcessState::Crashed, _) => "crashed".into(),
@@ -29,6 +33,7 @@ pub(super) fn panel(model: &Model, node: &NodeView, tell: &Dispatch) -> Html {
     let seen = match standing {
         NodeStatus::Suspected | NodeStatus::Dead => format!("suspected by {}", format::list(&suspecters)),
         NodeStatus::Leaving => "handing off its data to leave permanently".into(),
+        _ if suspecters.is_empty() && model.is_real => "not suspected by any reporting node".into(),
         _ if suspecters.is_empty() => "not suspected by any node".into(),
         _ => format!("considered down by {}", format::list(&suspecters)),
     };
@@ -36,7 +41,7 @@ pub(super) fn panel(model: &Model, node: &NodeView, tell: &Dispatch) -> Html {
     let owned =
         ring.tokens.iter().filter(|token| ring.owners.get(usize::from(token.owner)) == Some(&node.node)).count();
     // A process that is down has no view of the cluster.
-    let runs = node.process == ProcessState::Running;
+    let (runs, reports) = (node.process == ProcessState::Running, is_reporting(node));
     html! {
         <>
             <p class="eyebrow"><span>{"Node"}</span><span>{node.zone.as_str()}</span></p>
@@ -48,9 +53,9 @@ pub(super) fn panel(model: &Model, node: &NodeView, tell: &Dispatch) -> Html {
             </p>
             if !model.is_real { {actions(model, node, tell)} }
             <dl class="facts">
-                <dt>{"keys"}</dt><dd>{node.keys}</dd>
+                <dt>{"keys"}</dt><dd>if reports || !model.is_real { {node.keys} } else { {"unknown"} }</dd>
                 <dt>{"tokens"}</dt><dd>{owned}</dd>
-                if runs {
+                if reports {
                     <dt>{"layout version"}</dt><dd>{node.layout_version}</dd>
                     <dt>{"incarnation"}</dt><dd>{node.incarnation}</dd>
                     <dt>{"started"}</dt><dd>{format::count(node.boot, "time")}</dd>
@@ -61,7 +66,7 @@ pub(super) fn panel(model: &Model, node: &NodeView, tell: &Dispatch) -> Html {
             }
             {hints_for(model, &node.node)}
             {last_change(model)}
-            if runs {
+            if reports {
                 <section><h2>{format!("Members as {} sees them", node.node)}</h2>{members(model, node, tell)}</section>
             }
         </>

@@ -91,6 +91,10 @@ fn headline(model: &Model, operation: &OperationView) -> Html {
             let elapsed = format::span(vote.at.since(operation.started_at));
             html! { <p class="big"><b>{format!("+{elapsed}")}</b><span>{format!("{letter} = {wanted} met")}</span></p> }
         }
+        // A real cluster reports the outcomes of more requests than it traces.
+        None if model.is_real && (operation.votes.is_empty() || !has_failed(operation)) => {
+            html! { <p class="quiet-text">{"The replicas’ responses to this request were not traced."}</p> }
+        }
         None => {
             let count = operation.votes.len();
             let word = if operation.ended_at.is_some() { "responses: no quorum" } else { "responses so far" };
@@ -99,8 +103,15 @@ fn headline(model: &Model, operation: &OperationView) -> Html {
     }
 }
 
+const fn has_failed(operation: &OperationView) -> bool {
+    matches!(operation.outcome, Some(OutcomeView::Failed { .. }))
+}
+
 /// Renders a track for each owner with the time of its response, and a line where the quorum was reached.
 fn votes(model: &Model, operation: &OperationView) -> Html {
+    if model.is_real && operation.votes.is_empty() {
+        return html! {};
+    }
     let owners: Vec<NodeId> = model.watched_key().map(|key| key.primaries.clone()).unwrap_or_default();
     let rounds = rounds(&operation.votes);
     let scale = Scale::new(operation, model.playback.now);
@@ -163,6 +174,7 @@ fn track(model: &Model, node: &NodeId, vote: Option<&VoteView>, operation: &Oper
             let label = format!("reply {}, +{}", vote.count, format::span(vote.at.since(operation.started_at)));
             (html! { <i {class} {style}></i> }, html! { <span>{label}</span> })
         }
+        None if model.is_real => (html! {}, html! { <span class="time">{"none seen"}</span> }),
         None if operation.ended_at.is_some() => {
             (html! { <i class="vote none"></i> }, html! { <span class="bad">{"no reply"}</span> })
         }
@@ -203,6 +215,7 @@ fn ending(model: &Model, operation: &OperationView) -> Html {
                 </>
             }
         }
+        _ if model.is_real => html! { <p class="ending">{"No response to the client has been seen."}</p> },
         _ => html! { <p class="ending">{format!("{} is waiting.", operation.client)}</p> },
     }
 }

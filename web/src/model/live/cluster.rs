@@ -9,13 +9,13 @@ use quorate_core::id::{Key, NodeId};
 use quorate_core::sim::player::{Frame, Playback, Speed};
 use quorate_core::time::Time;
 use quorate_core::view::{
-    ClusterView, KeyView, LiveKind, LiveMessage, MerkleView, NodeView, Order, ProcessState, ReportView, RingView,
-    ServerView, StrongView, TreePair, TreePairView,
+    ClusterView, KeyView, LiveKind, LiveMessage, MerkleView, NodeView, Order, ReportView, RingView, ServerView,
+    StrongView, TreePair, TreePairView,
 };
-use serde_json::Value;
 
 use super::rates::Rates;
 use super::requests::Requests;
+use crate::model::node_status::is_reporting;
 
 /// Nanoseconds in a millisecond.
 const NS_PER_MS: u64 = 1_000_000;
@@ -98,20 +98,6 @@ impl Cluster {
         self.now
     }
 
-    /// Applies one node's view of the members from `/gossip/members`. Used when no stream is available.
-    pub fn apply_members(&mut self, answer: &Value, now: Time) {
-        self.now = now.max(self.now);
-        let Some(members) = answer["cluster_members"].as_object() else { return };
-        for report in self.reports.values_mut() {
-            let (Some(view), Some(member)) = (&mut report.view, members.get(report.node.as_str())) else { continue };
-            view.process = match (member["status"].as_str(), member["stopped"].as_bool()) {
-                (Some("dead" | "left"), Some(true)) => ProcessState::Stopped,
-                (Some("dead" | "left"), _) => ProcessState::Crashed,
-                _ => ProcessState::Running,
-            };
-        }
-    }
-
     /// Converts a time of the serving node to local wall-clock time.
     fn moment(&self, at: Time) -> Time {
         Time(at.0.saturating_add(self.shift_ns))
@@ -119,6 +105,11 @@ impl Cluster {
 
     fn learn(&mut self, mut report: ReportView) {
         report.at = self.moment(report.at);
+        // The serving node repeats the last report of a silent node, which is no longer true.
+        if let Some(view) = report.view.as_mut().filter(|view| !is_reporting(view)) {
+            view.members.clear();
+            view.hints.clear();
+        }
         for member in report.view.iter_mut().flat_map(|view| &mut view.members) {
             member.last_seen = member.last_seen.map(|at| self.moment(at));
         }
@@ -179,7 +170,7 @@ impl Cluster {
                 strong: self.strong.clone(),
                 ..ClusterView::default()
             },
-            key: key.and_then(|key| self.keys.get(key)).cloned(),
+            key: key.and_then(|key| self.reported_key(key)),
             key_on_disk: None,
             trees: trees.map(|pair| self.trees(pair)),
             events,
@@ -207,6 +198,24 @@ impl Cluster {
         self.keys.get(key)
     }
 
+    /// Returns true if a node is reporting, and has reported its versions of a watched key. Otherwise they are unknown.
+    #[must_use]
+    pub fn has_reported(&self, node: &NodeId, key: &Key) -> bool {
+        let held = self.reports.get(node).and_then(|report| report.held.as_ref());
+        self.is_reporting(node) && held.is_some_and(|held| held.contains_key(key))
+    }
+
+    fn is_reporting(&self, node: &NodeId) -> bool {
+        self.reports.get(node).and_then(|report| report.view.as_ref()).is_some_and(is_reporting)
+    }
+
+    /// Returns a watched key once all its reporting owners have reported it. Until then they would seem to lack it.
+    fn reported_key(&self, key: &Key) -> Option<KeyView> {
+        let mut view = self.keys.get(key)?.clone();
+        view.replicas.retain(|replica| self.is_reporting(&replica.node));
+        view.primaries.iter().all(|owner| !self.is_reporting(owner) || self.has_reported(owner, key)).then_some(view)
+    }
+
     fn trees(&self, pair: &TreePair) -> TreePairView {
         let tree = |node: &NodeId| -> Option<MerkleView> {
             let trees = self.reports.get(node)?.trees.as_ref()?;
@@ -221,6 +230,7 @@ mod tests {
     use super::*;
     use crate::fixture::{cart, cluster, event, key, node};
     use quorate_core::config::Replication;
+    use quorate_core::view::ProcessState;
 
     fn hello() -> LiveMessage {
         let server = ServerView {
@@ -264,15 +274,25 @@ mod tests {
     }
 
     #[test]
-    fn without_a_stream_the_polled_members_show_dead_nodes() {
+    fn a_key_is_drawn_once_its_running_owners_have_reported_it_and_without_dead_replicas() {
         let mut known = Cluster::new(0);
         known.apply(hello());
-        let answer = serde_json::json!({"cluster_members": {
-            "A": {"status": "alive"}, "B": {"status": "dead", "stopped": false}, "C": {"status": "dead", "stopped": true},
-        }});
-        known.apply_members(&answer, Time(u64::MAX));
-        let found: Vec<_> = known.nodes().map(|node| node.process).collect();
-        assert_eq!(found, [ProcessState::Running, ProcessState::Crashed, ProcessState::Stopped]);
+        let (view, name) = (cart(), key("cart"));
+        let held = |owner: &str| ReportView {
+            held: Some([(name.clone(), Vec::new())].into()),
+            ..ReportView::new(node(owner), Time::from_ms(12))
+        };
+        known.apply(LiveMessage { nodes: vec![held("A")], keys: vec![view], ..update(4, vec![]) });
+        assert_eq!(known.frame(vec![], Some(&name), None).key, None, "C has not reported yet");
+        known.apply(LiveMessage { nodes: vec![held("C")], ..update(5, vec![]) });
+        assert_eq!(known.frame(vec![], Some(&name), None).key.map(|key| key.replicas.len()), Some(2));
+        let mut dead = cluster(3).view.nodes.remove(2);
+        dead.process = ProcessState::Crashed;
+        let report = ReportView { view: Some(dead), ..ReportView::new(node("C"), Time::from_ms(13)) };
+        known.apply(LiveMessage { nodes: vec![report], ..update(6, vec![]) });
+        let frame = known.frame(vec![], Some(&name), None);
+        assert_eq!(frame.key.map(|key| key.replicas.len()), Some(1), "what a dead node holds is unknown");
+        assert!(frame.view.nodes[2].members.is_empty(), "and so is its view of the others");
     }
 
     #[test]

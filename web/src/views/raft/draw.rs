@@ -47,7 +47,8 @@ pub(super) fn notice(model: &Model) -> String {
         None if model.view.strong.is_none() => {
             "This run has no strong keys. Press n to start a run that has them.".into()
         }
-        None if model.is_real || model.view.raft_activity.as_ref().is_some_and(|seen| !seen.down.is_empty()) => {
+        None if model.is_real => "No Raft member has reported its log.".into(),
+        None if model.view.raft_activity.as_ref().is_some_and(|seen| !seen.down.is_empty()) => {
             "No Raft member is running.".into()
         }
         None => "The nodes are about to bootstrap the Raft group.".into(),

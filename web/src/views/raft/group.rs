@@ -80,6 +80,7 @@ impl<'a> Group<'a> {
         let down = view.down.iter().map(|node| {
             let role = match model.node(node).map(|seen| seen.process) {
                 Some(ProcessState::Crashed) if !model.is_real => "crashed",
+                Some(ProcessState::Running) if model.is_real => "not responding",
                 _ => "down",
             };
             let state = activity.down.iter().find(|state| state.node == *node);

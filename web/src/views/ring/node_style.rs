@@ -7,6 +7,7 @@ use quorate_core::view::{KeyView, NodeView, OperationView, ReplicaView, StrongVi
 
 use super::rebalancing;
 use crate::model::faults::HostFault;
+use crate::model::node_status::is_reporting;
 use crate::model::ttl::TtlState;
 use crate::model::{Model, NodeStatus, Selection};
 use crate::text::format;
@@ -17,6 +18,8 @@ const LEADER: &str = "Raft leader";
 /// The appearance of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Face {
+    /// True in a real cluster, where a crash cannot be told from a partition.
+    is_real: bool,
     /// The node.
     pub node: NodeId,
     /// Its status, as the other nodes see it.
@@ -45,10 +48,11 @@ impl Face {
     pub fn description(&self) -> String {
         let standing = match self.standing {
             NodeStatus::Alive => "alive",
-            NodeStatus::Starting => "starting",
+            NodeStatus::Starting => "not ready",
             NodeStatus::Suspected => "suspected by most",
             NodeStatus::Dead => "declared dead by most, but running",
             NodeStatus::Leaving => "leaving the cluster",
+            NodeStatus::Crashed if self.is_real => "dead",
             NodeStatus::Crashed => "crashed",
             NodeStatus::Stopped => "stopped",
         };
@@ -92,11 +96,14 @@ fn face(model: &Model, node: &NodeView, key: Option<&KeyView>, operation: Option
     let holding = key.and_then(|key| key.replicas.iter().find(|replica| replica.node == *name));
     let is_replica = place.is_some();
     let (title, detail) = match standing {
+        NodeStatus::Crashed if model.is_real && suspecting.is_empty() => ("Dead".into(), String::new()),
         NodeStatus::Crashed if model.is_real => ("Dead".into(), format!("declared by {}", some_of(&suspecting))),
         NodeStatus::Crashed => ("Crashed".into(), place_words(place)),
         NodeStatus::Stopped => ("Stopped".into(), "gracefully".into()),
-        NodeStatus::Starting => ("Starting".into(), String::new()),
+        NodeStatus::Starting if !is_reporting(node) => ("Not reporting".into(), String::new()),
+        NodeStatus::Starting => ("Not ready".into(), String::new()),
         NodeStatus::Leaving => ("Leaving".into(), "handing over its data".into()),
+        NodeStatus::Dead if !is_reporting(node) => ("Declared dead".into(), format!("by {}", some_of(&suspecting))),
         NodeStatus::Dead => ("Declared dead".into(), format!("by {}, but running", some_of(&suspecting))),
         NodeStatus::Suspected if ailment == Some(HostFault::Paused) => {
             ("Suspected".into(), format!("by {} · paused", some_of(&suspecting)))
@@ -118,6 +125,7 @@ fn face(model: &Model, node: &NodeView, key: Option<&KeyView>, operation: Option
         (false, false) => format!("{name}: {title}"),
     };
     Face {
+        is_real: model.is_real,
         node: name.clone(),
         standing,
         is_paused: ailment == Some(HostFault::Paused),

@@ -171,7 +171,8 @@ impl RingPane {
             return html! { <p class="notice bad" role="alert">{reason}</p> };
         }
         if model.frames == 0 {
-            return html! { <p class="notice">{"Starting the cluster …"}</p> };
+            let text = if model.is_real { "No node has reported yet." } else { "Starting the cluster …" };
+            return html! { <p class="notice">{text}</p> };
         }
         if self.flow {
             let links = if model.view.nodes.len() > LINKED_NODES_MAX {
