@@ -1,5 +1,5 @@
 // The pages Overview and Nodes on three real nodes, which the cases share and run in order. Each failure is real,
-// except for the last cases, which rewrite a real response. The table of all alerts is in web/src/dashboard/health/tests.rs.
+// unless a case calls `rewrite`. The table of all alerts is in web/src/dashboard/health/tests.rs.
 import assert from "node:assert/strict";
 import { execFile, spawnSync } from "node:child_process";
 import { mkdir, readFile } from "node:fs/promises";
@@ -10,6 +10,7 @@ import { launch, open, required } from "./harness.mjs";
 import { network } from "./proxy.mjs";
 
 const HEALTH = "**/api/v1/cluster/health";
+const SIBLINGS_KEY = "<b>it's $HOME";
 const RULES = { runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"] };
 const axe = await readFile(new URL("node_modules/axe-core/axe.min.js", import.meta.url), "utf8");
 const proxies = network();
@@ -99,12 +100,12 @@ test("a healthy cluster has a verdict, a full table, and charts of the time befo
 });
 
 test("a key with siblings is named as text, with a command that reads it", async () => {
-  const key = "<b>it's $HOME";
-  const { context } = await put(second, encodeURIComponent(key), "base");
-  for (const value of ["left", "right"]) await put(second, encodeURIComponent(key), value, context);
+  const key = encodeURIComponent(SIBLINGS_KEY);
+  const { context } = await put(second, key, "base");
+  for (const value of ["left", "right"]) await put(second, key, value, context);
   await banner(/<b>it's \$HOME had 2 siblings/);
   assert.match((await run("quorate get")).output, /left[^]*right|right[^]*left/);
-  await put(first, encodeURIComponent(key), "resolved");
+  await put(first, key, "resolved");
   await banner(/^(?!.*siblings)/);
 });
 
@@ -126,7 +127,7 @@ test("a node that only this node cannot query is not called dead", async () => {
 
 test("the minority of a partition does not claim that the others are down", async () => {
   proxies.block(({ target, opening }) => target === "node-1" || opening.includes("node-1"));
-  const said = await banner(/node-1 has not reached node-2 and node-3/, /network partition/, /no Raft leader through node-1/);
+  const said = await banner(/node-1 cannot reach node-2 and node-3/, /network partition/, /no Raft leader through node-1/);
   assert.doesNotMatch(said, /dead/);
   assert.equal((await run("quorate status")).code, 0, "the other side responds");
   assert.equal((await put(second, "key-0", "majority")).error, undefined);
@@ -138,15 +139,20 @@ test("with one node dead, keys are under-replicated, and the alert's commands wo
   await third.kill();
   await banner(/All keys are available; 100 % of eventual keys have 2 of 3 replicas/, /node-3 has been dead for/, /quorum is at risk/);
   assert.match(await page.title(), /Degraded/);
-  await shows(".key-findings", /Under-replicated eventual keys 100 % 21 keys/, /2 of 3 voters are up/);
-  await shows(".history-charts", /no data from node-3 \(declared dead\)/);
+  await shows(".key-findings", /Under-replicated eventual keys 100 % 21 keys/, /2 of 3 voters up/);
+  await shows(".history-charts", /no data from node-3 \(down or unreachable\)/);
+  await put(first, "key-1", "missed by node-3");
+  await banner(/catches up from 1 hint/);
   assert.equal((await run("strong status")).code, 0);
   assert.match((await run("quorate remove")).output, /--yes/, "it shows the plan, and asks first");
   await page.getByRole("button", { name: /^Copy: quorate remove/ }).press("Enter");
   assert.equal(await page.evaluate(() => navigator.clipboard.readText()), `quorate remove node-3 --endpoint 127.0.0.1:${first.port}`);
   await assertAccessible();
   await page.getByRole("link", { name: "Preview what moves" }).click();
-  await shows(".layout-plan", /node-3 33\.3 % → 0\.0 %/);
+  await shows(".layout-plan", /node-3 33\.3 % → 0\.0 %/, /2 replicas instead of 3/);
+  await button("Remove node-3…").press("Enter");
+  await shows("dialog[open]", /Remove node-3\?/);
+  await page.keyboard.press("Escape");
   await assertAccessible();
   await go("");
 });
@@ -176,6 +182,25 @@ test("a layout change is previewed, and then applied", async () => {
   assert.equal((await ask(first, "/api/v1/layout")).owners[1].weight, 2);
 });
 
+test("with two of five nodes dead, the page counts the keys that clients cannot read", async () => {
+  const newcomers = [await cluster.add(), await cluster.add()];
+  await shows(cell("node-5", "Ring share"), /^[12]\d %/);
+  await until("all data has moved", async () => {
+    const layouts = await Promise.all(cluster.nodes.map((node) => ask(node, "/api/v1/layout")));
+    return layouts.every((layout) => layout.owners.length === 5 && layout.active_versions.length === 1);
+  });
+  await go("");
+  await Promise.all(newcomers.map((node) => node.kill()));
+  await banner(/node-4 and node-5 have been dead/, /\d+ % of eventual keys are unavailable/, /layout force node-4 node-5/);
+  const keys = [SIBLINGS_KEY, ...Array.from({ length: 20 }, (_, number) => `key-${number}`)];
+  const reads = await Promise.all(keys.map((key) => ask(first, `/api/v1/data/${encodeURIComponent(key)}`)));
+  const failed = reads.filter((read) => read.error).length;
+  assert.ok(failed > 0);
+  await shows(".key-findings", new RegExp(`Unavailable eventual keys \\d+ % ${failed} keys?, no quorum`));
+  await assertAccessible();
+  await go("nodes");
+});
+
 test("finishing an upgrade asks first", async () => {
   await rewrite(({ upgrade }) => Object.assign(upgrade, { level: upgrade.newest - 1, finished: false }));
   const finishes = [];
@@ -193,7 +218,7 @@ test("with 100 nodes, problems come first, and the table can be filtered and sor
   await rewrite((health) => {
     for (let number = 4; number <= 100; number++) health.nodes[`node-${number}`] = { ...health.nodes["node-1"], strong_keys: undefined };
     health.nodes["node-77"] = { address: "127.0.0.1:1", status: "dead", lag: { hints_for_it: 0 }, error: "not queried" };
-    Object.assign(health, { members: 100, answered: 99 });
+    Object.assign(health, { members: 100, answered: 99, affected: null });
   });
   await go("");
   await shows(".node-table tbody th", /^node-77 node-1 node-2 node-3 node-4 /);

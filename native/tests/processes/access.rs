@@ -120,6 +120,7 @@ fn a_token_grants_exactly_the_permissions_of_its_role() {
         ("GET", "/api/v1/status", READER),
         ("GET", "/gossip/members", READER),
         ("GET", "/api/v1/cluster/health", READER),
+        ("GET", "/api/v1/cluster/history", READER),
         ("POST", "/kv/set", WRITER),
         ("DELETE", "/kv/delete?key=k", WRITER),
         ("GET", "/kv/stats", READER),

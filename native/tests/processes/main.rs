@@ -16,6 +16,7 @@ mod deploy;
 mod diagnosis;
 mod events;
 mod examples;
+mod history;
 mod interface;
 mod interoperability;
 mod library;

@@ -26,6 +26,9 @@ pub struct Props {
     /// The only node to show; `None` for the sum of all.
     #[prop_or_default]
     pub node: Option<String>,
+    /// The seconds since nodes went down, which the charts mark.
+    #[prop_or_default]
+    pub failure_ages_s: Vec<u64>,
 }
 
 /// Renders the four charts, which share one cursor.
@@ -38,6 +41,7 @@ pub fn Charts(props: &Props) -> Html {
     let cursor = use_state_eq(|| None::<usize>);
     let empty = HistoryResponse { interval_s: 5, ..HistoryResponse::default() };
     let history = fetched.value.as_deref().unwrap_or(&empty);
+    let marks = series::marks(history, &props.failure_ages_s);
     let note = match (&fetched.error, &fetched.value) {
         (Some(error), Some(_)) => Some(format!("These charts are stale: {error}.")),
         (Some(error), None) => Some(format!("The history could not be loaded: {error}.")),
@@ -45,8 +49,10 @@ pub fn Charts(props: &Props) -> Html {
     };
     html! {
         <section class={classes!("history-charts", fetched.error.is_some().then_some("is-stale"))} aria-label="The last 15 minutes">
-            for metric in Metric::ALL { {chart(metric, history, &cursor)} }
-            if let Some(note) = note { <p class="muted">{note}</p> }
+            for metric in Metric::ALL { {chart(metric, history, &marks, &cursor)} }
+            if let Some(note) = note {
+                <p class="muted">{note}if !marks.is_empty() { {" A dashed line marks the loss of a node."} }</p>
+            }
         </section>
     }
 }
@@ -55,13 +61,14 @@ pub fn Charts(props: &Props) -> Html {
 fn missing(history: &HistoryResponse) -> Option<String> {
     let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for (node, reason) in &history.missing {
-        by_reason.entry(reason.trim_start_matches("not queried: ")).or_default().push(node);
+        let reason = if reason.starts_with("not queried") { "down or unreachable" } else { reason };
+        by_reason.entry(reason).or_default().push(node);
     }
     let groups: Vec<_> = by_reason.iter().map(|(reason, nodes)| format!("{} ({reason})", names(nodes))).collect();
     (!groups.is_empty()).then(|| format!("The charts have no data from {}.", names(&groups)))
 }
 
-fn chart(metric: Metric, history: &HistoryResponse, cursor: &UseStateHandle<Option<usize>>) -> Html {
+fn chart(metric: Metric, history: &HistoryResponse, marks: &str, cursor: &UseStateHandle<Option<usize>>) -> Html {
     let (values, width) = (metric.series(history), series::width(history));
     let peak = values.iter().flatten().copied().reduce(f64::max);
     let top = series::ceiling(peak.unwrap_or(0.0));
@@ -86,12 +93,13 @@ fn chart(metric: Metric, history: &HistoryResponse, cursor: &UseStateHandle<Opti
         <figure class="panel history-chart" data-metric={metric.title()}>
             <figcaption><h2>{metric.title()}</h2><span class="muted">{&summary}</span></figcaption>
             <p><b>{&figure}</b>{" "}<span class="muted">{&beside}</span></p>
-            <div class="history-plot">
+            <div class="trend-plot">
                 if peak.is_some() { <span aria-hidden="true">{metric.format(top)}</span> }
                 <svg viewBox={format!("0 0 {newest} {HEIGHT}")} preserveAspectRatio="none" aria-hidden="true">
-                    <path class="history-area" d={area} />
-                    <path class="history-line" d={line} />
-                    if cursor.is_some() { <path class="history-cursor" d={format!("M{} 0V{HEIGHT}", newest.saturating_sub(age))} /> }
+                    <path class="trend-area" d={area} />
+                    <path class="trend-mark" d={marks.to_owned()} />
+                    <path class="trend-line" d={line} />
+                    if cursor.is_some() { <path class="trend-cursor" d={format!("M{} 0V{HEIGHT}", newest.saturating_sub(age))} /> }
                 </svg>
                 // An invisible slider makes each value available to the keyboard and to screen readers.
                 <input type="range" min="0" max={newest.to_string()} value={newest.saturating_sub(age).to_string()}
@@ -100,7 +108,7 @@ fn chart(metric: Metric, history: &HistoryResponse, cursor: &UseStateHandle<Opti
                     oninput={move |event: InputEvent| on_input(&event)} {onpointermove}
                     onpointerleave={move |event: PointerEvent| on_leave(&event)} onblur={move |event: FocusEvent| on_blur(&event)} />
             </div>
-            <div class="history-axis" aria-hidden="true"><span>{if age == 0 { "15 min ago" } else { "" }}</span><span>{moment}</span></div>
+            <div class="trend-axis" aria-hidden="true"><span>{if age == 0 { "15 min ago" } else { "" }}</span><span>{moment}</span></div>
         </figure>
     }
 }

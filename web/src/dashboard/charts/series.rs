@@ -128,6 +128,13 @@ pub(super) fn paths(series: &[Option<f64>], width: usize, top: f64) -> (String, 
     (line, area)
 }
 
+/// Returns the SVG path of vertical lines at some ages in seconds.
+pub(super) fn marks(history: &HistoryResponse, ages_s: &[u64]) -> String {
+    let position =
+        |age_s: &u64| (width(history) - 1).checked_sub(usize::try_from(age_s / history.interval_s.max(1)).ok()?);
+    ages_s.iter().filter_map(position).map(|x| format!("M{x} 0V{HEIGHT}")).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -49,6 +49,7 @@ fn nodes_sentence(report: &Report) -> String {
     match (report.answered, report.members) {
         (1, 1) => "The only node is up".into(),
         (up, all) if up == all => format!("{up} of {all} nodes are up"),
+        (1, _) if report.may_be_minority() => format!("{} reaches no other node", report.asked_through),
         (up, all) if report.may_be_minority() || !report.unconfirmed().is_empty() => {
             format!("{} reaches {up} of {all} nodes, including itself", report.asked_through)
         }
@@ -58,7 +59,7 @@ fn nodes_sentence(report: &Report) -> String {
 }
 
 fn keys_sentence(report: &Report, [eventual, strong]: [Option<bool>; 2]) -> String {
-    let side = if report.may_be_minority() { " through it" } else { "" };
+    let side = report.side();
     let share = || match eventual_unavailable(report).amount.as_str() {
         "all" | "100\u{a0}%" => "all".to_owned(),
         share => format!("{share} of"),

@@ -74,7 +74,7 @@ pub fn eventual_unavailable(report: &Report) -> Finding {
             0 => String::new(),
             _ => format!("at least {}, ", count(keys, "key")),
         };
-        return Finding::some(percent(share), format!("{counted}without a quorum"));
+        return Finding::some(percent(share), format!("{counted}no quorum"));
     }
     let (unconfirmed, full) = (report.unconfirmed(), report.names(is_full));
     let spare =
@@ -103,14 +103,11 @@ pub fn eventual_under_replicated(report: &Report) -> Finding {
         let fewest = found.fewest_replicas;
         let at_least = if fewest == 0 { "at least " } else { "" };
         let keys = found.keys.map(|keys| format!("{at_least}{}, ", count(keys, "key"))).unwrap_or_default();
-        let as_few = if fewest + 1 < replicas { "as few as " } else { "" };
-        return Finding::some(
-            percent(found.ring_percent),
-            format!("{keys}with {as_few}{fewest} of {replicas} replicas"),
-        );
+        let as_few = if fewest + 1 < replicas { "down to " } else { "" };
+        return Finding::some(percent(found.ring_percent), format!("{keys}{as_few}{fewest} of {replicas} replicas"));
     }
     match report.unconfirmed().as_slice() {
-        [] => Finding::none(format!("{replicas} of {replicas} replicas are up")),
+        [] => Finding::none(format!("{replicas} of {replicas} replicas up")),
         nodes => no_response(nodes),
     }
 }
@@ -175,7 +172,7 @@ impl<'a> RaftGroup<'a> {
             return Finding::none("disabled until the upgrade is finished");
         }
         if self.lacks_quorum() {
-            return Finding::some("all", format!("no Raft quorum: {}", self.voters_up()));
+            return Finding::some("all", self.voters_up());
         }
         let unconfirmed = self.report.unconfirmed();
         let is_silent = |name: &&str| unconfirmed.contains(name);
@@ -207,9 +204,9 @@ impl<'a> RaftGroup<'a> {
         } else if self.voters.is_empty() {
             Finding::unknown("no responding node lists the voters")
         } else if self.live_voters.len() < self.voters_wanted() {
-            Finding::some("all", format!("{} of {} voters are up", self.live_voters.len(), self.voters_wanted()))
+            Finding::some("all", format!("{} of {} voters up", self.live_voters.len(), self.voters_wanted()))
         } else if silent.is_empty() {
-            Finding::none(format!("{0} of {0} voters are up", self.voters.len()))
+            Finding::none(format!("{0} of {0} voters up", self.voters.len()))
         } else {
             no_response(&silent)
         }

@@ -27,11 +27,6 @@ pub(super) fn all(report: &Report, cli: &Cli) -> Vec<Alert> {
     checks.into_iter().filter_map(|check| check(report, cli)).collect()
 }
 
-/// Limits a statement to the serving node's side, if there may be another.
-fn scope(report: &Report) -> String {
-    if report.may_be_minority() { format!(" through {}", report.asked_through) } else { String::new() }
-}
-
 fn eventual_keys(report: &Report, cli: &Cli) -> Option<Alert> {
     let failures = eventual_failures(report);
     let sentence = |(share, consequence): &(AffectedShare, &str)| {
@@ -43,7 +38,7 @@ fn eventual_keys(report: &Report, cli: &Cli) -> Option<Alert> {
     let alert = if failures.is_empty() {
         Alert::new(Severity::Warning, "Writes depend on fallback nodes", detail)
     } else {
-        Alert::new(Severity::Outage, format!("Eventual keys have no quorum{}", scope(report)), detail)
+        Alert::new(Severity::Outage, format!("Eventual keys have no quorum{}", report.side()), detail)
     };
     Some(alert.step("List the nodes to bring back", cli.run("members")))
 }
@@ -57,9 +52,10 @@ fn strong_keys(report: &Report, cli: &Cli) -> Option<Alert> {
         let lack = if raft.leader.is_none() { "Raft leader" } else { "Raft quorum" };
         let votes = if voters == 0 { String::new() } else { format!(": {}", raft.voters_up()) };
         let detail = format!("They cannot be read or written, and locks cannot be renewed{votes}.");
-        Alert::new(Severity::Outage, format!("Strong keys have no {lack}{}", scope(report)), detail)
+        Alert::new(Severity::Outage, format!("Strong keys have no {lack}{}", report.side()), detail)
     } else if live < voters && live <= raft.majority() {
-        let detail = format!("{}: one more failure stops the strong keys. Do not restart a voter.", raft.voters_up());
+        let detail =
+            format!("{}: one more failure stops the strong keys. Do not stop another voter.", raft.voters_up());
         Alert::new(Severity::Warning, "The Raft quorum is at risk", detail)
     } else if voters > 0 && voters < raft.voters_wanted() {
         let title = format!("The strong keys have {voters} of {} Raft voters", raft.voters_wanted());

@@ -3,7 +3,7 @@
 use quorate_client::api::MemberHealth;
 
 use super::alert::{Alert, Cli, Severity};
-use super::availability::{RaftGroup, is_out_of_space};
+use super::availability::{RaftGroup, eventual_failures, is_out_of_space};
 use super::report::{NodeState, Report, is_full, is_low_on_space, storage};
 use super::wording::{agree, count, duration, names};
 use crate::dashboard::route::Route;
@@ -68,6 +68,20 @@ impl Group<'_> {
         self.cli.at(&self.first.address).run(subcommand)
     }
 
+    /// Names the other nodes that see the first one as alive.
+    fn witnesses(&self) -> Option<String> {
+        let others: Vec<_> =
+            self.first.seen_alive_by.iter().filter(|node| **node != self.report.asked_through).collect();
+        (!others.is_empty())
+            .then(|| format!("{} still {} {} as alive", names(&others), agree(&others, "sees", "see"), self.nodes[0]))
+    }
+
+    /// Nodes that are down rank with an outage that they cause, so that the cause is listed first.
+    fn severity(&self) -> Severity {
+        let is_outage = !eventual_failures(self.report).is_empty() || RaftGroup::of(self.report).lacks_quorum();
+        if is_outage { Severity::Outage } else { Severity::Warning }
+    }
+
     fn restart_advice(&self) -> String {
         let hints: u64 = self.members().map(|(_, member)| member.lag.hints_for_it).sum();
         let restart = self.agree("Restart it, and it catches up", "Restart them, and they catch up");
@@ -93,16 +107,18 @@ impl Group<'_> {
 
 fn unreachable(group: &Group<'_>) -> Alert {
     let via = &group.report.asked_through;
-    let since = group.duration().map(|time| format!(" for {time}")).unwrap_or_default();
-    let title = format!("{via} has not reached {}{since}", names(&group.nodes));
-    let detail = format!(
-        "{} down, or {via} is cut off by a network partition, and the other side may still serve requests.",
-        group.agree("It is", "They are")
+    let detail = group.witnesses().map_or_else(
+        || {
+            format!(
+                "{} down, or {via} is cut off by a network partition, and the other side may still serve requests.",
+                group.agree("It is", "They are")
+            )
+        },
+        |witnesses| format!("{witnesses}: it has just returned, or is partitioned from {via}."),
     );
-    let alert = Alert::new(Severity::Warning, title, detail);
-    group.with_removal(
-        alert.step(format!("Ask {}, and restart it if it is down", group.nodes[0]), group.ask_first("status")),
-    )
+    let alert = Alert::new(group.severity(), format!("{via} cannot reach {}", names(&group.nodes)), detail)
+        .step(format!("Check whether {} runs", group.nodes[0]), group.ask_first("status"));
+    if group.first.seen_alive_by.is_empty() { group.with_removal(alert) } else { alert }
 }
 
 fn dead(group: &Group<'_>) -> Alert {
@@ -112,14 +128,14 @@ fn dead(group: &Group<'_>) -> Alert {
     );
     let detail =
         format!("{} down, or cut off from the majority. {}", group.agree("It is", "They are"), group.restart_advice());
-    let alert = Alert::new(Severity::Warning, title, detail);
+    let alert = Alert::new(group.severity(), title, detail);
     group.with_removal(alert.step(format!("Check whether {} runs", group.nodes[0]), group.ask_first("status")))
 }
 
 fn stopped(group: &Group<'_>) -> Alert {
     let title = group.subject("was shut down gracefully", "were shut down gracefully");
     let keeps = group.agree("It keeps its share of the ring.", "They keep their shares of the ring.");
-    let alert = Alert::new(Severity::Warning, title, format!("{keeps} {}", group.restart_advice()));
+    let alert = Alert::new(group.severity(), title, format!("{keeps} {}", group.restart_advice()));
     group.with_removal(alert.step("After the restart", group.ask_first("health")))
 }
 
@@ -135,11 +151,7 @@ fn suspected(group: &Group<'_>) -> Alert {
 
 fn unresponsive(group: &Group<'_>) -> Alert {
     let (via, node) = (&group.report.asked_through, group.nodes[0]);
-    let witnesses: Vec<_> = group.first.seen_alive_by.iter().filter(|witness| *witness != via).collect();
-    let view = match witnesses.as_slice() {
-        [] => format!("{node} has not been declared dead"),
-        _ => format!("{} still {} {node} as alive", names(&witnesses), agree(&witnesses, "sees", "see")),
-    };
+    let view = group.witnesses().unwrap_or_else(|| format!("{node} has not been declared dead"));
     let error = group.first.error.as_deref().unwrap_or_default();
     let detail =
         format!("{view}: it has just failed, is overloaded, or is partitioned from {via}. The error: {error}.");

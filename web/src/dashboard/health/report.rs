@@ -25,7 +25,7 @@ impl Deref for Report {
 pub enum NodeState {
     /// A majority has declared it dead.
     Dead,
-    /// It was declared dead, but by nodes that may be the minority of a partition.
+    /// It was declared dead, but by what may be the minority of a partition, or others still see it.
     Unreachable,
     /// It shut down gracefully.
     Stopped,
@@ -76,7 +76,7 @@ impl Report {
     pub fn state(&self, member: &MemberHealth) -> NodeState {
         match member.status.as_str() {
             "dead" if member.stopped => NodeState::Stopped,
-            "dead" if self.may_be_minority() => NodeState::Unreachable,
+            "dead" if self.may_be_minority() || !member.seen_alive_by.is_empty() => NodeState::Unreachable,
             "dead" => NodeState::Dead,
             "suspected" => NodeState::Suspected,
             _ if member.error.is_some() => NodeState::Unresponsive,
@@ -99,6 +99,12 @@ impl Report {
         2 * self.answered <= self.members.saturating_sub(stopped)
     }
 
+    /// Returns the words that limit a statement to the serving node's side, if there may be another.
+    #[must_use]
+    pub fn side(&self) -> String {
+        if self.may_be_minority() { format!(" through {}", self.asked_through) } else { String::new() }
+    }
+
     /// Returns the names of the members that meet a condition.
     pub fn names(&self, condition: impl Fn(&MemberHealth) -> bool) -> Vec<&str> {
         self.nodes.iter().filter(|(_, member)| condition(member)).map(|(name, _)| name.as_str()).collect()
@@ -116,10 +122,14 @@ impl Report {
         self.names(|member| member.error.is_some() && member.status != "dead")
     }
 
-    /// Returns the cluster's name.
+    /// Returns the seconds since each node went down, if the serving node ran long enough to witness it.
     #[must_use]
-    pub fn cluster_name(&self) -> Option<&str> {
-        Some(&self.nodes.get(&self.asked_through)?.cluster.as_ref()?.name)
+    pub fn failure_ages_s(&self) -> Vec<u64> {
+        /// A node that has just started needs this long to find out which members are down.
+        const DISCOVERY_S: u64 = 30;
+        let uptime = self.nodes.get(&self.asked_through).and_then(|member| member.uptime_s).unwrap_or(0);
+        let down = self.nodes.values().filter(|member| member.status == "dead");
+        down.filter_map(|member| member.status_for_s).filter(|age| age + DISCOVERY_S < uptime).collect()
     }
 
     /// Returns the number of replicas that each eventual key should have.

@@ -124,6 +124,11 @@ fn check(cases: Vec<(Cluster, Level, &[&str])>) {
 fn failed_nodes_are_reported_as_far_as_the_serving_node_can_know() {
     let stopped = |cluster: Cluster, node: &str| cluster.set(&format!("nodes.{node}.stopped"), json!(true));
     check(vec![
+        (
+            healthy().dead("c").set("nodes.c.seen_alive_by", json!(["b"])),
+            Level::Degraded,
+            &["a cannot reach c", "b still sees c as alive", "!dead", "!remove"],
+        ),
         (healthy(), Level::Healthy, &["3 of 3 nodes are up. All keys are available.", "!\n"]),
         (
             healthy().silent("c", "suspected"),
@@ -151,8 +156,8 @@ fn failed_nodes_are_reported_as_far_as_the_serving_node_can_know() {
             healthy().minority(),
             Level::Critical,
             &[
-                "a reaches 1 of 3 nodes",
-                "All eventual and strong keys are unavailable through it",
+                "a reaches no other node",
+                "All eventual and strong keys are unavailable through a.\na cannot reach b and c",
                 "partition",
                 "no Raft leader through a",
                 "1 of 3 voters up, 2 needed",

@@ -1,4 +1,4 @@
-//! A button for an administrative request that asks for confirmation first, and reports a failure.
+//! Buttons for administrative requests, which ask for confirmation first.
 
 use web_sys::HtmlDialogElement;
 use yew::prelude::*;
@@ -6,23 +6,23 @@ use yew::prelude::*;
 use crate::dashboard::http::{Error, Request};
 use crate::dashboard::session::Session;
 
+/// The timeout of a change, which waits for a majority of the owners.
+pub(super) const CHANGE_TIMEOUT_MS: u32 = 30_000;
+
 #[derive(PartialEq, Properties)]
-pub(super) struct Props {
-    pub(super) session: Session,
-    /// The route to which it sends a POST.
-    pub(super) path: &'static str,
+pub(super) struct ConfirmProps {
     /// The action, as a verb phrase.
-    pub(super) label: &'static str,
+    pub(super) label: AttrValue,
     /// What the action does.
     pub(super) consequence: AttrValue,
-    /// Called after the request, whatever its result.
-    pub(super) on_done: Callback<()>,
+    pub(super) disabled: bool,
+    pub(super) on_confirm: Callback<()>,
 }
 
+/// A button that opens a dialog, in which the default is to cancel.
 #[component]
-pub(super) fn ConfirmedAction(props: &Props) -> Html {
+pub(super) fn ConfirmButton(props: &ConfirmProps) -> Html {
     let dialog = use_node_ref();
-    let (is_running, error) = (use_state_eq(|| false), use_state_eq(|| None::<String>));
     let show = |is_open: bool| {
         let dialog = dialog.clone();
         Callback::from(move |_: MouseEvent| match dialog.cast::<HtmlDialogElement>() {
@@ -31,11 +31,43 @@ pub(super) fn ConfirmedAction(props: &Props) -> Html {
             None => {}
         })
     };
-    let confirm = {
+    let (close, on_confirm) = (show(false), props.on_confirm.clone());
+    let confirm = move |event: MouseEvent| {
+        close.emit(event);
+        on_confirm.emit(());
+    };
+    html! {<>
+        <button class="button" onclick={show(true)} disabled={props.disabled}>{&props.label}{"…"}</button>
+        <dialog class="confirm-action" ref={dialog.clone()} aria-label={&props.label}>
+            <h2>{&props.label}{"?"}</h2>
+            <p>{&props.consequence}</p>
+            <div class="button-row">
+                <button class="button quiet" onclick={show(false)}>{"Cancel"}</button>
+                <button class="button danger" onclick={confirm}>{&props.label}</button>
+            </div>
+        </dialog>
+    </>}
+}
+
+#[derive(PartialEq, Properties)]
+pub(super) struct ActionProps {
+    pub(super) session: Session,
+    /// The route to which it sends a POST.
+    pub(super) path: &'static str,
+    pub(super) label: AttrValue,
+    pub(super) consequence: AttrValue,
+    /// Called after the request, whatever its result.
+    pub(super) on_done: Callback<()>,
+}
+
+/// Sends a request once it is confirmed, and reports a failure.
+#[component]
+pub(super) fn ConfirmedAction(props: &ActionProps) -> Html {
+    let (is_running, error) = (use_state_eq(|| false), use_state_eq(|| None::<String>));
+    let on_confirm = {
         let (session, path, on_done) = (props.session.clone(), props.path, props.on_done.clone());
-        let (close, is_running, error) = (show(false), is_running.clone(), error.clone());
-        move |event: MouseEvent| {
-            close.emit(event);
+        let (is_running, error) = (is_running.clone(), error.clone());
+        move |()| {
             is_running.set(true);
             let (session, on_done, is_running, error) =
                 (session.clone(), on_done.clone(), is_running.clone(), error.clone());
@@ -47,24 +79,12 @@ pub(super) fn ConfirmedAction(props: &Props) -> Html {
             });
         }
     };
+    let disabled = *is_running || !props.session.rights.can_admin();
     html! {<>
-        <button class="button quiet" onclick={show(true)} disabled={*is_running || !props.session.rights.can_admin()}>
-            {props.label}{"…"}
-        </button>
+        <ConfirmButton label={&props.label} consequence={&props.consequence} {disabled} {on_confirm} />
         if let Some(error) = &*error { <p class="callout critical" role="alert">{error}</p> }
-        <dialog class="confirm-action" ref={dialog.clone()} aria-label={props.label}>
-            <h2>{props.label}{"?"}</h2>
-            <p>{&props.consequence}</p>
-            <div class="button-row">
-                <button class="button quiet" onclick={show(false)}>{"Cancel"}</button>
-                <button class="button danger" onclick={confirm}>{props.label}</button>
-            </div>
-        </dialog>
     </>}
 }
-
-/// The timeout of a change, which waits for a majority of the owners.
-pub(super) const CHANGE_TIMEOUT_MS: u32 = 30_000;
 
 /// Describes a failed change. Without a response, it may have been applied.
 pub(super) fn failure(error: &Error) -> String {

@@ -3,7 +3,7 @@
 use quorate_client::api::{LayoutChangeRequest, LayoutOwner, LayoutResponse, LayoutVersionResponse, PlanResponse};
 use yew::prelude::*;
 
-use super::action::{CHANGE_TIMEOUT_MS, ConfirmedAction, failure};
+use super::action::{CHANGE_TIMEOUT_MS, ConfirmButton, ConfirmedAction, failure};
 use super::columns::natural;
 use super::edits::Edits;
 use super::plan;
@@ -171,8 +171,8 @@ impl LayoutPanel {
         let (request, plan) = (self.edits.request(layout), self.current_plan(context));
         let send = |message: fn() -> Msg| context.link().callback(move |_: MouseEvent| message());
         let removed = request.iter().flatten().map(|request| request.remove.as_slice()).find(|nodes| !nodes.is_empty());
-        let apply =
-            removed.map_or_else(|| "Apply".into(), |nodes| format!("Apply, and remove {} permanently", names(nodes)));
+        let disabled = self.is_applying || !context.props().session.rights.can_admin();
+        let replicas = context.props().report.value.as_ref().and_then(|report| report.replicas());
         html! {<>
             <div class="button-row">
                 <button class="button quiet" onclick={send(|| Msg::Preview)} disabled={!matches!(request, Ok(Some(_)))}>{"Preview"}</button>
@@ -185,9 +185,14 @@ impl LayoutPanel {
                 }
             </div>
             if let Some(plan) = plan {
-                {plan::view(plan)}
-                <button class={classes!("button", removed.map(|_| "danger"))} onclick={send(|| Msg::Apply)}
-                    disabled={self.is_applying || !context.props().session.rights.can_admin()}>{apply}</button>
+                {plan::view(plan, replicas)}
+                if let Some(nodes) = removed {
+                    <ConfirmButton label={format!("Remove {}", names(nodes))} {disabled}
+                        consequence="This applies the plan. A removed node gives up its data, and can only return as a new member."
+                        on_confirm={context.link().callback(|()| Msg::Apply)} />
+                } else {
+                    <button class="button" onclick={send(|| Msg::Apply)} {disabled}>{"Apply"}</button>
+                }
             }
         </>}
     }

@@ -7,9 +7,13 @@ use super::columns::natural;
 use crate::dashboard::health::wording::{agree, names, percent};
 use crate::text::format;
 
-pub(super) fn view(plan: &PlanResponse) -> Html {
-    let mut moving: Vec<&PlanNode> =
-        plan.nodes.iter().filter(|node| node.takes.ranges + node.gives.ranges > 0).collect();
+/// Renders a plan. `replicas` is the number that each key has now.
+pub(super) fn view(plan: &PlanResponse, replicas: Option<usize>) -> Html {
+    let changes = |node: &&PlanNode| {
+        node.takes.ranges + node.gives.ranges > 0 || (node.share_after_percent - node.share_before_percent).abs() > 0.05
+    };
+    let owners = plan.nodes.iter().filter(|node| node.share_after_percent > 0.0).count();
+    let mut moving: Vec<&PlanNode> = plan.nodes.iter().filter(changes).collect();
     moving.sort_by_key(|node| natural(&node.node_id));
     let waits_for = &plan.waits_for;
     html! {
@@ -27,6 +31,11 @@ pub(super) fn view(plan: &PlanResponse) -> Html {
                         <tbody>{for moving.into_iter().map(row)}</tbody>
                     </table>
                 </div>
+            }
+            if let Some(replicas) = replicas.filter(|replicas| owners < *replicas) {
+                <p class="callout warning">
+                    {format!("Each key would have {} instead of {replicas}, until another node joins.", format::count(owners, "replica"))}
+                </p>
             }
             if !waits_for.is_empty() {
                 <p class="callout warning">

@@ -87,5 +87,5 @@ pub(super) fn known(text: Option<String>) -> Html {
 pub(super) fn node_link(report: &Report, name: &str) -> Html {
     let has_colours = report.nodes.len() <= usize::from(Token::MEMBER_COLOURS);
     let index = report.nodes.keys().position(|node| node == name).filter(|_| has_colours);
-    html! { <a class="node-link" data-colour={index.map(|index| index.to_string())} href={Route::node(name).href()}>{name}</a> }
+    html! { <a class="member-link" data-colour={index.map(|index| index.to_string())} href={Route::node(name).href()}>{name}</a> }
 }

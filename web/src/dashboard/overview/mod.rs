@@ -30,7 +30,8 @@ pub fn OverviewPage(Props { session, health }: &Props) -> Html {
     html! {<>
         {banner::view(&health.assessment, session)}
         if let Some(report) = report.filter(|_| health.report.error.is_none()) { {findings(report)} }
-        <Charts session={session.clone()} nodes={report.map_or(1, |report| report.members)} />
+        <Charts session={session.clone()} nodes={report.map_or(1, |report| report.members)}
+            failure_ages_s={report.map(Report::failure_ages_s).unwrap_or_default()} />
         {stale_notice(health)}
         <NodeTable report={health.report.clone()} />
     </>}
@@ -55,6 +56,9 @@ fn findings(report: &Report) -> Html {
                 {finding("Unavailable strong keys", "is-critical", raft.unavailable())}
                 {finding("Under-replicated strong keys", "is-warning", raft.under_replicated())}
             </dl>
+            if report.may_be_minority() {
+                <p class="muted">{format!("As {} sees them. Beyond a partition, keys may still be available.", report.asked_through)}</p>
+            }
             if let Some(affected) = &report.affected { {affected_ranges::view(affected)} }
         </div>
     }

@@ -13,8 +13,8 @@ use quorate_core::view::{
     StrongView, TreePair, TreePairView,
 };
 
-use super::rates::Rates;
 use super::requests::Requests;
+use super::sampling::Sampling;
 use crate::model::node_status::is_reporting;
 
 /// Nanoseconds in a millisecond.
@@ -27,8 +27,8 @@ const CONFLICTS_MAX: usize = 20;
 pub struct Cluster {
     /// The node that serves the stream.
     pub server: Option<ServerView>,
-    /// The nodes' counters over time.
-    pub rates: Rates,
+    /// The share of requests that are traced.
+    pub sampling: Sampling,
     /// The keys known to have siblings, with their sibling counts.
     pub conflicts: BTreeMap<Key, u32>,
     /// The Raft group for strong keys, as of the last poll.
@@ -72,7 +72,7 @@ impl Cluster {
         }
         for node in message.gone {
             self.reports.remove(&node);
-            self.rates.forget(&node);
+            self.sampling.forget(&node);
         }
         self.ring = message.ring.unwrap_or_else(|| std::mem::take(&mut self.ring));
         for view in message.keys {
@@ -114,7 +114,7 @@ impl Cluster {
             member.last_seen = member.last_seen.map(|at| self.moment(at));
         }
         if let Some(load) = &report.load {
-            self.rates.learn(&report.node, report.at, load);
+            self.sampling.record(&report.node, load);
         }
         match self.reports.get_mut(&report.node) {
             Some(known) => known.learn(report),

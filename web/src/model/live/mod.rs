@@ -2,6 +2,6 @@
 //! all views. Network access belongs in `dashboard`.
 
 pub mod cluster;
-pub mod rates;
 pub mod recording;
 pub mod requests;
+pub mod sampling;

@@ -107,7 +107,7 @@ impl Tape {
     pub fn missing(&self) -> String {
         let mut whole = self.cluster.clone();
         self.messages.iter().for_each(|(_, message)| drop(whole.apply(message.clone())));
-        let sampling_ratio = whole.rates.summary().sampling_ratio.unwrap_or(1.0);
+        let sampling_ratio = whole.sampling.ratio().unwrap_or(1.0);
         let followed = if sampling_ratio < 1.5 {
             "Every request was traced".to_owned()
         } else {
