@@ -174,6 +174,8 @@ fn a_token_with_prefixes_reaches_its_keys_and_no_others() {
         ("POST", "/kv/set", r#"{"key": "KEY", "value": 1}"#),
         ("GET", "/kv/get?key=KEY", ""),
         ("GET", "/api/v1/ring?key=KEY", ""),
+        ("GET", "/api/v1/replicas?key=KEY", ""),
+        ("GET", "/api/v1/replicas/local?key=KEY", ""),
         ("POST", "/kv/delete", r#"{"key": "KEY"}"#),
         ("DELETE", "/kv/delete?key=KEY", ""),
         ("DELETE", "/api/v1/data/KEY", ""),

@@ -484,7 +484,8 @@ fn responses_match_their_openapi_schemas() {
         if operations.get("get").is_none() || has_other_type || path == "/openapi.json" || path.ends_with("{node}") {
             continue;
         }
-        let query = if path == "/kv/get" || path == "/api/v1/ring" { "?key=k" } else { "" };
+        let takes_key = path == "/kv/get" || path == "/api/v1/ring" || path.starts_with("/api/v1/replicas");
+        let query = if takes_key { "?key=k" } else { "" };
         check(path, "get", "200", &node.get(&format!("{}{query}", path.replace("{key}", "k"))));
     }
     for (path, status, body) in [
@@ -499,6 +500,7 @@ fn responses_match_their_openapi_schemas() {
         check(path, "post", status, &node.post(path, &body));
     }
     check("/api/v1/keys", "get", "200", &node.get("/api/v1/keys?values=true"));
+    check("/api/v1/keys", "get", "200", &node.get("/api/v1/keys?summary=true"));
     check("/api/v1/merkle-tree", "get", "200", &node.get("/api/v1/merkle-tree?shared_with=node"));
     check("/api/v1/data/{key}", "put", "200", &node.write("k", &json!(1)));
     check("/api/v1/data/{key}", "delete", "200", &node.request("DELETE", "/api/v1/data/k", &[], b""));

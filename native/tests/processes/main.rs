@@ -17,6 +17,7 @@ mod diagnosis;
 mod events;
 mod examples;
 mod history;
+mod inspect_keys;
 mod interface;
 mod interoperability;
 mod library;

@@ -7,6 +7,7 @@ use serde_json::value::RawValue;
 
 use super::clock::VectorClock;
 use super::fields::{present, whole};
+use super::summary::KeySummary;
 
 /// A write of a JSON value to an eventual key.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -231,7 +232,7 @@ pub struct ListResponse<K> {
     pub after: Option<String>,
 }
 
-/// A listed key: its name, or an object with its values if the request has `values=true`.
+/// A listed key: its name, or an object if the request has `values=true` or `summary=true`.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(untagged)]
@@ -240,6 +241,8 @@ pub enum ListItem<'a> {
     Key(&'a str),
     /// The key with its values.
     WithValues(KeyValues<'a>),
+    /// The key with a description of its values.
+    Summary(KeySummary),
 }
 
 /// An eventual key with all its values.

@@ -8,7 +8,7 @@ use axum::response::Response;
 use futures_util::StreamExt as _;
 use futures_util::stream;
 use hyper::http::request::Parts;
-use quorate_client::api::{DeletePrefixResponse, KeyValues, ListItem, ListResponse};
+use quorate_client::api::{DeletePrefixResponse, KeySummary, KeyValues, ListItem, ListResponse};
 use quorate_core::hash::Position;
 use quorate_core::id::NodeId;
 use quorate_core::layout::Rings;
@@ -38,6 +38,7 @@ pub(crate) const LIST: &[Parameter] = &[
     LIMIT,
     AFTER,
     Parameter("values", Kind::Flag, "true: also return each key's values and their causal context"),
+    Parameter("summary", Kind::Flag, "true: also return each key's content type, size, TTL and number of values"),
     TIMEOUT,
 ];
 
@@ -54,9 +55,14 @@ pub(crate) async fn list(State(app): State<Arc<App>>, request: Request) -> Resul
     check_prefix(request.extensions(), query.get("prefix").unwrap_or_default())?;
     let limit = query.limit()?;
     let with_values = query.flag("values")?.unwrap_or(false);
-    let detail = if with_values { Detail::Values } else { Detail::Keys };
+    let with_summary = query.flag("summary")?.unwrap_or(false);
+    if with_values && with_summary {
+        return Err(ApiError::invalid("values and summary cannot be combined: send only one"));
+    }
+    let detail = if with_values || with_summary { Detail::Values } else { Detail::Keys };
     let (found, after) = app.walk(&query, detail, limit).await?;
-    let keys = found.iter().map(|found| list_item(found, with_values)).collect();
+    let item = |found| if with_summary { ListItem::Summary(summary(found)) } else { list_item(found, with_values) };
+    let keys = found.iter().map(item).collect();
     Ok(response::json(&ListResponse { keys, after: cursor(after) }))
 }
 
@@ -95,6 +101,18 @@ fn list_item(found: &ListedKey, with_values: bool) -> ListItem<'_> {
     }
     let values = found.set.values().into_iter().map(|(_, version)| response::version_value(version)).collect();
     ListItem::WithValues(KeyValues { key: key.into(), context: &found.context, values, lost: found.is_lost })
+}
+
+fn summary(found: &ListedKey) -> KeySummary {
+    let versions = found.set.values();
+    let values = || versions.iter().filter_map(|(_, version)| version.value.value());
+    KeySummary {
+        key: found.key.as_str().into(),
+        value_count: versions.len(),
+        bytes: values().map(|value| value.bytes.len() as u64).sum(),
+        content_type: values().next().map(|value| value.content_type.as_str().into()),
+        ttl_s: versions.first().and_then(|(_, version)| version.value.deadline()).map(response::seconds_left),
+    }
 }
 
 /// Formats the cursor for the next request; `None` at the end of the ring.

@@ -41,6 +41,7 @@ mod profile;
 mod query;
 mod rebalancing;
 mod relay;
+mod replicas;
 mod request_id;
 mod response;
 mod revocation;

@@ -53,7 +53,7 @@ pub(super) fn stored_value(value: &Value) -> StoredValue<'_> {
 }
 
 /// Returns the seconds until an expiry time by the local clock, rounded up.
-fn seconds_left(deadline: WallTime) -> u64 {
+pub(super) fn seconds_left(deadline: WallTime) -> u64 {
     deadline.0.saturating_sub(epoch::now_ms()).div_ceil(1_000)
 }
 

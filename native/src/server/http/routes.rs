@@ -18,7 +18,7 @@ use super::route::{Access, Kind, Parameter, Route, TIMEOUT, deletes, posts, puts
 use super::server::Answer;
 use super::{
     App, batch, cluster, data, events, gossip, health, history, kv, layout, list, members, merkle, metrics, openapi,
-    page, profile, schema, strong, upgrade, watch, whoami,
+    page, profile, replicas, schema, strong, upgrade, watch, whoami,
 };
 use crate::server::peer;
 
@@ -131,6 +131,19 @@ pub(crate) const ROUTES: &[Route] = &[
     )
     .with(list::DELETE)
     .returns::<api::DeletePrefixResponse>(),
+    reads(
+        "/api/v1/replicas",
+        Access::Read,
+        || get(replicas::gathered),
+        "Get the version of an eventual key that each of its owners holds.",
+    )
+    .with(&[KEY])
+    .limited(OWN_KEYS)
+    .returns::<api::ReplicasResponse>(),
+    reads(replicas::LOCAL, Access::Read, || get(replicas::local), "Get the version of an eventual key on this node.")
+        .with(&[KEY])
+        .limited(OWN_KEYS)
+        .returns::<api::LocalReplicaResponse>(),
     posts("/kv/set", Access::Write, || post(kv::set), "Write the eventual key given in the body.")
         .eventual_write::<api::KvSetRequest<'_>>(PUT),
     reads("/kv/get", Access::Read, || get(kv::get), "Read the eventual key given in the query.")
@@ -162,6 +175,15 @@ pub(crate) const ROUTES: &[Route] = &[
         .with(strong::LIST)
         .limited(OWN_PREFIX)
         .returns::<api::StrongListResponse<api::StrongEntry<'_>>>(),
+    reads(
+        "/api/v1/strong/keys",
+        Access::Read,
+        || get(strong::summary),
+        "List strong keys in key order, with the content type, size and TTL of each.",
+    )
+    .with(strong::LIST)
+    .limited(OWN_PREFIX)
+    .returns::<api::StrongListResponse<api::KeySummary>>(),
     deletes(
         "/api/v1/strong/keys",
         Access::Write,

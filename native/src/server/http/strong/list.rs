@@ -6,13 +6,13 @@ use std::time::{Duration, Instant};
 use axum::extract::{Request, State};
 use axum::response::Response;
 use bytes::Bytes;
-use quorate_client::api::StrongListResponse;
+use quorate_client::api::{KeySummary, StrongListResponse};
 use quorate_core::transaction::{
     Found, KeyPage, KeyRange, Moment, Revision, Stored, StrongAnswer, StrongError, StrongKey, StrongQuery,
 };
 
 use super::moment;
-use super::render::{entry, text_of};
+use super::render::{entry, seconds_left, text_of};
 use crate::server::http::access::check_prefix;
 use crate::server::http::error::ApiError;
 use crate::server::http::query::Query;
@@ -49,6 +49,22 @@ pub(crate) async fn list(State(app): State<Arc<App>>, request: Request) -> Resul
     let Listed { revision, clock_ms, keys, next } = app.list_strong(&query, query.limit()?).await?;
     let keys = keys.iter().map(|(key, stored)| entry(key, stored, clock_ms)).collect();
     let next = next.map(|key| text_of(&key).into_owned());
+    Ok(response::json(&StrongListResponse { revision: revision.0, keys, next }))
+}
+
+/// Like [`list`], but describes each value instead of returning it.
+pub(crate) async fn summary(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
+    let query = Query::of(request.uri())?;
+    check_prefix(request.extensions(), query.get("prefix").unwrap_or_default())?;
+    let Listed { revision, clock_ms, keys, next } = app.list_strong(&query, query.limit()?).await?;
+    let describe = |(key, stored): &(StrongKey, Stored)| KeySummary {
+        key: text_of(key).into_owned(),
+        value_count: 1,
+        bytes: stored.value.bytes.len() as u64,
+        content_type: Some(stored.value.content_type.as_str().into()),
+        ttl_s: seconds_left(stored, clock_ms),
+    };
+    let (keys, next) = (keys.iter().map(describe).collect(), next.map(|key| text_of(&key).into_owned()));
     Ok(response::json(&StrongListResponse { revision: revision.0, keys, next }))
 }
 

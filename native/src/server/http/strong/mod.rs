@@ -33,7 +33,7 @@ pub(crate) use self::advance::{ADVANCE, advance};
 use self::conditions::ReadCondition;
 pub(crate) use self::delete::{DELETE_ALL, delete_all};
 pub(crate) use self::force::force;
-pub(crate) use self::list::{LIST, list};
+pub(crate) use self::list::{LIST, list, summary};
 pub(crate) use self::status::{lag, log, member, status};
 #[cfg(any(test, fuzzing))]
 pub(crate) use self::transaction::read_body;
