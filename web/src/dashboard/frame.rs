@@ -90,7 +90,7 @@ fn title(verdict: Option<&Verdict>, page: &str, cluster_name: Option<&str>) -> S
 fn content(props: &Props, health: Health) -> Html {
     let (session, live) = (props.session.clone(), props.live.clone());
     match props.route.clone() {
-        Route::Keys(route) => html! { <KeysPage {session} {live} {route} /> },
+        Route::Keys(route) => html! { <KeysPage {session} {route} /> },
         Route::Unknown => html! {
             <section class="panel message">
                 <h2>{"There is no page at this address"}</h2>

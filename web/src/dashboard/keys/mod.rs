@@ -1,24 +1,44 @@
-//! The Keys page.
+//! The Keys page: browses, edits and inspects eventual and strong keys.
+//!
+//! ```text
+//! page                          the layout, and the dialog for a new key
+//! search, list, listing, rows   the prefix field, and the paged list with its scan
+//! detail, state, action         the open key: its requests, what is known of it, and what the user can do
+//! pane, editor, siblings, prompts, compare, replicas, history   its views
+//! read, write, watch            the requests for one key
+//! draft, unsaved                an edit, and the edits of all keys in this tab
+//! value, snapshot, json, line_endings, curl   pure logic on exact bytes
+//! ```
 
-use yew::prelude::*;
+mod action;
+mod clock;
+mod compare;
+mod curl;
+mod detail;
+mod dialog;
+mod draft;
+mod editor;
+mod files;
+mod history;
+mod json;
+mod line_endings;
+mod list;
+mod listing;
+mod name;
+mod page;
+mod pane;
+mod prompts;
+mod read;
+mod replicas;
+mod rows;
+mod search;
+mod siblings;
+mod snapshot;
+mod state;
+mod task;
+mod unsaved;
+mod value;
+mod watch;
+mod write;
 
-use super::live::Live;
-use super::route::KeysRoute;
-use super::session::Session;
-
-/// The page's properties.
-#[derive(PartialEq, Properties)]
-pub struct Props {
-    /// The session.
-    pub session: Session,
-    /// The stream's state.
-    pub live: Live,
-    /// The keys to list, and the key to open.
-    pub route: KeysRoute,
-}
-
-/// Renders the page.
-#[component]
-pub fn KeysPage(_props: &Props) -> Html {
-    Html::default()
-}
+pub use self::page::KeysPage;

@@ -1,0 +1,47 @@
+//! What the user can do with an open key.
+
+use super::draft::{Draft, Ttl};
+use super::write::Change;
+
+/// A request by the user.
+pub(super) enum Action {
+    /// The text area has this content.
+    Type(String),
+    /// Set the content type.
+    ContentType(String),
+    /// Set the TTL.
+    Ttl(Ttl),
+    /// Indent the JSON.
+    Format,
+    /// Replace the value with a file.
+    Upload(web_sys::File),
+    /// Start this edit.
+    Edit(Draft),
+    /// Save the edit.
+    Save,
+    /// Save the edit over the newer version that the page shows.
+    Overwrite,
+    /// Retry the write whose outcome is unknown.
+    Retry,
+    /// Read the key again.
+    Reload,
+    /// Show or hide the comparison of the edit with the stored value.
+    ToggleComparison,
+    /// Open a dialog.
+    Prompt(Prompt),
+    /// Close the dialog; true if the user confirmed.
+    Close(bool),
+}
+
+/// A dialog. It holds what it applies to, so that a live update cannot change that while it is open.
+#[derive(Clone, PartialEq)]
+pub(super) enum Prompt {
+    /// Confirm a delete, or a save that discards siblings.
+    Confirm(Change),
+    /// Confirm saving invalid JSON under another content type. Holds the syntax error.
+    InvalidJson(Draft, String),
+    /// Confirm discarding the unsaved edit, or replacing it with another.
+    Discard(Option<Draft>),
+    /// Show the curl commands.
+    Curl,
+}

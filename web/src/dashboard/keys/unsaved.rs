@@ -1,0 +1,42 @@
+//! The unsaved edits of this tab. They outlive the components, so that neither navigation nor a failover loses one, and
+//! the browser asks before it closes the tab. They are never written to the browser's storage.
+
+use std::cell::{Cell, RefCell};
+
+use gloo::events::{EventListener, EventListenerOptions};
+
+use super::draft::Draft;
+use super::name::Name;
+
+thread_local! {
+    static DRAFTS: RefCell<Vec<(Name, Draft)>> = const { RefCell::new(Vec::new()) };
+    static UNLOAD_GUARD: Cell<Option<EventListener>> = const { Cell::new(None) };
+}
+
+/// Returns the unsaved edit of a key.
+pub(super) fn get(name: &Name) -> Option<Draft> {
+    DRAFTS.with_borrow(|drafts| drafts.iter().find(|(of, _)| of == name).map(|(_, draft)| draft.clone()))
+}
+
+/// Returns the keys with unsaved edits.
+pub(super) fn names() -> Vec<Name> {
+    DRAFTS.with_borrow(|drafts| drafts.iter().map(|(name, _)| name.clone()).collect())
+}
+
+/// Stores or removes the edit of a key.
+pub(super) fn set(name: &Name, draft: Option<Draft>) {
+    let has_any = DRAFTS.with_borrow_mut(|drafts| {
+        drafts.retain(|(of, _)| of != name);
+        drafts.extend(draft.map(|draft| (name.clone(), draft)));
+        !drafts.is_empty()
+    });
+    UNLOAD_GUARD.set(has_any.then(|| {
+        let options = EventListenerOptions::enable_prevent_default();
+        EventListener::new_with_options(
+            &gloo::utils::window(),
+            "beforeunload",
+            options,
+            web_sys::Event::prevent_default,
+        )
+    }));
+}

@@ -1,0 +1,129 @@
+//! Writes or deletes a key only if it still has the version that was read.
+//!
+//! A strong key is compared and swapped atomically. An eventual key has no such operation: it is read again just before
+//! the write, whose context then keeps any write that still got in between as a sibling. Batches and transactions carry
+//! the request, because only they take any key and store JSON byte for byte.
+
+use std::rc::Rc;
+
+use quorate_client::api::{BATCH, BatchResponse, TransactionResponse};
+use serde::de::IgnoredAny;
+use serde_json::json;
+
+use super::clock::now_ms;
+use super::draft::Draft;
+use super::name::Name;
+use super::read::{VALUE_TIMEOUT_MS, read};
+use super::snapshot::{Precondition, Snapshot};
+use crate::dashboard::http::{Error, Request};
+use crate::dashboard::session::Session;
+
+/// The codes of 5xx errors that a node returns before it executes anything.
+const NOT_EXECUTED: [&str; 4] = ["not_ready", "shutting_down", "clock_off", "upgrade_unfinished"];
+
+/// A change of a key.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Change {
+    /// Save an edit.
+    Save(Draft),
+    /// Delete the versions of this read.
+    Delete(Rc<Snapshot>),
+}
+
+impl Change {
+    /// Returns the read that the change applies to.
+    pub(super) const fn base(&self) -> &Rc<Snapshot> {
+        match self {
+            Self::Save(Draft { base, .. }) | Self::Delete(base) => base,
+        }
+    }
+
+    /// Returns true if a later read shows the result of this change.
+    pub(super) fn is_reflected_in(&self, current: &Snapshot) -> bool {
+        let Self::Save(draft) = self else { return current.versions.is_empty() };
+        let [version] = &current.versions[..] else { return false };
+        let expires = draft.ttl_s(&draft.base, current.read_at_ms).is_ok_and(|ttl_s| ttl_s.is_some());
+        version.value == draft.value && version.ttl_s.is_some() == expires
+    }
+}
+
+/// A change with the identity that its retries share.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Write {
+    /// The change.
+    pub(super) change: Change,
+    /// True once an attempt has had an unknown outcome.
+    pub(super) is_retry: bool,
+    idempotency_key: String,
+}
+
+/// The outcome of a write.
+pub(super) enum Outcome {
+    /// It was applied. Holds a read after it.
+    Applied(Result<Snapshot, Error>),
+    /// The key has another version, so this attempt changed nothing. Holds a read of that version.
+    Conflict(Result<Snapshot, Error>),
+    /// This attempt changed nothing, for this reason.
+    Rejected(String),
+    /// It may have been applied, or may still be.
+    Unknown(String),
+}
+
+impl Write {
+    /// Gives a change a new idempotency key.
+    pub(super) fn new(change: Change) -> Self {
+        Self { change, is_retry: false, idempotency_key: format!("dashboard-{}-{}", now_ms(), js_sys::Math::random()) }
+    }
+
+    /// Makes one attempt. `is_strict` requires a read quorum of owners for the check.
+    pub(super) async fn execute(&self, session: &Session, name: &Name, is_strict: bool) -> Outcome {
+        // A strong key is read again too: a renewal changes its TTL, but not its revision.
+        let current = match read(session, name, is_strict).await {
+            Ok(current) if current.is_same_version(self.change.base()) => current,
+            Ok(current) => return Outcome::Conflict(Ok(current)),
+            Err(error) => return Outcome::Rejected(format!("cannot check for a newer version: {error}")),
+        };
+        let step = match self.step(&name.key, &current) {
+            Ok(step) => step,
+            Err(reason) => return Outcome::Rejected(reason),
+        };
+        let result = match &current.precondition {
+            Precondition::Context(context) => self.send_batch(session, step, context).await.map(|()| true),
+            Precondition::Revision(revision) => compare_and_swap(session, step, &name.key, *revision).await,
+        };
+        match result {
+            Ok(true) => Outcome::Applied(read(session, name, false).await),
+            Ok(false) => Outcome::Conflict(read(session, name, false).await),
+            Err(error) if changed_nothing(&error) => Outcome::Rejected(error.to_string()),
+            Err(error) => Outcome::Unknown(error.to_string()),
+        }
+    }
+
+    /// Returns the change as an operation of a batch, which is also a step of a transaction.
+    fn step(&self, key: &str, current: &Snapshot) -> Result<serde_json::Value, String> {
+        let Change::Save(draft) = &self.change else { return Ok(json!({ "delete": key })) };
+        let (value, ttl_s) = (&draft.value, draft.ttl_s(current, now_ms())?);
+        Ok(json!({ "put": key, "value_base64": value.base64(), "content_type": value.content_type, "ttl_s": ttl_s }))
+    }
+
+    async fn send_batch(&self, session: &Session, mut step: serde_json::Value, context: &str) -> Result<(), Error> {
+        step["context"] = context.into();
+        let request = Request::post(BATCH).header("idempotency-key", self.idempotency_key.clone());
+        let request = request.json(&json!({ "operations": [step] })).timeout_ms(VALUE_TIMEOUT_MS);
+        let response = session.send(request).await?.success()?;
+        let result = BatchResponse::parse(&response.body, 1).map_err(Error::Invalid)?.results.remove(0);
+        if result.status == 200 { Ok(()) } else { Err(Error::of(result.status, result.body.get().as_bytes())) }
+    }
+}
+
+/// Returns false if the key has another revision. The condition also makes a retry safe.
+async fn compare_and_swap(session: &Session, step: serde_json::Value, key: &str, revision: u64) -> Result<bool, Error> {
+    let transaction = json!({ "if": [{ "key": key, "revision": revision }], "then": [step] });
+    let request = Request::post("/api/v1/strong/transaction").json(&transaction).timeout_ms(VALUE_TIMEOUT_MS);
+    Ok(session.call::<TransactionResponse<IgnoredAny>>(request).await?.succeeded)
+}
+
+fn changed_nothing(error: &Error) -> bool {
+    error.status().is_some_and(|status| (400..500).contains(&status))
+        || error.code().is_some_and(|code| NOT_EXECUTED.contains(&code))
+}
