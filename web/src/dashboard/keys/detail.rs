@@ -127,6 +127,10 @@ impl Component for Detail {
             Msg::Written(write, outcome) => {
                 // A read in flight may predate the write.
                 self.reading = None;
+                if !matches!(outcome, Outcome::Applied(_)) {
+                    // Below a long value, the notice would be out of sight.
+                    focus_on(".key-outcome:has([role=alert])");
+                }
                 self.state.on_outcome(write, outcome);
             }
             Msg::Uploaded(result) => self.on_upload(result),
@@ -170,8 +174,8 @@ impl Detail {
             Action::ContentType(content_type) => self.state.edit(|draft| draft.value.content_type = content_type),
             Action::Ttl(ttl) => self.state.edit(|draft| draft.ttl = ttl),
             Action::Format => self.state.edit(|draft| {
-                if let Some(text) = draft.value.text().and_then(json::formatted) {
-                    draft.value.bytes = text.as_bytes().into();
+                if let Some(text) = draft.text().and_then(json::formatted) {
+                    (draft.value.bytes, draft.is_typed) = (text.as_bytes().into(), true);
                 }
             }),
             Action::Upload(file) => context.link().send_future(async move { Msg::Uploaded(files::read(&file).await) }),
@@ -298,11 +302,12 @@ impl Detail {
             Ok(file) => file,
             Err(reason) => return self.state.status = Some(Status::Warning(format!("Not uploaded: {reason}."))),
         };
-        let is_typed =
+        let has_edit =
             draft.original().map_or(!draft.value.bytes.is_empty(), |original| original.bytes != draft.value.bytes);
         // An existing key keeps its content type.
         draft.value = if draft.original().is_some() { Value { bytes: file.bytes, ..draft.value } } else { file };
-        if is_typed {
+        draft.is_typed = false;
+        if has_edit {
             self.state.prompt = Some(Prompt::Discard(Some(draft)));
         } else {
             self.state.set_draft(Some(draft));

@@ -29,6 +29,8 @@ pub(super) struct Draft {
     pub(super) value: Value,
     /// The TTL to write.
     pub(super) ttl: Ttl,
+    /// True if the value comes from the text area, which then stays whatever was pasted into it.
+    pub(super) is_typed: bool,
 }
 
 impl Draft {
@@ -38,7 +40,7 @@ impl Draft {
             Some(version) => (version.value.clone(), Ttl::Keep),
             None => (Value::new(JSON, ""), Ttl::Never),
         };
-        Self { base, source, value, ttl }
+        Self { base, source, value, ttl, is_typed: false }
     }
 
     /// Starts from a proposed merge of all siblings, with the longest of their TTLs. Returns `None` if there is none.
@@ -62,13 +64,17 @@ impl Draft {
         self.base.versions.len() == 1 && self.original() == Some(&self.value) && self.ttl == Ttl::Keep
     }
 
+    /// Returns the value as text, if it is edited as text.
+    pub(super) fn text(&self) -> Option<&str> {
+        if self.is_typed { std::str::from_utf8(&self.value.bytes).ok() } else { self.value.text() }
+    }
+
     /// Applies the new content of the text area.
     pub(super) fn type_text(&mut self, typed: &str) {
         // Undoing all edits restores every byte, even the line endings of deleted lines.
         let original = self.original().and_then(Value::text).filter(|text| line_endings::normalized(text) == typed);
-        let text =
-            original.map_or_else(|| line_endings::edited(self.value.any_text().unwrap_or_default(), typed), Into::into);
-        self.value.bytes = text.as_bytes().into();
+        let text = original.map_or_else(|| line_endings::edited(self.text().unwrap_or_default(), typed), Into::into);
+        (self.value.bytes, self.is_typed) = (text.as_bytes().into(), true);
     }
 
     /// Returns the syntax error of a value that is declared as JSON.
@@ -124,6 +130,13 @@ mod tests {
         assert!(!draft.is_unchanged());
         draft.type_text("[1,\n2,\n3]");
         assert!(draft.is_unchanged());
+    }
+
+    #[test]
+    fn a_pasted_control_character_can_be_removed_again() {
+        let mut draft = Draft::new(snapshot(&[("1\r\n", None)]), 0);
+        draft.type_text("1\n\x1b");
+        assert_eq!(draft.text(), Some("1\r\n\x1b"));
     }
 
     #[test]

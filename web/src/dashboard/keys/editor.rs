@@ -38,7 +38,7 @@ pub(super) fn Editor(props: &Props) -> Html {
         Some(error) => html! { <span class="warn">{format!("Invalid JSON: {error}")}</span> },
         None => html! { {"Valid JSON"} },
     };
-    let can_format = !is_locked && draft.value.is_json() && error.is_none() && draft.value.text().is_some();
+    let can_format = !is_locked && draft.value.is_json() && error.is_none() && draft.text().is_some();
     let onchange = dispatch_if(dispatch, |event: Event| {
         let input: HtmlInputElement = event.target_unchecked_into();
         let file = input.files()?.get(0);
@@ -48,7 +48,7 @@ pub(super) fn Editor(props: &Props) -> Html {
     });
     html! {
         <div class="key-editor">
-            {draft.value.text().map_or_else(|| preview(&draft.value), |text| text_area(props, text, error.is_some() && !is_blank))}
+            {draft.text().map_or_else(|| preview(&draft.value), |text| text_area(props, text, error.is_some() && !is_blank))}
             <p id="key-check" class="key-note" role="status">{check}</p>
             <div class="key-fields">
                 <label>{"Content type"}

@@ -204,7 +204,7 @@ impl History {
             }
             Err(error) if error.code() == Some("compacted") => (
                 None,
-                Some("Earlier revisions have been compacted: the cluster keeps about ten minutes of history.".into()),
+                Some("Earlier revisions have been compacted: history is kept for about ten minutes at most.".into()),
             ),
             Err(error) => {
                 self.reads_left = 0;

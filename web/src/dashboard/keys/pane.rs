@@ -47,8 +47,10 @@ impl Pane<'_> {
                 {self.stored(draft.is_some())}
                 {draft.as_ref().map(|draft| self.editor(draft))}
                 {self.buttons(draft.as_ref())}
-                {self.write_notice()}
-                {draft.as_ref().map(|draft| self.comparison(draft))}
+                <div class="key-outcome" tabindex="-1">
+                    {self.write_notice()}
+                    {draft.as_ref().map(|draft| self.comparison(draft))}
+                </div>
                 {notice::read_only(&self.session.rights, Role::Write)}
                 if state.is_lww == Some(true) && self.session.rights.can_write() {
                     <p class="key-note">{"This key uses last-writer-wins. Save and Delete check for a newer version first, but a \
@@ -171,10 +173,9 @@ impl Pane<'_> {
         let (state, is_free) = (self.state, !self.is_locked());
         let is_unsaved = unsaved::get(&state.name).is_some();
         let is_new = draft.is_some_and(|draft| draft.base.versions.is_empty());
+        let is_conflict = draft.is_some_and(|draft| state.conflicts_with(draft));
         // Nothing is created before the user could see whether the other keyspace has this name.
-        let can_save = is_free
-            && is_unsaved
-            && (!is_new || state.exists_elsewhere.is_some() || draft.is_some_and(|draft| state.conflicts_with(draft)));
+        let can_save = is_free && is_unsaved && (!is_new || state.exists_elsewhere.is_some() || is_conflict);
         let download = draft.map(|draft| {
             let (key, value) = (state.name.key.clone(), draft.value.clone());
             html! { <button class="button quiet" onclick={move |_: MouseEvent| files::download(&key, &value)}>{"Download"}</button> }
@@ -196,7 +197,7 @@ impl Pane<'_> {
                 {draft.map(|_| self.button(if is_new { "Create" } else { "Save" }, "", can_save, || Action::Save))}
                 if is_unsaved {
                     {self.button("Discard…", "quiet", !state.is_writing, || Action::Prompt(Prompt::Discard(None)))}
-                    if !is_new { {self.button(if state.is_comparing { "Hide diff" } else { "Show diff" }, "quiet", true, || Action::ToggleComparison)} }
+                    if !is_new && !is_conflict { {self.button(if state.is_comparing { "Hide diff" } else { "Show diff" }, "quiet", true, || Action::ToggleComparison)} }
                 }
                 {download}
                 {self.button("Copy as curl", "quiet", true, || Action::Prompt(Prompt::Curl))}
@@ -213,7 +214,7 @@ impl Pane<'_> {
                 <p class="callout warning" role="alert">{"Not deleted: the key changed after you read it."}</p>
                 <Compare old={side("What you read", base, 0)} new={self.stored_side(0)} />
             </>},
-            Some(Status::Info(_)) | None => Html::default(),
+            Some(Status::Info(_) | Status::SaveConflict) | None => Html::default(),
         };
         let unknown = self.state.unknown.as_ref().map(|(write, reason)| {
             let what = if matches!(write.change, Change::Save(_)) { "save" } else { "delete" };
@@ -236,7 +237,7 @@ impl Pane<'_> {
         html! {<>
             if is_conflict {
                 <div class="callout warning key-banner key-conflict" role="alert">
-                    <p><b>{"Conflict. "}</b>{"The key changed after your edit began."}</p>
+                    <p><b>{if self.state.status == Some(Status::SaveConflict) { "Not saved. " } else { "Conflict. " }}</b>{"The key changed after your edit began."}</p>
                     {self.button("Overwrite with my edit", "quiet key-delete", !self.is_locked(), || Action::Overwrite)}
                 </div>
             }

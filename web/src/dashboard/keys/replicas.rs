@@ -71,11 +71,10 @@ fn row(replica: &Replica) -> Html {
         },
     );
     let state = replica.state.replace('_', " ");
-    let state = match (&replica.error, replica.values) {
-        (Some(error), _) => format!("{state}: {error}"),
-        (None, Some(0)) if replica.state != "missing" => format!("{state}, no value"),
-        (None, Some(count @ 2..)) => format!("{state}, {count} concurrent values"),
-        (None, _) => state,
+    let state = match replica.values {
+        Some(0) if replica.state != "missing" => format!("{state}, no value"),
+        Some(count @ 2..) => format!("{state}, {count} concurrent values"),
+        _ => state,
     };
     let is_behind = replica.state != "up_to_date";
     let hint = |(holder, count): (&String, &u64)| {
@@ -85,7 +84,11 @@ fn row(replica: &Replica) -> Html {
     html! {
         <tr>
             <td><a href={Route::node(&replica.node_id).href()}>{&replica.node_id}</a></td>
-            <td><span class={classes!(is_behind.then_some("warn"))}>{state}</span>{for replica.hints.iter().filter(|_| is_behind).map(hint)}</td>
+            <td>
+                <span class={classes!(is_behind.then_some("warn"))}>{state}</span>
+                if let Some(error) = &replica.error { <span class="key-facts">{error}</span> }
+                {for replica.hints.iter().filter(|_| is_behind).map(hint)}
+            </td>
             <td class="mono">{vector}</td>
         </tr>
     }

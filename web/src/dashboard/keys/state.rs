@@ -18,6 +18,8 @@ pub(super) enum Status {
     Info(String),
     /// Something needs attention.
     Warning(String),
+    /// A save was not applied, because the key has another version than the edit.
+    SaveConflict,
     /// A delete was not applied, because the key no longer has this version.
     DeleteConflict(Rc<Snapshot>),
 }
@@ -100,7 +102,9 @@ impl State {
         if previous.is_some_and(|previous| !previous.is_same_version(&current)) && !self.is_writing {
             let text =
                 format!("The key changed while it was open. It was read again at {}.", time_text(current.read_at_ms));
-            self.status = unsaved::get(&self.name).is_none().then_some(Status::Info(text));
+            if unsaved::get(&self.name).is_none() {
+                self.status = Some(Status::Info(text));
+            }
         }
         self.settle_unknown(&current);
     }
@@ -121,6 +125,9 @@ impl State {
                 self.status = match &write.change {
                     _ if write.is_retry => None,
                     Change::Delete(base) if current.is_some() => Some(Status::DeleteConflict(base.clone())),
+                    Change::Save(_) if current.is_some() && unsaved::get(&self.name).is_some() => {
+                        Some(Status::SaveConflict)
+                    }
                     _ => Some(Status::Warning(format!("Not {verb}: the key changed after you read it."))),
                 };
                 current.iter().for_each(|current| self.settle_unknown(current));
