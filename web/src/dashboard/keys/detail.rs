@@ -126,7 +126,9 @@ impl Component for Detail {
             Msg::Replicas(report) => self.on_replicas(context, &report),
             Msg::Written(write, outcome) => {
                 // A read in flight may predate the write.
-                self.reading = None;
+                if self.reading.is_some() {
+                    self.read(context, Duration::ZERO);
+                }
                 if !matches!(outcome, Outcome::Applied(_)) {
                     // Below a long value, the notice would be out of sight.
                     focus_on(".key-outcome:has([role=alert])");

@@ -106,7 +106,9 @@ impl State {
                 self.status = Some(Status::Info(text));
             }
         }
-        self.settle_unknown(&current);
+        if !self.is_writing {
+            self.settle_unknown(&current);
+        }
     }
 
     /// Applies the outcome of a write.
@@ -119,26 +121,31 @@ impl State {
                 (self.unknown, self.is_comparing) = (None, false);
                 self.status = Some(applied(&write.change, current.as_deref()));
             }
+            // A failed retry says nothing about the attempts before it.
+            Outcome::Conflict(result) if write.is_retry => {
+                self.store(result);
+                self.set_unknown(write, "the key has changed since".into());
+            }
+            Outcome::Rejected(reason) if write.is_retry => self.set_unknown(write, reason),
+            Outcome::Unknown(reason) => self.set_unknown(write, reason),
             Outcome::Conflict(result) => {
-                let current = self.store(result);
-                self.is_comparing = true;
-                self.status = match &write.change {
-                    _ if write.is_retry => None,
-                    Change::Delete(base) if current.is_some() => Some(Status::DeleteConflict(base.clone())),
-                    Change::Save(_) if current.is_some() && unsaved::get(&self.name).is_some() => {
-                        Some(Status::SaveConflict)
-                    }
-                    _ => Some(Status::Warning(format!("Not {verb}: the key changed after you read it."))),
-                };
-                current.iter().for_each(|current| self.settle_unknown(current));
+                let is_read = self.store(result).is_some();
+                self.status = Some(match write.change {
+                    Change::Delete(base) if is_read => Status::DeleteConflict(base),
+                    Change::Save(_) if is_read && unsaved::get(&self.name).is_some() => Status::SaveConflict,
+                    _ => Status::Warning(format!("Not {verb}: the key changed after you read it.")),
+                });
             }
-            Outcome::Rejected(reason) if write.is_retry => self.unknown = Some((write, reason)),
             Outcome::Rejected(reason) => self.status = Some(Status::Warning(format!("Not {verb}: {reason}."))),
-            Outcome::Unknown(reason) => {
-                let mut write = write;
-                write.is_retry = true;
-                self.unknown = Some((write, reason));
-            }
+        }
+    }
+
+    fn set_unknown(&mut self, mut write: Write, reason: String) {
+        write.is_retry = true;
+        self.unknown = Some((write, reason));
+        // A live update may have shown the result already.
+        if let Some(current) = self.current.clone() {
+            self.settle_unknown(&current);
         }
     }
 
