@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, before, describe, test } from "node:test";
 import { promisify } from "node:util";
-import { serveCluster, until } from "./cluster.mjs";
+import { ask, serveCluster, until } from "./cluster.mjs";
 import { launch, open, serveQuorate } from "./harness.mjs";
 
 const AXE_RULES = { runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"] };
@@ -391,6 +391,10 @@ test("an unsaved edit survives navigation and a failover, and an outage is repor
   await visit("#/keys");
   await page.locator(".key-unsaved a", { hasText: "draft" }).click();
   await page.locator(".key-live").waitFor();
+  await until("all nodes vote", async () => {
+    const statuses = await Promise.all(cluster.nodes.map((node) => ask(node, "/api/v1/strong/status")));
+    return statuses.every((status) => status.votes);
+  });
   await cluster.nodes[0].kill();
   await store("strong", "draft", "3");
   await shows("Conflict");

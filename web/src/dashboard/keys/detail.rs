@@ -1,5 +1,5 @@
-//! The open key: runs its reads and writes, and turns the user's actions into changes of its `State`. It is mounted anew
-//! for each key.
+//! The open key: runs its reads and writes, and turns the user's actions into changes of its `State`. Each key gets
+//! its own instance.
 
 use std::rc::Rc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The list of the keys with a prefix, one page at a time. It is mounted anew for each prefix, which cancels its scan.
+//! The list of the keys with a prefix, one page at a time. A new prefix replaces it, which cancels its scan.
 
 use std::rc::Rc;
 
