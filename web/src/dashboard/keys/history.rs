@@ -112,7 +112,12 @@ impl Component for History {
                     context.props().on_change.emit(());
                 }
             }
-            Msg::Disconnected(reason) => self.connection = Some(Err(reason)),
+            Msg::Disconnected(reason) => {
+                // Without the watch, only a read can show whether the value is still current.
+                if !matches!(self.connection.replace(Err(reason)), Some(Err(_))) {
+                    context.props().on_change.emit(());
+                }
+            }
             Msg::LoadOlder => {
                 (self.reads_left, self.end) = (BATCH, None);
                 self.read_older(context);

@@ -107,7 +107,8 @@ pub(super) async fn fetch(
     }
     match session.get::<StrongListResponse<KeySummary>>(&format!("/api/v1/strong/keys?{}", query("from", limit))).await
     {
-        Err(error) if error.status() == Some(405) => {
+        // An older release's 405 has no CORS headers, so after a failover the browser hides it.
+        Err(Error::Status(405, _) | Error::NoResponse(_)) => {
             let path = format!("/api/v1/strong/list?{}", query("from", limit.min(KEYS_WITH_VALUES)));
             let response = session.send(Request::get(path)).await?.success()?;
             let page: StrongListResponse<StrongEntry<'_>> = response.json()?;

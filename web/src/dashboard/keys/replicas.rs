@@ -7,6 +7,7 @@ use yew::prelude::*;
 
 use super::clock::{now_ms, time_text};
 use super::task::Task;
+use crate::dashboard::http::Error;
 use crate::dashboard::poll::use_poll;
 use crate::dashboard::route::Route;
 use crate::dashboard::session::Session;
@@ -42,6 +43,10 @@ pub(super) fn Replicas(props: &Props) -> Html {
             result.iter().for_each(|report| on_report.emit(report.clone()));
             setter.set(Some(result.map(|report| (report, now_ms())).map_err(|error| match error.code() {
                 Some("not_found") => "this node's release does not report them".into(),
+                // An older release's 404 has no CORS headers, so after a failover the browser hides it.
+                None if matches!(error, Error::NoResponse(_)) => {
+                    format!("{error}, or its release does not report them")
+                }
                 _ => error.to_string(),
             })));
         }));
