@@ -141,8 +141,6 @@ test("with one node dead, keys are under-replicated, and the alert's commands wo
   assert.match(await page.title(), /Degraded/);
   await shows(".key-findings", /Under-replicated eventual keys 100 % 21 keys/, /2 of 3 voters up/);
   await shows(".history-charts", /no data from node-3 \(down or unreachable\)/);
-  await put(first, "key-1", "missed by node-3");
-  await banner(/catches up from 1 hint/);
   assert.equal((await run("strong status")).code, 0);
   assert.match((await run("quorate remove")).output, /--yes/, "it shows the plan, and asks first");
   await page.getByRole("button", { name: /^Copy: quorate remove/ }).press("Enter");
@@ -197,6 +195,8 @@ test("with two of five nodes dead, the page counts the keys that clients cannot 
   const failed = reads.filter((read) => read.error).length;
   assert.ok(failed > 0);
   await shows(".key-findings", new RegExp(`Unavailable eventual keys \\d+ % ${failed} keys?, no quorum`));
+  await put(first, encodeURIComponent(keys[reads.findIndex((read) => read.error)]), "kept by fallback nodes");
+  await banner(/they catch up from 2 hints/);
   await assertAccessible();
   await go("nodes");
 });
@@ -218,6 +218,7 @@ test("with 100 nodes, problems come first, and the table can be filtered and sor
   await rewrite((health) => {
     for (let number = 4; number <= 100; number++) health.nodes[`node-${number}`] = { ...health.nodes["node-1"], strong_keys: undefined };
     health.nodes["node-77"] = { address: "127.0.0.1:1", status: "dead", lag: { hints_for_it: 0 }, error: "not queried" };
+    health.layout.owners = Object.keys(health.nodes).map((node_id) => ({ ...health.layout.owners[0], node_id }));
     Object.assign(health, { members: 100, answered: 99, affected: null });
   });
   await go("");

@@ -24,6 +24,7 @@ use tokio::time::timeout;
 use super::error::ApiError;
 use super::local_facts::LocalFacts;
 use super::{App, affected, cluster, response, siblings};
+use crate::epoch;
 use crate::server::config::Endpoint;
 use crate::server::observability::trace::state_text;
 use crate::server::storage::Store;
@@ -53,10 +54,11 @@ struct View {
 pub(crate) async fn gathered(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
     let token = authorization(request.headers());
     let (candidates, local) = app.runtime.node(|node| (candidates(node), LocalFacts::of(node))).await?;
-    let now = app.runtime.now();
+    let (now, queried_at_s) = (app.runtime.now(), epoch::now().as_secs());
     let views = join_all(candidates.into_iter().map(|candidate| view(&app, candidate, token.as_deref()))).await;
     let mut health = summary(&app.settings.node_id, &views);
-    health.siblings = siblings::merged(&app.operations, statuses(&views).flat_map(|(_, status)| &status.siblings));
+    health.siblings =
+        siblings::merged(&app.operations, queried_at_s, statuses(&views).flat_map(|(_, status)| &status.siblings));
     local.add_to(&mut health, now);
     Ok(response::json(&health))
 }

@@ -51,7 +51,7 @@ pub fn Charts(props: &Props) -> Html {
         <section class={classes!("history-charts", fetched.error.is_some().then_some("is-stale"))} aria-label="The last 15 minutes">
             for metric in Metric::ALL { {chart(metric, history, &marks, &cursor)} }
             if let Some(note) = note {
-                <p class="muted">{note}if !marks.is_empty() { {" A dashed line marks the loss of a node."} }</p>
+                <p class="muted">{note}if !marks.is_empty() { {" A dashed line marks when a node went down."} }</p>
             }
         </section>
     }

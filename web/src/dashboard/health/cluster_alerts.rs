@@ -22,8 +22,19 @@ const ERRORS_MIN: u64 = 10;
 
 /// Returns the alerts about the cluster.
 pub(super) fn all(report: &Report, cli: &Cli) -> Vec<Alert> {
-    let checks =
-        [eventual_keys, strong_keys, raft_lag, errors, collection, disagreement, rebalancing, upgrade, hints, siblings];
+    let checks = [
+        eventual_keys,
+        strong_keys,
+        raft_lag,
+        errors,
+        collection,
+        disagreement,
+        rebalancing,
+        removed,
+        upgrade,
+        hints,
+        siblings,
+    ];
     checks.into_iter().filter_map(|check| check(report, cli)).collect()
 }
 
@@ -131,6 +142,9 @@ fn rebalancing(report: &Report, cli: &Cli) -> Option<Alert> {
         "{} of {} slices have moved to layout {}",
         layout.progress.passed, layout.progress.slices, layout.version
     );
+    // After the removal of a dead node, keys lack a replica until they have moved.
+    let lacks_replicas = report.under_replicated.as_ref().is_some_and(|keys| keys.ring_percent > 0.0);
+    let severity = if lacks_replicas { Severity::Warning } else { Severity::Notice };
     let alert = match layout.remedy.as_ref().and_then(|remedy| remedy.strip_prefix("quorate ")) {
         Some(remedy) => {
             let title = format!("Rebalancing is blocked by {}", names(&layout.waits_for));
@@ -139,12 +153,19 @@ fn rebalancing(report: &Report, cli: &Cli) -> Option<Alert> {
             Alert::new(Severity::Warning, title, format!("{moved}. It resumes when {back} back."))
                 .step(format!("{lost} permanently lost"), cli.run(remedy))
         }
-        None => {
-            Alert::new(Severity::Notice, "Rebalancing is in progress", format!("{moved}. Reads and writes continue."))
-                .step("Follow the progress", cli.run("layout show"))
-        }
+        None => Alert::new(severity, "Rebalancing is in progress", format!("{moved}. Reads and writes continue."))
+            .step("Follow the progress", cli.run("layout show")),
     };
-    Some(alert.link("Layout", Route::Nodes(None)))
+    Some(alert.link("Show the layout", Route::Nodes(None)))
+}
+
+fn removed(report: &Report, cli: &Cli) -> Option<Alert> {
+    let nodes = &report.removed;
+    (!nodes.is_empty()).then(|| {
+        let title = format!("{} {} down, and no longer in the layout", names(nodes), agree(nodes, "is", "are"));
+        Alert::new(Severity::Notice, title, "A removed node joins as a new member if it is restarted.")
+            .step("List the owners", cli.run("layout show"))
+    })
 }
 
 fn upgrade(report: &Report, cli: &Cli) -> Option<Alert> {
@@ -174,7 +195,7 @@ fn upgrade(report: &Report, cli: &Cli) -> Option<Alert> {
         }
         None => return None,
     };
-    Some(alert.link("Upgrade", Route::Nodes(None)))
+    Some(alert.link("Show the upgrade", Route::Nodes(None)))
 }
 
 /// The hints for a node that is down are part of that node's alert.

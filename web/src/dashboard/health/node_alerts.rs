@@ -141,7 +141,7 @@ fn stopped(group: &Group<'_>) -> Alert {
 
 fn suspected(group: &Group<'_>) -> Alert {
     let detail = format!(
-        "{} missed probes, and will be declared dead without a response soon. Requests for {} keys may be slow.",
+        "{} missed probes, and will be declared dead unless a response arrives soon. Requests for {} keys may be slow.",
         group.agree("It has", "They have"),
         group.agree("its", "their"),
     );

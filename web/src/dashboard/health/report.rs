@@ -10,13 +10,32 @@ const FREE_BYTES_MIN: u64 = 2 << 30;
 
 /// The cluster's health, as the serving node reported it.
 #[derive(Debug, Deserialize)]
-pub struct Report(pub ClusterHealthResponse);
+#[serde(from = "ClusterHealthResponse")]
+pub struct Report {
+    /// The response, without the nodes in `removed`.
+    response: ClusterHealthResponse,
+    /// The dead members that own nothing. Gossip still lists them after their removal, but no key depends on them.
+    pub removed: Vec<String>,
+}
+
+impl From<ClusterHealthResponse> for Report {
+    fn from(mut response: ClusterHealthResponse) -> Self {
+        let layout = response.layout.as_ref();
+        let owns_nothing =
+            |name: &str| layout.is_some_and(|layout| layout.owners.iter().all(|owner| owner.node_id != name));
+        let dead = response.nodes.iter().filter(|(_, member)| member.status == "dead");
+        let removed: Vec<String> = dead.map(|(name, _)| name.clone()).filter(|name| owns_nothing(name)).collect();
+        response.nodes.retain(|name, _| !removed.contains(name));
+        response.members = response.members.saturating_sub(removed.len());
+        Self { response, removed }
+    }
+}
 
 impl Deref for Report {
     type Target = ClusterHealthResponse;
 
     fn deref(&self) -> &Self::Target {
-        &self.0
+        &self.response
     }
 }
 

@@ -25,6 +25,7 @@ fn with<T: Default + serde::Serialize>(fields: Value) -> Value {
 fn healthy() -> Cluster {
     use quorate_client::api::*;
     let voters = ["a", "b", "c"].map(|node| json!({ "node_id": node, "votes": true, "lag": 0 }));
+    let owners = ["a", "b", "c"].map(|node| LayoutOwner { node_id: node.into(), ..LayoutOwner::default() });
     let storage = with::<StorageStatus>(json!({ "free_bytes": 50_u64 << 30, "full": false }));
     let member = |name: &str| {
         with::<MemberHealth>(json!({
@@ -39,7 +40,7 @@ fn healthy() -> Cluster {
         "asked_through": "a", "members": 3, "nodes": { "a": member("a"), "b": member("b"), "c": member("c") },
         "under_replicated": { "ring_percent": 0.0, "keys": 0, "fewest_replicas": 3 },
         "replication": { "n": 3, "r": 2, "w": 2, "quorum_available": true },
-        "layout": with::<LayoutResponse>(json!({ "version": 4, "owners": vec![LayoutOwner::default(); 3], "active_versions": [4] })),
+        "layout": with::<LayoutResponse>(json!({ "version": 4, "owners": owners, "active_versions": [4] })),
         "upgrade": with::<UpgradeResponse>(json!({ "level": 9, "newest": 9, "finished": true })),
         "voters_wanted": 3,
     })))
@@ -94,10 +95,16 @@ impl Cluster {
             .set("layout.progress.passed", json!(8))
     }
 
+    fn removed(mut self) -> Self {
+        self.0["layout"]["owners"].as_array_mut().expect("a list").pop();
+        let voters = ["a", "b"].map(|node| json!({ "node_id": node, "votes": true }));
+        self.dead("c").set("nodes.*.strong_keys.members", json!(voters)).set("voters_wanted", json!(2))
+    }
+
     fn report(self) -> Report {
-        let mut report: Report = serde_json::from_value(self.0).expect("a valid response");
-        report.0.answered = report.names(|member| member.error.is_none()).len();
-        report
+        let answered =
+            self.0["nodes"].as_object().expect("a map").values().filter(|node| node["error"].is_null()).count();
+        serde_json::from_value(self.set("answered", json!(answered)).0).expect("a valid response")
     }
 }
 
@@ -124,6 +131,12 @@ fn check(cases: Vec<(Cluster, Level, &[&str])>) {
 fn failed_nodes_are_reported_as_far_as_the_serving_node_can_know() {
     let stopped = |cluster: Cluster, node: &str| cluster.set(&format!("nodes.{node}.stopped"), json!(true));
     check(vec![
+        (healthy().removed().rebalancing(), Level::Degraded, &["Rebalancing is in progress", "!quorate remove"]),
+        (
+            healthy().removed().set("under_replicated.ring_percent", json!(0.0)),
+            Level::Healthy,
+            &["2 of 2 nodes are up", "c is down, and no longer in the layout", "!quorate remove"],
+        ),
         (
             healthy().dead("c").set("nodes.c.seen_alive_by", json!(["b"])),
             Level::Degraded,

@@ -18,7 +18,7 @@ type Fact = (&'static str, Option<String>);
 pub(super) fn view(session: &Session, health: &Health, report: &Report, name: &str) -> Html {
     let back = html! { <a href={Route::Nodes(None).href()}>{"All nodes"}</a> };
     let Some(row) = Row::all(report).into_iter().find(|row| row.name == name) else {
-        return html! { <p class="callout">{format!("{} knows no member named {name}. ", report.asked_through)}{back}</p> };
+        return html! { <p class="callout">{format!("According to {}, {name} is not in the cluster. ", report.asked_through)}{back}</p> };
     };
     let problem = match (&row.member.error, &row.member.not_ready_reason) {
         (Some(error), _) => Some(format!("{} has no status from {name} ({error}).", report.asked_through)),
