@@ -212,8 +212,8 @@ async function changes(browser) {
   const { nodes, stop } = await serveCluster(3);
   try {
     const { page, close } = await open(browser, DESK);
-    await load(page, nodes[0].address);
-    await page.locator('.app[data-state="connected"]').waitFor();
+    await load(page, `${nodes[0].address}/#/ring`);
+    await page.locator('.dashboard[data-state="connected"]').waitFor();
     await page.getByRole("button", { name: "requests", exact: true }).click();
     await page.evaluate(() => {
       window.seen = {};

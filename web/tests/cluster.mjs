@@ -51,12 +51,12 @@ export function begin(...all) {
 }
 
 /** Runs so many nodes, `node-1` and so on, as one cluster. `flags` are further ones of `quorate serve`. */
-export async function serveCluster(count, flags = []) {
+export async function serveCluster(count, flags = [], { scheme = "http", send = fetch } = {}) {
   const directory = await mkdtemp(join(tmpdir(), "quorate-cluster-"));
   const nodes = [];
   const add = async (flagsOf = () => []) => {
     const port = await freePort();
-    const node = { name: `node-${nodes.length + 1}`, port, address: `http://127.0.0.1:${port}`, log: "" };
+    const node = { name: `node-${nodes.length + 1}`, port, address: `${scheme}://127.0.0.1:${port}`, log: "" };
     const seeds = nodes.map((other) => `127.0.0.1:${other.port}`);
     const ownFlags = await flagsOf(node);
     node.start = () => {
@@ -66,7 +66,7 @@ export async function serveCluster(count, flags = []) {
       node.exited = once(node.process, "exit");
       for (const stream of [node.process.stdout, node.process.stderr]) stream.on("data", (text) => (node.log += text));
     };
-    node.ready = () => until(`${node.name} is ready`, async () => (await fetch(`${node.address}/ready`)).ok);
+    node.ready = () => until(`${node.name} is ready`, async () => (await send(`${node.address}/ready`)).ok);
     node.kill = async () => {
       node.process.kill("SIGKILL");
       await node.exited;
@@ -78,7 +78,7 @@ export async function serveCluster(count, flags = []) {
   };
   while (nodes.length < count) await add();
   await until("all know each other as owners", async () => {
-    const rings = await Promise.all(nodes.map((node) => ask(node, "/api/v1/ring")));
+    const rings = await Promise.all(nodes.map(async (node) => (await send(`${node.address}/api/v1/ring`)).json()));
     return rings.every((ring) => ring.nodes.length === count);
   });
   const stop = async () => {

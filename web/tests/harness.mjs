@@ -83,7 +83,7 @@ export async function open(browser, { defaultPanes = false, ...options } = {}) {
 export async function load(page, address) {
   const isBare = !address.includes("#") && (/\/(somewhere\/|playground)$/.test(address) || address.endsWith("/index.html"));
   await page.goto(isBare ? `${address}#sandbox` : address);
-  await page.locator(".app main, .demo main, .live-cluster").first().waitFor({ state: "visible" });
+  await page.locator(".app main, .dashboard main, .demo main, .live-cluster").first().waitFor({ state: "visible" });
 }
 
 let portsTried = 0;

@@ -1,7 +1,8 @@
 // Takes the pictures of the README and the manual, in both themes: node screenshots.mjs DIRECTORY
-// Run by `cargo xtask screenshots`. Every picture is of the same run, at a moment that is reached and not slept for.
+// Run by `cargo xtask screenshots`. Every picture of the sandbox is of the same run, at a moment that is reached and not slept for.
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { put, serveCluster } from "./cluster.mjs";
 import { launch, load, open, serveFiles } from "./harness.mjs";
 
 const [directory] = process.argv.slice(2);
@@ -95,11 +96,38 @@ async function collage(colorScheme) {
   return png;
 }
 
+/** Takes the dashboard's overview in both themes, on five real nodes of which one has died under load. */
+async function dashboard() {
+  const { nodes, stop } = await serveCluster(5, ["--cluster", "shop"]);
+  let isDone = false;
+  const writes = (async () => {
+    for (let number = 0; !isDone; number += 1) await put(nodes[number % 2], `user:${number}`, { visits: number });
+  })();
+  try {
+    const { page, close } = await open(browser, { viewport: { width: 1366, height: 800 } });
+    await load(page, nodes[0].address);
+    await page.locator(".health-verdict.healthy").waitFor();
+    await page.locator("main", { hasText: "per second" }).waitFor();
+    await nodes[4].kill();
+    await page.locator(".health-banner", { hasText: /node-5.*dead.*hints/ }).waitFor();
+    for (const colorScheme of ["light", "dark"]) {
+      await page.emulateMedia({ colorScheme });
+      const png = await page.screenshot({ animations: "disabled" });
+      await writeFile(join(directory, `dashboard-${colorScheme}.webp`), await smaller(blank, png));
+    }
+    await close();
+  } finally {
+    isDone = true;
+    await writes.finally(stop);
+  }
+}
+
 await mkdir(directory, { recursive: true });
 const browser = await launch();
 const files = await serveFiles();
 const blank = await browser.newPage();
 try {
+  await dashboard();
   for (const colorScheme of ["light", "dark"]) {
     await writeFile(join(directory, `demos-${colorScheme}.webp`), await smaller(blank, await collage(colorScheme)));
     for (const [name, options, prepare] of PICTURES) {

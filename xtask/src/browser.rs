@@ -9,7 +9,7 @@ use clap::Args;
 use crate::page::Quality;
 use crate::progress::Progress;
 use crate::workspace::Workspace;
-use crate::{command, components, page, tools, trained};
+use crate::{command, components, page, server, tools, trained};
 
 #[derive(Args)]
 pub(crate) struct Screenshots {
@@ -22,6 +22,7 @@ pub(crate) struct Screenshots {
 pub(crate) fn screenshots(workspace: &Workspace, progress: &mut Progress, options: &Screenshots) -> Result<()> {
     let into = workspace.root().join(&options.into);
     let mut script = script(workspace, progress, "screenshots.mjs")?;
+    script.env("QUORATE_BINARY", server::for_tests(workspace, progress)?);
     command::run(script.arg(&into).env("QUORATE_PAGE", page::build(workspace, progress, Quality::Tested)?))?;
     progress.say(&format!("the screenshots are in {}", into.display()));
     Ok(())

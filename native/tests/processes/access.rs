@@ -233,6 +233,44 @@ fn tokens_are_added_and_revoked_without_a_restart() {
 }
 
 #[test]
+fn whoami_reports_the_token_and_what_the_calling_page_may_do() {
+    let root = tempfile::tempdir().expect("a directory");
+    let file = write_file(&root, "tokens", &format!("write {WRITER} name=shop prefix=a%20b\nadmin {ADMIN}\n"));
+    let node =
+        Node::started(root.path(), "node", &["--tokens-file", &file, "--allow-origin", "https://ui.example.org"]);
+    let whoami = |query: &str, token: &str| {
+        node.request("GET", &format!("/api/v1/whoami{query}"), &[("Authorization", &format!("Bearer {token}"))], b"")
+    };
+    let identity = |token: &str| ["name", "role", "prefixes"].map(|field| whoami("", token).json()[field].clone());
+    assert_eq!(identity(WRITER), [json!("shop"), json!("write"), json!(["a b"])]);
+    assert_eq!(identity(ADMIN), [json!("token on line 2"), json!("admin"), Value::Null]);
+    unauthenticated(&whoami("", READER));
+    for (origin, expected) in [
+        (format!("http://{}", node.address()), [true, false]),
+        ("https://ui.example.org".into(), [true, true]),
+        ("https://other.example.org".into(), [false, false]),
+    ] {
+        let body = whoami(&format!("?origin={origin}"), WRITER).json();
+        assert_eq!(json!([body["origin_allowed"], body["dashboard_write"]]), json!(expected), "{origin}");
+    }
+    assert_eq!(whoami("?origin=nonsense", WRITER).status, 400);
+}
+
+#[test]
+fn status_requests_are_relayed_to_the_named_member() {
+    let cluster = Cluster::start(2, &[]);
+    let get = |index: usize, target: &str| cluster.nodes[index].request("GET", target, &[], b"");
+    for path in ["/api/v1/strong/status", "/api/v1/strong/log", "/api/v1/vector-clock"] {
+        for index in [0, 1] {
+            let name = get(index, path).json()["node_id"].as_str().expect("a name").to_owned();
+            assert_eq!(get(0, &format!("{path}?node={name}")).json()["node_id"], name, "{path}");
+        }
+        let unknown = get(0, &format!("{path}?node=nobody"));
+        assert!(unknown.status == 404 && unknown.message().contains("not a member"), "{unknown:?}");
+    }
+}
+
+#[test]
 fn the_cli_sends_a_token_and_cluster_health_reaches_all_members() {
     let root = tempfile::tempdir().expect("a directory");
     let (node, file) = node_with_tokens(&root, &[]);

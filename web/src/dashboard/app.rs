@@ -228,6 +228,7 @@ impl Dashboard {
             (Some(before), Some(now)) if before != *now => {
                 self.remark = Some(format!("Lost contact with {before}, and switched to {now}."));
             }
+            _ if self.connection.contact == Contact::Disconnected => self.remark = None,
             (None, Some(_)) if self.connection.session.rights.is_limited() && self.route == Route::Overview => {
                 Route::Keys(KeysRoute::default()).replace();
             }

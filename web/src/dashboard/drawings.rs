@@ -70,9 +70,10 @@ pub struct Props {
 pub fn DrawingsPage(props: &Props) -> Html {
     let Props { live, route, controls, .. } = props;
     let model = live.snapshot.model.borrow();
+    let is_inspecting = controls.is_inspecting && !model.view.nodes.is_empty();
     let on_record = controls.on_record.reform(|_: MouseEvent| ());
     html! {
-        <div class={classes!("drawings", controls.is_inspecting.then_some("inspecting"))}>
+        <div class={classes!("drawings", is_inspecting.then_some("inspecting"))}>
             <section class="stage" aria-label="Drawing">
                 <div class="stage-head">
                     {tabs(route)}
@@ -94,7 +95,7 @@ pub fn DrawingsPage(props: &Props) -> Html {
                 }
                 {status_line(&model, None, &live.dispatch)}
             </section>
-            if controls.is_inspecting {
+            if is_inspecting {
                 <aside class="right" aria-label="Inspector">
                     {pane_buttons::close_inspector(&controls.on_shortcut)}
                     <Inspector snapshot={live.snapshot.clone()} tell={&live.dispatch} />
@@ -112,6 +113,9 @@ fn tabs(current: &Route) -> Html {
         html! { <a href={route.href()} aria-current={(route == current).then_some("page")}>{*label}</a> }
     };
     let views = VIEWS.iter().filter(|(route, _)| page_name(route) == page_name(current));
+    if views.clone().count() < 2 {
+        return Html::default();
+    }
     html! { <nav class="views" aria-label="Views">{for views.map(link)}</nav> }
 }
 
@@ -152,11 +156,13 @@ fn drawing(props: &Props) -> Html {
         reduced_motion: media_matches("(prefers-reduced-motion: reduce)"),
         failure: None,
     };
+    let is_empty = props.live.snapshot.model.borrow().view.nodes.is_empty();
     match props.route {
-        Route::Stage(view) => stage::view(stage, view),
+        Route::Stage(view) if !is_empty || view == StageView::Raft => stage::view(stage, view),
         Route::Trace(TraceView::Clocks) => {
             html! { <Clocks session={props.session.clone()} live={props.live.clone()} /> }
         }
+        _ if is_empty => html! { <p class="no-reports">{"This drawing needs live events, and none have arrived."}</p> },
         _ => html! { <LanesPane ..stage /> },
     }
 }

@@ -50,7 +50,7 @@ pub fn Header(props: &Props) -> Html {
     let source = cluster.chain(props.node.iter().map(|node| format!("via {node}"))).collect::<Vec<_>>().join(" · ");
     html! {
         <header>
-            <a class="logo" href="#/">{icon::logo()}<b>{"Quorate"}</b></a>
+            <a class="logo" href="#/" aria-label="Quorate">{icon::logo()}<b>{"Quorate"}</b></a>
             if let Some(route) = &props.route { {navigation(route)} }
             <span class="source" title={source.clone()}>{source}</span>
             <span role="status">
@@ -61,7 +61,7 @@ pub fn Header(props: &Props) -> Html {
                 }
             </span>
             if props.route.is_some() { {user(&props.rights, &props.on_sign_out)} }
-            <a class="button quiet link-button to-playground" href="playground">{"Playground"}</a>
+            <a class="button quiet" href="playground">{"Playground"}</a>
             <button class="icon-button" onclick={on_theme} aria-label="Light or dark" title="Light or dark (t)">
                 {icon::button(Shortcut::Theme, false)}
             </button>

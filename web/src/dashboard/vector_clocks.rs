@@ -92,7 +92,10 @@ pub fn Clocks(props: &Props) -> Html {
     html! {
         <section class="clocks" aria-label="Clock timeline: client operations on one node">
             <div class="clocks-head">
-                <label>{"Node "}<select {onchange}>{for cluster.nodes().map(option)}</select></label>
+                <label>{"Node "}<select {onchange}>
+                    {for cluster.nodes().map(option)}
+                    if cluster.nodes().next().is_none() { <option>{&shown}</option> }
+                </select></label>
                 <ul class="clock-legend" aria-label="Legend">
                     {for ["put", "get", "delete"].map(|kind| html! { <li>{sign(kind)}{kind}</li> })}
                 </ul>
@@ -122,9 +125,11 @@ fn sign(kind: &str) -> Html {
 fn line(entry: &OperationLogEntry, dispatch: &Dispatch) -> Html {
     let onclick = select(dispatch, Key::new(&entry.key).ok().map_or(Selection::Nothing, Selection::Key));
     let value = entry.value.as_ref().map(|value| format::short(value.get(), 80));
+    let at = js_sys::Date::new(&(entry.timestamp as f64 * 1_000.0).into());
     let counters = entry.vector_clock.clocks.iter();
     html! {
         <li key={entry.id}>
+            <span class="time">{format!("{:02}:{:02}:{:02}", at.get_hours(), at.get_minutes(), at.get_seconds())}</span>
             {sign(&entry.kind)}<span class="what">{&entry.kind}</span>
             <button class="key-link" {onclick}>{format::short(&entry.key, 60)}</button>
             <span class="mono clock-value">{value}</span>

@@ -23,7 +23,7 @@ pub enum NodeStatus {
     /// Running, and known to be leaving permanently.
     Leaving,
     /// Running, but not ready: it is starting, lacks a quorum, or sends no reports.
-    Starting,
+    NotReady,
 }
 
 /// The `not_ready` reason with which the serving node marks a member whose view it has filled in from gossip.
@@ -100,7 +100,7 @@ fn classify(node: &NodeView, Opinions { observers, suspecters, dead, left }: &Op
         ProcessState::Running if left * 2 > *observers => NodeStatus::Leaving,
         ProcessState::Running if (dead + left) * 2 > *observers => NodeStatus::Dead,
         ProcessState::Running if suspecters.len() * 2 > *observers => NodeStatus::Suspected,
-        ProcessState::Running if node.not_ready.is_some() => NodeStatus::Starting,
+        ProcessState::Running if node.not_ready.is_some() => NodeStatus::NotReady,
         ProcessState::Running => NodeStatus::Alive,
     }
 }

@@ -40,11 +40,16 @@ impl App {
         let unknown = || ApiError::not_found(format!("{name} is not a member of this cluster"));
         let (address, state) = member.await?.ok_or_else(unknown)?;
         if !state.is_present() {
-            return Err(ApiError::not_ready(format!("{name} has been declared dead")));
+            return Err(unavailable(format!("{name} has been declared dead")));
         }
         let target = format!("{}?{}", uri.path(), pairs.join("&"));
         let result = self.query_member::<Box<RawValue>>(&address, &target, authorization(headers).as_deref()).await;
-        let (body, _) = result.map_err(|error| ApiError::not_ready(format!("cannot query {name}: {error}")))?;
+        let (body, _) = result.map_err(|error| unavailable(format!("cannot query {name}: {error}")))?;
         Ok(Some(response::json(&body)))
     }
+}
+
+/// Returns a retryable error whose message does not blame this node.
+fn unavailable(message: String) -> ApiError {
+    ApiError::not_ready("").with_message(message)
 }

@@ -67,7 +67,7 @@ fn overview(model: &Model, tell: &Dispatch, with_requests: &UseStateHandle<bool>
             if model.is_real { "dead or stopped" } else { "crashed or stopped" },
             count(&[NodeStatus::Crashed, NodeStatus::Stopped]),
         ),
-        ("not ready", count(&[NodeStatus::Starting])),
+        ("not ready", count(&[NodeStatus::NotReady])),
         ("leaving", count(&[NodeStatus::Leaving])),
     ];
     let others = rows.iter().filter(|(_, count)| *count > 0).map(|(word, count)| format!("{count} {word}"));

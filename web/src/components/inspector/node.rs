@@ -16,6 +16,8 @@ use crate::views::common::msg::{Dispatch, ViewMsg, select};
 
 /// The maximum number of members listed.
 const MEMBERS_MAX: usize = 24;
+/// The maximum number of nodes named in a sentence.
+const NAMED_MAX: usize = 6;
 
 /// Renders the inspector for a node.
 pub(super) fn panel(model: &Model, node: &NodeView, tell: &Dispatch) -> Html {
@@ -31,11 +33,11 @@ pub(super) fn panel(model: &Model, node: &NodeView, tell: &Dispatch) -> Html {
         (ProcessState::Stopped, _) => "shut down gracefully".into(),
     };
     let seen = match standing {
-        NodeStatus::Suspected | NodeStatus::Dead => format!("suspected by {}", format::list(&suspecters)),
+        NodeStatus::Suspected | NodeStatus::Dead => format!("suspected by {}", names(&suspecters)),
         NodeStatus::Leaving => "handing off its data to leave permanently".into(),
         _ if suspecters.is_empty() && model.is_real => "not suspected by any reporting node".into(),
         _ if suspecters.is_empty() => "not suspected by any node".into(),
-        _ => format!("considered down by {}", format::list(&suspecters)),
+        _ => format!("considered down by {}", names(&suspecters)),
     };
     let ring = &model.view.ring;
     let owned =
@@ -71,6 +73,11 @@ pub(super) fn panel(model: &Model, node: &NodeView, tell: &Dispatch) -> Html {
             }
         </>
     }
+}
+
+/// Lists nodes by name, or counts them if there are many.
+fn names(nodes: &[NodeId]) -> String {
+    if nodes.len() > NAMED_MAX { format::count(nodes.len(), "node") } else { format::list(nodes) }
 }
 
 /// Renders the hints that other nodes hold for an unreachable node.

@@ -29,7 +29,7 @@ pub fn notable(model: &Model) -> Vec<usize> {
             NodeStatus::Suspected => Some(4),
             _ if model.host_faults(&node.node).next().is_some() => Some(5),
             _ if node.hints.values().any(|copies| *copies > 0) => Some(6),
-            NodeStatus::Starting | NodeStatus::Leaving | NodeStatus::Stopped => Some(7),
+            NodeStatus::NotReady | NodeStatus::Leaving | NodeStatus::Stopped => Some(7),
             NodeStatus::Alive => None,
         }
     };

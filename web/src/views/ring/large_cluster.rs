@@ -146,7 +146,7 @@ fn states(model: &Model) -> Vec<State> {
         NodeStatus::Suspected => State::Suspected,
         _ if owners.contains(&node.node) => State::Owner,
         NodeStatus::Stopped => State::Stopped,
-        NodeStatus::Starting | NodeStatus::Leaving => State::Changing,
+        NodeStatus::NotReady | NodeStatus::Leaving => State::Changing,
         NodeStatus::Alive if rebalancing::taken(&model.view, node).is_some() => State::Changing,
         NodeStatus::Alive => State::Well,
     };

@@ -48,7 +48,7 @@ impl Face {
     pub fn description(&self) -> String {
         let standing = match self.standing {
             NodeStatus::Alive => "alive",
-            NodeStatus::Starting => "not ready",
+            NodeStatus::NotReady => "not ready",
             NodeStatus::Suspected => "suspected by most",
             NodeStatus::Dead => "declared dead by most, but running",
             NodeStatus::Leaving => "leaving the cluster",
@@ -100,8 +100,8 @@ fn face(model: &Model, node: &NodeView, key: Option<&KeyView>, operation: Option
         NodeStatus::Crashed if model.is_real => ("Dead".into(), format!("declared by {}", some_of(&suspecting))),
         NodeStatus::Crashed => ("Crashed".into(), place_words(place)),
         NodeStatus::Stopped => ("Stopped".into(), "gracefully".into()),
-        NodeStatus::Starting if !is_reporting(node) => ("Not reporting".into(), String::new()),
-        NodeStatus::Starting => ("Not ready".into(), String::new()),
+        NodeStatus::NotReady if !is_reporting(node) => ("Not reporting".into(), String::new()),
+        NodeStatus::NotReady => ("Not ready".into(), String::new()),
         NodeStatus::Leaving => ("Leaving".into(), "handing over its data".into()),
         NodeStatus::Dead if !is_reporting(node) => ("Declared dead".into(), format!("by {}", some_of(&suspecting))),
         NodeStatus::Dead => ("Declared dead".into(), format!("by {}, but running", some_of(&suspecting))),

@@ -52,7 +52,7 @@ pub(super) fn draw(list: &mut DrawList, model: &Model, font: f64, disc: &Disc) {
         _ if face.is_marked => Some(Style::stroke(Token::Lost, 3.0)),
         _ if face.is_selected => Some(Style::stroke(Token::Ink, 3.0)),
         NodeStatus::Suspected | NodeStatus::Dead => Some(Style::stroke(Token::Lost, 2.0).dashed(&[5.0, 4.0])),
-        NodeStatus::Starting | NodeStatus::Leaving => Some(Style::stroke(Token::Ink3, 1.5).dashed(&[1.5, 3.0])),
+        NodeStatus::NotReady | NodeStatus::Leaving => Some(Style::stroke(Token::Ink3, 1.5).dashed(&[1.5, 3.0])),
         _ => face.is_replica.then(|| Style::stroke(Token::Ink, 1.4)),
     };
     if let Some(style) = outline {
@@ -80,7 +80,7 @@ fn status_sign(list: &mut DrawList, face: &Face, at: Point, font: f64) {
         NodeStatus::Suspected | NodeStatus::Dead | NodeStatus::Crashed => Token::Lost,
         NodeStatus::Stopped => Token::Ink2,
         NodeStatus::Alive if face.is_paused => Token::Ink2,
-        NodeStatus::Alive | NodeStatus::Starting | NodeStatus::Leaving => return,
+        NodeStatus::Alive | NodeStatus::NotReady | NodeStatus::Leaving => return,
     };
     list.push(Shape::Disc(at, font * 0.68), Style::stroke(token, 1.5).filled(Token::Stage));
     let (style, unit) = (Style::stroke(token, 2.0), font * 0.26);

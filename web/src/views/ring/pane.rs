@@ -171,8 +171,7 @@ impl RingPane {
             return html! { <p class="notice bad" role="alert">{reason}</p> };
         }
         if model.frames == 0 {
-            let text = if model.is_real { "No node has reported yet." } else { "Starting the cluster …" };
-            return html! { <p class="notice">{text}</p> };
+            return html! { <p class="notice">{"Starting the cluster …"}</p> };
         }
         if self.flow {
             let links = if model.view.nodes.len() > LINKED_NODES_MAX {
@@ -271,7 +270,7 @@ fn classes(face: &Face) -> Classes {
     let standing = match face.standing {
         NodeStatus::Alive if face.is_paused => "paused",
         NodeStatus::Alive => "alive",
-        NodeStatus::Starting => "starting",
+        NodeStatus::NotReady => "starting",
         NodeStatus::Suspected => "suspected",
         NodeStatus::Dead => "given-up",
         NodeStatus::Leaving => "leaving",

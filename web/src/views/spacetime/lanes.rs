@@ -60,7 +60,9 @@ impl Lanes {
     #[must_use]
     pub fn pitch(&self) -> f64 {
         let room = self.across - BEFORE_FIRST - AFTER_LAST;
-        (room / (self.count.max(2) - 1) as f64).min(44.0)
+        // A diagram that fills a page spreads out; one in a pane stays compact.
+        let widest = if self.downward { 44.0 } else { ((self.across - 280.0) / 2.0).clamp(44.0, 120.0) };
+        (room / (self.count.max(2) - 1) as f64).min(widest)
     }
 
     /// Returns whether the lanes are far enough apart for labels.
