@@ -2,7 +2,7 @@
 // Run by `cargo xtask screenshots`. Every picture of the sandbox is of the same run, at a moment that is reached and not slept for.
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { put, serveCluster } from "./cluster.mjs";
+import { put, serveCluster, until } from "./cluster.mjs";
 import { launch, load, open, serveFiles } from "./harness.mjs";
 
 const [directory] = process.argv.slice(2);
@@ -96,6 +96,10 @@ async function collage(colorScheme) {
   return png;
 }
 
+/** Waits until the first chart has this many points. */
+const charted = (page, points) =>
+  until(`${points} points are charted`, async () => (await page.locator(".trend-line").first().getAttribute("d")).split(/[ML]/).length > points);
+
 /** Takes the dashboard's overview in both themes, on five real nodes of which one has died under load. */
 async function dashboard() {
   const { nodes, stop } = await serveCluster(5, ["--cluster", "shop"]);
@@ -107,9 +111,10 @@ async function dashboard() {
     const { page, close } = await open(browser, { viewport: { width: 1366, height: 800 } });
     await load(page, nodes[0].address);
     await page.locator(".health-verdict.healthy").waitFor();
-    await page.locator("main", { hasText: "per second" }).waitFor();
+    await charted(page, 4);
     await nodes[4].kill();
-    await page.locator(".health-banner", { hasText: /node-5.*dead.*hints/ }).waitFor();
+    await page.locator(".health-banner", { hasText: /node-5.*dead/ }).waitFor();
+    await charted(page, 7);
     for (const colorScheme of ["light", "dark"]) {
       await page.emulateMedia({ colorScheme });
       const png = await page.screenshot({ animations: "disabled" });

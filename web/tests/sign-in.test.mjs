@@ -30,7 +30,7 @@ const storage = () => page.evaluate(() => JSON.stringify([{ ...sessionStorage },
 
 /** Like `fetch`, but trusts the test's CA and sends the admin token. */
 function fetchAsAdmin(url, { body, headers, ...options } = {}) {
-  const all = { ...options, ca, headers: { ...headers, authorization: `Bearer ${tokenOf("admin")}` } };
+  const all = { ...options, ca, headers: { "content-type": "application/json", ...headers, authorization: `Bearer ${tokenOf("admin")}` } };
   return new Promise((resolve, reject) => {
     const respond = (response) => resolve(buffer(response).then((bytes) => new Response(bytes, { status: response.statusCode })));
     request(url, all, respond).on("error", reject).end(body);

@@ -18,7 +18,7 @@ const LEADER: &str = "Raft leader";
 /// The appearance of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Face {
-    /// True in a real cluster, where a crash cannot be told from a partition.
+    /// True in a real cluster, where a crash and a partition look the same.
     is_real: bool,
     /// The node.
     pub node: NodeId,
