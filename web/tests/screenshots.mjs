@@ -111,10 +111,10 @@ async function dashboard() {
     const { page, close } = await open(browser, { viewport: { width: 1366, height: 800 } });
     await load(page, nodes[0].address);
     await page.locator(".health-verdict.healthy").waitFor();
-    await charted(page, 4);
+    await charted(page, 9);
     await nodes[4].kill();
-    await page.locator(".health-banner", { hasText: /node-5.*dead/ }).waitFor();
-    await charted(page, 7);
+    await page.locator('tr[data-node="node-5"]', { hasText: "dead" }).waitFor();
+    await charted(page, 15);
     for (const colorScheme of ["light", "dark"]) {
       await page.emulateMedia({ colorScheme });
       const png = await page.screenshot({ animations: "disabled" });
