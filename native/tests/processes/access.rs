@@ -268,6 +268,8 @@ fn status_requests_are_relayed_to_the_named_member() {
         let unknown = get(0, &format!("{path}?node=nobody"));
         assert!(unknown.status == 404 && unknown.message().contains("not a member"), "{unknown:?}");
     }
+    let other = get(1, "/api/v1/strong/status").json()["node_id"].as_str().expect("a name").to_owned();
+    assert_eq!(get(0, &format!("/api/v1/strong/status?node={other}&timeout_ms=0")).status, 400);
 }
 
 #[test]

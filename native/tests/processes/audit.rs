@@ -86,16 +86,18 @@ fn each_change_and_admin_action_has_one_line() {
     wait_until("strong keys", || send("admin GET /api/v1/strong/list").status == 200);
     let (mut found, mut seen) = (String::from("\n"), 0);
     for request in CASES.lines().filter(|line| !line.is_empty() && !line.starts_with(' ')) {
-        let mut response = send(request);
+        let (mut response, mut is_paged) = (send(request), false);
         // On a busy machine, deleting by prefix takes several pages.
         while let Some(after) = response.json()["after"].as_str() {
             response = send(&format!("{request}&after={after}"));
+            is_paged = true;
         }
         let text = fs::read_to_string(&log).expect("reads");
         assert!(!text.contains("secret"), "{text}");
         found += &format!("{request}\n");
         let lines = text[seen..].lines().map(|line| format!("  {}\n", summary(line)));
-        found.extend(lines.filter(|line| !line.contains("delete_prefix")));
+        let is_empty_page = |line: &String| is_paged && line.contains("delete_prefix") && line.ends_with(" ok\n");
+        found.extend(lines.filter(|line| !is_empty_page(line)));
         seen = text.len();
     }
     assert_eq!(found, CASES);

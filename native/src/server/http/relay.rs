@@ -28,6 +28,8 @@ impl App {
         let query = Query::of(uri)?;
         let named = query.get("node").map(NodeId::new).transpose()?;
         let Some(name) = named.filter(|name| *name != self.settings.node_id) else { return Ok(None) };
+        // The member's own rejection would become a retryable error here.
+        query.bounded_timeout()?;
         let mut pairs = Vec::new();
         for parameter in forwarded {
             pairs.extend(query.number(parameter)?.map(|number| format!("{parameter}={number}")));

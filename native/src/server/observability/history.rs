@@ -95,15 +95,14 @@ impl History {
         Self { intervals: VecDeque::new(), totals: Totals::default(), sampled_at: now, corrupt_at: None }
     }
 
-    /// Ends the current interval. After a pause of the process, the missed intervals become gaps.
+    /// Ends the current interval. After a pause of the process, the missed intervals become gaps, and the newest
+    /// one counts their requests: the errors of a stalled node must not be lost.
     pub(crate) fn sample(&mut self, now: Instant, metrics: &Metrics, hints: Option<u64>) {
         let totals = Totals::of(metrics);
         let elapsed = (now.duration_since(self.sampled_at) + INTERVAL / 2).as_secs() / INTERVAL.as_secs();
-        match usize::try_from(elapsed).unwrap_or(INTERVALS_MAX) {
-            0 => return,
-            1 => self.intervals.push_front(Some(totals.since(&self.totals, hints))),
-            missed => (0..missed.min(INTERVALS_MAX)).for_each(|_| self.intervals.push_front(None)),
-        }
+        let Some(missed) = elapsed.checked_sub(1) else { return };
+        (0..missed).take(INTERVALS_MAX).for_each(|_| self.intervals.push_front(None));
+        self.intervals.push_front(Some(totals.since(&self.totals, hints)));
         self.intervals.truncate(INTERVALS_MAX);
         if totals.corruptions > self.totals.corruptions {
             self.corrupt_at = Some(now);
@@ -155,6 +154,15 @@ mod tests {
     }
 
     #[test]
+    fn a_late_sample_keeps_its_errors() {
+        let (metrics, start) = (Metrics::new(None), Instant::now());
+        let mut history = History::new(start);
+        metrics.requested(OperationKind::Put, Some("timeout"), INTERVAL);
+        history.sample(start + 2 * INTERVAL, &metrics, None);
+        assert_eq!(json!(history.last_minute())["errors"], json!({ "eventual": 1 }));
+    }
+
+    #[test]
     fn a_pause_leaves_a_gap_and_the_history_is_bounded() {
         let (metrics, start) = (Metrics::new(None), Instant::now());
         let mut history = History::new(start);
@@ -162,7 +170,7 @@ mod tests {
             history.sample(start + number * INTERVAL, &metrics, Some(0));
         }
         let has_data: Vec<bool> = history.intervals().iter().map(Option::is_some).collect();
-        assert_eq!(has_data, [true, false, false, false, true]);
+        assert_eq!(has_data, [true, true, false, false, true]);
         for number in 6..400 {
             history.sample(start + number * INTERVAL, &metrics, Some(0));
         }
