@@ -24,11 +24,13 @@ const WHOAMI_TIMEOUT_MS: u32 = 3_000;
 const RETRY_MS: f64 = 1_500.0;
 /// The interval at which the rights are read again, in milliseconds. A node reloads them while it runs.
 const RECHECK_MS: f64 = 15_000.0;
+/// The status of a request that a valid token does not permit.
+const FORBIDDEN: u16 = 403;
 
 /// Something that happened in one attempt.
 pub enum Event {
-    /// The response to the request for the rights.
-    Whoami(Result<WhoamiResponse, Error>),
+    /// The response to the request for the rights; `None` from a release that does not report them.
+    Whoami(Result<Option<WhoamiResponse>, Error>),
     /// An event on the stream.
     Stream(LinkEvent),
 }
@@ -59,8 +61,6 @@ pub struct Connection {
     due_ms: Option<f64>,
     /// True if the last check found the stream silent.
     was_silent: bool,
-    /// False if the node is of a release that does not report rights.
-    reports_rights: bool,
     on_event: Callback<(u32, Event)>,
 }
 
@@ -84,7 +84,6 @@ impl Connection {
             attempt: 0,
             due_ms: None,
             was_silent: false,
-            reports_rights: true,
             on_event,
         };
         connection.reconnect();
@@ -149,7 +148,7 @@ impl Connection {
     /// Learns the serving node and the addresses for failover from the stream.
     pub fn learn<'a>(&mut self, server: &ServerView, nodes: impl Iterator<Item = &'a NodeView>) {
         self.endpoints.learn(nodes);
-        if !self.reports_rights {
+        if self.session.is_older_release {
             self.node = Some(server.node.to_string());
             self.cluster_name = Some(server.name.to_string());
             self.session.rights.dashboard_write = server.may_write;
@@ -172,19 +171,18 @@ impl Connection {
         let (attempt, on_event) = (self.attempt, self.on_event.clone());
         let path = format!("/api/v1/whoami?origin={}", encoded(&window().location().origin().unwrap_or_default()));
         spawn_local(async move {
-            let result = session.call(Request::get(path).timeout_ms(WHOAMI_TIMEOUT_MS)).await;
-            on_event.emit((attempt, Event::Whoami(result)));
+            on_event.emit((attempt, Event::Whoami(whoami(&session, path).await)));
         });
     }
 
-    fn handle_whoami(&mut self, result: Result<WhoamiResponse, Error>) {
+    fn handle_whoami(&mut self, result: Result<Option<WhoamiResponse>, Error>) {
         match result {
-            Ok(whoami) => {
+            Ok(Some(whoami)) => {
                 self.session.rights = Rights::of(&whoami);
                 (self.node, self.cluster_name) = (Some(whoami.node_id), Some(whoami.cluster_name));
                 self.accept(true);
             }
-            Err(error) if error.code() == Some("not_found") => self.accept(false),
+            Ok(None) => self.accept(false),
             // `Invalid` means that the token cannot be sent in a header.
             Err(Error::Status(UNAUTHORIZED, _)) => self.reject(),
             Err(Error::Invalid(_)) if !self.session.token.is_ascii() => self.reject(),
@@ -196,7 +194,7 @@ impl Connection {
 
     /// Makes the current node the serving node, and opens its stream if the token may.
     fn accept(&mut self, reports_rights: bool) {
-        self.reports_rights = reports_rights;
+        self.session.is_older_release = !reports_rights;
         if reports_rights && self.session.rights.role.is_none() {
             self.session.token.clear();
         }
@@ -272,5 +270,20 @@ impl Connection {
     fn close(&mut self) {
         (self.stream, self.watched) = (None, None);
         self.attempt += 1;
+    }
+}
+
+/// Requests the user's rights. Returns `None` if the node is of a release that does not report them.
+async fn whoami(session: &Session, path: String) -> Result<Option<WhoamiResponse>, Error> {
+    let (request, started_ms) = (|path| Request::get(path).timeout_ms(WHOAMI_TIMEOUT_MS), now_ms());
+    match session.call(request(path)).await {
+        Err(error) if error.code() == Some("not_found") => Ok(None),
+        // Such a release's 404 has no CORS headers, so after a failover it looks like a refused connection.
+        Err(Error::NoResponse(_)) if now_ms() - started_ms < f64::from(WHOAMI_TIMEOUT_MS) => {
+            let response = session.send(request("/api/v1/strong/status".into())).await?;
+            // A token with prefixes is valid, but may not use this route.
+            if response.status == FORBIDDEN { Ok(None) } else { response.success().map(|_| None) }
+        }
+        result => result.map(Some),
     }
 }

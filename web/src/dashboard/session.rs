@@ -25,6 +25,8 @@ pub struct Session {
     pub(super) token: String,
     /// True while the sign-in is shown. The pages behind it send nothing.
     pub(super) is_suspended: bool,
+    /// True if the node is of a release that lacks some of the dashboard's routes.
+    pub(super) is_older_release: bool,
     /// Called when the node rejects the token.
     pub(super) on_unauthorized: Callback<()>,
 }
@@ -42,7 +44,13 @@ impl Session {
     /// # Errors
     /// Fails like [`Self::call`].
     pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Error> {
-        self.call(Request::get(path)).await
+        self.call(Request::get(path)).await.map_err(|error| match error {
+            // After a failover, the browser hides such a release's 404, which has no CORS headers.
+            Error::NoResponse(_) if self.is_older_release => {
+                Error::NoResponse(format!("the node at {} runs an older release, and did not report this", self.base))
+            }
+            error => error,
+        })
     }
 
     /// Gets a JSON resource of any member, through the serving node. The route must have the parameter `node`.

@@ -7,7 +7,6 @@ use yew::prelude::*;
 
 use super::clock::{now_ms, time_text};
 use super::task::Task;
-use crate::dashboard::http::Error;
 use crate::dashboard::poll::use_poll;
 use crate::dashboard::route::Route;
 use crate::dashboard::session::Session;
@@ -43,10 +42,6 @@ pub(super) fn Replicas(props: &Props) -> Html {
             result.iter().for_each(|report| on_report.emit(report.clone()));
             setter.set(Some(result.map(|report| (report, now_ms())).map_err(|error| match error.code() {
                 Some("not_found") => "this node's release does not report them".into(),
-                // An older release's 404 has no CORS headers, so after a failover the browser hides it.
-                None if matches!(error, Error::NoResponse(_)) => {
-                    format!("{error}, or its release does not report them")
-                }
                 _ => error.to_string(),
             })));
         }));
@@ -58,7 +53,7 @@ pub(super) fn Replicas(props: &Props) -> Html {
             <div class="table-scroll" tabindex="0" role="region" aria-label="Replicas">
                 <table class="grid">
                     <thead><tr><th>{"Node"}</th><th>{"State"}</th><th>{"Version vector"}</th></tr></thead>
-                    <tbody>{for report.replicas.iter().map(row)}</tbody>
+                    <tbody>{for report.replicas.iter().map(|replica| row(replica, report))}</tbody>
                 </table>
             </div>
             <p class="key-note">{format!("Compared among the replicas that responded at {}.", time_text(*at_ms))}</p>
@@ -67,7 +62,7 @@ pub(super) fn Replicas(props: &Props) -> Html {
     html! { <section class="key-replicas"><h3>{"Replicas"}</h3>{content}</section> }
 }
 
-fn row(replica: &Replica) -> Html {
+fn row(replica: &Replica, report: &ReplicasResponse) -> Html {
     let vector = replica.vector_clock.as_ref().map_or_else(
         || "unknown".into(),
         |vector| {
@@ -75,13 +70,15 @@ fn row(replica: &Replica) -> Html {
             format!("{{{}}}", entries.join(", "))
         },
     );
-    let state = replica.state.replace('_', " ");
+    let is_behind = replica.state != "up_to_date";
+    let unknown = report.replicas.iter().filter(|other| other.state == "unknown").count();
+    let is_alone = unknown > 0 && unknown + 1 == report.replicas.len();
+    let state = if is_alone && !is_behind { "the only response".into() } else { replica.state.replace('_', " ") };
     let state = match replica.values {
         Some(0) if replica.state != "missing" => format!("{state}, no value"),
         Some(count @ 2..) => format!("{state}, {count} concurrent values"),
         _ => state,
     };
-    let is_behind = replica.state != "up_to_date";
     let hint = |(holder, count): (&String, &u64)| {
         let text = format!("{holder} holds {} for this node, counting all keys", format::count(*count, "hint"));
         html! { <span class="key-facts">{text}</span> }
