@@ -15,6 +15,8 @@ use web_sys::{AbortController, Headers, ReadableStreamDefaultReader, RequestInit
 pub const JSON: &str = "application/json";
 /// The default timeout, in milliseconds.
 const TIMEOUT_MS: u32 = 10_000;
+/// The codes of 5xx errors that a node returns before it executes anything.
+const NOT_EXECUTED: [&str; 4] = ["not_ready", "shutting_down", "clock_off", "upgrade_unfinished"];
 
 /// A request to a node.
 #[derive(Clone, Debug)]
@@ -37,19 +39,9 @@ impl Request {
         Self::new("GET", path.into())
     }
 
-    /// Creates a PUT request.
-    pub fn put(path: impl Into<String>) -> Self {
-        Self::new("PUT", path.into())
-    }
-
     /// Creates a POST request.
     pub fn post(path: impl Into<String>) -> Self {
         Self::new("POST", path.into())
-    }
-
-    /// Creates a DELETE request.
-    pub fn delete(path: impl Into<String>) -> Self {
-        Self::new("DELETE", path.into())
     }
 
     /// Adds a header.
@@ -163,6 +155,13 @@ impl Error {
     #[must_use]
     pub fn code(&self) -> Option<&str> {
         self.body().map(|body| body.error.code.as_str())
+    }
+
+    /// Returns true if the request certainly changed nothing.
+    #[must_use]
+    pub fn changed_nothing(&self) -> bool {
+        self.status().is_some_and(|status| (400..500).contains(&status))
+            || self.code().is_some_and(|code| NOT_EXECUTED.contains(&code))
     }
 }
 

@@ -18,9 +18,6 @@ use super::snapshot::{Precondition, Snapshot};
 use crate::dashboard::http::{Error, Request};
 use crate::dashboard::session::Session;
 
-/// The codes of 5xx errors that a node returns before it executes anything.
-const NOT_EXECUTED: [&str; 4] = ["not_ready", "shutting_down", "clock_off", "upgrade_unfinished"];
-
 /// A change of a key.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Change {
@@ -89,12 +86,12 @@ impl Write {
         };
         let result = match &current.precondition {
             Precondition::Context(context) => self.send_batch(session, step, context).await.map(|()| true),
-            Precondition::Revision(revision) => compare_and_swap(session, step, &name.key, *revision).await,
+            Precondition::Revision(revision) => self.compare_and_swap(session, step, &name.key, *revision).await,
         };
         match result {
             Ok(true) => Outcome::Applied(read(session, name, false).await),
             Ok(false) => Outcome::Conflict(read(session, name, false).await),
-            Err(error) if changed_nothing(&error) => Outcome::Rejected(error.to_string()),
+            Err(error) if error.changed_nothing() => Outcome::Rejected(error.to_string()),
             Err(error) => Outcome::Unknown(error.to_string()),
         }
     }
@@ -114,16 +111,22 @@ impl Write {
         let result = BatchResponse::parse(&response.body, 1).map_err(Error::Invalid)?.results.remove(0);
         if result.status == 200 { Ok(()) } else { Err(Error::of(result.status, result.body.get().as_bytes())) }
     }
-}
 
-/// Returns false if the key has another revision. The condition also makes a retry safe.
-async fn compare_and_swap(session: &Session, step: serde_json::Value, key: &str, revision: u64) -> Result<bool, Error> {
-    let transaction = json!({ "if": [{ "key": key, "revision": revision }], "then": [step] });
-    let request = Request::post("/api/v1/strong/transaction").json(&transaction).timeout_ms(VALUE_TIMEOUT_MS);
-    Ok(session.call::<TransactionResponse<IgnoredAny>>(request).await?.succeeded)
-}
-
-fn changed_nothing(error: &Error) -> bool {
-    error.status().is_some_and(|status| (400..500).contains(&status))
-        || error.code().is_some_and(|code| NOT_EXECUTED.contains(&code))
+    /// Returns false if the key has another revision.
+    async fn compare_and_swap(
+        &self,
+        session: &Session,
+        step: serde_json::Value,
+        key: &str,
+        revision: u64,
+    ) -> Result<bool, Error> {
+        let transaction = json!({ "if": [{ "key": key, "revision": revision }], "then": [step] });
+        let mut request = Request::post("/api/v1/strong/transaction").json(&transaction).timeout_ms(VALUE_TIMEOUT_MS);
+        // The condition makes a retry safe, except that a key can become absent again. Other retries cannot reuse the
+        // idempotency key, because their remaining TTL differs.
+        if revision == 0 {
+            request = request.header("idempotency-key", self.idempotency_key.clone());
+        }
+        Ok(session.call::<TransactionResponse<IgnoredAny>>(request).await?.succeeded)
+    }
 }

@@ -86,10 +86,11 @@ pub(super) fn ConfirmedAction(props: &ActionProps) -> Html {
     </>}
 }
 
-/// Describes a failed change. Without a response, it may have been applied.
+/// Describes a failed change. Unless the node rejected it, it may have been applied.
 pub(super) fn failure(error: &Error) -> String {
-    match error {
-        Error::Status(..) => format!("The request failed: {error}"),
-        _ => format!("The change may or may not have been applied: {error}"),
+    if error.changed_nothing() {
+        format!("The request failed: {error}")
+    } else {
+        format!("Outcome unknown. The change may still take effect: {error}")
     }
 }
