@@ -51,7 +51,7 @@ impl Draft {
         let (source, _) =
             base.versions.iter().enumerate().max_by_key(|(_, version)| version.ttl_s.unwrap_or(u64::MAX))?;
         let draft = Self::new(base, source);
-        Some(Self { value: Value::new(&draft.value.content_type, merged), ..draft })
+        Some(Self { value: Value::new(&draft.value.content_type, merged), is_typed: true, ..draft })
     }
 
     /// Returns the value that the edit started from.

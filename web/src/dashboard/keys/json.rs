@@ -1,5 +1,6 @@
 //! Checks, formats and merges JSON as text, so that numbers, escapes and the order of fields stay as they are. Pure.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::de::{Deserializer, MapAccess, Visitor};
@@ -56,14 +57,15 @@ pub(super) fn formatted(text: &str) -> Option<String> {
 /// Proposes a merge of siblings, given newest first: the union of arrays, or of the fields of objects with the newest
 /// value of each. Returns `None` for other values.
 pub(super) fn merged(texts: &[&str]) -> Option<String> {
-    let mut parts: Vec<(String, String)> = Vec::new();
+    let (mut known, mut parts) = (BTreeSet::<String>::new(), Vec::<String>::new());
     let is_array = texts.first()?.trim_start().starts_with('[');
     for text in texts {
         let found = if is_array { items(text)? } else { fields(text)? };
-        let new: Vec<_> = found.into_iter().filter(|(id, _)| parts.iter().all(|(known, _)| known != id)).collect();
+        let (ids, new): (Vec<_>, Vec<_>) = found.into_iter().filter(|(id, _)| !known.contains(id)).unzip();
+        known.extend(ids);
         parts.extend(new);
     }
-    let joined = parts.into_iter().map(|(_, part)| part).collect::<Vec<_>>().join(",");
+    let joined = parts.join(",");
     formatted(&if is_array { format!("[{joined}]") } else { format!("{{{joined}}}") })
 }
 
