@@ -121,6 +121,17 @@ test("each role is told how to enable writing, and only an admin can write by de
   await until("it is written", async () => (await (await fetchAsAdmin(`${cluster.nodes[1].address}/api/v1/data/secret`)).json()).value === 2);
 });
 
+test("signing out asks before it discards unsaved edits", async () => {
+  await shows(".key-status", "Saved.");
+  await page.locator("#key-value").fill('"private"');
+  page.once("dialog", (dialog) => dialog.dismiss());
+  await page.getByRole("button", { name: "Sign out" }).click();
+  assert.equal(await page.locator("#key-value").inputValue(), '"private"');
+  page.once("dialog", (dialog) => dialog.accept());
+  await switchTo("reader");
+  assert.equal(await page.locator("#key-value").inputValue(), "2");
+});
+
 test("a token with prefixes gets its keys, and an explanation on the other pages", async () => {
   await go("Overview");
   await switchTo("shop");

@@ -16,6 +16,7 @@ use super::connection::{self, Connection};
 use super::drawings::Controls;
 use super::failover::Contact;
 use super::frame::Frame;
+use super::keys;
 use super::live::Live;
 use super::raft_status::Group;
 use super::recorder::Recorder;
@@ -294,6 +295,10 @@ impl Dashboard {
     }
 
     fn sign_out(&mut self) {
+        // The next user of this tab must not see the edits.
+        if !keys::confirm_discard() {
+            return;
+        }
         self.connection.sign_out();
         self.sign_outs += 1;
         self.model = Rc::new(RefCell::new(Model::of_running_cluster()));

@@ -42,3 +42,4 @@ mod watch;
 mod write;
 
 pub use self::page::KeysPage;
+pub use self::unsaved::confirm_discard;

@@ -7,6 +7,7 @@ use gloo::events::{EventListener, EventListenerOptions};
 
 use super::draft::Draft;
 use super::name::Name;
+use crate::text::format;
 
 thread_local! {
     static DRAFTS: RefCell<Vec<(Name, Draft)>> = const { RefCell::new(Vec::new()) };
@@ -21,6 +22,20 @@ pub(super) fn get(name: &Name) -> Option<Draft> {
 /// Returns the keys with unsaved edits.
 pub(super) fn names() -> Vec<Name> {
     DRAFTS.with_borrow(|drafts| drafts.iter().map(|(name, _)| name.clone()).collect())
+}
+
+/// Discards all edits, after a confirmation. Returns false if the user wants to keep them.
+#[must_use]
+pub fn confirm_discard() -> bool {
+    let names = names();
+    let question = format!("Discard {}?", format::count(names.len(), "unsaved edit"));
+    let is_confirmed = names.is_empty() || gloo::utils::window().confirm_with_message(&question).unwrap_or(false);
+    if is_confirmed {
+        for name in &names {
+            set(name, None);
+        }
+    }
+    is_confirmed
 }
 
 /// Stores or removes the edit of a key.
