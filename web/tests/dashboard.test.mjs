@@ -79,6 +79,24 @@ describe("the dashboard", () => {
     assert.deepEqual(tab.problems.filter((problem) => !problem.includes("ERR_ABORTED")), []);
   });
 
+  test("starts each page at its top", async () => {
+    await page.setViewportSize({ width: 390, height: 500 });
+    const main = page.locator("main");
+    await go("");
+    await page.locator(".node-table").waitFor();
+    assert.ok(await main.evaluate((element) => (element.scrollTop = 100) && element.scrollTop));
+    await go("nodes/node-2");
+    await page.locator(".node-facts").waitFor();
+    assert.equal(await main.evaluate((element) => element.scrollTop), 0);
+    await page.setViewportSize(DESK.viewport);
+  });
+
+  test("does not call an idle cluster too fast to follow", () =>
+    inNewTab(async (other) => {
+      await other.goto(`${nodes[0].address}/#/ring`);
+      await shows(".notice", "Links show traffic, not single messages.", other);
+    }));
+
   test("shows each replica of a key, and a read is not a change", async () => {
     await put(nodes[1], "cart?w=all", "milk");
     await locate("cart");
@@ -224,10 +242,26 @@ describe("the dashboard", () => {
     await shows(".raft-members tr", /node-1unknown \(node-1 has been declared dead\)/);
   });
 
+  test("fails over to a node whose release lacks the dashboard's routes", () =>
+    inNewTab(async (other) => {
+      await other.goto(`${nodes[1].address}/#/`);
+      await shows("header .source", "via node-2", other);
+      await shows(".health-verdict", "Degraded", other);
+      // The browser hides the 404 of such a release from another origin.
+      await other.route(/\/api\/v1\/(whoami|cluster\/history)/, (route) => route.abort());
+      await nodes[1].kill();
+      await shows(".banner", "switched to node-3.", other);
+      await shows(".history-charts", "runs an older release", other);
+      nodes[1].start();
+      await nodes[1].ready();
+    }));
+
   test("calls a survivor without a quorum not ready, and reports when no node responds", async () => {
     await nodes[2].kill();
     await go("ring");
     await page.locator('.node[data-node="node-2"][aria-label*="not ready"]').waitFor();
+    await page.keyboard.press("Escape");
+    await shows(".inspector", /1\s*of 3 nodes alive/);
     await nodes[1].kill();
     await shows(".banner", /No contact with the cluster.*may be stale/);
     await until("the title says so", async () => (await page.title()).includes("No contact"));

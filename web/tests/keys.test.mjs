@@ -225,6 +225,36 @@ for (const keyspace of KEYSPACES) {
   });
 }
 
+test("a retry does not create a strong key twice", async () => {
+  await openKey("strong", "once");
+  await button("Create it").click();
+  await editor().fill("1");
+  let sent;
+  await page.route(/\/transaction$/, (route) => route.abort().then(() => (sent = route.request())), { times: 1 });
+  // The page misses both the delayed write and the deletion.
+  await page.route(/\/strong\/list\?prefix=once&to/, async (route) => {
+    await route.fulfill({ json: { ...(await (await route.fetch()).json()), keys: [] } });
+  });
+  await button("Create").click();
+  await shows("Outcome unknown");
+  assert.ok((await post("/api/v1/strong/transaction", sent.postDataJSON(), { "idempotency-key": sent.headers()["idempotency-key"] })).succeeded);
+  await execute("strong", { delete: "once" });
+  const response = page.waitForResponse(/\/transaction$/);
+  await button("Retry").click();
+  assert.equal((await response).status(), 200);
+  assert.equal(await read("strong", "once"), undefined);
+});
+
+test("a merge of large siblings can be edited", async () => {
+  const { context } = await (await fetch(`${api.address}/kv/get?key=ids`)).json();
+  const ids = (first) => JSON.stringify(Array.from({ length: 15_000 }, (_, index) => first + index));
+  for (const first of [100_000, 200_000]) await store("eventual", "ids", ids(first), { context });
+  await openKey("eventual", "ids");
+  await button("Edit a merge").click();
+  assert.equal(JSON.parse(await editor().inputValue()).length, 30_000);
+  await discard();
+});
+
 test("an absent key links to the key of that name in the other keyspace", async () => {
   await store("strong", "flag", '"switched-on"');
   await visit("#/keys/eventual");
@@ -407,6 +437,7 @@ test("an unsaved edit survives navigation and a failover, and an outage is repor
   await cluster.nodes[2].kill();
   await page.goto(`${api.address}/#/keys/eventual/never-written`);
   await shows("Cannot read this key");
+  await shows(/node-2\s*the only response/, ".key-replicas tr");
   await shows("The list is incomplete", ".key-scan");
   assert.equal(await page.locator(".key-absent").count(), 0);
 });

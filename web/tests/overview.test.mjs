@@ -178,11 +178,26 @@ test("a layout change is previewed, and then applied", async () => {
   await button("Apply").press("Enter");
   await shows(".layout-editor", /Applied as layout version/);
   assert.equal((await ask(first, "/api/v1/layout")).owners[1].weight, 2);
+  const { version } = await ask(first, "/api/v1/layout");
+  await rewrite(({ layout }) => (layout.version = version + 1));
+  await shows(".layout-editor", /^(?!.*Applied as)/);
+  await page.unroute(HEALTH);
+  await shows(".layout-editor", new RegExp(`^Layout version ${version} `));
+});
+
+test("a layout change that timed out is not called failed", async () => {
+  await page.route("**/layout/apply", (route) => route.fulfill({ status: 504, body: "Gateway Timeout" }), { times: 1 });
+  await until("the rebalancing ends", async () => /No rebalancing/.test(await text(".layout-editor")));
+  await page.getByLabel("Weight of node-2").fill("3");
+  await button("Preview").click();
+  await button("Apply").click();
+  await shows(".layout-editor", /Outcome unknown\. The change may still take effect/);
+  await button("Discard").click();
 });
 
 test("with two of five nodes dead, the page counts the keys that clients cannot read", async () => {
   const newcomers = [await cluster.add(), await cluster.add()];
-  await shows(cell("node-5", "Ring share"), /^[12]\d %/);
+  await shows(cell("node-5", "Data share"), /^[12]\d %/);
   await until("all data has moved", async () => {
     const layouts = await Promise.all(cluster.nodes.map((node) => ask(node, "/api/v1/layout")));
     return layouts.every((layout) => layout.owners.length === 5 && layout.active_versions.length === 1);

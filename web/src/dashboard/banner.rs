@@ -34,7 +34,7 @@ pub fn contact(connection: &Connection) -> Html {
         (Contact::Polling, _) if !rights.is_limited() => html! {
             <p class="banner warning">
                 <span>
-                    <b>{"No live events. "}</b>{"The drawings and the state of each replica are not updated. "}
+                    <b>{"No live events. "}</b>{"The pages Ring and Trace are not updated. "}
                     if rights.is_origin_rejected {
                         {"The node rejects WebSockets from this address: start it with "}{allow_origin()}{"."}
                     } else {

@@ -1,5 +1,6 @@
 //! The frame around every page: the header, the tab's title, and the warning about stale data.
 
+use web_sys::Element;
 use yew::prelude::*;
 
 use super::drawings::{Controls, DrawingsPage};
@@ -51,6 +52,13 @@ pub fn Frame(props: &Props) -> Html {
     use_effect_with(title(verdict.as_ref(), page, props.cluster_name.as_deref()), |title| {
         gloo::utils::document().set_title(title);
     });
+    // All pages scroll in the same element.
+    let main = use_node_ref();
+    use_effect_with((route.clone(), main.clone()), |(_, main)| {
+        if let Some(main) = main.cast::<Element>() {
+            main.set_scroll_top(0);
+        }
+    });
     let responds = is_signed_in && matches!(live.contact, Contact::Connected | Contact::Polling);
     let on_shortcut: Callback<Shortcut> = props.controls.on_shortcut.clone();
     html! {
@@ -61,7 +69,7 @@ pub fn Frame(props: &Props) -> Html {
             <div role="status">if is_signed_in { {props.banner.clone()} }</div>
             if let Some(prompt) = props.prompt { <SignIn {prompt} on_token={&props.on_token} /> }
             // The page stays mounted behind the sign-in form, so that an unsaved edit survives a revoked token.
-            <main class="page" hidden={!is_signed_in}>
+            <main class="page" ref={main} hidden={!is_signed_in}>
                 <h1 class="spoken">{page_name(route)}</h1>
                 if live.served_by.is_some() { {content(props, health)} }
             </main>

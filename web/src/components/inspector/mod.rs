@@ -58,13 +58,14 @@ pub fn Inspector(props: &Props) -> Html {
 fn overview(model: &Model, tell: &Dispatch, with_requests: &UseStateHandle<bool>) -> Html {
     let count =
         |wanted: &[NodeStatus]| model.view.nodes.iter().filter(|node| wanted.contains(&model.standing(node).0)).count();
-    let alive = count(&[NodeStatus::Alive]);
+    // As on the Overview, a real node without a quorum is alive.
+    let alive = count(&[NodeStatus::Alive]) + if model.is_real { count(&[NodeStatus::NotReady]) } else { 0 };
     let (nodes, ring) = (model.view.nodes.len(), &model.view.ring);
     let rows = [
         ("suspected", count(&[NodeStatus::Suspected])),
         ("declared dead, but running", count(&[NodeStatus::Dead])),
         (
-            if model.is_real { "dead or stopped" } else { "crashed or stopped" },
+            if model.is_real { "down or unreachable" } else { "crashed or stopped" },
             count(&[NodeStatus::Crashed, NodeStatus::Stopped]),
         ),
         ("not ready", count(&[NodeStatus::NotReady])),

@@ -33,7 +33,7 @@ pub struct Alert {
 pub struct Step {
     /// The words before the command.
     pub purpose: String,
-    /// The shell command.
+    /// The command line.
     pub command: String,
 }
 
@@ -82,7 +82,7 @@ impl Cli {
         self.run_on(subcommand, &[])
     }
 
-    /// Returns a command with operands, which are quoted for the shell and never taken for flags.
+    /// Returns a command with operands, which are shell-quoted and never taken for flags.
     #[must_use]
     pub fn run_on(&self, subcommand: &str, operands: &[&str]) -> String {
         let endpoint = quoted(&self.endpoint);

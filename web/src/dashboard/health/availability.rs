@@ -2,8 +2,9 @@
 
 use quorate_client::api::{AffectedShare, StrongKeysSummary};
 use quorate_core::level::Level;
+use quorate_core::limits;
 
-use super::report::{Report, is_full};
+use super::report::{Report, is_full, storage};
 use super::wording::{count, names, percent};
 
 /// A finding about one kind of keys.
@@ -33,6 +34,12 @@ impl Finding {
 
 fn no_response(nodes: &[&str]) -> Finding {
     Finding::unknown(format!("no response from {}", names(nodes)))
+}
+
+/// Qualifies a key count if a node stores too many keys to count them exactly.
+fn about(report: &Report) -> &'static str {
+    let mut stores = report.nodes.values().filter_map(storage);
+    if stores.any(|store| store.keys > u64::from(limits::EXCHANGE_ENTRIES_MAX)) { "about " } else { "" }
 }
 
 /// Lists the ways in which eventual keys lack a quorum, in the words of `quorate status`. A sloppy quorum is a quorum.
@@ -70,7 +77,7 @@ pub fn eventual_unavailable(report: &Report) -> Finding {
         let is_exact =
             report.under_replicated.as_ref().is_some_and(|all| all.fewest_replicas > 0 && all.keys.is_some());
         let counted = match keys {
-            _ if is_exact => format!("{}, ", count(keys, "key")),
+            _ if is_exact => format!("{}{}, ", about(report), count(keys, "key")),
             0 => String::new(),
             _ => format!("at least {}, ", count(keys, "key")),
         };
@@ -101,8 +108,8 @@ pub fn eventual_under_replicated(report: &Report) -> Finding {
     };
     if found.ring_percent > 0.0 {
         let fewest = found.fewest_replicas;
-        let at_least = if fewest == 0 { "at least " } else { "" };
-        let keys = found.keys.map(|keys| format!("{at_least}{}, ", count(keys, "key"))).unwrap_or_default();
+        let qualifier = if fewest == 0 { "at least " } else { about(report) };
+        let keys = found.keys.map(|keys| format!("{qualifier}{}, ", count(keys, "key"))).unwrap_or_default();
         let as_few = if fewest + 1 < replicas { "down to " } else { "" };
         return Finding::some(percent(found.ring_percent), format!("{keys}{as_few}{fewest} of {replicas} replicas"));
     }

@@ -45,7 +45,7 @@ impl Column {
             Self::Zone => "Zone",
             Self::Version => "Version",
             Self::Uptime => "Uptime",
-            Self::Share => "Ring share",
+            Self::Share => "Data share",
             Self::Keys => "Keys",
             Self::Disk => "Disk used / free",
             Self::Raft => "Raft",

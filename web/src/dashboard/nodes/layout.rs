@@ -42,8 +42,8 @@ pub(super) struct LayoutPanel {
     edits: Edits,
     plan: Option<PlanResponse>,
     is_applying: bool,
-    /// The result of the last request.
-    outcome: Option<Result<String, String>>,
+    /// The result of the last request: the version that it applied, or the error.
+    outcome: Option<Result<u64, String>>,
 }
 
 fn layout(context: &Context<LayoutPanel>) -> Option<&LayoutResponse> {
@@ -93,7 +93,7 @@ impl Component for LayoutPanel {
             }
             Msg::Applied(result) => {
                 let edits = if result.is_ok() { Edits::default() } else { before };
-                let outcome = result.map(|layout| format!("Applied as layout version {}.", layout.version));
+                let outcome = result.map(|layout| layout.version);
                 *self = Self { edits, outcome: Some(outcome.map_err(|error| failure(&error))), ..Self::default() };
                 context.props().report.refresh.emit(());
                 return true;
@@ -113,6 +113,8 @@ impl Component for LayoutPanel {
         let mut owners: Vec<_> =
             layout.owners.iter().filter(|owner| node.as_ref().is_none_or(|node| *node == owner.node_id)).collect();
         owners.sort_by_key(|owner| natural(&owner.node_id));
+        // A later version, such as a revert, may have undone the change.
+        let applied = self.outcome.iter().flatten().find(|version| **version >= layout.version);
         html! {
             <section class="panel layout-editor" aria-label="Layout">
                 <h2>{format!("Layout version {}", layout.version)}</h2>
@@ -128,7 +130,9 @@ impl Component for LayoutPanel {
                     </div>
                     {self.controls(context, layout)}
                 }
-                <div role="status">if let Some(Ok(message)) = &self.outcome { {message} }</div>
+                <div role="status">
+                    if let Some(version) = applied { {format!("Applied as layout version {version}.")} }
+                </div>
                 if let Some(Err(error)) = &self.outcome { <p class="callout critical" role="alert">{error}</p> }
                 {notice::read_only(&session.rights, Role::Admin)}
             </section>

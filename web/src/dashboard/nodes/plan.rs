@@ -26,7 +26,7 @@ pub(super) fn view(plan: &PlanResponse, replicas: Option<usize>) -> Html {
                     <table class="grid">
                         <thead><tr>
                             <th scope="col">{"Node"}</th>
-                            for title in ["Ring share", "Receives", "Gives up"] { <th scope="col" class="number">{title}</th> }
+                            for title in ["Data share", "Receives", "Gives up"] { <th scope="col" class="number">{title}</th> }
                         </tr></thead>
                         <tbody>{for moving.into_iter().map(row)}</tbody>
                     </table>

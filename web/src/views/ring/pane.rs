@@ -173,6 +173,9 @@ impl RingPane {
         if model.frames == 0 {
             return html! { <p class="notice">{"Starting the cluster …"}</p> };
         }
+        if self.flow && model.is_real {
+            return html! { <p class="notice">{"Links show traffic, not single messages."}</p> };
+        }
         if self.flow {
             let links = if model.view.nodes.len() > LINKED_NODES_MAX {
                 "links with data are drawn."
