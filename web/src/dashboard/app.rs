@@ -210,8 +210,8 @@ impl Component for Dashboard {
             </>
         };
         html! {
-            <Frame key={self.sign_outs} route={self.route.clone()} session={connection.session.clone()} {live} {controls}
-                cluster_name={connection.cluster_name.clone()} prompt={connection.prompt} {banner}
+            <Frame key={self.sign_outs} route={self.route.clone()} session={connection.session.clone()} {live}
+                {controls} cluster_name={connection.cluster_name.clone()} prompt={connection.prompt} {banner}
                 on_token={&callbacks.sign_in} on_sign_out={&callbacks.sign_out} />
         }
     }

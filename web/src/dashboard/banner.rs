@@ -25,7 +25,11 @@ pub fn contact(connection: &Connection) -> Html {
                 <p class="banner critical">
                     <span>
                         <b>{"No contact with the cluster. "}</b>
-                        {format!("This page shows the state at {:02}:{:02}, and may be stale. ", since.get_hours(), since.get_minutes())}
+                        {format!(
+                            "This page shows the state at {:02}:{:02}, and may be stale. ",
+                            since.get_hours(),
+                            since.get_minutes(),
+                        )}
                         {"Retrying …"}
                     </span>
                 </p>

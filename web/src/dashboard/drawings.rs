@@ -81,7 +81,8 @@ pub fn DrawingsPage(props: &Props) -> Html {
                         if page_name(route) == "Ring" { {key_form(&live.dispatch)} }
                         if matches!(route, Route::Stage(_)) { {layer_menu::menu(&model, &live.dispatch)} }
                         if page_name(route) == "Ring" { {stage::quorums(&model, false, &live.dispatch)} }
-                        <button class="button quiet" onclick={on_record} title="Record events for replay in the playground">
+                        <button class="button quiet" onclick={on_record}
+                            title="Record events for replay in the playground">
                             {if controls.is_recording { "Save recording" } else { "Record" }}
                         </button>
                     </div>
@@ -91,7 +92,9 @@ pub fn DrawingsPage(props: &Props) -> Html {
                     <RaftMembers session={props.session.clone()} live={live.clone()} on_poll={&controls.on_raft} />
                 }
                 if page_name(route) == "Trace" && *route != Route::Trace(TraceView::Clocks) {
-                    <p class="sampling">{"A sample of the requests since this page was opened. Under load, most are not traced."}</p>
+                    <p class="sampling">
+                        {"A sample of the requests since this page was opened. Under load, most are not traced."}
+                    </p>
                 }
                 {status_line(&model, None, &live.dispatch)}
             </section>

@@ -24,7 +24,11 @@ pub fn read_only(rights: &Rights, needed: Role) -> Html {
             {"To make changes here, start the node with "}{flag}{", or sign in with an "}{role(Role::Admin)}{" token."}
         </>},
         Some(held) => html! {<>
-            {"Your token has the "}{role(held)}{" role. To make changes here, sign in with an "}{role(Role::Admin)}{" token"}
+            {"Your token has the "}
+            {role(held)}
+            {" role. To make changes here, sign in with an "}
+            {role(Role::Admin)}
+            {" token"}
             if needed == Role::Write {
                 {", or with a "}{role(Role::Write)}{" token"}
                 if !rights.dashboard_write { {" on a node started with "}{flag} }

@@ -86,7 +86,7 @@ pub async fn poll(session: &Session, running: &[NodeId]) -> Result<Group, String
     Ok(Group { is_open: status.open, members, leader_before })
 }
 
-/// Returns the leader's status, since only it knows the lag. Without one, returns that of a node that knows the members.
+/// Returns the leader's status, since only it knows the lag. Otherwise, that of a node that knows the members.
 async fn status(session: &Session, running: &[NodeId]) -> Result<StrongStatusResponse, String> {
     const PATH: &str = "/api/v1/strong/status";
     let own: StrongStatusResponse = session.get(PATH).await.map_err(|error| error.to_string())?;

@@ -89,7 +89,9 @@ pub fn SignIn(props: &Props) -> Html {
                 <input id="token" ref={field} type="password" required=true autocomplete="current-password"
                     aria-describedby="token-error" aria-invalid={(props.prompt == Prompt::Rejected).to_string()} />
                 <p id="token-error" class="error" role="alert">{props.prompt.error()}</p>
-                <button class="button">{if props.prompt == Prompt::Checking { "Signing in …" } else { "Sign in" }}</button>
+                <button class="button">
+                    {if props.prompt == Prompt::Checking { "Signing in …" } else { "Sign in" }}
+                </button>
                 if is_unencrypted() {
                     <p class="warn">{"This connection does not use TLS, so the token is sent unencrypted."}</p>
                 }

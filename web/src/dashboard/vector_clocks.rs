@@ -103,7 +103,9 @@ pub fn Clocks(props: &Props) -> Html {
             if let Some(error) = &*error {
                 <p class="error">{format!("Cannot read the operations of {shown}: {error}.")}</p>
             } else if entries.as_ref().is_some_and(Vec::is_empty) {
-                <p class="quiet-text">{format!("{shown} has logged no operations on eventual keys since it started.")}</p>
+                <p class="quiet-text">
+                    {format!("{shown} has logged no operations on eventual keys since it started.")}
+                </p>
             }
             <ol class="clock-line" tabindex="0" aria-label="Operations, newest first">
                 {for entries.iter().flatten().rev().map(|entry| line(entry, &props.live.dispatch))}

@@ -48,7 +48,8 @@ pub fn Charts(props: &Props) -> Html {
         (None, _) => missing(history),
     };
     html! {
-        <section class={classes!("history-charts", fetched.error.is_some().then_some("is-stale"))} aria-label="The last 15 minutes">
+        <section class={classes!("history-charts", fetched.error.is_some().then_some("is-stale"))}
+            aria-label="The last 15 minutes">
             for metric in Metric::ALL { {chart(metric, history, &marks, &cursor)} }
             if let Some(note) = note {
                 <p class="muted">{note}if !marks.is_empty() { {" A dashed line marks when a node went down."} }</p>
@@ -99,16 +100,21 @@ fn chart(metric: Metric, history: &HistoryResponse, marks: &str, cursor: &UseSta
                     <path class="trend-area" d={area} />
                     <path class="trend-mark" d={marks.to_owned()} />
                     <path class="trend-line" d={line} />
-                    if cursor.is_some() { <path class="trend-cursor" d={format!("M{} 0V{HEIGHT}", newest.saturating_sub(age))} /> }
+                    if cursor.is_some() {
+                        <path class="trend-cursor" d={format!("M{} 0V{HEIGHT}", newest.saturating_sub(age))} />
+                    }
                 </svg>
                 // An invisible slider makes each value available to the keyboard and to screen readers.
                 <input type="range" min="0" max={newest.to_string()} value={newest.saturating_sub(age).to_string()}
                     aria-label={format!("{} in the last 15 minutes, {summary}", metric.title())}
                     aria-valuetext={format!("{moment}: {figure} {beside}")}
                     oninput={move |event: InputEvent| on_input(&event)} {onpointermove}
-                    onpointerleave={move |event: PointerEvent| on_leave(&event)} onblur={move |event: FocusEvent| on_blur(&event)} />
+                    onpointerleave={move |event: PointerEvent| on_leave(&event)}
+                    onblur={move |event: FocusEvent| on_blur(&event)} />
             </div>
-            <div class="trend-axis" aria-hidden="true"><span>{if age == 0 { "15 min ago" } else { "" }}</span><span>{moment}</span></div>
+            <div class="trend-axis" aria-hidden="true">
+                <span>{if age == 0 { "15 min ago" } else { "" }}</span><span>{moment}</span>
+            </div>
         </figure>
     }
 }

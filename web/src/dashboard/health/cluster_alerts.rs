@@ -112,7 +112,8 @@ fn collection(report: &Report, cli: &Cli) -> Option<Alert> {
     (blocker.for_s >= COLLECTION_BLOCKED_MIN_S).then(|| {
         let title = format!("{} has blocked tombstone garbage collection for {}", blocker.by, duration(blocker.for_s));
         let detail = format!(
-            "Deleted keys and {} of expired values keep their disk space. Restart the node, correct its clock, or remove it.",
+            "Deleted keys and {} of expired values keep their disk space. Restart the node, correct its clock, or \
+             remove it.",
             format::bytes(views().map(|view| view.ended_bytes).sum()),
         );
         Alert::new(Severity::Warning, title, detail).step("See whether it is down", cli.run("members"))
@@ -177,7 +178,8 @@ fn upgrade(report: &Report, cli: &Cli) -> Option<Alert> {
     let alert = match report.upgrade.as_ref().filter(|upgrade| !upgrade.finished) {
         Some(upgrade) if upgrade.waits_for.is_empty() => {
             let detail = format!(
-                "New features stay disabled, and nodes can be downgraded, until the cluster version is raised from {} to {}.",
+                "New features stay disabled, and nodes can be downgraded, until the cluster version is raised from {} \
+                 to {}.",
                 upgrade.level, upgrade.newest
             );
             Alert::new(Severity::Notice, "All nodes are upgraded, but the upgrade is not finished", detail)

@@ -214,7 +214,8 @@ fn corruption(member: &MemberHealth) -> Option<String> {
 fn corrupt(group: &Group<'_>) -> Alert {
     let (node, found) = (group.nodes[0], corruption(group.first).unwrap_or_default());
     let detail = format!(
-        "{node} {found}. Corrupt data is restored from other replicas, if they have it. Check the node's log, and replace its disk."
+        "{node} {found}. Corrupt data is restored from other replicas, if they have it. Check the node's log, and \
+         replace its disk."
     );
     let is_strong = group.first.strong_keys.as_ref().is_some_and(|strong| strong.corruption.is_some());
     Alert::new(Severity::Warning, group.subject("has detected corrupt data", "have detected corrupt data"), detail)

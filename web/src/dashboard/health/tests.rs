@@ -58,7 +58,9 @@ impl Cluster {
 
     fn silent(self, node: &str, status: &str) -> Self {
         let lag = json!({ "hints_for_it": 8_112 * u64::from(status == "dead") });
-        let member = json!({ "address": format!("{node}:1"), "status": status, "status_for_s": 240, "lag": lag, "error": "refused" });
+        let member = json!({
+            "address": format!("{node}:1"), "status": status, "status_for_s": 240, "lag": lag, "error": "refused",
+        });
         self.set(&format!("nodes.{node}"), member)
     }
 
@@ -196,7 +198,11 @@ fn failed_nodes_are_reported_as_far_as_the_serving_node_can_know() {
 
 #[test]
 fn disks_clocks_and_the_raft_group_raise_alerts() {
-    let lagging = json!([{ "node_id": "a", "votes": true }, { "node_id": "b", "votes": true }, { "node_id": "c", "votes": true, "lag": 5_000 }]);
+    let lagging = json!([
+        { "node_id": "a", "votes": true },
+        { "node_id": "b", "votes": true },
+        { "node_id": "c", "votes": true, "lag": 5_000 },
+    ]);
     check(vec![
         (
             healthy().set("nodes.b.load.storage.free_bytes", json!(1_500_000_000)),

@@ -1,4 +1,4 @@
-//! Wall-clock time in the browser's time zone. TTLs count by it, because the monotonic clock stops while a laptop sleeps.
+//! Wall-clock time in the browser's time zone. TTLs count by it, because the monotonic clock stops during sleep.
 
 use js_sys::Date;
 

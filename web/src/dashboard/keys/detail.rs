@@ -159,9 +159,11 @@ impl Component for Detail {
                 {pane.view()}
                 if !pane.is_denied() {
                     if name.keyspace == Keyspace::Strong {
-                        <History {session} name={key} current={pane.stored_side(0)} on_change={self.dispatch.reform(|()| Action::Reload)} />
+                        <History {session} name={key} current={pane.stored_side(0)}
+                            on_change={self.dispatch.reform(|()| Action::Reload)} />
                     } else {
-                        <Replicas {session} name={key} writes={self.state.writes} on_report={context.link().callback(Msg::Replicas)} />
+                        <Replicas {session} name={key} writes={self.state.writes}
+                            on_report={context.link().callback(Msg::Replicas)} />
                     }
                 }
             </section>

@@ -55,7 +55,9 @@ pub(super) fn Dialog(props: &Props) -> Html {
                         {if props.confirm.is_some() { "Cancel" } else { "Close" }}
                     </button>
                     if let Some(label) = &props.confirm {
-                        <button type="submit" class={classes!("button", props.is_destructive.then_some("danger"))}>{label.clone()}</button>
+                        <button type="submit" class={classes!("button", props.is_destructive.then_some("danger"))}>
+                            {label.clone()}
+                        </button>
                     }
                 </div>
             </form>

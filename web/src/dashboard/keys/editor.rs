@@ -48,20 +48,33 @@ pub(super) fn Editor(props: &Props) -> Html {
     });
     html! {
         <div class="key-editor">
-            {draft.text().map_or_else(|| preview(&draft.value), |text| text_area(props, text, error.is_some() && !is_blank))}
+            if let Some(text) = draft.text() {
+                {text_area(props, text, error.is_some() && !is_blank)}
+            } else {
+                {preview(&draft.value)}
+            }
             <p id="key-check" class="key-note" role="status">{check}</p>
             <div class="key-fields">
                 <label>{"Content type"}
-                    <input id="key-type" list="key-types" value={draft.value.content_type.clone()} readonly={*is_locked} maxlength="255"
-                        oninput={dispatch.reform(|event: InputEvent| Action::ContentType(value_of(&event)))} autocomplete="off" spellcheck="false" />
+                    <input id="key-type" list="key-types" value={draft.value.content_type.clone()} readonly={*is_locked}
+                        maxlength="255"
+                        oninput={dispatch.reform(|event: InputEvent| Action::ContentType(value_of(&event)))}
+                        autocomplete="off" spellcheck="false" />
                 </label>
-                <datalist id="key-types">{for [JSON, TEXT, BINARY].into_iter().map(|value| html! { <option {value} /> })}</datalist>
+                <datalist id="key-types">
+                    {for [JSON, TEXT, BINARY].into_iter().map(|value| html! { <option {value} /> })}
+                </datalist>
                 {ttl_field(props)}
                 <div class="key-buttons">
                     if draft.value.is_json() {
-                        <button class="button quiet" disabled={!can_format} onclick={dispatch.reform(|_| Action::Format)}>{"Format"}</button>
+                        <button class="button quiet" disabled={!can_format}
+                            onclick={dispatch.reform(|_| Action::Format)}>
+                            {"Format"}
+                        </button>
                     }
-                    <label class="button quiet key-upload">{"Upload…"}<input type="file" disabled={*is_locked} {onchange} /></label>
+                    <label class="button quiet key-upload">
+                        {"Upload…"}<input type="file" disabled={*is_locked} {onchange} />
+                    </label>
                 </div>
             </div>
         </div>
@@ -84,7 +97,8 @@ fn text_area(props: &Props, text: &str, is_invalid: bool) -> Html {
     let text = normalized(text);
     let rows = (text.lines().map(|line| line.len() / 100 + 1).sum::<usize>() + 1).clamp(6, 24).to_string();
     html! {
-        <textarea id="key-value" class="mono" aria-label="Value" aria-describedby="key-check" aria-invalid={is_invalid.to_string()}
+        <textarea id="key-value" class="mono" aria-label="Value" aria-describedby="key-check"
+            aria-invalid={is_invalid.to_string()}
             value={text} {rows} readonly={props.is_locked} {oninput} {onkeydown} placeholder="(empty)"
             spellcheck="false" autocomplete="off" autocapitalize="off" />
     }
@@ -135,7 +149,8 @@ fn ttl_field(Props { draft, ttl_s, is_locked, dispatch }: &Props) -> Html {
         </label>
         if let Ttl::Seconds(typed) = &draft.ttl {
             <label>{"Seconds"}
-                <input id="key-ttl-seconds" inputmode="numeric" value={typed.clone()} readonly={*is_locked} autocomplete="off"
+                <input id="key-ttl-seconds" inputmode="numeric" value={typed.clone()} readonly={*is_locked}
+                    autocomplete="off"
                     oninput={dispatch.reform(|event: InputEvent| Action::Ttl(Ttl::Seconds(value_of(&event))))} />
             </label>
         }
@@ -156,5 +171,9 @@ fn Select(props: &SelectProps) -> Html {
     let (node, choice) = (use_node_ref(), props.choice);
     let select = node.clone();
     use_effect(move || select.cast::<HtmlSelectElement>().iter().for_each(|select| select.set_value(choice)));
-    html! { <select id="key-ttl" ref={node} disabled={props.disabled} onchange={props.onchange.clone()}>{props.children.clone()}</select> }
+    html! {
+        <select id="key-ttl" ref={node} disabled={props.disabled} onchange={props.onchange.clone()}>
+            {props.children.clone()}
+        </select>
+    }
 }

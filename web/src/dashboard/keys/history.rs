@@ -145,7 +145,9 @@ impl Component for History {
                 if let Some(end) = &self.end { <p class="key-note">{end}</p> }
                 if self.older.is_some() && self.reading.is_none() {
                     if self.rows.len() < ROWS_MAX {
-                        <button class="button quiet" onclick={context.link().callback(|_| Msg::LoadOlder)}>{"Load older"}</button>
+                        <button class="button quiet" onclick={context.link().callback(|_| Msg::LoadOlder)}>
+                            {"Load older"}
+                        </button>
                     } else {
                         <p class="key-note">{format!("Only the last {ROWS_MAX} changes are listed.")}</p>
                     }
@@ -241,13 +243,16 @@ impl History {
                 let old = Side { title: format!("Revision {number}"), value: Some(value.clone()) };
                 html! { <Compare {old} new={context.props().current.clone()} /> }
             }
-            Err(reason) => html! { <p class="key-note warn" role="alert">{format!("Cannot read revision {number}: {reason}.")}</p> },
+            Err(reason) => html! {
+                <p class="key-note warn" role="alert">{format!("Cannot read revision {number}: {reason}.")}</p>
+            },
         });
         let (preview, size) = row.value.clone().unwrap_or_default();
         html! {
             <li key={number}>
                 <button disabled={row.value.is_none()} aria-expanded={compared.is_some().to_string()}
-                    title="Compare with the current value" onclick={context.link().callback(move |_| Msg::Toggle(number))}>
+                    title="Compare with the current value"
+                    onclick={context.link().callback(move |_| Msg::Toggle(number))}>
                     <span>{format!("Revision {number}")}</span>
                     <span class="key-type">{row.kind}</span>
                     <span class="key-name mono">{preview}</span>

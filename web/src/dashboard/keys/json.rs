@@ -118,7 +118,8 @@ mod tests {
     #[test]
     fn formatting_changes_only_whitespace() {
         let text = r#"{"z":12345678901234567890123,"a":[ ],"s":"{, \"\\","n":[1.50,{}]}"#;
-        let expected = "{\n  \"z\": 12345678901234567890123,\n  \"a\": [],\n  \"s\": \"{, \\\"\\\\\",\n  \"n\": [\n    1.50,\n    {}\n  ]\n}";
+        let expected = "{\n  \"z\": 12345678901234567890123,\n  \"a\": [],\n  \"s\": \"{, \\\"\\\\\",\n  \"n\": [\n    \
+            1.50,\n    {}\n  ]\n}";
         assert_eq!(formatted(text).as_deref(), Some(expected));
         assert_eq!(formatted("{,}"), None);
     }

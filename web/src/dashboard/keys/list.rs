@@ -121,7 +121,11 @@ impl Component for List {
     fn view(&self, context: &Context<Self>) -> Html {
         let (route, link) = (&context.props().route, context.link());
         let button = |label: &'static str, msg: fn() -> Msg, is_enabled: bool| {
-            html! { <button class="button quiet" disabled={!is_enabled} onclick={link.callback(move |_| msg())}>{label}</button> }
+            html! {
+                <button class="button quiet" disabled={!is_enabled} onclick={link.callback(move |_| msg())}>
+                    {label}
+                </button>
+            }
         };
         let Listing { cursor, is_finished, .. } = &self.listing;
         let (is_idle, has_next) = (self.scan.is_none(), self.listing.is_full() && cursor.is_some());
@@ -132,10 +136,13 @@ impl Component for List {
                 if let Some(error) = &self.error {
                     <p class="callout warning" role="alert">{format!("The list is incomplete: {error}.")}</p>
                 } else if self.has_skipped {
-                    <p class="callout warning">{"The list is incomplete: ranges of the ring without a read quorum were skipped."}</p>
+                    <p class="callout warning">
+                        {"The list is incomplete: ranges of the ring without a read quorum were skipped."}
+                    </p>
                 }
                 if is_eventual && !is_finished {
-                    <progress max="100" value={self.listing.percent().to_string()} aria-label="Share of the ring scanned" />
+                    <progress max="100" value={self.listing.percent().to_string()}
+                        aria-label="Share of the ring scanned" />
                 }
                 <p role="status">{self.status(route)}</p>
                 <div class="key-buttons">

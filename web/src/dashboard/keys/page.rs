@@ -65,13 +65,17 @@ pub fn KeysPage(Props { session, route }: &Props) -> Html {
             <section class="panel key-list" aria-label="Key list">
                 <div class="key-toolbar">
                     {tabs(route)}
-                    <button class="button quiet" disabled={!rights.can_write()} onclick={move |_: MouseEvent| start_naming.set(true)}>{"New key"}</button>
+                    <button class="button quiet" disabled={!rights.can_write()}
+                        onclick={move |_: MouseEvent| start_naming.set(true)}>
+                        {"New key"}
+                    </button>
                 </div>
                 <Search route={route.clone()} listed={prefix.clone()} />
                 {shortcuts(session, &listed)}
                 <div class="key-results">
                     if rights.allows(prefix) {
-                        <List key={format!("{}/{prefix}", route.keyspace.name())} session={session.clone()} route={listed.clone()} latest={(*latest).clone()} />
+                        <List key={format!("{}/{prefix}", route.keyspace.name())} session={session.clone()}
+                            route={listed.clone()} latest={(*latest).clone()} />
                     } else {
                         <p class="key-note">{"Your token cannot list this prefix."}</p>
                     }
@@ -88,24 +92,42 @@ fn tabs(route: &KeysRoute) -> Html {
         let href = Route::Keys(KeysRoute { keyspace, key: None, prefix: route.prefix.clone() }).href();
         html! { <a {href} aria-current={(keyspace == route.keyspace).then_some("true")}>{label}</a> }
     };
-    html! { <nav class="key-tabs" aria-label="Keyspace">{tab(Keyspace::Eventual, "Eventual")}{tab(Keyspace::Strong, "Strong")}</nav> }
+    html! {
+        <nav class="key-tabs" aria-label="Keyspace">
+            {tab(Keyspace::Eventual, "Eventual")}{tab(Keyspace::Strong, "Strong")}
+        </nav>
+    }
 }
 
 /// Links to the token's prefixes, and to the keys with unsaved edits.
 fn shortcuts(session: &Session, route: &KeysRoute) -> Html {
     let prefix = |prefix: &String| {
         let href = Route::Keys(KeysRoute { prefix: prefix.clone(), ..route.clone() }).href();
-        html! { <a class="mono" {href} aria-current={route.prefix.starts_with(prefix).then_some("true")}>{visible(prefix)}</a> }
+        html! {
+            <a class="mono" {href} aria-current={route.prefix.starts_with(prefix).then_some("true")}>
+                {visible(prefix)}
+            </a>
+        }
     };
     let is_open = |name: &Name| name.keyspace == route.keyspace && Some(&name.key) == route.key.as_ref();
     let unsaved: Vec<Name> =
         unsaved::names().into_iter().filter(|name| !is_open(name) && session.rights.allows(&name.key)).collect();
     let edit = |name: &Name| {
-        html! { <a class="mono" href={name.route(&route.prefix).href()} title={format!("{} key", name.keyspace.name())}>{visible(&name.key)}</a> }
+        html! {
+            <a class="mono" href={name.route(&route.prefix).href()} title={format!("{} key", name.keyspace.name())}>
+                {visible(&name.key)}
+            </a>
+        }
     };
     html! {<>
-        if session.rights.is_limited() { <p class="key-links">{"Your token's prefixes:"}{for session.rights.prefixes.iter().map(prefix)}</p> }
-        if !unsaved.is_empty() { <p class="key-links key-unsaved"><span class="warn">{"Unsaved edits:"}</span>{for unsaved.iter().map(edit)}</p> }
+        if session.rights.is_limited() {
+            <p class="key-links">{"Your token's prefixes:"}{for session.rights.prefixes.iter().map(prefix)}</p>
+        }
+        if !unsaved.is_empty() {
+            <p class="key-links key-unsaved">
+                <span class="warn">{"Unsaved edits:"}</span>{for unsaved.iter().map(edit)}
+            </p>
+        }
     </>}
 }
 
@@ -152,7 +174,8 @@ fn NewKey(NewKeyProps { session, route, on_named }: &NewKeyProps) -> Html {
     html! {
         <Dialog title={format!("New {} key", keyspace.name())} confirm={Some(AttrValue::Static("Continue"))} {on_close}>
             <label>{"Name"}
-                <input id="key-name" class="mono" required=true value={(*typed).clone()} {oninput} autocomplete="off" autocapitalize="off" spellcheck="false" />
+                <input id="key-name" class="mono" required=true value={(*typed).clone()} {oninput} autocomplete="off"
+                    autocapitalize="off" spellcheck="false" />
             </label>
         </Dialog>
     }

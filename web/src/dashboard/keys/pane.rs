@@ -53,8 +53,10 @@ impl Pane<'_> {
                 </div>
                 {notice::read_only(&self.session.rights, Role::Write)}
                 if state.is_lww == Some(true) && self.session.rights.can_write() {
-                    <p class="key-note">{"This key uses last-writer-wins. Save and Delete check for a newer version first, but a \
-                        write in the moment after that check can be lost without leaving a sibling."}</p>
+                    <p class="key-note">
+                        {"This key uses last-writer-wins. Save and Delete check for a newer version first, but a \
+                          write in the moment after that check can be lost without leaving a sibling."}
+                    </p>
                 }
             }
             {prompts::view(state, self.session, self.dispatch.reform(Action::Close))}
@@ -148,7 +150,9 @@ impl Pane<'_> {
                 </p>
             },
             Some(Err(reason)) => html! {
-                <p class="callout warning key-elsewhere">{format!("Unknown whether the {kind} key of this name exists: {reason}.")}</p>
+                <p class="callout warning key-elsewhere">
+                    {format!("Unknown whether the {kind} key of this name exists: {reason}.")}
+                </p>
             },
             None => html! { <p class="key-note">{format!("Checking the {kind} keys…")}</p> },
             Some(Ok(false)) => Html::default(),
@@ -156,7 +160,9 @@ impl Pane<'_> {
         html! {<>
             <div class="key-banner key-absent">
                 <p>{format!("No {own} key has this name.")}</p>
-                if !is_editing { {self.button("Create it", "quiet", !self.is_locked(), move || Action::Edit(draft.clone()))} }
+                if !is_editing {
+                    {self.button("Create it", "quiet", !self.is_locked(), move || Action::Edit(draft.clone()))}
+                }
             </div>
             {elsewhere}
         </>}
@@ -172,13 +178,18 @@ impl Pane<'_> {
     fn buttons(&self, draft: Option<&Draft>) -> Html {
         let (state, is_free) = (self.state, !self.is_locked());
         let is_unsaved = unsaved::get(&state.name).is_some();
+        let diff_label = if state.is_comparing { "Hide diff" } else { "Show diff" };
         let is_new = draft.is_some_and(|draft| draft.base.versions.is_empty());
         let is_conflict = draft.is_some_and(|draft| state.conflicts_with(draft));
         // Nothing is created before the user could see whether the other keyspace has this name.
         let can_save = is_free && is_unsaved && (!is_new || state.exists_elsewhere.is_some() || is_conflict);
         let download = draft.map(|draft| {
             let (key, value) = (state.name.key.clone(), draft.value.clone());
-            html! { <button class="button quiet" onclick={move |_: MouseEvent| files::download(&key, &value)}>{"Download"}</button> }
+            html! {
+                <button class="button quiet" onclick={move |_: MouseEvent| files::download(&key, &value)}>
+                    {"Download"}
+                </button>
+            }
         });
         let base = draft.map(|draft| draft.base.clone()).or_else(|| state.current.clone());
         let delete = base.filter(|base| !base.versions.is_empty()).map(|base| {
@@ -197,7 +208,7 @@ impl Pane<'_> {
                 {draft.map(|_| self.button(if is_new { "Create" } else { "Save" }, "", can_save, || Action::Save))}
                 if is_unsaved {
                     {self.button("Discard…", "quiet", !state.is_writing, || Action::Prompt(Prompt::Discard(None)))}
-                    if !is_new && !is_conflict { {self.button(if state.is_comparing { "Hide diff" } else { "Show diff" }, "quiet", true, || Action::ToggleComparison)} }
+                    if !is_new && !is_conflict { {self.button(diff_label, "quiet", true, || Action::ToggleComparison)} }
                 }
                 {download}
                 {self.button("Copy as curl", "quiet", true, || Action::Prompt(Prompt::Curl))}
@@ -220,7 +231,10 @@ impl Pane<'_> {
             let what = if matches!(write.change, Change::Save(_)) { "save" } else { "delete" };
             html! {
                 <div class="callout warning key-banner" role="alert">
-                    <p><b>{"Outcome unknown. "}</b>{format!("The {what} may still take effect: {reason}. A retry applies it at most once.")}</p>
+                    <p>
+                        <b>{"Outcome unknown. "}</b>
+                        {format!("The {what} may still take effect: {reason}. A retry applies it at most once.")}
+                    </p>
                     {self.button("Retry", "", !self.is_locked(), || Action::Retry)}
                 </div>
             }
@@ -237,7 +251,12 @@ impl Pane<'_> {
         html! {<>
             if is_conflict {
                 <div class="callout warning key-banner key-conflict" role="alert">
-                    <p><b>{if self.state.status == Some(Status::SaveConflict) { "Not saved. " } else { "Conflict. " }}</b>{"The key changed after your edit began."}</p>
+                    <p>
+                        <b>
+                            {if self.state.status == Some(Status::SaveConflict) { "Not saved. " } else { "Conflict. " }}
+                        </b>
+                        {"The key changed after your edit began."}
+                    </p>
                     {self.button("Overwrite with my edit", "quiet key-delete", !self.is_locked(), || Action::Overwrite)}
                 </div>
             }

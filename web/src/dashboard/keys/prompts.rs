@@ -27,7 +27,13 @@ pub(super) fn view(state: &State, session: &Session, on_close: Callback<bool>) -
         Prompt::Confirm(Change::Save(draft)) => (
             format!("Keep only sibling {}?", draft.source + 1),
             Some("Keep it"),
-            html! { <>{name}<p>{"It keeps its content type and expiry time. This discards:"}</p>{values(&draft.base, Some(draft.source))}</> },
+            html! {
+                <>
+                    {name}
+                    <p>{"It keeps its content type and expiry time. This discards:"}</p>
+                    {values(&draft.base, Some(draft.source))}
+                </>
+            },
         ),
         Prompt::InvalidJson(draft, error) => (
             "This is not valid JSON".into(),
@@ -51,7 +57,9 @@ fn values(snapshot: &Snapshot, except: Option<usize>) -> Html {
         let preview = snapshot.versions[index].value.preview();
         html! { <li><span class="mono">{preview}</span><span class="key-facts">{facts(snapshot, index)}</span></li> }
     };
-    html! { <ul class="key-values">{for (0..snapshot.versions.len()).filter(|index| Some(*index) != except).map(item)}</ul> }
+    html! {
+        <ul class="key-values">{for (0..snapshot.versions.len()).filter(|index| Some(*index) != except).map(item)}</ul>
+    }
 }
 
 fn commands(state: &State, session: &Session) -> Html {
@@ -66,7 +74,10 @@ fn commands(state: &State, session: &Session) -> Html {
                 <h3>{purpose}</h3>
                 // Browsers offer the clipboard only to pages with TLS, or on localhost.
                 if gloo::utils::window().is_secure_context() {
-                    <button type="button" class="button quiet" aria-label={format!("Copy: {purpose}")} onclick={move |_: MouseEvent| copy(&copied)}>{"Copy"}</button>
+                    <button type="button" class="button quiet" aria-label={format!("Copy: {purpose}")}
+                        onclick={move |_: MouseEvent| copy(&copied)}>
+                        {"Copy"}
+                    </button>
                 }
                 <pre class="key-preview mono" tabindex="0" role="group" aria-label={purpose}>{command}</pre>
             </div>

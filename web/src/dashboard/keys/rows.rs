@@ -29,7 +29,11 @@ pub(super) fn view(rows: &[Row], route: &KeysRoute) -> Html {
             </li>
         }
     };
-    html! { <ul class="key-rows" onkeydown={|event: KeyboardEvent| move_focus(&event)}>{for rows.iter().enumerate().map(item)}</ul> }
+    html! {
+        <ul class="key-rows" onkeydown={|event: KeyboardEvent| move_focus(&event)}>
+            {for rows.iter().enumerate().map(item)}
+        </ul>
+    }
 }
 
 fn facts(row: &Row) -> Html {

@@ -86,8 +86,12 @@ impl Component for Search {
         html! {
             <form class="key-search" role="search" {onsubmit}>
                 <input id="key-prefix" class="mono" aria-label="Prefix or exact name" placeholder="Prefix or exact name"
-                    value={self.typed.clone()} {oninput} {onkeydown} autocomplete="off" autocapitalize="off" spellcheck="false" />
-                <button class="button quiet" disabled={self.typed.is_empty()} title="Open the key with exactly this name">{"Open"}</button>
+                    value={self.typed.clone()} {oninput} {onkeydown} autocomplete="off" autocapitalize="off"
+                    spellcheck="false" />
+                <button class="button quiet" disabled={self.typed.is_empty()}
+                    title="Open the key with exactly this name">
+                    {"Open"}
+                </button>
             </form>
         }
     }

@@ -41,7 +41,9 @@ pub(super) fn Siblings(props: &Props) -> Html {
     let card = |index: usize| {
         let selected = selected.clone();
         let onclick = move |_: MouseEvent| selected.set((right, index));
-        let compare = html! { <button class="button quiet" disabled={index == left || index == right} {onclick}>{"Compare"}</button> };
+        let compare = html! {
+            <button class="button quiet" disabled={index == left || index == right} {onclick}>{"Compare"}</button>
+        };
         sibling(props, index, (count > 2).then_some(compare))
     };
     let merge = (*merged).clone().filter(|_| !is_locked).map(|draft| {
@@ -51,7 +53,9 @@ pub(super) fn Siblings(props: &Props) -> Html {
     html! {
         <section class="key-siblings">
             <div class="callout warning key-banner">
-                <p><b>{format!("{count} siblings")}</b>{" from concurrent writes. Saving one value replaces them all."}</p>
+                <p>
+                    <b>{format!("{count} siblings")}</b>{" from concurrent writes. Saving one value replaces them all."}
+                </p>
                 {merge}
             </div>
             <ul>{for (0..count).map(card)}</ul>
@@ -75,8 +79,13 @@ fn sibling(Props { name, snapshot, is_locked, dispatch, .. }: &Props, index: usi
             {preview(&draft.value)}
             <div class="key-buttons">
                 <button class="button quiet" disabled={*is_locked} onclick={keep}>{"Keep this…"}</button>
-                <button class="button quiet" disabled={*is_locked} onclick={dispatch.reform(move |_| Action::Edit(edited.clone()))}>{"Edit"}</button>
-                <button class="button quiet" onclick={move |_: MouseEvent| download(&name, &value)}>{"Download"}</button>
+                <button class="button quiet" disabled={*is_locked}
+                    onclick={dispatch.reform(move |_| Action::Edit(edited.clone()))}>
+                    {"Edit"}
+                </button>
+                <button class="button quiet" onclick={move |_: MouseEvent| download(&name, &value)}>
+                    {"Download"}
+                </button>
                 {compare}
             </div>
         </li>

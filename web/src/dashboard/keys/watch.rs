@@ -122,7 +122,8 @@ mod tests {
 
     #[test]
     fn only_changes_of_the_exact_key_count() {
-        let data = r#"{"revision": 7, "changes": [{"key": "a", "deleted": true, "expired": true}, {"key": "ab", "value": 1}]}"#;
+        let data = r#"{"revision": 7, "changes": [
+            {"key": "a", "deleted": true, "expired": true}, {"key": "ab", "value": 1}]}"#;
         assert_eq!(revision_of("a", data), Ok(Some(Revision { number: 7, kind: "expired", value: None })));
         assert_eq!(revision_of("", data), Ok(None));
     }

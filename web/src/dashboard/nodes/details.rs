@@ -18,7 +18,11 @@ type Fact = (&'static str, Option<String>);
 pub(super) fn view(session: &Session, health: &Health, report: &Report, name: &str) -> Html {
     let back = html! { <a href={Route::Nodes(None).href()}>{"All nodes"}</a> };
     let Some(row) = Row::all(report).into_iter().find(|row| row.name == name) else {
-        return html! { <p class="callout">{format!("According to {}, {name} is not in the cluster. ", report.asked_through)}{back}</p> };
+        return html! {
+            <p class="callout">
+                {format!("According to {}, {name} is not in the cluster. ", report.asked_through)}{back}
+            </p>
+        };
     };
     let problem = match (&row.member.error, &row.member.not_ready_reason) {
         (Some(error), _) => Some(format!("{} has no status from {name} ({error}).", report.asked_through)),
@@ -34,11 +38,15 @@ pub(super) fn view(session: &Session, health: &Health, report: &Report, name: &s
         <div class="node-details" key={name}>
             <div class="node-heading">
                 <h2>{name}</h2>
-                <span class={classes!(row.is_problem(Column::State).then_some("is-problem"))}>{row.text(Column::State)}</span>
+                <span class={classes!(row.is_problem(Column::State).then_some("is-problem"))}>
+                    {row.text(Column::State)}
+                </span>
                 {back}
             </div>
             if let Some(problem) = problem { <p class="callout warning">{problem}</p> }
-            <div class="node-facts">{facts("Process", process)}{facts("Storage", store)}{facts("Its view of the cluster", cluster)}</div>
+            <div class="node-facts">
+                {facts("Process", process)}{facts("Storage", store)}{facts("Its view of the cluster", cluster)}
+            </div>
             if !row.state.is_down() { <Charts session={session.clone()} nodes={1} node={Some(name.to_owned())} /> }
             <LayoutPanel session={session.clone()} report={health.report.clone()} node={Some(name.to_owned())} />
         </div>

@@ -108,7 +108,12 @@ impl Component for LayoutPanel {
     fn view(&self, context: &Context<Self>) -> Html {
         let Props { session, node, .. } = context.props();
         let Some(layout) = layout(context) else {
-            return html! { <p class="callout">{"The serving node's release does not report its layout here. Open the dashboard on an upgraded node."}</p> };
+            return html! {
+                <p class="callout">
+                    {"The serving node's release does not report its layout here. Open the dashboard on an upgraded \
+                      node."}
+                </p>
+            };
         };
         let mut owners: Vec<_> =
             layout.owners.iter().filter(|owner| node.as_ref().is_none_or(|node| *node == owner.node_id)).collect();
@@ -124,8 +129,16 @@ impl Component for LayoutPanel {
                 } else {
                     <div class="table-scroll" tabindex="0" role="region" aria-label="Owners">
                         <table class="grid">
-                            <thead><tr>for title in ["Owner", "Weight", "Zone", "Slices synced", "Remove"] { <th scope="col">{title}</th> }</tr></thead>
-                            <tbody>{for owners.into_iter().map(|owner| self.row(context, owner, layout.progress.slices))}</tbody>
+                            <thead>
+                                <tr>
+                                    for title in ["Owner", "Weight", "Zone", "Slices synced", "Remove"] {
+                                        <th scope="col">{title}</th>
+                                    }
+                                </tr>
+                            </thead>
+                            <tbody>
+                                {for owners.into_iter().map(|owner| self.row(context, owner, layout.progress.slices))}
+                            </tbody>
                         </table>
                     </div>
                     {self.controls(context, layout)}
@@ -163,10 +176,19 @@ impl LayoutPanel {
         html! {
             <tr key={node.as_str()} class={is_removed.then_some("is-removed")}>
                 <th scope="row">{node}</th>
-                <td><input type="number" min="1" max="100" value={weight} oninput={on(Msg::SetWeight)} {disabled} aria-label={format!("Weight of {node}")} /></td>
-                <td><input type="text" value={zone} oninput={on(Msg::SetZone)} {disabled} spellcheck="false" aria-label={format!("Zone of {node}")} /></td>
+                <td>
+                    <input type="number" min="1" max="100" value={weight} oninput={on(Msg::SetWeight)} {disabled}
+                        aria-label={format!("Weight of {node}")} />
+                </td>
+                <td>
+                    <input type="text" value={zone} oninput={on(Msg::SetZone)} {disabled} spellcheck="false"
+                        aria-label={format!("Zone of {node}")} />
+                </td>
                 <td>{format!("{} of {slices}", owner.slices_synced)}</td>
-                <td><input type="checkbox" checked={is_removed} oninput={on(|node, _| Msg::ToggleRemoval(node))} disabled={self.is_applying} aria-label={format!("Remove {node}")} /></td>
+                <td>
+                    <input type="checkbox" checked={is_removed} oninput={on(|node, _| Msg::ToggleRemoval(node))}
+                        disabled={self.is_applying} aria-label={format!("Remove {node}")} />
+                </td>
             </tr>
         }
     }
@@ -179,20 +201,27 @@ impl LayoutPanel {
         let replicas = context.props().report.value.as_ref().and_then(|report| report.replicas());
         html! {<>
             <div class="button-row">
-                <button class="button quiet" onclick={send(|| Msg::Preview)} disabled={!matches!(request, Ok(Some(_)))}>{"Preview"}</button>
+                <button class="button quiet" onclick={send(|| Msg::Preview)} disabled={!matches!(request, Ok(Some(_)))}>
+                    {"Preview"}
+                </button>
                 if self.edits != Edits::default() {
-                    <button class="button quiet" onclick={send(|| Msg::Discard)} disabled={self.is_applying}>{"Discard"}</button>
+                    <button class="button quiet" onclick={send(|| Msg::Discard)} disabled={self.is_applying}>
+                        {"Discard"}
+                    </button>
                 }
                 if let Err(error) = &request { <span class="is-problem" role="alert">{error}</span> }
                 if self.plan.is_some() && plan.is_none() && !self.is_applying {
-                    <span class="is-problem" role="alert">{"The layout has changed since the plan was made. Preview again."}</span>
+                    <span class="is-problem" role="alert">
+                        {"The layout has changed since the plan was made. Preview again."}
+                    </span>
                 }
             </div>
             if let Some(plan) = plan {
                 {plan::view(plan, replicas)}
                 if let Some(nodes) = removed {
                     <ConfirmButton label={format!("Remove {}", names(nodes))} {disabled}
-                        consequence="This applies the plan. A removed node gives up its data, and can only return as a new member."
+                        consequence="This applies the plan. A removed node gives up its data, and can only return as a \
+                            new member."
                         on_confirm={context.link().callback(|()| Msg::Apply)} />
                 } else {
                     <button class="button" onclick={send(|| Msg::Apply)} {disabled}>{"Apply"}</button>
@@ -214,12 +243,14 @@ fn progress(context: &Context<LayoutPanel>, layout: &LayoutResponse) -> Html {
         (nodes, None) => format!(" Waiting for {}.", names(nodes)),
         (nodes, Some(_)) => format!(" Blocked by {} (down).", names(nodes)),
     };
-    let consequence = "This cancels all layout changes in progress, not only the latest, and removes any node that joined during them.";
+    let consequence = "This cancels all layout changes in progress, not only the latest, and removes any node that \
+        joined during them.";
     html! {
         <div class="rebalancing-progress">
             <p>{format!("Rebalancing: {passed} of {slices} slices have moved.{waiting}")}</p>
             <progress max={slices.to_string()} value={passed.to_string()} aria-label="Slices moved"></progress>
-            <ConfirmedAction session={session.clone()} path="/api/v1/layout/revert" label="Revert the changes" {consequence} on_done={report.refresh.clone()} />
+            <ConfirmedAction session={session.clone()} path="/api/v1/layout/revert" label="Revert the changes"
+                {consequence} on_done={report.refresh.clone()} />
         </div>
     }
 }

@@ -18,7 +18,10 @@ pub(super) fn view(plan: &PlanResponse, replicas: Option<usize>) -> Html {
     let waits_for = &plan.waits_for;
     html! {
         <div class="layout-plan">
-            <h3>{format!("Plan for layout version {}", plan.version)}<span class="muted">{" · nothing has moved yet"}</span></h3>
+            <h3>
+                {format!("Plan for layout version {}", plan.version)}
+                <span class="muted">{" · nothing has moved yet"}</span>
+            </h3>
             if moving.is_empty() {
                 <p>{"No data would move."}</p>
             } else {
@@ -26,7 +29,9 @@ pub(super) fn view(plan: &PlanResponse, replicas: Option<usize>) -> Html {
                     <table class="grid">
                         <thead><tr>
                             <th scope="col">{"Node"}</th>
-                            for title in ["Data share", "Receives", "Gives up"] { <th scope="col" class="number">{title}</th> }
+                            for title in ["Data share", "Receives", "Gives up"] {
+                                <th scope="col" class="number">{title}</th>
+                            }
                         </tr></thead>
                         <tbody>{for moving.into_iter().map(row)}</tbody>
                     </table>
@@ -34,12 +39,19 @@ pub(super) fn view(plan: &PlanResponse, replicas: Option<usize>) -> Html {
             }
             if let Some(replicas) = replicas.filter(|replicas| owners < *replicas) {
                 <p class="callout warning">
-                    {format!("Each key would have {} instead of {replicas}, until another node joins.", format::count(owners, "replica"))}
+                    {format!(
+                        "Each key would have {} instead of {replicas}, until another node joins.",
+                        format::count(owners, "replica"),
+                    )}
                 </p>
             }
             if !waits_for.is_empty() {
                 <p class="callout warning">
-                    {format!("This change cannot complete without {}, which {} down.", names(waits_for), agree(waits_for, "is", "are"))}
+                    {format!(
+                        "This change cannot complete without {}, which {} down.",
+                        names(waits_for),
+                        agree(waits_for, "is", "are"),
+                    )}
                 </p>
             }
         </div>

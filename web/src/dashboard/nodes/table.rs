@@ -51,7 +51,8 @@ pub fn NodeTable(props: &Props) -> Html {
         <section class={classes!("panel", "node-table", props.report.error.is_some().then_some("is-stale"))}>
             if is_long {
                 <div class="node-filter">
-                    <input type="search" aria-label="Filter nodes" placeholder="Filter by name, state, zone…" value={(*filter).clone()} {oninput} />
+                    <input type="search" aria-label="Filter nodes" placeholder="Filter by name, state, zone…"
+                        value={(*filter).clone()} {oninput} />
                     <span class="muted" role="status">{format!("{} of {} nodes", rows.len(), report.nodes.len())}</span>
                 </div>
             }
@@ -87,5 +88,9 @@ pub(super) fn known(text: Option<String>) -> Html {
 pub(super) fn node_link(report: &Report, name: &str) -> Html {
     let has_colours = report.nodes.len() <= usize::from(Token::MEMBER_COLOURS);
     let index = report.nodes.keys().position(|node| node == name).filter(|_| has_colours);
-    html! { <a class="member-link" data-colour={index.map(|index| index.to_string())} href={Route::node(name).href()}>{name}</a> }
+    html! {
+        <a class="member-link" data-colour={index.map(|index| index.to_string())} href={Route::node(name).href()}>
+            {name}
+        </a>
+    }
 }

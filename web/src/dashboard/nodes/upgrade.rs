@@ -18,7 +18,8 @@ pub(super) fn view(session: &Session, report: &Report, refresh: &Callback<()>) -
         format!("The cluster version is {level}, the newest that {} supports.", report.asked_through)
     } else if upgrade.waits_for.is_empty() {
         format!(
-            "All nodes support cluster version {newest}, but the cluster is still at {level}. Finish the upgrade to enable the new features."
+            "All nodes support cluster version {newest}, but the cluster is still at {level}. Finish the upgrade to \
+             enable the new features."
         )
     } else {
         format!("The cluster version is {level}. Raising it to {newest} waits for {}.", names(&upgrade.waits_for))
@@ -35,7 +36,8 @@ pub(super) fn view(session: &Session, report: &Report, refresh: &Callback<()>) -
             <p role="status">{state}</p>
             <dl>for (build, nodes) in builds { <dt>{build}</dt><dd>{names(&nodes)}</dd> }</dl>
             if !upgrade.finished && upgrade.waits_for.is_empty() {
-                <ConfirmedAction session={session.clone()} path="/api/v1/upgrade/finish" label="Finish the upgrade" {consequence} on_done={refresh.clone()} />
+                <ConfirmedAction session={session.clone()} path="/api/v1/upgrade/finish" label="Finish the upgrade"
+                    {consequence} on_done={refresh.clone()} />
                 {notice::read_only(&session.rights, Role::Admin)}
             }
         </section>

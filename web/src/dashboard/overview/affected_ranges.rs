@@ -31,7 +31,9 @@ pub(super) fn view(affected: &AffectedKeys) -> Html {
                     {for affected.ranges.iter().map(bar)}
                 </svg>
             </summary>
-            <ul class="mono" tabindex="0" aria-label="Affected positions of the ring">{for affected.ranges.iter().map(line)}</ul>
+            <ul class="mono" tabindex="0" aria-label="Affected positions of the ring">
+                {for affected.ranges.iter().map(line)}
+            </ul>
         </details>
     }
 }

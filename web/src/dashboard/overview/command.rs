@@ -30,7 +30,9 @@ pub(super) fn Command(Props { purpose, text }: &Props) -> Html {
             <span>{purpose}{":"}</span>
             <div>
                 <code ref={code}>{text}</code>
-                <button {onclick} onblur={move |_| copied.set(None)} aria-label={format!("{label}: {text}")}>{label}</button>
+                <button {onclick} onblur={move |_| copied.set(None)} aria-label={format!("{label}: {text}")}>
+                    {label}
+                </button>
             </div>
         </div>
     }

@@ -57,7 +57,9 @@ fn findings(report: &Report) -> Html {
                 {finding("Under-replicated strong keys", "is-warning", raft.under_replicated())}
             </dl>
             if report.may_be_minority() {
-                <p class="muted">{format!("As {} sees them. Beyond a partition, keys may still be available.", report.asked_through)}</p>
+                <p class="muted">
+                    {format!("As {} sees them. Beyond a partition, keys may still be available.", report.asked_through)}
+                </p>
             }
             if let Some(affected) = &report.affected { {affected_ranges::view(affected)} }
         </div>
