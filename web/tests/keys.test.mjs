@@ -237,7 +237,9 @@ test("a retry does not create a strong key twice", async () => {
   });
   await button("Create").click();
   await shows("Outcome unknown");
-  assert.ok((await post("/api/v1/strong/transaction", sent.postDataJSON(), { "idempotency-key": sent.headers()["idempotency-key"] })).succeeded);
+  assert.deepEqual(sent.postDataJSON().if, [{ key: "once", exists: false }], "every release knows this condition");
+  const headers = { "idempotency-key": sent.headers()["idempotency-key"] };
+  assert.ok((await post("/api/v1/strong/transaction", sent.postDataJSON(), headers)).succeeded);
   await execute("strong", { delete: "once" });
   const response = page.waitForResponse(/\/transaction$/);
   await button("Retry").click();

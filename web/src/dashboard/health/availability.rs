@@ -178,6 +178,9 @@ impl<'a> RaftGroup<'a> {
         if self.is_disabled() {
             return Finding::none("disabled until the upgrade is finished");
         }
+        if views(self.report).next().is_none() && self.report.under_replicated.is_none() {
+            return Finding::unknown(format!("the release of {} does not report it", self.report.asked_through));
+        }
         if self.lacks_quorum() {
             return Finding::some("all", self.voters_up());
         }

@@ -320,3 +320,9 @@ fn a_key_count_of_a_large_store_is_an_estimate() {
         assert!(detail.starts_with(expected), "{detail}");
     }
 }
+
+#[test]
+fn an_older_release_that_omits_the_raft_group_is_not_an_outage() {
+    let older = healthy().set("nodes.*.strong_keys", json!(null)).set("under_replicated", json!(null));
+    check(vec![(older, Level::Healthy, &["Whether all keys are available is unknown", "!no Raft leader"])]);
+}

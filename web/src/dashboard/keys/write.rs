@@ -120,7 +120,12 @@ impl Write {
         key: &str,
         revision: u64,
     ) -> Result<bool, Error> {
-        let transaction = json!({ "if": [{ "key": key, "revision": revision }], "then": [step] });
+        // In release 0.1.0, an absent key does not match revision 0.
+        let condition = match revision {
+            0 => json!({ "key": key, "exists": false }),
+            _ => json!({ "key": key, "revision": revision }),
+        };
+        let transaction = json!({ "if": [condition], "then": [step] });
         let mut request = Request::post("/api/v1/strong/transaction").json(&transaction).timeout_ms(VALUE_TIMEOUT_MS);
         // The condition makes a retry safe, except that a key can become absent again. Other retries cannot reuse the
         // idempotency key, because their remaining TTL differs.
