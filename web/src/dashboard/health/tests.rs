@@ -316,7 +316,7 @@ fn figures_names_and_endpoints_are_formatted() {
 fn a_key_count_of_a_large_store_is_an_estimate() {
     for (keys, expected) in [(50, "50 keys"), (1_000_000, "about 50 keys")] {
         let report = healthy().set("nodes.a.load.storage.keys", json!(keys)).dead("c").report();
-        let detail = super::availability::eventual_under_replicated(&report).detail.replace('\u{a0}', " ");
+        let detail = eventual_under_replicated(&report).detail.replace('\u{a0}', " ");
         assert!(detail.starts_with(expected), "{detail}");
     }
 }
