@@ -260,8 +260,10 @@ describe("the dashboard", () => {
     await nodes[2].kill();
     await go("ring");
     await page.locator('.node[data-node="node-2"][aria-label*="not ready"]').waitFor();
-    await page.keyboard.press("Escape");
-    await shows(".inspector", /1\s*of 3 nodes alive/);
+    await inNewTab(async (other) => {
+      await other.goto(`${nodes[1].address}/#/ring`);
+      await shows(".inspector", /1\s*of 3 nodes alive.*1 not ready/, other);
+    });
     await nodes[1].kill();
     await shows(".banner", /No contact with the cluster.*may be stale/);
     await until("the title says so", async () => (await page.title()).includes("No contact"));
