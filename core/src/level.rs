@@ -29,8 +29,10 @@ impl Level {
     pub const STRONG_BOUNDS: Self = Self(8);
     /// Nodes that require tokens from clients authenticate every peer.
     pub const PEER_AUTHENTICATION: Self = Self(9);
+    /// The log of the strong keys can hold the effects of programs, which the Redis protocol needs.
+    pub const PROGRAMS: Self = Self(10);
     /// The highest version that this release supports.
-    pub const NEWEST: Self = Self::PEER_AUTHENTICATION;
+    pub const NEWEST: Self = Self::PROGRAMS;
 
     /// Creates a cluster version from its number.
     #[must_use]

@@ -143,6 +143,12 @@ pub const TRANSACTION_BYTES_MAX: usize = 1_024 * 1_024 + 64 * 1_024;
 pub const TRANSACTION_READ_BYTES_MAX: usize = 8 * 1_024 * 1_024;
 /// Most bytes of values that one transaction returns.
 pub const TRANSACTION_RETURNED_BYTES_MAX: usize = 4 * 1_024 * 1_024;
+/// Most keys of one program, most keys that it watches, and most keys of one read of several strong keys.
+pub const PROGRAM_KEYS_MAX: usize = 1_000;
+/// Most programs that are evaluated together, and so share a log entry.
+pub const EVALUATION_PROGRAMS_MAX: usize = 256;
+/// Most bytes of values and effects that a leader holds for evaluations. It starts no further one above half of this.
+pub const EVALUATION_BYTES_MAX: usize = 64 * 1_024 * 1_024;
 /// The bytes read and written after which one step applies no further entry of the log.
 pub const STRONG_STEP_BYTES: usize = 2 * 1_024 * 1_024;
 /// Most bytes of large values that are recorded for retries of transactions.

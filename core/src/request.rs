@@ -37,6 +37,9 @@ pub struct Request {
     /// by its own clock, so it is never sent to peers. Defaults to none: the value never expires.
     #[serde(skip)]
     pub ttl_s: Option<u64>,
+    /// Like `ttl_s`, in milliseconds. It takes precedence if both are set.
+    #[serde(skip)]
+    pub ttl_ms: Option<u64>,
 }
 
 /// A client operation.
@@ -79,8 +82,8 @@ impl Request {
     }
 
     const fn new(key: Key, operation: Operation) -> Self {
-        let (quorum, primaries, timeout, trace, ttl_s) = (None, None, None, None, None);
-        Self { key, operation, quorum, primaries, sloppy: true, timeout, trace, ttl_s }
+        let (quorum, primaries, timeout, trace, ttl_s, ttl_ms) = (None, None, None, None, None, None);
+        Self { key, operation, quorum, primaries, sloppy: true, timeout, trace, ttl_s, ttl_ms }
     }
 
     /// Returns the kind of operation.
@@ -119,13 +122,20 @@ impl Request {
         }
     }
 
+    /// Returns the TTL, until it is converted to an expiry time.
+    pub(crate) fn ttl(&self) -> Option<Duration> {
+        self.ttl_ms.map(Duration::from_millis).or_else(|| self.ttl_s.map(Duration::from_secs))
+    }
+
     /// Converts the TTL into an expiry time, counted from `now`.
     pub(crate) fn set_expiry(&mut self, now: WallTime) {
-        if let Some(ttl_s) = self.ttl_s.take()
+        let ttl = self.ttl();
+        (self.ttl_s, self.ttl_ms) = (None, None);
+        if let Some(ttl) = ttl
             && let Operation::Write { value: content, .. } = &mut self.operation
             && let Some(value) = content.value().cloned()
         {
-            *content = Content::Until(value, now.after(Duration::from_secs(ttl_s)));
+            *content = Content::Until(value, now.after(ttl));
         }
     }
 
@@ -153,7 +163,7 @@ impl Request {
             let ms = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
             return Err(RequestError::InvalidTimeout { given: ms(timeout), max: ms(limits::TIMEOUT_MAX) });
         }
-        if let Some(given) = self.ttl_s
+        if let Some(given) = self.ttl_ms.map(|ms| ms.div_ceil(1_000)).or(self.ttl_s)
             && (self.value().is_none() || !(1..=limits::TTL_S_MAX).contains(&given))
         {
             return Err(RequestError::InvalidTtl { given, max: limits::TTL_S_MAX });

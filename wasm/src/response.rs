@@ -161,6 +161,7 @@ fn transaction_outcome(transaction: &Transaction, outcome: &Outcome, clock_ms: u
         Done::Deleted(deleted) => Ok(object([("deleted", plain(deleted)?)])),
         Done::Sum(sum) => Ok(object([("sum", plain(sum)?)])),
         Done::Renewed(renewed) => Ok(object([("renewed", plain(renewed)?)])),
+        Done::Reply(_) => Err(unknown_request()),
     };
     let steps = if outcome.succeeded { &transaction.then } else { &transaction.otherwise };
     let results = array(steps.iter().zip(&outcome.results).map(result))?;

@@ -8,7 +8,7 @@ use crate::id::{ActorId, NodeId, Token};
 use crate::message::Envelope;
 use crate::node::{NodeEvent, ShardEvent};
 use crate::storage::{Seq, StorageError};
-use crate::transaction::{StrongReply, StrongRequest};
+use crate::transaction::{Evaluated, Evaluation, StrongReply, StrongRequest};
 
 /// One input of [`super::Strong::step`].
 #[derive(Clone, Debug)]
@@ -40,6 +40,8 @@ pub enum Input {
     Control(ShardEvent),
     /// The process is shutting down, so leadership must be transferred. The response is [`Output::MayStop`].
     Stop,
+    /// The result of an [`Output::Evaluate`].
+    Evaluated(Evaluated),
 }
 
 /// One output of [`super::Strong::step`]. The runtime must execute outputs in order.
@@ -77,6 +79,8 @@ pub enum Output {
     Failed(StorageError),
     /// An event for the trace.
     Event(Event),
+    /// Run these programs, and pass the result to [`Input::Evaluated`]. If it is late or lost, they are rejected.
+    Evaluate(Box<Evaluation>),
 }
 
 impl From<Event> for Output {

@@ -138,6 +138,7 @@ impl<S: Storage> Strong<S> {
                 self.context.on_durable(upto);
             }
             Input::Control(event) => self.membership.on_control(&mut self.context, &mut self.requests, event.0)?,
+            Input::Evaluated(evaluated) => self.requests.on_evaluated(&mut self.context, evaluated),
             Input::Stop => {
                 self.is_stopping = true;
                 if let Some(replica) = self.membership.replica_mut() {
@@ -193,6 +194,7 @@ impl<S: Storage> Strong<S> {
             }
         }
         if let Some(replica) = membership.replica_mut() {
+            requests.run_programs(context, replica)?;
             requests.flush(context, replica);
         }
         Ok(())

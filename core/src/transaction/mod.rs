@@ -1,5 +1,6 @@
 //! Transactions on strong keys, and their outcomes. These are plain data types; `strong` executes them.
 
+mod program;
 mod request;
 
 use alloc::vec::Vec;
@@ -8,6 +9,8 @@ use core::fmt;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::program::{Effects, check_key_count};
+pub use self::program::{Evaluated, Evaluation, Execution, Item, KeyVersion, Program, Snapshot, Watched, Write};
 pub use self::request::{
     Changed, Found, KeyPage, KeyRange, Moment, StrongAnswer, StrongError, StrongQuery, StrongReply, StrongRequest,
 };
@@ -95,6 +98,14 @@ pub struct Stored {
     pub value: Value,
 }
 
+impl Stored {
+    /// Returns what identifies this state of the key.
+    #[must_use]
+    pub const fn version(&self) -> KeyVersion {
+        KeyVersion { revision: self.revision, deadline_ms: self.deadline_ms }
+    }
+}
+
 /// A condition of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Condition {
@@ -114,6 +125,8 @@ pub enum Test {
     Value(Value),
     /// The key exists (`true`) or is absent (`false`).
     Exists(bool),
+    /// The key has this revision and expiry time.
+    Version(KeyVersion),
 }
 
 /// The name of [`Op`] in release 0.1.0.
@@ -222,7 +235,7 @@ impl Transaction {
         }
         let tested = self.conditions.iter().map(|condition| match &condition.test {
             Test::Value(value) => condition.key.0.len() + value.bytes.len(),
-            Test::Revision(_) | Test::Exists(_) => condition.key.0.len(),
+            Test::Revision(_) | Test::Exists(_) | Test::Version(_) => condition.key.0.len(),
         });
         let bytes = tested.chain(self.ops().map(Op::bytes)).sum::<usize>();
         if bytes > limits::TRANSACTION_BYTES_MAX {
@@ -246,6 +259,8 @@ pub enum Done {
     Sum(i64),
     /// True if the key exists.
     Renewed(bool),
+    /// The response of a program.
+    Reply(Bytes),
 }
 
 /// The outcome of a transaction.
@@ -292,6 +307,15 @@ pub enum TransactionError {
     /// Its idempotency key was used for another transaction.
     #[error("this Idempotency-Key was used for another request: choose a new one for each. Nothing was changed")]
     NameReused,
+    /// A program, or a read of several keys, has too many keys.
+    #[error("a request for {keys} keys; at most {} are allowed", limits::PROGRAM_KEYS_MAX)]
+    TooManyProgramKeys {
+        /// The number of keys.
+        keys: usize,
+    },
+    /// A program wrote a key that it had not declared.
+    #[error("the request writes {0:?} without declaring it. Nothing was changed")]
+    UndeclaredKey(StrongKey),
 }
 
 impl TransactionError {

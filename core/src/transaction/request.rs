@@ -7,7 +7,7 @@ use core::time::Duration;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{Outcome, Revision, Stored, StrongKey, Transaction, TransactionError, TransactionName};
+use super::{Outcome, Program, Revision, Stored, StrongKey, Transaction, TransactionError, TransactionName};
 use crate::id::NodeId;
 
 /// A client's request for strong keys.
@@ -74,13 +74,27 @@ pub enum StrongQuery {
         /// False to request only the changed keys. Values and expiries may then be omitted.
         values: bool,
     },
+    /// Reads several keys at one revision, linearizably. Responds with [`Found::Values`].
+    Read {
+        /// The keys.
+        keys: Vec<StrongKey>,
+        /// The size of their values above which the read fails with [`TransactionError::ReadsTooMuch`].
+        bytes_max: u32,
+    },
+    /// Runs a program. Responds with an outcome whose only result is [`super::Done::Reply`].
+    Run {
+        /// The idempotency key, which makes retries execute at most once.
+        name: Option<TransactionName>,
+        /// The program.
+        program: Program,
+    },
 }
 
 impl StrongQuery {
     /// Returns whether the request becomes a log entry.
     #[must_use]
     pub const fn is_proposal(&self) -> bool {
-        matches!(self, Self::Transact { .. } | Self::Advance { .. })
+        matches!(self, Self::Transact { .. } | Self::Advance { .. } | Self::Run { .. })
     }
 
     /// Returns whether the request is a proposal that may change something.
@@ -188,6 +202,8 @@ pub enum Found {
         /// reports none.
         expired: Vec<(Revision, StrongKey)>,
     },
+    /// Each requested key, or `None` if it does not exist.
+    Values(Vec<Option<Stored>>),
 }
 
 /// The reason why a request for strong keys failed.

@@ -11,7 +11,7 @@ use serde::ser::{
 use crate::level::Level;
 
 /// The extended enums of messages and rows: the previous number of variants, and the cluster version that added more.
-pub(super) const GROWN: [(&str, u32, Level); 13] = [
+pub(super) const GROWN: [(&str, u32, Level); 19] = [
     ("Terms", 2, Level::LAYOUT_TERMS),
     ("Terms", 3, Level::STRONG_KEYS),
     ("Message", 2, Level::STRONG_KEYS),
@@ -25,6 +25,12 @@ pub(super) const GROWN: [(&str, u32, Level); 13] = [
     ("TransactionError", 3, Level::STRONG_BOUNDS),
     ("StrongMessage", 17, Level::STRONG_BOUNDS),
     ("Action", 2, Level::STRONG_BOUNDS),
+    ("Action", 5, Level::PROGRAMS),
+    ("Done", 5, Level::PROGRAMS),
+    ("Found", 6, Level::PROGRAMS),
+    ("StrongQuery", 7, Level::PROGRAMS),
+    ("Test", 3, Level::PROGRAMS),
+    ("TransactionError", 6, Level::PROGRAMS),
 ];
 
 /// Returns the lowest cluster version that can decode a value.

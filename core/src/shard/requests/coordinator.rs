@@ -45,7 +45,7 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Starts the request. A TTL is first converted to an expiry time, once the local clock has been checked.
     pub(super) fn begin(&mut self) {
-        if self.operation.request.ttl_s.is_some() {
+        if self.operation.request.ttl().is_some() {
             if self.context.is_clock_unchecked() {
                 self.operation.stage = Stage::CheckingClock;
                 return;

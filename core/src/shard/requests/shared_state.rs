@@ -128,7 +128,7 @@ impl SharedState {
 
 /// Checks that the cluster version supports expiry, if the request uses it.
 fn check_expiry_supported<S: Storage>(context: &Context<S>, request: &Request) -> Result<(), RequestError> {
-    let has_ttl = request.ttl_s.is_some();
+    let has_ttl = request.ttl().is_some();
     if !has_ttl && request.deadline().is_none() || context.supports_expiry() {
         return Ok(());
     }

@@ -154,7 +154,9 @@ fn operation_of(query: &StrongQuery) -> Option<(OperationKind, &StrongKey, Optio
         | StrongQuery::Watch { .. }
         | StrongQuery::Events { .. }
         | StrongQuery::FoundAgain { .. }
-        | StrongQuery::Advance { .. } => None,
+        | StrongQuery::Advance { .. }
+        | StrongQuery::Read { .. }
+        | StrongQuery::Run { .. } => None,
     }
 }
 
@@ -175,9 +177,12 @@ fn outcome_of(reply: &StrongReply) -> OutcomeView {
             let message = format!("the key has changed since this client saw it: it {there}");
             OutcomeView::Failed { code: "precondition_failed".into(), message }
         }
-        Found::Outcome(_) | Found::Keys(_) | Found::Changes(_) | Found::Events { .. } | Found::Founded { .. } => {
-            OutcomeView::Written
-        }
+        Found::Outcome(_)
+        | Found::Keys(_)
+        | Found::Changes(_)
+        | Found::Events { .. }
+        | Found::Founded { .. }
+        | Found::Values(_) => OutcomeView::Written,
     }
 }
 

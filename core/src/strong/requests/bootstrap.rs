@@ -46,3 +46,12 @@ impl NotReady {
         StrongError::NotFounded { reason: self.reason }
     }
 }
+
+/// Returns the error for a feature that the cluster version does not have yet.
+pub(super) fn needs_upgrade(feature: &str, level: Level, needed: Level) -> Option<StrongError> {
+    (level < needed).then(|| StrongError::NotFounded {
+        reason: format!(
+            "{feature} needs cluster version {needed}, and the cluster is at {level}: `quorate upgrade finish` raises it"
+        ),
+    })
+}

@@ -4,6 +4,7 @@
 //! ```text
 //! routing                        accepts a request, and hands it to one of these or to the leader:
 //!   proposals  corrupt_keys        writes
+//!   programs  read_set  key_queues programs, and the writes that wait for their keys
 //!   reads  read_index              linearizable and stale reads
 //!   watches                        watches
 //! pending  request               the table of requests, with their timeouts and retries
@@ -15,10 +16,13 @@ mod bootstrap;
 mod corrupt_keys;
 mod forwarded;
 mod idempotency_keys;
+mod key_queues;
 mod known_leader;
 mod pending;
+mod programs;
 mod proposals;
 mod read_index;
+mod read_set;
 mod reads;
 mod request;
 mod routing;
@@ -28,6 +32,7 @@ pub(super) use self::bootstrap::NotReady;
 use self::idempotency_keys::IdempotencyKeys;
 pub(super) use self::known_leader::KnownLeader;
 use self::pending::Pending;
+use self::programs::Programs;
 pub(super) use self::proposals::{JUMP_MIN, advance_beyond};
 use self::read_index::Reads;
 use self::request::State;
@@ -46,6 +51,7 @@ pub(super) struct Requests {
     pub(super) pending: Pending,
     reads: Reads,
     watches: Watches,
+    programs: Programs,
     pub(super) leader: KnownLeader,
 }
 
@@ -54,7 +60,13 @@ impl Requests {
         let keys = IdempotencyKeys::new(context.rng.u128());
         let reads = Reads::new(context.rng.u64() >> 1, context.bugs());
         let pending = Pending::new(context.rng.u64() >> 1, keys, context.config().request_timeout, context.bugs());
-        Self { pending, reads, watches: Watches::default(), leader: KnownLeader::default() }
+        Self {
+            pending,
+            reads,
+            watches: Watches::default(),
+            programs: Programs::default(),
+            leader: KnownLeader::default(),
+        }
     }
 
     /// Returns the time at which there is something to dispatch or to time out.
@@ -68,7 +80,7 @@ impl Requests {
             }
         };
         let has_reads = self.reads.needs_request() && replica.is_some_and(can_request_read_index);
-        let is_due = self.pending.has_new() || has_reads || self.watches.has_backlog();
+        let is_due = self.pending.has_new() || has_reads || self.watches.has_backlog() || self.programs.is_due();
         if is_due { Some(context.now()) } else { self.pending.next_timeout() }
     }
 
@@ -145,5 +157,6 @@ impl Requests {
         if !leads {
             self.reads.cancel_stale(now, false, false);
         }
+        self.follow_log(Some(replica));
     }
 }

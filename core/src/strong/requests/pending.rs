@@ -16,7 +16,9 @@ use crate::strong::context::Context;
 use crate::strong::replica::Replica;
 use crate::strong::state_machine::Events;
 use crate::time::Time;
-use crate::transaction::{Revision, StrongAnswer, StrongError, StrongKey, StrongQuery, StrongReply, StrongRequest};
+use crate::transaction::{
+    Revision, StrongAnswer, StrongError, StrongKey, StrongQuery, StrongReply, StrongRequest, TransactionError,
+};
 
 /// The time after which a forwarded request without a response is retried, possibly at another node.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
@@ -39,8 +41,8 @@ pub(in crate::strong) struct Pending {
     new: Vec<Number>,
     /// The requests that wait for a leader.
     waiting: Vec<Number>,
-    /// The request that each proposed entry belongs to.
-    proposed: BTreeMap<Index, (Term, Number)>,
+    /// The requests of each proposed entry, by their place in it.
+    proposed: BTreeMap<(Index, usize), (Term, Number)>,
     /// The watches among the open requests.
     watches: BTreeMap<Number, Watch>,
     forwarded: Forwarded,
@@ -106,7 +108,9 @@ impl Pending {
         let number = self.next;
         self.next += 1;
         match &mut query {
-            StrongQuery::Transact { name: name @ None, .. } => *name = Some(self.keys.take()),
+            StrongQuery::Transact { name: name @ None, .. } | StrongQuery::Run { name: name @ None, .. } => {
+                *name = Some(self.keys.take())
+            }
             StrongQuery::Watch { .. } => timeout = self.add_watch(now, number, WatchFormat::Changes, timeout),
             StrongQuery::Events { range, since, values } => {
                 timeout = self.add_watch(now, number, WatchFormat::Events { values: *values }, timeout);
@@ -162,7 +166,9 @@ impl Pending {
             if request.attempts > 0 && request.query.writes() {
                 self.forwarded.proposed.insert(&origin, ());
             }
-        } else if let StrongQuery::Transact { name: Some(name), .. } = &request.query {
+        } else if let StrongQuery::Transact { name: Some(name), .. } | StrongQuery::Run { name: Some(name), .. } =
+            &request.query
+        {
             self.keys.release(*name);
         }
         Some(request)
@@ -216,9 +222,12 @@ impl Pending {
 
     /// Returns the error to report. A write is reported as rejected only if no other attempt is or will be in a log.
     fn failure(&mut self, caller: &Caller, query: &StrongQuery, error: StrongError, has_others: bool) -> StrongError {
-        // These errors are the same for every attempt.
-        let is_result =
-            matches!(error, StrongError::Transaction(_) | StrongError::Superseded | StrongError::Future { .. });
+        // These errors are the same for every attempt. A program's limits are not: the leader checks them, not the log.
+        let is_result = match &error {
+            StrongError::Transaction(TransactionError::NameReused) => true,
+            StrongError::Transaction(_) => !matches!(query, StrongQuery::Run { .. }),
+            error => matches!(error, StrongError::Superseded | StrongError::Future { .. }),
+        };
         let unknown = StrongError::NoMajority { write: true };
         if !query.writes() || is_result || error == unknown || self.bugs.has(PlantedBug::RejectAfterForwarding) {
             return error;
@@ -253,19 +262,34 @@ impl Pending {
         Some(StrongRequest { query, timeout: Some(timeout) })
     }
 
-    /// Records the log entry of a request.
-    pub(super) fn propose(&mut self, number: Number, entry: Point) {
-        if let Some(request) = self.by_number.get_mut(&number) {
-            (request.state, request.attempts) = (State::Proposed, request.attempts + 1);
-            self.proposed.insert(entry.index, (entry.term, number));
+    /// Records the log entry of some requests.
+    pub(super) fn propose(&mut self, numbers: impl IntoIterator<Item = Number>, entry: Point) {
+        for (place, number) in numbers.into_iter().enumerate() {
+            if let Some(request) = self.by_number.get_mut(&number) {
+                (request.state, request.attempts) = (State::Proposed, request.attempts + 1);
+            }
+            self.proposed.insert((entry.index, place), (entry.term, number));
         }
     }
 
-    /// Handles an applied entry, and returns its request. Requests whose entries were replaced are retried.
+    /// Retries a request whose entry was applied without effect. That attempt no longer counts.
+    pub(super) fn retry_without_effect(&mut self, number: Number) {
+        if let Some(request) = self.by_number.get_mut(&number) {
+            request.attempts -= 1;
+        }
+        self.retry(number);
+    }
+
+    /// Retries the requests that wait for keys or for an evaluation.
+    pub(super) fn retry_queued(&mut self) {
+        self.in_state(|state| *state == State::Queued).into_iter().for_each(|number| self.retry(number));
+    }
+
+    /// Handles an applied entry, and returns its next request. Requests whose entries were replaced are retried.
     pub(super) fn applied(&mut self, entry: Point) -> Option<Number> {
         // An entry of an earlier term can no longer commit, even if no other entry takes its index.
         while let Some(first) = self.proposed.first_entry()
-            && (first.get().0 < entry.term || *first.key() == entry.index)
+            && (first.get().0 < entry.term || first.key().0 == entry.index)
         {
             let (term, number) = first.remove();
             if term == entry.term {
@@ -278,12 +302,12 @@ impl Pending {
 
     /// Retries the requests whose entries, up to `upto`, the local replica will not apply.
     pub(in crate::strong) fn skip_entries(&mut self, upto: Index) {
-        let later = self.proposed.split_off(&upto.next());
+        let later = self.proposed.split_off(&(upto.next(), 0));
         let skipped = core::mem::replace(&mut self.proposed, later);
         skipped.into_values().for_each(|(_, number)| self.retry(number));
     }
 
-    fn retry(&mut self, number: Number) {
+    pub(super) fn retry(&mut self, number: Number) {
         if let Some(request) = self.by_number.get_mut(&number)
             && request.state != State::New
         {
@@ -399,7 +423,7 @@ mod tests {
                 for step in history.chars() {
                     match step {
                         'f' => drop(requests.forward(Time::ZERO, number, Level::STRONG_BOUNDS)),
-                        'p' => requests.propose(number, point(1, 1)),
+                        'p' => requests.propose([number], point(1, 1)),
                         _ => requests.retry(number),
                     }
                 }
@@ -420,7 +444,7 @@ mod tests {
 
         let mut proposing = requests();
         let number = add(&mut proposing, &follower(), write());
-        proposing.propose(number, point(1, 1));
+        proposing.propose([number], point(1, 1));
         proposing.end(number);
         assert_eq!(proposing.reject(&follower(), &write(), StrongError::Overloaded), UNKNOWN);
         let duplicate = add(&mut proposing, &follower(), write());
@@ -433,7 +457,7 @@ mod tests {
         let mut requests = requests();
         let [kept, lost] = [5, 9].map(|index| {
             let number = add(&mut requests, &Caller::Client(Token(index)), write());
-            requests.propose(number, point(1, index));
+            requests.propose([number], point(1, index));
             number
         });
         assert_eq!([point(1, 4), point(1, 5), point(2, 6)].map(|at| requests.applied(at)), [None, Some(kept), None]);

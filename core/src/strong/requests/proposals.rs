@@ -3,6 +3,7 @@
 use alloc::vec::Vec;
 
 use super::Requests;
+use super::bootstrap::needs_upgrade;
 use super::corrupt_keys::{hide_added_deletes, overwrite, unreadable_keys};
 use super::request::{Number, Request};
 use crate::level::Level;
@@ -45,20 +46,24 @@ pub(in crate::strong) fn advance_beyond(map: &Map, beyond: Revision, wall: WallT
 
 /// Returns the reason why the revision cannot be advanced past `beyond`, if there is one.
 pub(super) fn rejects_advance(level: Level, beyond: Revision) -> Option<StrongError> {
-    if level < Level::STRONG_BOUNDS {
-        let needed = Level::STRONG_BOUNDS;
-        let reason = alloc::format!(
-            "advancing the revision needs cluster version {needed}, and the cluster is at {level}: \
-                 `quorate upgrade finish` raises it"
-        );
-        return Some(StrongError::NotFounded { reason });
-    }
-    (beyond.0 > JUMP_TARGET_MAX).then_some(StrongError::Future { revision: beyond, last: Revision(JUMP_TARGET_MAX) })
+    let future = StrongError::Future { revision: beyond, last: Revision(JUMP_TARGET_MAX) };
+    needs_upgrade("advancing the revision", level, Level::STRONG_BOUNDS)
+        .or_else(|| (beyond.0 > JUMP_TARGET_MAX).then_some(future))
 }
 
 impl Requests {
     /// Appends a request to this leader's log, rejects it, or defers it.
     pub(in crate::strong) fn propose<S: Storage>(
+        &mut self,
+        context: &mut Context<S>,
+        replica: &mut Replica,
+        number: Number,
+    ) -> Result<(), StorageError> {
+        if self.queue_for_keys(number) { Ok(()) } else { self.append(context, replica, number) }
+    }
+
+    /// Like [`Self::propose`], for a request that need not wait for its keys.
+    pub(super) fn append<S: Storage>(
         &mut self,
         context: &mut Context<S>,
         replica: &mut Replica,
@@ -72,7 +77,7 @@ impl Requests {
             _ => None,
         };
         match action.map(|action| replica.append(context, action)) {
-            Some(Some(entry)) => self.pending.propose(number, entry),
+            Some(Some(entry)) => self.pending.propose([number], entry),
             // Leadership is being transferred.
             Some(None) => self.pending.wait(number),
             None => {}
@@ -125,8 +130,19 @@ impl Requests {
         results: Vec<Applied>,
     ) -> Result<(), StorageError> {
         for ((point, _), result) in entries.iter().zip(results) {
-            if let Some(number) = self.pending.applied(*point) {
-                self.respond_to_applied(context, number, result, replica.map().state.clock_ms);
+            let clock_ms = replica.map().state.clock_ms;
+            if let Applied::Programs(results) = result {
+                for result in results {
+                    match (self.pending.applied(*point), result) {
+                        (Some(number), Some(result)) => self.respond_to_applied(context, number, result, clock_ms),
+                        (Some(number), None) => self.pending.retry_without_effect(number),
+                        (None, _) => break,
+                    }
+                }
+            } else {
+                while let Some(number) = self.pending.applied(*point) {
+                    self.respond_to_applied(context, number, result.clone(), clock_ms);
+                }
             }
         }
         self.advance_watches(context, replica)
@@ -134,7 +150,7 @@ impl Requests {
 
     fn respond_to_applied<S>(&mut self, context: &mut Context<S>, number: Number, result: Applied, clock_ms: u64) {
         let reply = match result {
-            Applied::Nothing => return,
+            Applied::Nothing | Applied::Programs(_) => return,
             Applied::Forgotten => Err(StrongError::NoMajority { write: true }),
             Applied::Superseded => Err(StrongError::Superseded),
             Applied::Outcome(Err(error)) => Err(StrongError::Transaction(error)),

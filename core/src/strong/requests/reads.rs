@@ -9,7 +9,7 @@ use crate::raft::Index;
 use crate::storage::{PageLimit, Storage, StorageError};
 use crate::strong::context::Context;
 use crate::strong::replica::Replica;
-use crate::transaction::{Found, Moment, StrongAnswer, StrongError, StrongQuery};
+use crate::transaction::{Found, Moment, StrongAnswer, StrongError, StrongQuery, TransactionError};
 
 /// Returns whether a query is served from this replica, and not forwarded to the leader.
 pub(super) fn serves_read(replica: &Replica, query: &StrongQuery) -> bool {
@@ -38,7 +38,9 @@ impl Requests {
             StrongQuery::Transact { .. }
             | StrongQuery::Advance { .. }
             | StrongQuery::FoundAgain { .. }
-            | StrongQuery::Events { .. } => false,
+            | StrongQuery::Events { .. }
+            | StrongQuery::Read { .. }
+            | StrongQuery::Run { .. } => false,
         };
         if is_here {
             return self.serve_read(context, replica, number);
@@ -140,6 +142,13 @@ impl Requests {
                 page.keys.retain(|(_, stored)| !map.is_expired(stored, made_ms));
                 Found::Keys(page)
             }
+            StrongQuery::Read { keys, bytes_max } => {
+                let Some(values) = map.get_many(&context.storage, keys, *bytes_max)? else {
+                    self.pending.finish(context, number, Err(TransactionError::ReadsTooMuch.into()));
+                    return Ok(());
+                };
+                Found::Values(values)
+            }
             StrongQuery::Watch { .. } => {
                 self.pending.set_state(number, State::Watching { since: revision });
                 return self.check_watch(context, replica, number);
@@ -147,7 +156,8 @@ impl Requests {
             StrongQuery::Transact { .. }
             | StrongQuery::Advance { .. }
             | StrongQuery::FoundAgain { .. }
-            | StrongQuery::Events { .. } => {
+            | StrongQuery::Events { .. }
+            | StrongQuery::Run { .. } => {
                 return Ok(());
             }
         };

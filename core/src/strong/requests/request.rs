@@ -58,6 +58,8 @@ pub(super) enum State {
     New,
     /// Forwarded to the leader, and retried at `retry_at`.
     Forwarded { retry_at: Time },
+    /// Waiting on the leader for its keys, or for its evaluation.
+    Queued,
     /// Appended to the log.
     Proposed,
     /// Waiting for its read index to be confirmed and applied.

@@ -4,18 +4,19 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use super::Requests;
-use super::bootstrap::NotReady;
+use super::bootstrap::{NotReady, needs_upgrade};
 use super::proposals::rejects_advance;
 use super::reads::serves_read;
 use super::request::{Caller, Number, Request, State};
 use crate::id::RequestId;
+use crate::level::Level;
 use crate::message::StrongMessage;
 use crate::planted::PlantedBug;
 use crate::storage::{Storage, StorageError};
 use crate::strong::context::Context;
 use crate::strong::replica::Replica;
 use crate::strong::state_machine::Events;
-use crate::transaction::{Found, StrongAnswer, StrongError, StrongQuery, StrongReply, StrongRequest};
+use crate::transaction::{Found, StrongAnswer, StrongError, StrongQuery, StrongReply, StrongRequest, check_key_count};
 
 impl Requests {
     /// Accepts or rejects a request. `is_unreadable` is true if the store has a replica that it cannot load.
@@ -37,10 +38,13 @@ impl Requests {
         if let Some(error) = self.pending.earlier_rejection(&caller) {
             return caller.reply(context, Err(error));
         }
+        let too_old = || needs_upgrade("this request", context.layout()?.level(), Level::PROGRAMS);
         let rejection = match &request.query {
             query if self.pending.is_full(query) => Some(StrongError::Overloaded),
             StrongQuery::Transact { transaction, .. } => transaction.validate().err().map(StrongError::Transaction),
             StrongQuery::Advance { beyond } => rejects_advance(context.level(), *beyond),
+            StrongQuery::Read { keys, .. } => check_key_count(keys.len()).err().map(Into::into).or_else(too_old),
+            StrongQuery::Run { program, .. } => program.validate().err().map(Into::into).or_else(too_old),
             _ => None,
         };
         let needs_group = !matches!(request.query, StrongQuery::FoundAgain { .. });
@@ -62,6 +66,7 @@ impl Requests {
         context: &mut Context<S>,
         replica: Option<&mut Replica>,
     ) -> Result<Vec<Number>, StorageError> {
+        self.follow_log(replica.as_deref());
         self.poll_watches(context, replica)?;
         Ok(self.pending.take_new())
     }
@@ -127,6 +132,7 @@ impl Requests {
             (State::New, _) if let Some(closed) = NotReady::of(context.layout()) => closed.error(),
             (_, query) => StrongError::NoMajority { write: query.writes() },
         };
+        self.programs.queues.remove(number);
         self.pending.finish(context, number, Err(error));
     }
 

@@ -47,6 +47,9 @@ impl Map {
                     buffer.charge(command.len());
                     let command: Command = decode(command)?;
                     rows += command.action.transaction().map_or(STEP_ROWS, |transaction| 1 + transaction.keys());
+                    if let Action::Effects { replies, .. } = &command.action {
+                        rows += replies.len();
+                    }
                     let result = self.execute(&mut buffer, &command);
                     self.tolerate(result, Applied::Corrupt)?
                 }
@@ -70,7 +73,7 @@ impl Map {
     ) -> Result<Applied, StorageError> {
         let floor = match command.action {
             Action::Pass { floor } | Action::Maintain { floor, .. } => Some(floor),
-            Action::Transact { .. } | Action::Request { .. } | Action::Advance { .. } => None,
+            Action::Transact { .. } | Action::Request { .. } | Action::Advance { .. } | Action::Effects { .. } => None,
         };
         let raises = !self.is_bounded && command.level >= Level::STRONG_BOUNDS;
         let compacts = floor.is_some() || !raises && self.is_compaction_due();
@@ -99,17 +102,17 @@ impl Map {
                 self.transact(buffer, transaction, &[]).map(Applied::Outcome)
             }
             Action::Transact { name: Some(name), transaction } => {
-                self.transact_once(buffer, Idempotent { name: *name, fingerprint: None, transaction, corrupt: &[] })
+                self.transact_once(buffer, Idempotent::of(*name, None, transaction), transaction, &[])
             }
             Action::Request { name, fingerprint, transaction, corrupt } => {
-                let request = Idempotent { name: *name, fingerprint: Some(*fingerprint), transaction, corrupt };
-                self.transact_once(buffer, request)
+                self.transact_once(buffer, Idempotent::of(*name, Some(*fingerprint), transaction), transaction, corrupt)
             }
             Action::Pass { .. } => self.expire(buffer, position_after(command.clock_ms)).map(|()| Applied::Nothing),
             Action::Maintain { expire_before, .. } => {
                 self.expire(buffer, expire_before.clone()).map(|()| Applied::Nothing)
             }
             Action::Advance { to } => Ok(self.advance(*to)),
+            Action::Effects { transaction, replies } => self.apply_effects(buffer, transaction, replies),
         }
     }
 

@@ -35,12 +35,24 @@ pub(in crate::strong) enum Action {
     Maintain { floor: Revision, expire_before: Bytes },
     /// Makes the revision jump ahead, after a restore or a recovery.
     Advance { to: Revision },
+    /// The effects of programs. The transaction's conditions are the versions that they read.
+    Effects { transaction: Transaction, replies: Vec<ProgramReply> },
+}
+
+/// The response of one program, which is recorded for its retries.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::strong) struct ProgramReply {
+    pub(in crate::strong) name: TransactionName,
+    pub(in crate::strong) fingerprint: u64,
+    pub(in crate::strong) bytes: Bytes,
 }
 
 impl Action {
     pub(in crate::strong) const fn transaction(&self) -> Option<&Transaction> {
         match self {
-            Self::Transact { transaction, .. } | Self::Request { transaction, .. } => Some(transaction),
+            Self::Transact { transaction, .. }
+            | Self::Request { transaction, .. }
+            | Self::Effects { transaction, .. } => Some(transaction),
             Self::Pass { .. } | Self::Maintain { .. } | Self::Advance { .. } => None,
         }
     }
@@ -59,6 +71,8 @@ pub(in crate::strong) enum Applied {
     Forgotten,
     /// The entry needs a corrupt row of the only replica, and changed no key.
     Corrupt,
+    /// The result for each program of the entry; `None` if it must be evaluated again.
+    Programs(Vec<Option<Self>>),
 }
 
 /// Returns the strong key that a message changes, if any. The web UI uses it to distinguish the message from

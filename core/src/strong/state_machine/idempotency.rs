@@ -38,29 +38,61 @@ pub(super) struct IdempotencySuffix {
     is_forgotten: bool,
 }
 
-/// A transaction with its idempotency key, as a command carries it.
+/// The identity of a request, as a command carries it.
 #[derive(Clone, Copy)]
-pub(super) struct Idempotent<'a> {
+pub(super) struct Idempotent {
     pub(super) name: TransactionName,
     /// `None` in commands before `Level::STRONG_BOUNDS`.
     pub(super) fingerprint: Option<u64>,
-    pub(super) transaction: &'a Transaction,
-    pub(super) corrupt: &'a [StrongKey],
+    pub(super) is_read: bool,
 }
 
-/// Returns a hash that distinguishes one caller's transactions. It need not resist attacks, because different callers
-/// use different idempotency keys.
-pub(in crate::strong) fn fingerprint(transaction: &Transaction) -> u64 {
-    xxh64(&crate::wire::encode(transaction), 0)
+impl Idempotent {
+    pub(super) fn of(name: TransactionName, fingerprint: Option<u64>, transaction: &Transaction) -> Self {
+        Self { name, fingerprint, is_read: transaction.is_read() }
+    }
+}
+
+/// What is recorded under a request's idempotency key.
+pub(super) struct Earlier {
+    /// The result of the request, if it must not be executed.
+    pub(super) result: Option<Applied>,
+    /// The size of the idempotency key's row in the table `results`.
+    pub(super) results_bytes: u64,
+}
+
+/// Returns a hash that distinguishes one caller's requests. It need not resist attacks, because different callers use
+/// different idempotency keys.
+pub(in crate::strong) fn fingerprint(request: &impl Serialize) -> u64 {
+    xxh64(&crate::wire::encode(request), 0)
 }
 
 impl Map {
+    /// Executes a transaction unless it is a retry. `corrupt` are the keys that the leader could not read.
     pub(super) fn transact_once<S: Storage>(
         &mut self,
         buffer: &mut WriteBuffer<'_, S>,
-        request: Idempotent<'_>,
+        request: Idempotent,
+        transaction: &Transaction,
+        corrupt: &[StrongKey],
     ) -> Result<Applied, StorageError> {
-        let Idempotent { name, fingerprint, transaction, corrupt } = request;
+        let Earlier { result, results_bytes } = self.look_up(buffer, request)?;
+        if let Some(result) = result {
+            return Ok(result);
+        }
+        let outcome = self.transact(buffer, transaction, corrupt)?;
+        // A rejection is recorded too: a duplicate must not succeed after the client has seen it fail.
+        if self.is_bounded || !request.is_read {
+            self.record(buffer, request, outcome.clone(), results_bytes);
+        }
+        Ok(Applied::Outcome(outcome))
+    }
+
+    pub(super) fn look_up<S: Storage>(
+        &self,
+        buffer: &mut WriteBuffer<'_, S>,
+        Idempotent { name, fingerprint, is_read }: Idempotent,
+    ) -> Result<Earlier, StorageError> {
         let key = self.generation.name(name.id.0);
         let last = buffer.get_with::<IdempotencyRow, IdempotencySuffix>(&key);
         if matches!(last, Err(StorageError::Corrupt(_))) && self.is_only_replica {
@@ -68,40 +100,31 @@ impl Map {
             buffer.remove(&key);
         }
         let (last, suffix) = last?.map_or((None, None), |(row, suffix)| (Some(row), suffix));
-        let earlier_bytes = suffix.map_or(0, |suffix| suffix.results_bytes);
-        if let Some(last) = last.filter(|last| last.number >= name.number && !self.bugs.has(PlantedBug::RetryTwice)) {
-            if last.number > name.number {
-                return Ok(Applied::Superseded);
+        let results_bytes = suffix.map_or(0, |suffix| suffix.results_bytes);
+        let recorded = suffix.and_then(|suffix| suffix.fingerprint);
+        let is_other = recorded.zip(fingerprint).is_some_and(|(recorded, given)| recorded != given);
+        let result = match last.filter(|last| last.number >= name.number && !self.bugs.has(PlantedBug::RetryTwice)) {
+            None => None,
+            Some(last) if last.number > name.number => Some(Applied::Superseded),
+            Some(_) if is_other && !self.bugs.has(PlantedBug::ReplayOtherRequest) => {
+                Some(Applied::Outcome(Err(TransactionError::NameReused)))
             }
-            let recorded = suffix.and_then(|suffix| suffix.fingerprint);
-            if recorded.zip(fingerprint).is_some_and(|(recorded, given)| recorded != given)
-                && !self.bugs.has(PlantedBug::ReplayOtherRequest)
-            {
-                return Ok(Applied::Outcome(Err(TransactionError::NameReused)));
-            }
-            if suffix.is_some_and(|suffix| suffix.is_forgotten) {
-                return Ok(Applied::Forgotten);
-            }
-            if !self.is_bounded || !transaction.is_read() {
-                let mut outcome = last.outcome;
-                if let (Ok(Outcome { results, .. }), true) = (&mut outcome, earlier_bytes > 0) {
+            Some(_) if suffix.is_some_and(|suffix| suffix.is_forgotten) => Some(Applied::Forgotten),
+            Some(_) if self.is_bounded && is_read => None,
+            Some(IdempotencyRow { mut outcome, .. }) => {
+                if let (Ok(Outcome { results, .. }), true) = (&mut outcome, results_bytes > 0) {
                     *results = buffer.get(&self.generation.results(name.id.0))?.ok_or_else(corrupt_row)?;
                 }
-                return Ok(Applied::Outcome(outcome));
+                Some(Applied::Outcome(outcome))
             }
-        }
-        let outcome = self.transact(buffer, transaction, corrupt)?;
-        // A rejection is recorded too: a duplicate must not succeed after the client has seen it fail.
-        if self.is_bounded || !transaction.is_read() {
-            self.record(buffer, request, outcome.clone(), earlier_bytes);
-        }
-        Ok(Applied::Outcome(outcome))
+        };
+        Ok(Earlier { result, results_bytes })
     }
 
-    fn record<S: Storage>(
+    pub(super) fn record<S: Storage>(
         &mut self,
         buffer: &mut WriteBuffer<'_, S>,
-        Idempotent { name, fingerprint, transaction, .. }: Idempotent<'_>,
+        Idempotent { name, fingerprint, is_read }: Idempotent,
         mut outcome: Result<Outcome, TransactionError>,
         earlier_bytes: u64,
     ) {
@@ -110,7 +133,7 @@ impl Map {
         let mut suffix = IdempotencySuffix { fingerprint, results_bytes: 0, is_forgotten: false };
         if let (Ok(Outcome { results, .. }), true) = (&mut outcome, self.is_bounded) {
             let bytes = returned_bytes(results) as u64;
-            if transaction.is_read() {
+            if is_read {
                 // A retry reads again.
                 results.clear();
             } else if bytes > INLINE_BYTES_MAX {

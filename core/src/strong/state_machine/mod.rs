@@ -6,6 +6,7 @@
 //! command  map                     what a log entry holds; the metadata of one replica
 //! apply                            applies entries, through:
 //!   transaction  idempotency         one transaction, executed at most once
+//!   effects                          the effects of programs, applied at most once
 //!   expiry  compaction               the removal of expired keys and old history
 //!   revision                         the rows of one revision
 //! history  changes                 reads at a revision; changes for watches
@@ -18,6 +19,7 @@ mod changes;
 mod codec;
 mod command;
 mod compaction;
+mod effects;
 mod expiry;
 mod history;
 mod idempotency;
@@ -35,7 +37,7 @@ mod write_buffer;
 pub(super) use self::changes::Events;
 pub(super) use self::codec::{corrupt_row, decode, encode, if_readable, is_corrupt_row};
 pub(crate) use self::command::key_of;
-pub(super) use self::command::{Action, Applied, Command};
+pub(super) use self::command::{Action, Applied, Command, ProgramReply};
 pub(super) use self::expiry::{ExpiryBatch, position_after};
 pub(super) use self::idempotency::fingerprint;
 pub(super) use self::map::Map;

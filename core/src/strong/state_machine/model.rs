@@ -5,7 +5,7 @@ use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use super::command::{Action, Applied, Command};
+use super::command::{Action, Applied, Command, ProgramReply};
 use crate::level::Level;
 use crate::limits;
 use crate::transaction::{
@@ -97,6 +97,7 @@ impl Model {
             Action::Request { name, fingerprint, transaction, corrupt } => {
                 self.transact(Some(*name), Some(*fingerprint), transaction, corrupt)
             }
+            Action::Effects { transaction, replies } => self.apply_effects(transaction, replies),
             Action::Pass { floor } => self.maintain(*floor, &u64::MAX.to_be_bytes()),
             Action::Maintain { floor, expire_before } => self.maintain(*floor, expire_before),
             Action::Advance { to } => {
@@ -136,18 +137,8 @@ impl Model {
         transaction: &Transaction,
         corrupt: &[StrongKey],
     ) -> Applied {
-        if let Some(name) = name
-            && let Some((number, outcome)) = self.names.get(&name.id.0)
-            && *number >= name.number
-        {
-            let recorded = self.fingerprints.get(&name.id.0).copied().flatten();
-            if *number > name.number {
-                return Applied::Superseded;
-            } else if recorded.zip(fingerprint).is_some_and(|(recorded, given)| recorded != given) {
-                return Applied::Outcome(Err(TransactionError::NameReused));
-            } else if !self.is_bounded || !transaction.is_read() {
-                return Applied::Outcome(outcome.clone());
-            }
+        if let Some(result) = name.and_then(|name| self.earlier_result(name, fingerprint, transaction.is_read())) {
+            return result;
         }
         let outcome = self.prepare(transaction, corrupt).and_then(|()| self.carry_out(transaction));
         if let Some(name) = name.filter(|_| self.is_bounded || !transaction.is_read()) {
@@ -155,6 +146,36 @@ impl Model {
             self.fingerprints.insert(name.id.0, fingerprint);
         }
         Applied::Outcome(outcome)
+    }
+
+    /// Returns the result of a request whose idempotency key keeps it from being executed.
+    fn earlier_result(&self, name: TransactionName, fingerprint: Option<u64>, is_read: bool) -> Option<Applied> {
+        let (number, outcome) = self.names.get(&name.id.0).filter(|(number, _)| *number >= name.number)?;
+        let recorded = self.fingerprints.get(&name.id.0).copied().flatten();
+        if *number > name.number {
+            Some(Applied::Superseded)
+        } else if recorded.zip(fingerprint).is_some_and(|(recorded, given)| recorded != given) {
+            Some(Applied::Outcome(Err(TransactionError::NameReused)))
+        } else {
+            (!self.is_bounded || !is_read).then(|| Applied::Outcome(outcome.clone()))
+        }
+    }
+
+    fn apply_effects(&mut self, transaction: &Transaction, replies: &[ProgramReply]) -> Applied {
+        let earlier = replies.iter().map(|reply| self.earlier_result(reply.name, Some(reply.fingerprint), false));
+        let earlier: Vec<_> = earlier.collect();
+        if earlier.iter().any(Option::is_some) {
+            return Applied::Programs(earlier);
+        }
+        let outcome = self.prepare(transaction, &[]).and_then(|()| self.carry_out(transaction));
+        let Ok(Outcome { succeeded: true, revision, .. }) = outcome else { return Applied::Programs(earlier) };
+        let record = |ProgramReply { name, fingerprint, bytes }: &ProgramReply| {
+            let outcome = Ok(Outcome { succeeded: true, revision, results: [Done::Reply(bytes.clone())].into() });
+            self.names.insert(name.id.0, (name.number, outcome.clone()));
+            self.fingerprints.insert(name.id.0, Some(*fingerprint));
+            Some(Applied::Outcome(outcome))
+        };
+        Applied::Programs(replies.iter().map(record).collect())
     }
 
     /// Checks the budget for the keys that a transaction reads, and removes those of them that have expired.
@@ -232,6 +253,7 @@ pub(crate) fn holds(Condition { test, .. }: &Condition, stored: Option<&Stored>)
         (Test::Exists(exists), stored) => *exists == stored.is_some(),
         (Test::Revision(revision), Some(stored)) => stored.revision == *revision,
         (Test::Value(value), Some(stored)) => stored.value == *value,
+        (Test::Version(version), Some(stored)) => stored.version() == *version,
         (_, None) => false,
     }
 }

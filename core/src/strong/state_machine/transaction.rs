@@ -42,6 +42,7 @@ impl ReadSet {
         match test {
             Test::Revision(revision) => current.is_some_and(|stored| stored.revision == *revision),
             Test::Value(value) => current.is_some_and(|stored| stored.value == *value),
+            Test::Version(version) => current.is_some_and(|stored| stored.version() == *version),
             Test::Exists(exists) => current.is_some() == *exists,
         }
     }
@@ -130,7 +131,11 @@ impl Map {
 
 /// Returns the size of the values in a transaction's results.
 pub(super) fn returned_bytes(results: &[Done]) -> usize {
-    let bytes = |done: &Done| if let Done::Found(Some(stored)) = done { stored.value.bytes.len() } else { 0 };
+    let bytes = |done: &Done| match done {
+        Done::Found(Some(stored)) => stored.value.bytes.len(),
+        Done::Reply(reply) => reply.len(),
+        _ => 0,
+    };
     results.iter().map(bytes).sum()
 }
 

@@ -12,7 +12,7 @@ use quorate_core::message::Envelope;
 use quorate_core::node::{JoinError, Node, NodeEvent, ShardEvent, TalkError, Wish};
 use quorate_core::shard::{Request, Shard};
 use quorate_core::strong::Strong;
-use quorate_core::transaction::{StrongReply, StrongRequest};
+use quorate_core::transaction::{Evaluated, StrongReply, StrongRequest};
 use tokio::sync::oneshot;
 
 use super::arrival::Arrival;
@@ -74,6 +74,8 @@ pub(super) enum StrongInput {
     Request { request: StrongRequest, reply: oneshot::Sender<StrongReply> },
     /// An event from the control plane.
     Control(ShardEvent),
+    /// The results of evaluations.
+    Evaluated(Vec<Evaluated>),
     /// An inspection of the state machine.
     Inspect(Inspection<Strong<Store>>),
     /// A graceful shutdown. `notify` fires, or is dropped, once another node can lead.

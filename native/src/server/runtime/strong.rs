@@ -61,6 +61,7 @@ impl StrongMachine {
                     let _ = self.control.blocking_send(ControlInput::Shard(event));
                 }
                 Output::MayStop => respond(self.stopping.take(), ()),
+                Output::Evaluate(_) => {}
                 Output::Failed(error) => die(&error),
                 Output::Event(event) => {
                     self.log.log(&event);
@@ -104,6 +105,11 @@ impl Machine for StrongMachine {
                 self.next_token += 1;
                 self.callers.insert(token, reply);
                 self.step(now, Input::Request { token, request })
+            }
+            StrongInput::Evaluated(results) => {
+                let mut due = Due::default();
+                results.into_iter().for_each(|evaluated| due.add(self.step(now, Input::Evaluated(evaluated))));
+                due
             }
             StrongInput::Control(event) => self.step(now, Input::Control(event)),
             StrongInput::Inspect(inspect) => {

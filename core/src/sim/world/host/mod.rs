@@ -810,7 +810,7 @@ fn from_strong_output(output: strong::Output, inputs: &mut VecDeque<ProcessInput
         strong::Output::Failed(error) => HostOutput::Failed(error),
         strong::Output::Event(event) => HostOutput::Event(Box::new(event)),
         // A graceful shutdown ends after a fixed delay, whichever node is the leader then.
-        strong::Output::MayStop => return None,
+        strong::Output::MayStop | strong::Output::Evaluate(_) => return None,
     })
 }
 

@@ -53,9 +53,9 @@ const BODY_OVERHEAD_BYTES: usize = 64 * 1_024;
 /// Returns the label of a query in the metrics.
 const fn label(query: &StrongQuery) -> &'static str {
     match query {
-        StrongQuery::Get { .. } => "get",
+        StrongQuery::Get { .. } | StrongQuery::Read { .. } => "get",
         StrongQuery::List { .. } => "list",
-        StrongQuery::Transact { .. } => "transaction",
+        StrongQuery::Transact { .. } | StrongQuery::Run { .. } => "transaction",
         StrongQuery::FoundAgain { .. } => "force",
         StrongQuery::Advance { .. } => "advance",
         StrongQuery::Watch { .. } | StrongQuery::Events { .. } => "watch",

@@ -38,5 +38,7 @@ pub(super) fn step_result<'a>(done: &'a Done, key: &'a StrongKey, clock_ms: u64)
         Done::Deleted(deleted) => TransactionResult { deleted: Some(*deleted), ..empty },
         Done::Sum(sum) => TransactionResult { sum: Some(*sum), ..empty },
         Done::Renewed(renewed) => TransactionResult { renewed: Some(*renewed), ..empty },
+        // Only programs have replies, and HTTP runs none.
+        Done::Reply(_) => empty,
     })
 }

@@ -1,0 +1,67 @@
+//! The state machine's part in programs: it reads the keys for an evaluation, and applies the effects at most once.
+
+use alloc::vec::Vec;
+
+use super::codec::decode;
+use super::command::{Applied, ProgramReply};
+use super::idempotency::Idempotent;
+use super::map::Map;
+use super::rows::rows;
+use super::write_buffer::WriteBuffer;
+use crate::storage::{Space, Storage, StorageError};
+use crate::transaction::{Done, Outcome, Revision, Stored, Transaction, Watched};
+
+impl Map {
+    /// Applies the effects of programs and records their replies. Changes nothing if a key is no longer as they read it,
+    /// or if one of them has already been applied.
+    pub(super) fn apply_effects<S: Storage>(
+        &mut self,
+        buffer: &mut WriteBuffer<'_, S>,
+        transaction: &Transaction,
+        replies: &[ProgramReply],
+    ) -> Result<Applied, StorageError> {
+        let request = |reply: &ProgramReply| Idempotent {
+            name: reply.name,
+            fingerprint: Some(reply.fingerprint),
+            is_read: false,
+        };
+        let earlier = replies.iter().map(|reply| self.look_up(buffer, request(reply)));
+        let earlier = earlier.collect::<Result<Vec<_>, _>>()?;
+        let is_new = earlier.iter().all(|earlier| earlier.result.is_none());
+        if !is_new || !self.transact(buffer, transaction, &[])?.is_ok_and(|outcome| outcome.succeeded) {
+            return Ok(Applied::Programs(earlier.into_iter().map(|earlier| earlier.result).collect()));
+        }
+        let mut results = Vec::with_capacity(replies.len());
+        for (reply, earlier) in replies.iter().zip(earlier) {
+            let done = [Done::Reply(reply.bytes.clone())].into();
+            let outcome = Outcome { succeeded: true, revision: self.state.revision, results: done };
+            self.record(buffer, request(reply), Ok(outcome.clone()), earlier.results_bytes);
+            results.push(Some(Applied::Outcome(Ok(outcome))));
+        }
+        Ok(Applied::Programs(results))
+    }
+
+    /// Returns whether a key that was absent at its read has existed since, or may have. Adds the bytes that it reads to
+    /// `bytes`.
+    pub(in crate::strong) fn has_existed_since<S: Storage>(
+        &self,
+        storage: &S,
+        Watched { key, at, .. }: &Watched,
+        bytes: &mut usize,
+    ) -> Result<bool, StorageError> {
+        if !(self.state.floor..=self.state.revision).contains(at) {
+            return Ok(true);
+        }
+        // The first row may be a value that had expired before the read, and was removed after it.
+        let [from, to] = [at.next(), Revision(u64::MAX)].map(|until| self.generation.past(key, until));
+        let past = storage.scan(Space::Strong, &from, Some(&to), rows(2))?.rows;
+        let expired = storage.get(Space::Strong, &self.generation.now(key))?;
+        for row in past.into_iter().map(|(_, row)| row).chain(expired) {
+            *bytes += row.len();
+            if decode::<Stored>(&row)?.revision > *at {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}

@@ -1,0 +1,250 @@
+//! Programs: read-modify-write requests that the core does not interpret, such as Redis commands. The leader reads a
+//! program's keys, the runtime evaluates it, and the log holds only its effects.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::{Op, Revision, Stored, StrongError, StrongKey, TransactionError};
+use crate::limits;
+use crate::time::WallTime;
+use crate::value::Value;
+
+/// What identifies the state of a key. A renewal changes the expiry time but not the revision.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeyVersion {
+    /// The revision of the last modification.
+    pub revision: Revision,
+    /// The expiry time, in milliseconds of the group's clock.
+    pub deadline_ms: Option<u64>,
+}
+
+/// A key as a client has read it, for optimistic locking.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Watched {
+    /// The key.
+    pub key: StrongKey,
+    /// The revision of the read.
+    pub at: Revision,
+    /// The version that it found, or `None` if the key was absent.
+    pub version: Option<KeyVersion>,
+}
+
+/// A request that is evaluated atomically on the current values of its keys.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Program {
+    /// The keys that it may read and write.
+    pub keys: Vec<StrongKey>,
+    /// The keys whose modification sets [`Snapshot::has_watched_change`].
+    pub watched: Vec<Watched>,
+    /// The input of the evaluator.
+    pub code: Bytes,
+}
+
+impl Program {
+    /// Returns its keys, including the watched ones.
+    pub(crate) fn all_keys(&self) -> BTreeSet<StrongKey> {
+        self.keys.iter().chain(self.watched.iter().map(|watched| &watched.key)).cloned().collect()
+    }
+
+    /// Checks the size limits.
+    ///
+    /// # Errors
+    /// Returns a [`TransactionError`] if the program has too many keys or bytes.
+    pub fn validate(&self) -> Result<(), TransactionError> {
+        check_key_count(self.keys.len().max(self.watched.len()))?;
+        check_bytes(self.code.len())
+    }
+}
+
+/// Checks the number of keys of a program, or of a read of several keys.
+pub(crate) const fn check_key_count(keys: usize) -> Result<(), TransactionError> {
+    if keys > limits::PROGRAM_KEYS_MAX { Err(TransactionError::TooManyProgramKeys { keys }) } else { Ok(()) }
+}
+
+fn check_bytes(bytes: usize) -> Result<(), TransactionError> {
+    if bytes > limits::TRANSACTION_BYTES_MAX {
+        return Err(TransactionError::TooLarge { bytes: u64::try_from(bytes).unwrap_or(u64::MAX) });
+    }
+    Ok(())
+}
+
+/// A value with its expiry time.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Item {
+    /// The value.
+    pub value: Value,
+    /// The expiry time, in milliseconds of the group's clock. `None` if the key never expires.
+    pub deadline_ms: Option<u64>,
+}
+
+impl From<Stored> for Item {
+    fn from(Stored { value, deadline_ms, .. }: Stored) -> Self {
+        Self { value, deadline_ms }
+    }
+}
+
+/// The state on which a program runs.
+#[derive(Clone, Debug, Default)]
+pub struct Snapshot {
+    /// The group's clock in milliseconds.
+    pub clock_ms: u64,
+    /// The wall-clock time at that moment, on the node that evaluates.
+    pub wall: WallTime,
+    /// The keys that exist and have not expired. It may include keys of other programs.
+    pub items: BTreeMap<StrongKey, Item>,
+    /// True if a key of [`Program::watched`] has been modified, or has expired, since it was read.
+    pub has_watched_change: bool,
+}
+
+/// A change that a program makes to a key. An expiry time that has passed deletes the key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Write {
+    /// Sets the value and the expiry time.
+    Put(Item),
+    /// Sets only the expiry time, if the key exists.
+    Expire(Option<u64>),
+    /// Deletes the key.
+    Delete,
+}
+
+/// The result of one program.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Execution {
+    /// Its changes, in order. They may concern only [`Program::keys`].
+    pub writes: Vec<(StrongKey, Write)>,
+    /// The response for the client.
+    pub reply: Bytes,
+}
+
+/// Programs that share keys, and the state of these keys. The runtime calls [`Self::run`], on any thread.
+#[derive(Clone, Debug)]
+pub struct Evaluation {
+    pub(crate) id: u64,
+    pub(crate) snapshot: Snapshot,
+    /// Each program, and whether one of its watched keys had changed before this evaluation.
+    pub(crate) programs: Vec<(Program, bool)>,
+}
+
+/// The result of an [`Evaluation`].
+#[derive(Clone, Debug)]
+pub struct Evaluated {
+    pub(crate) id: u64,
+    /// The effects of the programs that ran, or the reason why the first one is rejected.
+    pub(crate) effects: Result<Effects, StrongError>,
+}
+
+impl Evaluation {
+    /// Returns the programs, in the order in which they run.
+    pub fn programs(&self) -> impl Iterator<Item = &Program> {
+        self.programs.iter().map(|(program, _)| program)
+    }
+
+    /// Runs the programs in order, each on the state that the earlier ones left. It stops when the effects fill a log
+    /// entry, or when `execute` returns `None`. The remaining programs are evaluated later; if none ran, the first one
+    /// is rejected as overloaded. `execute` must have no side effects, because a program may be evaluated again.
+    pub fn run(self, mut execute: impl FnMut(&Program, &Snapshot) -> Option<Execution>) -> Evaluated {
+        let Self { id, mut snapshot, programs } = self;
+        let (mut effects, mut rejection) = (Effects::default(), StrongError::Overloaded);
+        for (program, had_changed) in programs {
+            let is_changed = |watched: &Watched| effects.changes.contains_key(&watched.key);
+            snapshot.has_watched_change = had_changed || program.watched.iter().any(is_changed);
+            let Some(execution) = execute(&program, &snapshot) else { break };
+            if let Err(error) = effects.check(&program, &execution) {
+                rejection = error.into();
+                break;
+            }
+            effects.add(&mut snapshot, execution);
+        }
+        Evaluated { id, effects: if effects.replies.is_empty() { Err(rejection) } else { Ok(effects) } }
+    }
+}
+
+/// The combined change of several writes to one key.
+#[derive(Clone, Debug, Default)]
+struct Change {
+    /// The state afterwards.
+    item: Option<Item>,
+    /// True if the key was deleted at some point, so that it gets a new creation revision.
+    was_deleted: bool,
+    /// True if its value was written.
+    was_put: bool,
+}
+
+/// The combined effects of consecutive programs.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Effects {
+    changes: BTreeMap<StrongKey, Change>,
+    /// The response of each program.
+    pub(crate) replies: Vec<Bytes>,
+    /// An upper bound of the size of `changes`.
+    written_bytes: usize,
+    reply_bytes: usize,
+}
+
+impl Effects {
+    pub(crate) const fn bytes(&self) -> usize {
+        self.written_bytes + self.reply_bytes
+    }
+
+    /// Checks that an execution keeps to its keys, and fits into the same log entry.
+    fn check(&self, program: &Program, execution: &Execution) -> Result<(), TransactionError> {
+        let declared: BTreeSet<&StrongKey> = program.keys.iter().collect();
+        if let Some((key, _)) = execution.writes.iter().find(|(key, _)| !declared.contains(key)) {
+            return Err(TransactionError::UndeclaredKey(key.clone()));
+        }
+        if self.reply_bytes + execution.reply.len() > limits::TRANSACTION_RETURNED_BYTES_MAX {
+            return Err(TransactionError::ReturnsTooMuch);
+        }
+        check_bytes(self.written_bytes + written_bytes(execution))
+    }
+
+    fn add(&mut self, snapshot: &mut Snapshot, execution: Execution) {
+        self.written_bytes += written_bytes(&execution);
+        self.reply_bytes += execution.reply.len();
+        self.replies.push(execution.reply);
+        for (key, write) in execution.writes {
+            let (before, is_put) = (snapshot.items.remove(&key), matches!(write, Write::Put(_)));
+            let existed = before.is_some();
+            let item = match write {
+                Write::Put(item) => Some(item),
+                Write::Expire(deadline_ms) => before.map(|item| Item { deadline_ms, ..item }),
+                Write::Delete => None,
+            };
+            let item = item.filter(|item| item.deadline_ms.is_none_or(|at| at > snapshot.clock_ms));
+            if existed || item.is_some() {
+                snapshot.items.extend(item.clone().map(|item| (key.clone(), item)));
+                let change = self.changes.entry(key).or_default();
+                change.was_deleted |= item.is_none();
+                change.was_put |= is_put;
+                change.item = item;
+            }
+        }
+    }
+
+    /// Returns the operations that make these changes, in a command with this reading of the group's clock.
+    pub(crate) fn ops(&self, clock_ms: u64) -> Vec<Op> {
+        let mut ops = Vec::with_capacity(self.changes.len());
+        for (key, Change { item, was_deleted, was_put }) in &self.changes {
+            if *was_deleted {
+                ops.push(Op::Delete(key.clone()));
+            }
+            if let Some(Item { value, deadline_ms }) = item {
+                let (key, ttl_ms) = (key.clone(), deadline_ms.map(|at| at.saturating_sub(clock_ms)));
+                ops.push(if *was_put {
+                    Op::Put { key, value: value.clone(), ttl_ms }
+                } else {
+                    Op::Renew { key, ttl_ms }
+                });
+            }
+        }
+        ops
+    }
+}
+
+fn written_bytes(execution: &Execution) -> usize {
+    let value_bytes = |write: &Write| if let Write::Put(item) = write { item.value.bytes.len() } else { 0 };
+    execution.writes.iter().map(|(key, write)| key.as_bytes().len() + value_bytes(write)).sum()
+}
