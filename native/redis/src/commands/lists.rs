@@ -1,0 +1,5 @@
+//! The commands on lists.
+
+use crate::spec::Spec;
+
+pub(super) const COMMANDS: &[Spec] = &[];

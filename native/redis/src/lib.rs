@@ -1,0 +1,30 @@
+//! Redis commands as functions of the keys that they read. This crate has no sockets, threads or storage: the server
+//! parses commands, groups them into a [`Batch`], and calls [`evaluate`] on the node that has read the keys.
+//!
+//! ```text
+//! batch             the commands of one request, and their evaluation
+//! table             finds a command by its name
+//! script/           Lua scripts
+//! commands/         the commands on keys, one file for each type
+//! spec              what a command declares: its arity, keys and guarantees
+//! database          the keys as a batch sees them, with its changes
+//! object  key       how values and keys are stored
+//! reply  number     responses and their RESP encoding; Redis's number formats
+//! limits
+//! ```
+
+mod batch;
+mod commands;
+mod database;
+pub mod key;
+pub mod limits;
+pub mod number;
+pub mod object;
+mod reply;
+mod script;
+mod spec;
+pub mod table;
+
+pub use self::batch::{Batch, Command, Step, evaluate};
+pub use self::reply::{Error, Protocol, Reply};
+pub use self::spec::{Access, Eventual, Keys, Spec};

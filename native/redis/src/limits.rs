@@ -1,0 +1,8 @@
+//! The limits of the Redis protocol, beyond those of the core.
+
+/// The number of databases.
+pub const DATABASES: u8 = 16;
+/// Most members of a collection: a hash, set, list or sorted set. Each change rewrites all of them.
+pub const MEMBERS_MAX: usize = 1_000;
+/// Most bytes of the members of a collection, or of its fields and values.
+pub const COLLECTION_BYTES_MAX: usize = 64 * 1_024;

@@ -1,0 +1,163 @@
+//! Redis values, and how they are stored. A string is stored as its bytes. A collection is one value with a content type of
+//! its own, encoded as a RESP array of bulk strings. These encodings never change.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use bytes::Bytes;
+use quorate_core::value::{ContentType, Value};
+
+use crate::limits::{COLLECTION_BYTES_MAX, MEMBERS_MAX};
+use crate::number;
+use crate::reply::{Error, bulk, header};
+
+const STRING: &str = "application/octet-stream";
+const HASH: &str = "application/x-redis-hash";
+const SET: &str = "application/x-redis-set";
+const LIST: &str = "application/x-redis-list";
+const SORTED_SET: &str = "application/x-redis-zset";
+
+const MALFORMED: Error =
+    Error::fixed("ERR the key has the content type of a collection, but not its encoding: delete or overwrite it");
+
+/// Fields and their values, in the order of their creation.
+pub type Hash = Vec<(Bytes, Bytes)>;
+/// Members.
+pub type Set = BTreeSet<Bytes>;
+/// Elements, from left to right.
+pub type List = VecDeque<Bytes>;
+/// Members with their scores, ordered by score and then by member.
+pub type SortedSet = Vec<(Bytes, f64)>;
+
+/// The value of a key.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Object {
+    /// A string.
+    String(Bytes),
+    /// A hash.
+    Hash(Hash),
+    /// A set.
+    Set(Set),
+    /// A list.
+    List(List),
+    /// A sorted set.
+    SortedSet(SortedSet),
+}
+
+/// Returns the Redis type of a stored value, as `TYPE` names it. Any other content type is a string.
+#[must_use]
+pub fn type_name(content_type: &ContentType) -> &'static str {
+    match content_type.as_str() {
+        HASH => "hash",
+        SET => "set",
+        LIST => "list",
+        SORTED_SET => "zset",
+        _ => "string",
+    }
+}
+
+impl Object {
+    /// Returns the number of members of a collection, and their size in bytes.
+    fn size(&self) -> Option<(usize, usize)> {
+        Some(match self {
+            Self::String(_) => return None,
+            Self::Hash(hash) => (hash.len(), hash.iter().map(|(field, value)| field.len() + value.len()).sum()),
+            Self::Set(set) => (set.len(), set.iter().map(Bytes::len).sum()),
+            Self::List(list) => (list.len(), list.iter().map(Bytes::len).sum()),
+            Self::SortedSet(set) => (set.len(), set.iter().map(|(member, _)| member.len()).sum()),
+        })
+    }
+
+    /// Returns whether this is a collection without members, which Redis deletes.
+    pub(crate) fn is_empty_collection(&self) -> bool {
+        self.size().is_some_and(|(members, _)| members == 0)
+    }
+
+    /// Checks the size limits. `string_bytes_max` is the node's limit for values.
+    pub(crate) fn check_size(&self, string_bytes_max: usize) -> Result<(), Error> {
+        match (self, self.size()) {
+            (Self::String(bytes), _) if bytes.len() > string_bytes_max => Err(string_too_large(string_bytes_max)),
+            (_, Some((members, bytes))) if members > MEMBERS_MAX || bytes > COLLECTION_BYTES_MAX => {
+                Err(Error::new(format_args!(
+                    "a collection holds at most {MEMBERS_MAX} members and {COLLECTION_BYTES_MAX} bytes: split it into \
+                     several keys"
+                )))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the value that stores it.
+    #[must_use]
+    pub fn encode(&self) -> Value {
+        let (content_type, bytes) = match self {
+            Self::String(bytes) => (STRING, bytes.clone()),
+            Self::Hash(hash) => (HASH, array(2 * hash.len(), hash.iter().flat_map(|(field, value)| [field, value]))),
+            Self::Set(set) => (SET, array(set.len(), set)),
+            Self::List(list) => (LIST, array(list.len(), list)),
+            Self::SortedSet(set) => {
+                let pair = |(member, score): &(Bytes, f64)| [member.clone(), format!("{score:?}").into()];
+                (SORTED_SET, array(2 * set.len(), set.iter().flat_map(pair)))
+            }
+        };
+        Value { content_type: ContentType::new(content_type).expect("a short content type"), bytes }
+    }
+
+    /// Decodes a stored value.
+    ///
+    /// # Errors
+    /// It is a malformed collection, which only an HTTP client can have written.
+    pub fn decode(value: &Value) -> Result<Self, Error> {
+        let items = || parse_array(&value.bytes);
+        let object = match value.content_type.as_str() {
+            HASH => items().and_then(pairs).filter(|hash| has_unique_names(hash)).map(Self::Hash),
+            SET => items().map(|items| Self::Set(items.into_iter().collect())),
+            LIST => items().map(|items| Self::List(items.into())),
+            SORTED_SET => items().and_then(pairs).and_then(sorted_set).map(Self::SortedSet),
+            _ => return Ok(Self::String(value.bytes.clone())),
+        };
+        object.filter(|object| !object.is_empty_collection() && object.check_size(0).is_ok()).ok_or(MALFORMED)
+    }
+}
+
+/// Returns the error for a string above the node's limit.
+#[must_use]
+pub fn string_too_large(bytes_max: usize) -> Error {
+    Error::new(format_args!("string exceeds maximum allowed size (--max-value-size, {bytes_max} bytes)"))
+}
+
+fn array(count: usize, items: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Bytes {
+    let mut out = Vec::new();
+    header(&mut out, '*', count);
+    items.into_iter().for_each(|item| bulk(&mut out, '$', item.as_ref()));
+    out.into()
+}
+
+fn parse_array(bytes: &Bytes) -> Option<Vec<Bytes>> {
+    fn length(bytes: &[u8], kind: u8) -> Option<(usize, &[u8])> {
+        let (digits, rest) = bytes.strip_prefix(&[kind])?.split_at(bytes.iter().position(|byte| *byte == b'\r')? - 1);
+        Some((number::integer(digits).ok()?.try_into().ok()?, rest.strip_prefix(b"\r\n")?))
+    }
+    let (count, mut rest) = length(bytes, b'*').filter(|(count, _)| *count <= 2 * MEMBERS_MAX)?;
+    let mut items = Vec::with_capacity(count);
+    for _ in 0..count {
+        let (item, after) = length(rest, b'$').and_then(|(length, rest)| rest.split_at_checked(length))?;
+        items.push(bytes.slice_ref(item));
+        rest = after.strip_prefix(b"\r\n")?;
+    }
+    rest.is_empty().then_some(items)
+}
+
+fn pairs(items: Vec<Bytes>) -> Option<Vec<(Bytes, Bytes)>> {
+    let (is_even, mut items) = (items.len().is_multiple_of(2), items.into_iter());
+    is_even.then(|| std::iter::from_fn(|| items.next().zip(items.next())).collect())
+}
+
+fn has_unique_names<T>(pairs: &[(Bytes, T)]) -> bool {
+    pairs.iter().map(|(name, _)| name).collect::<BTreeSet<_>>().len() == pairs.len()
+}
+
+fn sorted_set(pairs: Vec<(Bytes, Bytes)>) -> Option<SortedSet> {
+    let scored = pairs.into_iter().map(|(member, score)| Some((member, number::double(&score).ok()?)));
+    let set: SortedSet = scored.collect::<Option<_>>()?;
+    (has_unique_names(&set) && set.is_sorted_by_key(|(member, score)| (*score, member))).then_some(set)
+}

@@ -1,0 +1,5 @@
+//! Lua scripts.
+
+use crate::spec::Spec;
+
+pub(crate) const COMMANDS: &[Spec] = &[];
