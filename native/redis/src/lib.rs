@@ -10,12 +10,13 @@
 //! database          the keys as a batch sees them, with its changes
 //! object  key       how values and keys are stored
 //! reply  number     responses and their RESP encoding; Redis's number formats
-//! limits
+//! glob  limits      the patterns of `KEYS` and `MATCH`; the limits
 //! ```
 
 mod batch;
 mod commands;
 mod database;
+pub mod glob;
 pub mod key;
 pub mod limits;
 pub mod number;
