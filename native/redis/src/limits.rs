@@ -6,3 +6,5 @@ pub const DATABASES: u8 = 16;
 pub const MEMBERS_MAX: usize = 1_000;
 /// Most bytes of the members of a collection, or of its fields and values.
 pub const COLLECTION_BYTES_MAX: usize = 64 * 1_024;
+/// Most members that `SRANDMEMBER`, `HRANDFIELD` and `ZRANDMEMBER` return for a negative count, which allows repetitions.
+pub const RANDOM_MEMBERS_MAX: usize = 10_000;

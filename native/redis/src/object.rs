@@ -157,7 +157,119 @@ fn has_unique_names<T>(pairs: &[(Bytes, T)]) -> bool {
 }
 
 fn sorted_set(pairs: Vec<(Bytes, Bytes)>) -> Option<SortedSet> {
-    let scored = pairs.into_iter().map(|(member, score)| Some((member, number::double(&score).ok()?)));
+    // Not the parser of arguments, which may change with Redis. The addition turns -0 into 0.
+    let parse = |score: &[u8]| Some(str::from_utf8(score).ok()?.parse::<f64>().ok()? + 0.0).filter(|s| !s.is_nan());
+    let scored = pairs.into_iter().map(|(member, score)| Some((member, parse(&score)?)));
     let set: SortedSet = scored.collect::<Option<_>>()?;
     (has_unique_names(&set) && set.is_sorted_by_key(|(member, score)| (*score, member))).then_some(set)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::collection::{btree_map, btree_set, vec, vec_deque};
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn stored(content_type: &str, bytes: impl Into<Bytes>) -> Value {
+        Value { content_type: ContentType::new(content_type).unwrap(), bytes: bytes.into() }
+    }
+
+    /// Nodes of other releases, backups and HTTP clients read these bytes.
+    #[test]
+    fn encodings_are_pinned() {
+        let scores = [("a", f64::NEG_INFINITY), ("b", 0.1), ("c", 2.0), ("d", 1e300)];
+        let cases = [
+            (Object::String("a\r\n".into()), "application/octet-stream", "a\r\n"),
+            (
+                Object::Hash(vec![("b".into(), "".into()), ("a".into(), "1".into())]),
+                "application/x-redis-hash",
+                "*4\r\n$1\r\nb\r\n$0\r\n\r\n$1\r\na\r\n$1\r\n1\r\n",
+            ),
+            (Object::Set(["9".into(), "10".into()].into()), "application/x-redis-set", "*2\r\n$2\r\n10\r\n$1\r\n9\r\n"),
+            (Object::List(["b".into(), "a".into()].into()), "application/x-redis-list", "*2\r\n$1\r\nb\r\n$1\r\na\r\n"),
+            (
+                Object::SortedSet(scores.map(|(member, score)| (member.into(), score)).into()),
+                "application/x-redis-zset",
+                "*8\r\n$1\r\na\r\n$4\r\n-inf\r\n$1\r\nb\r\n$3\r\n0.1\r\n$1\r\nc\r\n$3\r\n2.0\r\n$1\r\nd\r\n$5\r\n1e300\r\n",
+            ),
+        ];
+        for (object, content_type, bytes) in cases {
+            assert_eq!(object.encode(), stored(content_type, bytes));
+            assert_eq!(Object::decode(&stored(content_type, bytes)), Ok(object));
+        }
+    }
+
+    #[test]
+    fn malformed_collections_are_errors() {
+        let items = |items: &[&str]| array(items.len(), items);
+        let cases = [
+            (LIST, "".into()),
+            (LIST, "*".into()),
+            (LIST, "*\r\n".into()),
+            (LIST, "*0\r\n".into()),
+            (LIST, "*-1\r\n".into()),
+            (LIST, "*9223372036854775807\r\n".into()),
+            (LIST, "*1\r\n$9223372036854775807\r\na\r\n".into()),
+            (LIST, "*1\r\n$1\r\na\r\nmore".into()),
+            (LIST, items(&[""; MEMBERS_MAX + 1])),
+            (SET, items(&[&"a".repeat(COLLECTION_BYTES_MAX + 1)])),
+            (HASH, items(&["a"])),
+            (HASH, items(&["a", "1", "a", "2"])),
+            (SORTED_SET, items(&["a", "NaN"])),
+            (SORTED_SET, items(&["a", "one"])),
+            (SORTED_SET, items(&["a", "1", "a", "2"])),
+            (SORTED_SET, items(&["a", "2", "b", "1"])),
+            (SORTED_SET, items(&["b", "1", "a", "1"])),
+        ];
+        for (content_type, bytes) in cases {
+            assert_eq!(Object::decode(&stored(content_type, bytes.clone())), Err(MALFORMED), "{bytes:?}");
+        }
+    }
+
+    fn syntax_byte() -> impl Strategy<Value = u8> {
+        prop_oneof![any::<u8>(), prop::sample::select(&b"*$\r\n-0129"[..])]
+    }
+
+    fn collection() -> impl Strategy<Value = Object> {
+        let bytes = || vec(syntax_byte(), 0..4).prop_map(Bytes::from);
+        let score = prop_oneof![prop::num::f64::ANY.prop_filter("NaN", |score| !score.is_nan()), Just(1.0)];
+        prop_oneof![
+            btree_map(bytes(), bytes(), 1..5).prop_map(|hash| Object::Hash(hash.into_iter().rev().collect())),
+            btree_set(bytes(), 1..5).prop_map(Object::Set),
+            vec_deque(bytes(), 1..5).prop_map(Object::List),
+            btree_map(bytes(), score, 1..5).prop_map(|scores| {
+                let mut set: SortedSet = scores.into_iter().collect();
+                set.sort_by(|a, b| a.1.partial_cmp(&b.1).unwrap());
+                Object::SortedSet(set)
+            }),
+        ]
+    }
+
+    proptest! {
+        #[test]
+        fn collections_round_trip(object in collection()) {
+            prop_assert_eq!(Object::decode(&object.encode()), Ok(object));
+        }
+
+        #[test]
+        fn truncated_collections_are_errors(object in collection(), at: prop::sample::Index) {
+            let mut value = object.encode();
+            value.bytes.truncate(at.index(value.bytes.len()));
+            prop_assert_eq!(Object::decode(&value), Err(MALFORMED));
+        }
+
+        #[test]
+        fn corrupt_values_are_errors_or_valid_collections(
+            object in collection(),
+            content_type in prop::sample::select(&[HASH, SET, LIST, SORTED_SET][..]),
+            edits in vec((any::<prop::sample::Index>(), syntax_byte()), 0..3),
+        ) {
+            let mut bytes = object.encode().bytes.to_vec();
+            edits.into_iter().for_each(|(at, byte)| *at.get_mut(&mut bytes) = byte);
+            if let Ok(object) = Object::decode(&stored(content_type, bytes)) {
+                prop_assert_eq!(Object::decode(&object.encode()), Ok(object));
+            }
+        }
+    }
 }

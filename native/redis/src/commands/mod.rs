@@ -1,5 +1,6 @@
 //! The commands on keys. Each file declares its commands in a table, and implements them on a `Database`.
 
+mod collection;
 mod hashes;
 mod keyspace;
 mod lists;
