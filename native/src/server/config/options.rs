@@ -58,6 +58,12 @@ pub struct Options {
     /// Additional port that serves the same routes as --port
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     pub kv_port: Option<u16>,
+    /// Port for the Redis protocol on strong keys [default: none]
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
+    pub redis_port: Option<u16>,
+    /// Port for the Redis protocol on eventual keys [default: none]
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
+    pub redis_eventual_port: Option<u16>,
     /// IP address to listen on [default: 127.0.0.1]
     #[arg(long, value_name = "IP", value_parser = parse_ip)]
     pub listen: Option<IpAddr>,
@@ -216,5 +222,5 @@ every_option! {
     replication_factor, read_quorum, write_quorum, placement, strategy, zone, weight, tag, gossip, gossip_interval,
     probe_interval, probe_timeout, suspicion_multiplier, evict_after, stay_when_left, durability, storage, shards,
     hints_max, max_value_size, client_memory, tls_cert, tls_key, tls_ca, tokens_file, peer_secret_file, insecure,
-    allow_origin, dashboard_write, log_format, log_file, audit_log,
+    allow_origin, dashboard_write, log_format, log_file, audit_log, redis_port, redis_eventual_port,
 }

@@ -25,6 +25,10 @@ pub struct Settings {
     pub listen: SocketAddr,
     /// The additional listen address, from `--kv-port`.
     pub kv_listen: Option<SocketAddr>,
+    /// The listen address of the Redis protocol for strong keys.
+    pub redis_listen: Option<SocketAddr>,
+    /// The listen address of the Redis protocol for eventual keys.
+    pub redis_eventual_listen: Option<SocketAddr>,
     /// The address advertised to peers.
     pub advertise: Address,
     /// The data directory.
@@ -120,6 +124,9 @@ pub enum SettingsError {
     /// The host name is not a valid node id.
     #[error("cannot derive a node id from the host name: set --node-id NAME, 1 to 64 of A-Z a-z 0-9 . _ -")]
     NoName,
+    /// A Redis port is also given for something else.
+    #[error("--redis-port and --redis-eventual-port each need a port of their own, but {0} is given twice")]
+    SharedPort(u16),
 }
 
 impl Settings {
@@ -136,6 +143,7 @@ impl Settings {
         let listen = SocketAddr::new(ip, port);
         // Ignore a second port that equals the first.
         let kv_listen = options.kv_port.filter(|second| *second != port).map(|port| SocketAddr::new(ip, port));
+        check_redis_ports(&options, port)?;
         let advertise = match &options.advertise {
             Some(endpoint) => endpoint.0.clone(),
             None if ip.is_unspecified() => return Err(SettingsError::NoAdvertise(ip)),
@@ -172,6 +180,8 @@ impl Settings {
             log_format: options.log_format.unwrap_or(LogFormat::Text),
             log_file: options.log_file.clone(),
             audit_log: options.audit_log.clone(),
+            redis_listen: options.redis_port.map(|port| SocketAddr::new(ip, port)),
+            redis_eventual_listen: options.redis_eventual_port.map(|port| SocketAddr::new(ip, port)),
             core: core_config(options)?,
             node_id,
             kv_listen,
@@ -187,6 +197,12 @@ impl Settings {
     pub(crate) const fn memory_shares(&self) -> Shares {
         Shares::of(self.client_memory, self.tls.is_some())
     }
+}
+
+fn check_redis_ports(options: &Options, http_port: u16) -> Result<(), SettingsError> {
+    let all = [Some(http_port), options.kv_port, options.redis_port, options.redis_eventual_port];
+    let shared = (2..all.len()).find_map(|index| all[index].filter(|port| all[..index].contains(&Some(*port))));
+    shared.map_or(Ok(()), |port| Err(SettingsError::SharedPort(port)))
 }
 
 fn client_memory(options: &Options) -> Result<usize, SettingsError> {

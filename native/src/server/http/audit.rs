@@ -1,21 +1,16 @@
-//! The audit log: one JSON line for each change of a key and each admin action, whether it succeeded or not. It never holds
-//! values or tokens.
+//! Collects what an HTTP request adds to the audit log.
 //!
 //! The trail of a request is task-local, so that the few places through which all changes pass can add to it.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::net::SocketAddr;
-use std::path::Path;
-use std::sync::Arc;
-use std::time::SystemTime;
 
 use axum::extract::Request;
 use axum::response::Response;
 use quorate_core::event::OperationKind;
-use quorate_core::id::{Key, NodeId};
+use quorate_core::id::Key;
 use quorate_core::transaction::{Done, Found, Op, StrongAnswer, StrongQuery, StrongReply};
-use serde::Serialize;
 use serde_json::{Map, Value};
 
 use super::failure::Failure;
@@ -23,9 +18,8 @@ use super::query::{Query, key_in_path};
 use super::route::{Access, Parameter, Route};
 use super::schema::Field;
 use super::server::ClientAddress;
-use crate::server::observability::logging::{LogFile, LogFileError};
+use crate::server::observability::audit::{AuditLog, Entry};
 use crate::server::observability::trace::RequestName;
-use crate::server::process::reload::{self, Reloads};
 use crate::server::security::tokens::Token;
 use crate::text;
 
@@ -39,22 +33,7 @@ tokio::task_local! {
     static TRAIL: RefCell<Trail>;
 }
 
-/// The audit log of a node.
-#[derive(Clone, Debug)]
-pub(crate) struct AuditLog {
-    file: Arc<LogFile>,
-    node: NodeId,
-}
-
 impl AuditLog {
-    /// Opens the file, and reopens it after a rotation. Must be called inside a tokio runtime.
-    pub(crate) fn open(path: &Path, node: NodeId, reloads: &Reloads) -> Result<Self, LogFileError> {
-        let file = Arc::new(LogFile::open_private(path)?);
-        reloads.add(file.clone());
-        tokio::spawn(reload::follow(Arc::downgrade(&file)));
-        Ok(Self { file, node })
-    }
-
     /// Starts the trail of a request; `None` if its route changes nothing.
     pub(super) fn trail(&self, route: &'static Route, request: &Request) -> Option<Trail> {
         if route.access.role().is_none() || !route.changes_state() {
@@ -106,28 +85,6 @@ struct Change {
     is_alternative: bool,
 }
 
-#[derive(Serialize)]
-struct Line<'a> {
-    time: String,
-    node: &'a NodeId,
-    request_id: Option<&'a str>,
-    client: Option<SocketAddr>,
-    who: Option<&'a str>,
-    role: Option<String>,
-    method: String,
-    route: String,
-    action: &'a str,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    keyspace: Option<&'static str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    key: Option<&'a str>,
-    #[serde(skip_serializing_if = "Map::is_empty")]
-    parameters: &'a Map<String, Value>,
-    result: &'a str,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    revision: Option<u64>,
-}
-
 impl Trail {
     /// Records the changes that the handler of the request makes, and its result.
     pub(super) async fn follow(self, handler: impl Future<Output = Response>) -> Response {
@@ -154,25 +111,19 @@ impl Trail {
     fn write(&mut self, action: &str, key: Option<&str>, result: &str, revision: Option<u64>) {
         let Route { method, path, .. } = *self.route;
         let keyspace = if path.starts_with("/api/v1/strong/") { "strong" } else { "eventual" };
-        let line = Line {
-            time: humantime::format_rfc3339_millis(SystemTime::now()).to_string(),
-            node: &self.log.node,
+        self.log.write(&Entry {
             request_id: self.request_id.as_deref(),
             client: self.client,
-            who: self.token.as_ref().map(|token| &*token.name),
-            role: self.token.as_ref().map(|token| token.grant.role.to_string()),
-            method: method.to_ascii_uppercase(),
-            route: path.replace("{*", "{"),
+            token: self.token.as_ref(),
+            method: &method.to_ascii_uppercase(),
+            route: &path.replace("{*", "{"),
             action,
             keyspace: key.map(|_| keyspace),
             key,
-            parameters: &self.parameters,
+            parameters: Some(&self.parameters).filter(|parameters| !parameters.is_empty()),
             result,
             revision,
-        };
-        let mut text = serde_json::to_vec(&line).expect("all keys of the line are strings");
-        text.push(b'\n');
-        self.log.file.write(&text);
+        });
         self.has_lines = true;
     }
 }

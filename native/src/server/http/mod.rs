@@ -5,7 +5,6 @@
 //! `strong`). The other files serve all routes: connections, access checks, parsing, errors and the audit log.
 
 mod access;
-mod activity;
 mod affected;
 mod audit;
 mod batch;
@@ -57,6 +56,7 @@ mod traceparent;
 mod untrusted;
 mod upgrade;
 mod watch;
+mod watched;
 mod whoami;
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -71,7 +71,6 @@ use hyper::http::request::Parts;
 use tokio::sync::{Mutex, Notify, OwnedSemaphorePermit, watch as shared};
 use tokio::time::timeout;
 
-pub(crate) use self::audit::AuditLog;
 use self::error::ApiError;
 use self::form::Form;
 use self::origin::Origins;
@@ -81,6 +80,7 @@ pub use self::server::Server;
 pub(crate) use self::untrusted::{read_body, read_target};
 use crate::server::config::Settings;
 use crate::server::memory::Memory;
+use crate::server::observability::audit::AuditLog;
 use crate::server::observability::history::History;
 use crate::server::observability::metrics::Metrics;
 use crate::server::operations::OperationLog;

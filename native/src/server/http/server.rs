@@ -1,5 +1,4 @@
-//! The HTTP/1.1 server: accepts connections up to a limit, and closes idle or stalled ones during a shortage of
-//! connections or memory. Independent of the routes.
+//! The HTTP/1.1 server: serves the connections of a listener, and times out idle ones. Independent of the routes.
 
 use std::convert::Infallible;
 use std::io;
@@ -11,35 +10,29 @@ use axum::Router;
 use axum::body::{Body, HttpBody as _};
 use axum::extract::Request;
 use axum::response::Response;
+use bytes::Bytes;
+use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use futures_util::{FutureExt as _, StreamExt as _};
 use hyper::StatusCode;
 use hyper::body::Incoming;
 use hyper::header::UPGRADE;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
-use tokio::net::{TcpListener, TcpSocket, TcpStream};
-use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, watch};
-use tokio::time::{Instant, timeout};
+use tokio::sync::watch;
 use tower_service::Service as _;
 
-use super::activity::{Activity, Busy, Watched, locked};
 use super::body::Passed;
 use super::lingering::Lingering;
+use super::watched::{Busy, Watched};
 use super::{Certified, ConnectionPermit};
-use crate::server::limits::{BACKLOG, CLIENT_MEMORY_DEFAULT, HEAD_BYTES_MAX, HEAD_TIMEOUT, IDLE_MAX, Shares};
-use crate::server::memory::{Account, Memory, SHORTAGE_INTERVAL};
+use crate::server::limits::{HEAD_BYTES_MAX, HEAD_TIMEOUT, IDLE_MAX};
+use crate::server::listener::{Activity, Connection, End, Ends, Listener, locked};
+use crate::server::memory::Memory;
 use crate::server::security::tls::{Accepted, Tls};
 
 /// During shutdown, a connection is closed after this long without progress.
 const STILL_MAX: Duration = Duration::from_millis(500);
-/// The pause after `accept` fails, for example because too many files are open.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
-/// The limit on a connection's unsent bytes in the kernel. The default is megabytes, which count towards a container's
-/// memory.
-#[cfg(target_os = "linux")]
-const UNSENT_BYTES_MAX: u32 = 128 * 1_024;
 
 /// A request handler. Each connection has its own clone.
 #[doc(alias("handler", "service"))]
@@ -72,14 +65,7 @@ impl<A: Answer> Answer for Addressed<A> {
 
 /// An HTTP server with a bound listener.
 #[derive(Debug)]
-pub struct Server {
-    listener: TcpListener,
-    tls: Option<Tls>,
-    connections: Arc<Semaphore>,
-    /// Notified when the connection limit is reached, so that idle connections close.
-    crowded: Arc<Notify>,
-    memory: Arc<Memory>,
-}
+pub struct Server(Listener);
 
 impl Server {
     /// Binds the listener. Clients and nodes share `connections_max` connections; further ones wait.
@@ -88,10 +74,7 @@ impl Server {
     /// Fails if the address is in use or is not local.
     #[expect(clippy::unused_async, reason = "it needs a runtime, and callers await it")]
     pub async fn bind(address: SocketAddr, connections_max: usize, tls: Option<Tls>) -> io::Result<Self> {
-        let listener = listen(address)?;
-        let connections = Arc::new(Semaphore::new(connections_max));
-        let memory = Memory::new(Shares::of(CLIENT_MEMORY_DEFAULT, tls.is_some()));
-        Ok(Self { listener, tls, connections, crowded: Arc::default(), memory })
+        Listener::bind(address, connections_max, tls).map(Self)
     }
 
     /// Binds another listener that shares this one's connection limit.
@@ -100,126 +83,39 @@ impl Server {
     /// Fails like [`Self::bind`].
     #[expect(clippy::unused_async, reason = "it needs a runtime, and callers await it")]
     pub async fn beside(&self, address: SocketAddr) -> io::Result<Self> {
-        let listener = listen(address)?;
-        let (connections, crowded) = (self.connections.clone(), self.crowded.clone());
-        Ok(Self { listener, tls: self.tls.clone(), connections, crowded, memory: self.memory.clone() })
+        self.0.beside(address).map(Self)
+    }
+
+    pub(crate) const fn listener(&self) -> &Listener {
+        &self.0
     }
 
     /// Charges the requests of this listener to `memory`.
     pub(crate) fn charging(self, memory: Arc<Memory>) -> Self {
-        Self { memory, ..self }
+        Self(self.0.charging(memory))
     }
 
     /// Accepts connections until `stop` is set. Then waits for the open ones to finish their current response and
     /// close.
-    pub async fn run(self, routes: impl Answer, mut stop: watch::Receiver<bool>) {
-        // Every connection holds the sender.
-        let (open, mut all_ended) = mpsc::channel::<()>(1);
-        let memory = self.memory.clone();
+    pub async fn run(self, routes: impl Answer, stop: watch::Receiver<bool>) {
+        let memory = self.0.memory();
         let announcing = tokio::spawn(async move { memory.announce_shortages().await });
-        loop {
-            let permit = tokio::select! {
-                permit = self.acquire_slot() => permit,
-                () = stopped(&mut stop) => break,
-            };
-            let accepted = tokio::select! {
-                accepted = self.listener.accept() => accepted,
-                () = stopped(&mut stop) => break,
-            };
-            match accepted {
-                Ok((stream, address)) => {
-                    let permit = ConnectionPermit(Arc::new(permit));
-                    let ends = Ends { stop: stop.clone(), crowded: self.crowded.clone(), memory: self.memory.clone() };
-                    let connection_task =
-                        establish(stream, self.tls.clone(), Addressed(routes.clone(), address), permit, ends);
-                    let open = open.clone();
-                    tokio::spawn(Account::new(self.memory.clone()).scope(connection_task).map(|()| drop(open)));
-                }
-                Err(error) => {
-                    tracing::debug!("a connection was not accepted: {error}");
-                    tokio::time::sleep(ACCEPT_PAUSE).await;
-                }
-            }
-        }
-        drop((self.listener, open));
-        let _ = all_ended.recv().await;
+        let serve = move |Connection { accepted, address, permit, ends, .. }| {
+            serve(accepted, Addressed(routes, address), ConnectionPermit(Arc::new(permit)), ends)
+        };
+        self.0.run(needs_tls(), stop, serve).await;
         announcing.abort();
     }
-
-    /// Waits for a free connection slot, and meanwhile asks idle connections to close.
-    async fn acquire_slot(&self) -> OwnedSemaphorePermit {
-        loop {
-            let permit = self.connections.clone().acquire_owned();
-            if let Ok(permit) = timeout(SHORTAGE_INTERVAL, permit).await {
-                return permit.expect("the semaphore is never closed");
-            }
-            self.crowded.notify_waiters();
-        }
-    }
 }
 
-fn listen(address: SocketAddr) -> io::Result<TcpListener> {
-    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-    socket.set_reuseaddr(true)?;
-    socket.bind(address)?;
-    socket.listen(BACKLOG)
-}
-
-/// The signals that close a connection early.
-struct Ends {
-    stop: watch::Receiver<bool>,
-    crowded: Arc<Notify>,
-    memory: Arc<Memory>,
-}
-
-/// The way in which a connection is closed early.
-#[derive(PartialEq, Eq)]
-enum End {
-    /// After the response in progress.
-    Graceful,
-    AtOnce,
-}
-
-impl Ends {
-    /// Waits until the connection must close.
-    async fn wait(&mut self, activity: &Mutex<Activity>) -> End {
-        tokio::select! {
-            () = stopped(&mut self.stop) => End::Graceful,
-            () = timed_out(activity) => End::AtOnce,
-            () = must_yield(&self.crowded, &self.memory, activity) => {
-                tracing::trace!("an idle or stalled connection is closed in a shortage");
-                End::AtOnce
-            }
-        }
-    }
-}
-
-/// Returns once connections or memory are short, and this connection holds them without making progress.
-async fn must_yield(crowded: &Notify, memory: &Memory, activity: &Mutex<Activity>) {
-    let mut noticed_at: Option<Instant> = None;
-    loop {
-        let lacks_connections = tokio::select! {
-            () = crowded.notified() => true,
-            () = memory.shortage.notified() => false,
-        };
-        // Each listener announces each kind of shortage, but a notification stands for a whole interval.
-        let counts = noticed_at.is_none_or(|at| at.elapsed() >= SHORTAGE_INTERVAL * 4 / 5);
-        let mut activity = locked(activity);
-        let mut is_stalled = |activity: &mut Activity| {
-            counts && {
-                noticed_at = Some(Instant::now());
-                activity.is_stalled()
-            }
-        };
-        let must_close = if lacks_connections {
-            activity.is_idle() || activity.requests > 0 && is_stalled(&mut activity)
-        } else {
-            is_stalled(&mut activity) || memory.lacks_buffers() && activity.has_grown() && activity.is_idle()
-        };
-        if must_close {
-            return;
-        }
-    }
+/// Returns the response to a client that connects to a TLS port without TLS.
+fn needs_tls() -> Bytes {
+    let body = r#"{"error":{"code":"invalid_argument","message":"this port requires TLS: use https, or quorate with --tls-ca","retryable":false}}"#;
+    let length = body.len();
+    let head = format!(
+        "HTTP/1.1 400 Bad Request\r\ncontent-type: application/json\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n"
+    );
+    (head + body).into()
 }
 
 /// Returns once a request head or the idle connection times out. Uses one timer per connection, because a timer per
@@ -252,37 +148,6 @@ async fn still(activity: &Mutex<Activity>) {
             return;
         }
         tokio::time::sleep(STILL_MAX - quiet).await;
-    }
-}
-
-/// Returns once the server must shut down.
-async fn stopped(stop: &mut watch::Receiver<bool>) {
-    // A dropped sender also means shutdown.
-    let _ = stop.wait_for(|stop| *stop).await;
-}
-
-async fn establish(stream: TcpStream, tls: Option<Tls>, routes: impl Answer, permit: ConnectionPermit, mut ends: Ends) {
-    let handshake = async {
-        crate::server::peer::keep_alive(&stream)?;
-        // A kernel without the option buffers more.
-        #[cfg(target_os = "linux")]
-        let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT_BYTES_MAX);
-        match tls {
-            // Boxed, because the TLS handshake is larger than the rest of the task.
-            Some(tls) => Box::pin(tls.accept(stream)).await,
-            None => Ok(Accepted { stream: Box::new(stream), is_certified: false }),
-        }
-    };
-    let activity = Activity::new();
-    let handshake = tokio::select! {
-        handshake = handshake => handshake,
-        () = must_yield(&ends.crowded, &ends.memory, &activity) => return,
-        () = stopped(&mut ends.stop) => return,
-    };
-    drop(activity);
-    match handshake {
-        Ok(accepted) => serve(accepted, routes, permit, ends).await,
-        Err(error) => tracing::debug!("a connection ended before it was served: {error}"),
     }
 }
 
@@ -329,7 +194,7 @@ async fn serve(accepted: Accepted, routes: impl Answer, permit: ConnectionPermit
         .with_upgrades();
     tokio::pin!(connection);
     // The set polls its one future only when that was woken, and not for each request.
-    let mut ending = FuturesUnordered::from_iter([ends.wait(&activity)]);
+    let mut ending = FuturesUnordered::from_iter([ends.wait(&activity, timed_out(&activity))]);
     let result = tokio::select! {
         // Let the connection make progress before checking whether to close it.
         biased;
@@ -355,9 +220,14 @@ async fn serve(accepted: Accepted, routes: impl Answer, permit: ConnectionPermit
 mod tests {
     use axum::routing::get;
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio::net::TcpStream;
+    use tokio::sync::{Notify, Semaphore};
+    use tokio::time::{Instant, timeout};
 
-    use super::super::activity::IDLE_MIN;
     use super::*;
+    use crate::server::limits::{CLIENT_MEMORY_DEFAULT, Shares};
+    use crate::server::listener::{IDLE_MIN, stopped};
+    use crate::server::memory::SHORTAGE_INTERVAL;
 
     fn memory() -> Arc<Memory> {
         Memory::new(Shares::of(CLIENT_MEMORY_DEFAULT, false))
@@ -437,7 +307,7 @@ mod tests {
             "slow"
         });
         let server = Server::bind("127.0.0.1:0".parse().expect("an address"), 3, None).await.expect("binds");
-        let address = server.listener.local_addr().expect("bound");
+        let address = server.0.socket.local_addr().expect("bound");
         let (_stop, stop) = watch::channel(false);
         tokio::spawn(server.run(router.route("/slow", slow), stop));
         let mut busy = TcpStream::connect(address).await.expect("connects");
@@ -469,7 +339,7 @@ mod tests {
     async fn graceful_shutdown_finishes_responses_and_does_not_wait_for_idle_connections() {
         const BYTES: usize = 8 * 1_024 * 1_024;
         let server = Server::bind("127.0.0.1:0".parse().expect("an address"), 8, None).await.expect("binds");
-        let address = server.listener.local_addr().expect("bound");
+        let address = server.0.socket.local_addr().expect("bound");
         let (stop, stopped) = watch::channel(false);
         let large = get(async || "x".repeat(BYTES));
         let running = tokio::spawn(server.run(router().route("/large", large), stopped));

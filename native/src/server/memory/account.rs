@@ -96,6 +96,16 @@ impl Account {
         is_granted
     }
 
+    /// Adds bytes that the request can do without, if they are free.
+    pub(crate) fn try_add(&self, bytes: usize) -> bool {
+        let is_granted = self.try_spend(bytes);
+        if !is_granted {
+            let mut state = self.state();
+            (state.wanted, state.is_refused) = (state.wanted - bytes, false);
+        }
+        is_granted
+    }
+
     /// Adds bytes, and waits for them if need be.
     pub(crate) async fn spend(&self, bytes: usize) -> Result<(), Exhausted> {
         let spent = self.spent();

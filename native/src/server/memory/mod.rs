@@ -5,10 +5,12 @@
 //! ```text
 //! pool     a number of bytes, and the requests that wait for some
 //! account  the charge of the request in progress on one connection
+//! strong   the size of a reply for strong keys
 //! ```
 
 mod account;
 mod pool;
+mod strong;
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -20,6 +22,7 @@ use tokio::sync::Notify;
 
 pub(crate) use self::account::{Account, Exhausted, READ_COPIES, UNCHARGED_BYTES};
 pub(crate) use self::pool::{Charge, Pool};
+pub(crate) use self::strong::returned_bytes;
 use crate::server::limits::{MEMORY_WAITERS_MAX, Shares};
 
 /// The interval at which connections are notified of an ongoing shortage.

@@ -12,6 +12,7 @@ use prometheus::{
 };
 use quorate_core::event::{EventKind, OperationKind};
 use quorate_core::membership::ChangeKind;
+use quorate_core::transaction::StrongQuery;
 use quorate_core::view::{LATENCY_BOUNDS_US, LoadView};
 
 use super::trace::operation_text;
@@ -85,8 +86,46 @@ pub struct Metrics {
     usual_strong: [(&'static str, CachedSeries); 2],
     strong_requests: IntCounterVec,
     strong_durations: HistogramVec,
+    pub(crate) redis: RedisMeters,
     /// Metrics that are sampled at scrape time.
     pub(crate) looked_up: LookedUp,
+}
+
+/// The metrics of the Redis ports. Their requests also count in those of eventual and strong keys.
+#[derive(Debug)]
+pub(crate) struct RedisMeters {
+    pub(crate) commands: IntCounterVec,
+    open: IntGaugeVec,
+    accepted: IntCounterVec,
+}
+
+impl RedisMeters {
+    fn new(names: &Registrar) -> Self {
+        let meters = Self {
+            commands: names.counters(
+                "redis_commands_total",
+                "Redis commands that this node has completed. The outcome is ok, error, denied, aborted, unavailable or \
+                 unknown.",
+                &["port", "command", "outcome"],
+            ),
+            open: names.gauges("redis_connections", "Open connections to a Redis port: strong or eventual.", "port"),
+            accepted: names.counters("redis_connections_total", "Connections that a Redis port has accepted.", &["port"]),
+        };
+        for port in ["strong", "eventual"] {
+            meters.commands.with_label_values(&[port, "get", SUCCEEDED]);
+            meters.open.with_label_values(&[port]);
+            meters.accepted.with_label_values(&[port]);
+        }
+        meters
+    }
+
+    /// Counts a new connection, and returns the gauge to decrement when it closes.
+    pub(crate) fn connected(&self, port: &str) -> IntGauge {
+        self.accepted.with_label_values(&[port]).inc();
+        let open = self.open.with_label_values(&[port]);
+        open.inc();
+        open
+    }
 }
 
 /// Values that are maintained elsewhere and copied here at scrape time.
@@ -211,6 +250,7 @@ impl Metrics {
             usual_strong,
             strong_requests,
             strong_durations,
+            redis: RedisMeters::new(&names),
             looked_up: LookedUp::new(&names),
             registry: names.0,
         };
@@ -259,6 +299,18 @@ impl Metrics {
             Some(code) => self.requests.with_label_values(&[operation_text(kind), code]).inc(),
         }
         usual.took.observe(took.as_secs_f64());
+    }
+
+    /// Returns the label `operation` of a query.
+    pub(crate) const fn strong_operation(query: &StrongQuery) -> &'static str {
+        match query {
+            StrongQuery::Get { .. } | StrongQuery::Read { .. } => "get",
+            StrongQuery::List { .. } => "list",
+            StrongQuery::Transact { .. } | StrongQuery::Run { .. } => "transaction",
+            StrongQuery::FoundAgain { .. } => "force",
+            StrongQuery::Advance { .. } => "advance",
+            StrongQuery::Watch { .. } | StrongQuery::Events { .. } => "watch",
+        }
     }
 
     /// Records a completed request for strong keys. `failure` is its error code, if any.

@@ -1,5 +1,6 @@
 //! The node's reports to operators: logs, metrics, traces and events for the dashboard. Nothing here affects a request.
 
+pub(crate) mod audit;
 pub(crate) mod clocks;
 pub(crate) mod history;
 pub mod logging;

@@ -47,6 +47,7 @@ impl StrongMachine {
 
     fn step(&mut self, now: Time, input: Input) -> Due {
         let mut due = Due::default();
+        let mut results = Vec::new();
         self.strong.set_wall_time(WallTime(epoch::now_ms()));
         for output in self.strong.step(now, input) {
             match output {
@@ -61,7 +62,7 @@ impl StrongMachine {
                     let _ = self.control.blocking_send(ControlInput::Shard(event));
                 }
                 Output::MayStop => respond(self.stopping.take(), ()),
-                Output::Evaluate(_) => {}
+                Output::Evaluate(evaluation) => results.push(evaluation.run(quorate_redis::evaluate)),
                 Output::Failed(error) => die(&error),
                 Output::Event(event) => {
                     self.log.log(&event);
@@ -70,6 +71,7 @@ impl StrongMachine {
             }
         }
         self.log_corruption();
+        results.into_iter().for_each(|evaluated| due.add(self.step(now, Input::Evaluated(evaluated))));
         due
     }
 

@@ -228,11 +228,11 @@ impl Tls {
     }
 
     /// Performs the server's handshake. A plaintext client gets an HTTP error response.
-    pub(crate) async fn accept(&self, stream: TcpStream) -> io::Result<Accepted> {
+    pub(crate) async fn accept(&self, stream: TcpStream, needs_tls: &[u8]) -> io::Result<Accepted> {
         let handshake = async {
             let mut first = [0; 1];
             if stream.peek(&mut first).await? == 1 && first[0] != HANDSHAKE_RECORD {
-                return refuse_plain(stream).await;
+                return refuse_plain(stream, needs_tls).await;
             }
             let acceptor = self.0.acceptor.read().unwrap_or_else(PoisonError::into_inner).clone();
             let stream = acceptor.accept(stream).await?;
@@ -243,14 +243,9 @@ impl Tls {
     }
 }
 
-async fn refuse_plain(mut stream: TcpStream) -> io::Result<Accepted> {
+async fn refuse_plain(mut stream: TcpStream, response: &[u8]) -> io::Result<Accepted> {
     use tokio::io::AsyncWriteExt as _;
-    let body = r#"{"error":{"code":"invalid_argument","message":"this port requires TLS: use https, or quorate with --tls-ca","retryable":false}}"#;
-    let length = body.len();
-    let head = format!(
-        "HTTP/1.1 400 Bad Request\r\ncontent-type: application/json\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n"
-    );
-    stream.write_all((head + body).as_bytes()).await?;
+    stream.write_all(response).await?;
     stream.shutdown().await?;
     Err(io::Error::other("the client does not use TLS"))
 }

@@ -178,6 +178,11 @@ impl Tokens {
         async move { drop(known.wait_for(is_revoked).await) }
     }
 
+    /// Follows the reloads of the file, for a connection that authenticates only once.
+    pub(crate) fn changes(&self) -> TokenChanges {
+        TokenChanges(self.known.subscribe())
+    }
+
     /// Returns the keys with which a node may join: one for each admin token. Without any, it must have all other tokens,
     /// because a node has more rights than any one of them.
     pub(crate) fn join_keys(&self) -> Vec<[u8; 32]> {
@@ -199,6 +204,19 @@ impl Tokens {
         let count = fresh.len();
         self.known.send_replace(fresh.into());
         Ok(Some(count))
+    }
+}
+
+/// The reloads of the tokens file that a connection has not seen.
+pub(crate) struct TokenChanges(watch::Receiver<Arc<[Token]>>);
+
+impl TokenChanges {
+    /// Updates the rights of a token if the file has changed. Returns false if the token was removed.
+    pub(crate) fn refresh(&mut self, token: &mut Token) -> bool {
+        if !self.0.has_changed().unwrap_or(false) {
+            return true;
+        }
+        self.0.borrow_and_update().iter().rfind(|one| one.hash == token.hash).map(|one| token.clone_from(one)).is_some()
     }
 }
 

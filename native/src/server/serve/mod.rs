@@ -8,15 +8,17 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::OptionFuture;
+use futures_util::future::{OptionFuture, join_all};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use self::supervisor::Supervisor;
 use crate::server::config::Settings;
 use crate::server::dashboard::Gatherer;
-use crate::server::http::{App, AuditLog, Routes, Server, Trust};
+use crate::server::http::{App, Routes, Server, Trust};
+use crate::server::listener::Listener;
+use crate::server::observability::audit::AuditLog;
 use crate::server::observability::logging::LogFileError;
 use crate::server::observability::metrics::Metrics;
 use crate::server::observability::watch::Watch;
@@ -24,6 +26,7 @@ use crate::server::operations::OperationLog;
 use crate::server::peer::{Secret, SecretError};
 use crate::server::process::descriptors;
 use crate::server::process::reload::Reloads;
+use crate::server::redis::{self, Port, Service};
 use crate::server::runtime::restart;
 use crate::server::runtime::{Runtime, RuntimeError};
 use crate::server::security::tls::{Tls, TlsError};
@@ -84,6 +87,33 @@ fn not_bound(address: SocketAddr) -> impl FnOnce(io::Error) -> ServeError {
     }
 }
 
+fn bind_redis(settings: &Settings, server: &Server) -> Result<Vec<(Port, SocketAddr, Listener)>, ServeError> {
+    let ports = [(Port::Strong, settings.redis_listen), (Port::Eventual, settings.redis_eventual_listen)];
+    let bind = |(port, address)| match server.listener().beside(address) {
+        Ok(listener) => Ok((port, address, listener)),
+        // `PortInUse` would advise another --port.
+        Err(source) => Err(ServeError::Listen { address, source }),
+    };
+    ports.into_iter().filter_map(|(port, address)| Some((port, address?))).map(bind).collect()
+}
+
+/// Starts to serve the Redis ports. Awaiting the result closes them, and waits for the commands in flight.
+fn serve_redis(
+    service: &Arc<Service>,
+    listeners: Vec<(Port, SocketAddr, Listener)>,
+) -> impl Future<Output = ()> + use<> {
+    let (stop, stopped) = watch::channel(false);
+    let spawn = |(port, address, listener): (Port, _, _)| {
+        tracing::info!("serving the Redis protocol for {} keys on {address}", port.name());
+        tokio::spawn(redis::serve(service.clone(), port, listener, stopped.clone()))
+    };
+    let serving = join_all(listeners.into_iter().map(spawn));
+    async move {
+        stop.send_replace(true);
+        let _ = timeout(DRAIN_TIMEOUT, serving).await;
+    }
+}
+
 /// Runs a node until SIGINT or SIGTERM, or until it has left its cluster, then shuts it down. Its reloadable files are
 /// added to `reloads`.
 ///
@@ -109,6 +139,7 @@ pub async fn serve(settings: Settings, reloads: &Reloads) -> Result<(), ServeErr
         Some(address) => Some(server.beside(address).await.map_err(not_bound(address))?),
         None => None,
     };
+    let redis_listeners = bind_redis(&settings, &server)?;
     let (path, kind, durability) = (settings.data_dir.clone(), settings.storage, settings.durability);
     let open = move || Store::open(&path, kind, durability);
     let store = tokio::task::spawn_blocking(open).await.map_err(io::Error::other)??;
@@ -123,8 +154,11 @@ pub async fn serve(settings: Settings, reloads: &Reloads) -> Result<(), ServeErr
     Gatherer::start(&runtime, &metrics, &settings, watch, watched);
     let scheme = if settings.tls.is_some() { "https" } else { "http" };
     tracing::info!("{} listens on {scheme}://{listen}, advertised as {}", settings.node_id, settings.advertise);
-    let app = App::new(settings, runtime.clone(), operations.clone(), metrics, Trust { tokens, tls: peer_tls });
-    audit.into_iter().for_each(|log| app.audit_to(log));
+    let trust = Trust { tokens: tokens.clone(), tls: peer_tls };
+    let app = App::new(settings.clone(), runtime.clone(), operations.clone(), metrics.clone(), trust);
+    audit.iter().for_each(|log| app.audit_to(log.clone()));
+    let service = Service::new(settings, runtime.clone(), metrics, app.memory(), operations.clone(), tokens, audit);
+    let stop_redis = serve_redis(&service, redis_listeners);
     tokio::spawn(app.clone().record_history());
     let (stop, stopped) = watch::channel(false);
     let routes = Routes::of(app.clone());
@@ -149,7 +183,7 @@ pub async fn serve(settings: Settings, reloads: &Reloads) -> Result<(), ServeErr
     supervisor.stops();
     let end = Instant::now() + SHUTDOWN_TIMEOUT;
     // Requests for strong keys that this node still accepts go to the next leader.
-    tokio::join!(runtime.hand_over(), app.stop(DRAIN_TIMEOUT));
+    tokio::join!(runtime.hand_over(), app.stop(DRAIN_TIMEOUT), stop_redis);
     let ended = runtime.stop().await;
     operations.flush(LOG_FLUSH_TIMEOUT);
     // Stop the server last: this closes peer connections, and the shutdown announcement had to be sent first.

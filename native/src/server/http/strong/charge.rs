@@ -4,16 +4,13 @@
 use std::time::Duration;
 
 use quorate_core::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_RETURNED_BYTES_MAX};
-use quorate_core::transaction::{Done, Found, Moment, Op, StrongAnswer, StrongError, StrongQuery, StrongRequest};
+use quorate_core::transaction::{Moment, Op, StrongAnswer, StrongError, StrongQuery, StrongRequest};
 
 use crate::server::http::error::ApiError;
 use crate::server::http::{App, audit};
-use crate::server::memory::{Account, READ_COPIES};
+use crate::server::memory::{Account, READ_COPIES, returned_bytes};
 
 type Reply = Result<StrongAnswer, StrongError>;
-
-/// The memory of a listed key beyond its name and value.
-const ENTRY_BYTES: usize = 64;
 
 impl App {
     /// Executes a query, and charges the values of its reply to the request.
@@ -79,18 +76,6 @@ fn reserved_bytes(query: &StrongQuery) -> usize {
                 (then, otherwise) => (then.max(otherwise) * TRANSACTION_BYTES_MAX).min(TRANSACTION_RETURNED_BYTES_MAX),
             }
         }
-        _ => 0,
-    }
-}
-
-fn returned_bytes(reply: &Reply) -> usize {
-    let of_step = |done: &Done| if let Done::Found(Some(stored)) = done { stored.value.bytes.len() } else { 0 };
-    match reply.as_ref().map(|answer| &answer.found) {
-        Ok(Found::Key(Some(stored))) => stored.value.bytes.len(),
-        Ok(Found::Keys(page)) => {
-            page.keys.iter().map(|(key, stored)| ENTRY_BYTES + key.as_bytes().len() + stored.value.bytes.len()).sum()
-        }
-        Ok(Found::Outcome(outcome)) => outcome.results.iter().map(of_step).sum(),
         _ => 0,
     }
 }

@@ -44,23 +44,12 @@ use super::data;
 use super::error::ApiError;
 use super::query::{Query, key_in_path};
 use super::{App, response};
+use crate::server::observability::metrics::Metrics;
 
 /// The path prefix of strong keys.
 pub(crate) const PREFIX: &str = "/api/v1/strong/data/";
 /// The allowance for the JSON around the largest value in a body.
 const BODY_OVERHEAD_BYTES: usize = 64 * 1_024;
-
-/// Returns the label of a query in the metrics.
-const fn label(query: &StrongQuery) -> &'static str {
-    match query {
-        StrongQuery::Get { .. } | StrongQuery::Read { .. } => "get",
-        StrongQuery::List { .. } => "list",
-        StrongQuery::Transact { .. } | StrongQuery::Run { .. } => "transaction",
-        StrongQuery::FoundAgain { .. } => "force",
-        StrongQuery::Advance { .. } => "advance",
-        StrongQuery::Watch { .. } | StrongQuery::Events { .. } => "watch",
-    }
-}
 
 impl App {
     /// Executes a request for strong keys, and records its result in the metrics.
@@ -74,7 +63,7 @@ impl App {
         query: StrongQuery,
         timeout: Option<Duration>,
     ) -> Result<Result<StrongAnswer, StrongError>, ApiError> {
-        let (operation, begun) = (label(&query), Instant::now());
+        let (operation, begun) = (Metrics::strong_operation(&query), Instant::now());
         let reply = self.charged_strong(query, timeout).await?;
         let failure = reply.as_ref().err().map(StrongError::code);
         self.metrics.strong_requested(operation, failure, begun.elapsed());

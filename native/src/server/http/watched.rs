@@ -1,102 +1,26 @@
-//! Tracks the socket activity of one connection: whether the client is idle or stalled, and how far the connection's
-//! buffers may grow.
+//! The socket of an HTTP connection: it records the client's activity, and limits the growth of hyper's buffers.
 
 use std::io;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, ready};
-use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::Instant;
 
 use super::error::ApiError;
-use crate::server::limits::{CLIENT_RATE_MIN, HEAD_BYTES_MAX};
-use crate::server::memory::{Charge, Pool, SHORTAGE_INTERVAL};
+use crate::server::limits::HEAD_BYTES_MAX;
+use crate::server::listener::{Activity, locked};
+use crate::server::memory::{Charge, Pool};
 use crate::server::security::tls::Duplex;
 
-/// During a shortage, a connection that has been idle for this long is closed.
-pub(super) const IDLE_MIN: Duration = Duration::from_secs(1);
-/// The bytes that a client must transfer between two shortage notifications.
-const QUOTA_BYTES: usize = CLIENT_RATE_MIN / 4;
-const _: () = assert!(SHORTAGE_INTERVAL.as_millis() * 4 == 1_000);
 /// hyper's read buffer stays at its initial 8 KiB while no read fills it.
 const SMALL_READ_BYTES: usize = 8_000;
 /// The charge for buffers that have grown. hyper keeps them until the connection closes.
 const GROWN_BYTES: usize = 2 * HEAD_BYTES_MAX;
 /// The largest response whose head and body are copied into one buffer.
 const JOINED_BYTES_MAX: usize = 1_536;
-
-/// The activity of one connection.
-pub(super) struct Activity {
-    pub(super) requests: usize,
-    /// When the first bytes of an unfinished head arrived.
-    pub(super) head_since: Option<Instant>,
-    /// The time at which the connection opened, its last request ended, or the client last received response data.
-    pub(super) since: Instant,
-    /// True after an upgrade to another protocol, which has its own limits.
-    pub(super) is_upgraded: bool,
-    head_bytes: usize,
-    /// The node waits for the client to send, or to receive.
-    blocked: Blocked,
-    /// The bytes sent and received since the last shortage notification.
-    moved: usize,
-    /// The bytes by which the client is behind the minimum rate.
-    debt: usize,
-    buffers: Option<Charge>,
-}
-
-#[derive(Default)]
-struct Blocked {
-    read: bool,
-    write: bool,
-}
-
-impl Activity {
-    pub(super) fn new() -> Arc<Mutex<Self>> {
-        Arc::new(Mutex::new(Self {
-            requests: 0,
-            head_since: None,
-            since: Instant::now(),
-            is_upgraded: false,
-            head_bytes: 0,
-            blocked: Blocked::default(),
-            moved: 0,
-            debt: 0,
-            buffers: None,
-        }))
-    }
-
-    pub(super) fn is_idle(&self) -> bool {
-        self.requests == 0 && self.since.elapsed() >= IDLE_MIN
-    }
-
-    pub(super) const fn has_grown(&self) -> bool {
-        self.buffers.is_some()
-    }
-
-    /// Handles a shortage notification. Returns true once the client is a second behind the minimum rate. Counting
-    /// notifications instead of time keeps a busy node from blaming clients for its own delay.
-    pub(super) fn is_stalled(&mut self) -> bool {
-        let is_awaited = self.blocked.write || self.blocked.read && (self.requests > 0 || self.head_since.is_some());
-        let moved = std::mem::take(&mut self.moved);
-        self.debt = if is_awaited { (self.debt + QUOTA_BYTES).saturating_sub(moved) } else { 0 };
-        self.debt >= CLIENT_RATE_MIN
-    }
-
-    fn note_read(&mut self, bytes: usize) {
-        self.moved = self.moved.saturating_add(bytes);
-        if bytes > 0 && self.requests == 0 {
-            self.head_since.get_or_insert_with(Instant::now);
-            self.head_bytes += bytes;
-        }
-    }
-}
-
-pub(super) fn locked(activity: &Mutex<Activity>) -> MutexGuard<'_, Activity> {
-    activity.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// A request, from its head to the end of its response.
 pub(super) struct Busy(Arc<Mutex<Activity>>);

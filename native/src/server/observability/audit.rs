@@ -1,0 +1,78 @@
+//! The audit log: one JSON line for each change of a key and each admin action, whether it succeeded or not. It never holds
+//! values or tokens.
+
+use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use quorate_core::id::NodeId;
+use serde::ser::SerializeMap as _;
+use serde::{Serialize, Serializer};
+use serde_json::{Map, Value};
+
+use super::logging::{LogFile, LogFileError};
+use crate::server::process::reload::{self, Reloads};
+use crate::server::security::tokens::Token;
+
+/// The audit log of a node.
+#[derive(Clone, Debug)]
+pub(crate) struct AuditLog {
+    file: Arc<LogFile>,
+    node: NodeId,
+}
+
+impl AuditLog {
+    /// Opens the file, and reopens it after a rotation. Must be called inside a tokio runtime.
+    pub(crate) fn open(path: &Path, node: NodeId, reloads: &Reloads) -> Result<Self, LogFileError> {
+        let file = Arc::new(LogFile::open_private(path)?);
+        reloads.add(file.clone());
+        tokio::spawn(reload::follow(Arc::downgrade(&file)));
+        Ok(Self { file, node })
+    }
+
+    /// Appends a line.
+    pub(crate) fn write(&self, entry: &Entry<'_>) {
+        let time = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
+        let line = Line { time, node: &self.node, entry };
+        let mut text = serde_json::to_vec(&line).expect("all keys of the line are strings");
+        text.push(b'\n');
+        self.file.write(&text);
+    }
+}
+
+#[derive(Serialize)]
+struct Line<'a> {
+    time: String,
+    node: &'a NodeId,
+    #[serde(flatten)]
+    entry: &'a Entry<'a>,
+}
+
+/// One change or admin action.
+#[derive(Default, Serialize)]
+pub(crate) struct Entry<'a> {
+    pub(crate) request_id: Option<&'a str>,
+    pub(crate) client: Option<SocketAddr>,
+    #[serde(flatten, serialize_with = "name_and_role")]
+    pub(crate) token: Option<&'a Token>,
+    pub(crate) method: &'a str,
+    pub(crate) route: &'a str,
+    pub(crate) action: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) keyspace: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) key: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) parameters: Option<&'a Map<String, Value>>,
+    pub(crate) result: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) revision: Option<u64>,
+}
+
+fn name_and_role<S: Serializer>(token: &Option<&Token>, serializer: S) -> Result<S::Ok, S::Error> {
+    let mut fields = serializer.serialize_map(None)?;
+    fields.serialize_entry("who", &token.map(|token| &*token.name))?;
+    fields.serialize_entry("role", &token.map(|token| token.grant.role.to_string()))?;
+    fields.end()
+}

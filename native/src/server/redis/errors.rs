@@ -1,0 +1,42 @@
+//! Translates failures into error responses. Those that changed nothing and may pass get a code that clients retry.
+
+use quorate_core::limits::{
+    PROGRAM_KEYS_MAX, TRANSACTION_BYTES_MAX, TRANSACTION_READ_BYTES_MAX, TRANSACTION_RETURNED_BYTES_MAX,
+};
+use quorate_core::transaction::{StrongError, TransactionError};
+use quorate_redis::Error;
+
+use crate::server::memory::Exhausted;
+
+/// The response to a write whose outcome is unknown. Clients must not retry it by themselves.
+const UNKNOWN_OUTCOME: Error = Error::fixed(
+    "ERR the outcome is unknown: the command was not confirmed in time, and may or may not take effect. Closing the \
+     connection",
+);
+
+pub(super) fn of_strong(error: &StrongError) -> Error {
+    let code = match error {
+        StrongError::NoMajority { write: true } => return UNKNOWN_OUTCOME,
+        StrongError::Transaction(error) => return of_transaction(error),
+        StrongError::NoMajority { write: false } | StrongError::NotFounded { .. } => "CLUSTERDOWN",
+        StrongError::Overloaded => "TRYAGAIN",
+        StrongError::Full => "OOM",
+        _ => "ERR",
+    };
+    Error(format!("{code} {error}").into())
+}
+
+fn of_transaction(error: &TransactionError) -> Error {
+    let (verb, max, unit) = match error {
+        TransactionError::TooLarge { .. } => ("send or write", TRANSACTION_BYTES_MAX, "bytes"),
+        TransactionError::ReadsTooMuch => ("read", TRANSACTION_READ_BYTES_MAX, "bytes"),
+        TransactionError::ReturnsTooMuch => ("return", TRANSACTION_RETURNED_BYTES_MAX, "bytes"),
+        TransactionError::TooManyProgramKeys { .. } => ("use", PROGRAM_KEYS_MAX, "keys"),
+        _ => return Error::new(error),
+    };
+    Error::new(format_args!("a command or transaction may {verb} at most {max} {unit}: split it. Nothing was changed"))
+}
+
+pub(super) fn of_memory(error: Exhausted) -> Error {
+    Error(format!("OOM {error}").into())
+}

@@ -1,0 +1,121 @@
+//! Consecutive commands of a connection that are executed together.
+
+use quorate_core::limits::PROGRAM_KEYS_MAX;
+use quorate_core::transaction::StrongKey;
+use quorate_redis::Step;
+
+use super::limits::{ARGUMENT_OVERHEAD_BYTES, GROUP_BYTES_MAX, GROUP_SCRIPTS_MAX, GROUP_STEPS_MAX};
+use super::parser::memory_of;
+
+/// What is known about a step before it runs.
+#[derive(Debug, Default)]
+pub(super) struct Label {
+    /// The command's name; `None` for the response `QUEUED`.
+    pub(super) name: Option<&'static str>,
+    /// The stored names of its keys.
+    pub(super) keys: Vec<StrongKey>,
+    /// True if it needs more than the read role.
+    pub(super) writes: bool,
+    /// The commands of an `EXEC`.
+    pub(super) queued: Vec<Self>,
+}
+
+impl Label {
+    pub(super) fn named(name: &'static str) -> Self {
+        Self { name: Some(name), ..Self::default() }
+    }
+
+    /// Returns itself and the commands of its transaction.
+    fn commands(&self) -> impl Iterator<Item = &Self> {
+        std::iter::once(self).chain(&self.queued)
+    }
+
+    fn is_script(&self) -> bool {
+        self.name.is_some_and(|name| name.starts_with("eval"))
+    }
+}
+
+/// The amounts that bound a group.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Size {
+    pub(super) bytes: usize,
+    keys: usize,
+    scripts: usize,
+}
+
+impl Size {
+    pub(super) fn of(step: &Step, label: &Label) -> Self {
+        Self {
+            bytes: bytes_of(step),
+            keys: label.commands().map(|label| label.keys.len()).sum(),
+            scripts: label.commands().filter(|label| label.is_script()).count(),
+        }
+    }
+
+    const fn plus(self, other: Self) -> Self {
+        Self { bytes: self.bytes + other.bytes, keys: self.keys + other.keys, scripts: self.scripts + other.scripts }
+    }
+}
+
+fn bytes_of(step: &Step) -> usize {
+    match step {
+        Step::Command(command) => memory_of(&command.args),
+        Step::Reply(encoded) => encoded.len() + ARGUMENT_OVERHEAD_BYTES,
+        Step::Exec { steps, .. } => steps.iter().map(bytes_of).sum(),
+    }
+}
+
+/// Steps with their labels.
+#[derive(Debug, Default)]
+pub(super) struct Group {
+    pub(super) steps: Vec<Step>,
+    pub(super) labels: Vec<Label>,
+    /// An upper bound.
+    pub(super) size: Size,
+}
+
+impl Group {
+    pub(super) const fn is_empty(&self) -> bool {
+        self.steps.is_empty()
+    }
+
+    /// Returns true if a step of this size may join. An empty group takes any.
+    pub(super) const fn has_room_for(&self, size: Size) -> bool {
+        let Size { bytes, keys, scripts } = self.size.plus(size);
+        let fits = bytes <= GROUP_BYTES_MAX && keys <= PROGRAM_KEYS_MAX && scripts <= GROUP_SCRIPTS_MAX;
+        self.is_empty() || fits && self.steps.len() < GROUP_STEPS_MAX
+    }
+
+    pub(super) fn push(&mut self, step: Step, label: Label, size: Size) {
+        self.steps.push(step);
+        self.labels.push(label);
+        self.size = self.size.plus(size);
+    }
+
+    /// Removes the second half of the steps, and returns it.
+    pub(super) fn split(&mut self) -> Self {
+        let half = self.steps.len() / 2;
+        Self { steps: self.steps.split_off(half), labels: self.labels.split_off(half), size: self.size }
+    }
+
+    fn commands(&self) -> impl Iterator<Item = &Label> {
+        self.labels.iter().flat_map(Label::commands)
+    }
+
+    /// Returns the distinct keys, in order.
+    pub(super) fn keys(&self) -> Vec<StrongKey> {
+        let mut keys: Vec<_> = self.commands().flat_map(|label| &label.keys).cloned().collect();
+        keys.sort_unstable();
+        keys.dedup();
+        keys
+    }
+
+    /// Returns true if a command may change a key.
+    pub(super) fn writes(&self) -> bool {
+        self.commands().any(|label| label.writes && !label.keys.is_empty())
+    }
+
+    pub(super) fn has_script(&self) -> bool {
+        self.commands().any(Label::is_script)
+    }
+}

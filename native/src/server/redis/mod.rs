@@ -1,0 +1,50 @@
+//! The Redis protocol: one port for strong keys and one for eventual keys. The commands on keys are in the crate
+//! `quorate-redis`.
+//!
+//! ```text
+//! connection          reads requests, and decides when to close
+//! pipeline            checks each request; MULTI, EXEC and WATCH, with their state in `transaction`
+//! executor            runs commands in order, one `group` at a time; `outcomes` records them
+//! strong              executes a group on strong keys
+//! table               finds a command; `command` describes those of the server, such as the ones in `control`
+//! service  session    the state of the node, and of one connection; `clients` lists the connections
+//! socket  parser      buffers; RESP and `inline` requests
+//! errors  limits  port
+//! ```
+
+mod clients;
+mod command;
+mod connection;
+mod control;
+mod errors;
+mod executor;
+mod group;
+mod inline;
+mod limits;
+mod outcomes;
+mod parser;
+mod pipeline;
+mod port;
+mod service;
+mod session;
+mod socket;
+mod strong;
+mod table;
+mod transaction;
+
+use std::sync::Arc;
+
+use tokio::sync::watch;
+
+pub(crate) use self::port::Port;
+pub(crate) use self::service::Service;
+use crate::server::listener::Listener;
+
+/// The response to a client that connects to a TLS port without TLS.
+const NEEDS_TLS: &[u8] = b"-ERR this port requires TLS: use rediss://, or redis-cli --tls\r\n";
+
+/// Serves a port until `stop` is set. Then waits for the commands in flight.
+pub(crate) async fn serve(service: Arc<Service>, port: Port, listener: Listener, stop: watch::Receiver<bool>) {
+    let listener = listener.charging(service.memory.clone());
+    listener.run(NEEDS_TLS.into(), stop, move |connection| connection::serve(service.clone(), port, connection)).await;
+}

@@ -1,0 +1,126 @@
+//! The state that the connections of both ports share, and their requests to the runtime.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
+
+use quorate_core::level::Level;
+use quorate_core::limits::TRANSACTION_BYTES_MAX;
+use quorate_core::transaction::{StrongAnswer, StrongError, StrongQuery, StrongRequest};
+use quorate_redis::Error;
+
+use super::clients::Clients;
+pub(super) use super::port::Port;
+use crate::server::config::Settings;
+use crate::server::memory::{Account, Memory, UNCHARGED_BYTES, returned_bytes};
+use crate::server::observability::audit::AuditLog;
+use crate::server::observability::metrics::Metrics;
+use crate::server::operations::OperationLog;
+use crate::server::runtime::Runtime;
+use crate::server::security::tokens::Tokens;
+
+/// The release of Redis that this server reports. Clients choose their commands by it.
+pub(super) const REDIS_VERSION: &str = "7.2.0";
+
+pub(crate) struct Service {
+    pub(super) settings: Settings,
+    pub(super) runtime: Arc<Runtime>,
+    pub(super) metrics: Arc<Metrics>,
+    pub(super) memory: Arc<Memory>,
+    pub(super) operations: OperationLog,
+    pub(super) tokens: Option<Arc<Tokens>>,
+    pub(super) audit: Option<AuditLog>,
+    pub(super) clients: Clients,
+    /// True once the cluster version allows Redis commands.
+    has_level: AtomicBool,
+}
+
+impl Service {
+    pub(crate) fn new(
+        settings: Settings,
+        runtime: Arc<Runtime>,
+        metrics: Arc<Metrics>,
+        memory: Arc<Memory>,
+        operations: OperationLog,
+        tokens: Option<Arc<Tokens>>,
+        audit: Option<AuditLog>,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            clients: Clients::default(),
+            has_level: AtomicBool::new(false),
+            settings,
+            runtime,
+            metrics,
+            memory,
+            operations,
+            tokens,
+            audit,
+        })
+    }
+
+    /// Returns the size of the largest string on a port.
+    pub(super) fn string_bytes_max(&self, port: Port) -> usize {
+        let configured = self.settings.core.value_bytes_max;
+        match port {
+            Port::Strong => configured.min(TRANSACTION_BYTES_MAX),
+            Port::Eventual => configured,
+        }
+    }
+
+    /// Fails while nodes of earlier releases may be members.
+    pub(super) async fn check_level(&self) -> Result<(), Error> {
+        if self.has_level.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        let level = Box::pin(self.runtime.node(|node| node.level())).await;
+        let (level, needed) = (level.map_err(|error| Error(format!("TRYAGAIN {error}").into()))?, Level::PROGRAMS);
+        if level < needed {
+            let message = format!(
+                "CLUSTERDOWN Redis commands need cluster version {needed}, and this node is at {level}: wait until it has \
+                 joined its cluster, or run `quorate upgrade finish`"
+            );
+            return Err(Error(message.into()));
+        }
+        self.has_level.store(true, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Executes a request for strong keys, records it in the metrics, and charges its result to the connection.
+    pub(super) async fn strong(&self, query: StrongQuery) -> Result<StrongAnswer, StrongError> {
+        let (operation, write, begun) = (Metrics::strong_operation(&query), query.writes(), Instant::now());
+        let reserved_bytes = match &query {
+            StrongQuery::Read { bytes_max, .. } => usize::try_from(*bytes_max).unwrap_or(usize::MAX),
+            StrongQuery::List { .. } => 2 * TRANSACTION_BYTES_MAX,
+            _ => 0,
+        };
+        let is_bounded_read = matches!(query, StrongQuery::Read { .. });
+        let _reserved = match reserved_bytes {
+            ..=UNCHARGED_BYTES => None,
+            bytes => Some(Account::current().reserve_strong_read(bytes).await.map_err(|_| StrongError::Overloaded)?),
+        };
+        let reply = self.runtime.strong(StrongRequest { query, timeout: None }).await;
+        let reply = reply.unwrap_or_else(|| Err(StrongError::NotFounded { reason: "this node is stopping".into() }));
+        let failure = reply.as_ref().err().map(StrongError::code);
+        // Such a read is repeated with a larger reservation, so the client sees no failure.
+        if !(is_bounded_read && failure == Some("too_large")) {
+            self.metrics.strong_requested(operation, failure, begun.elapsed());
+        }
+        if self.charge(returned_bytes(&reply)).await {
+            reply
+        } else {
+            Err(if write { StrongError::NoMajority { write } } else { StrongError::Overloaded })
+        }
+    }
+
+    /// Charges the connection for bytes that it holds already, and for their copy in its output. Returns false if they
+    /// must be dropped.
+    pub(super) async fn charge(&self, bytes: usize) -> bool {
+        let account = Account::current();
+        let mark = account.spent();
+        if bytes == 0 || account.try_spend(2 * bytes) {
+            return true;
+        }
+        let Some(_kept) = self.memory.strong_reads.try_take(bytes) else { return false };
+        account.resize(account.spent(), mark).await.is_ok()
+    }
+}
