@@ -1,25 +1,92 @@
-//! The keys as a batch sees them: a snapshot, and the batch's own changes.
+//! The keys as a batch sees them: a snapshot, the batch's own changes, and its remaining budget.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use bytes::Bytes;
+use quorate_core::limits::TRANSACTION_BYTES_MAX;
 use quorate_core::transaction::{Item, Snapshot, StrongKey, Write};
 use quorate_core::value::Value;
 use xxhash_rust::xxh64::xxh64;
 
+use crate::clock;
 use crate::key::strong_key;
+use crate::limits::{BATCH_WORK_MAX, MEMBERS_MAX};
+use crate::number::{FLOAT_BYTES_MAX, LongDouble};
 use crate::object::{Hash, List, Object, Set, SortedSet, type_name};
 use crate::reply::{Error, Protocol};
+
+/// The work of finding a key.
+const KEY_WORK: usize = 200;
+/// The work of searching or copying a collection, for each member.
+const MEMBER_WORK: usize = 50;
+/// The work of decoding or encoding a collection, for each member.
+const MEMBER_CODING_WORK: usize = 150;
+/// The bytes that one unit of work copies or compares.
+const BYTES_PER_WORK: usize = 8;
+
+/// The result of a command in a batch that has exceeded a limit. The batch is discarded.
+const EXHAUSTED: Error = Error::fixed("ERR the request exceeds a limit");
+
+/// A limit that a batch has exceeded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Excess {
+    Work,
+    WrittenBytes,
+    ReplyBytes,
+}
+
+/// The value of a key. It is decoded when a command first needs it, and encoded once, at the end of the batch.
+#[derive(Clone, Debug)]
+enum Content {
+    Stored(Value),
+    Decoded(Value, Rc<Object>),
+    Changed(Rc<Object>),
+}
 
 /// A key that exists.
 #[derive(Clone, Debug)]
 pub(crate) struct Entry {
-    value: Value,
-    /// The decoded value, once a command has needed it.
-    object: Option<Rc<Object>>,
+    content: Content,
+    /// A lower bound of the size of the encoded value.
+    bytes: usize,
+    /// The number of members of a decoded collection, or 0.
+    members: usize,
     /// The expiry time in milliseconds of the group's clock.
     deadline_ms: Option<u64>,
+}
+
+impl Entry {
+    fn stored(Item { value, deadline_ms }: &Item) -> Self {
+        Self {
+            content: Content::Stored(value.clone()),
+            bytes: value.bytes.len(),
+            members: 0,
+            deadline_ms: *deadline_ms,
+        }
+    }
+
+    fn type_name(&self) -> &'static str {
+        match &self.content {
+            Content::Stored(value) | Content::Decoded(value, _) => type_name(&value.content_type),
+            Content::Changed(object) => match **object {
+                Object::String(_) => "string",
+                Object::Hash(_) => "hash",
+                Object::Set(_) => "set",
+                Object::List(_) => "list",
+                Object::SortedSet(_) => "zset",
+            },
+        }
+    }
+
+    fn into_item(self) -> Item {
+        let value = match self.content {
+            Content::Stored(value) | Content::Decoded(value, _) => value,
+            Content::Changed(object) => object.encode(),
+        };
+        Item { value, deadline_ms: self.deadline_ms }
+    }
 }
 
 /// The state of a key, and what the batch has done to it.
@@ -31,8 +98,27 @@ struct Slot {
     was_renewed: bool,
 }
 
+impl Slot {
+    fn written_bytes(&self) -> usize {
+        self.entry.as_ref().filter(|_| self.was_written).map_or(0, |entry| entry.bytes)
+    }
+}
+
+/// The remaining budget of a batch. Once a limit is exceeded, it stays so.
+struct Budget(Cell<Result<usize, Excess>>);
+
+impl Budget {
+    fn charge(&self, work: usize) -> Result<(), Error> {
+        self.0.update(|left| left?.checked_sub(work).ok_or(Excess::Work));
+        self.0.get().map(drop).map_err(|_| EXHAUSTED)
+    }
+}
+
 /// The state to which [`Database::roll_back`] returns.
-pub(crate) struct Savepoint(BTreeMap<StrongKey, Slot>);
+pub(crate) struct Savepoint {
+    slots: BTreeMap<StrongKey, Slot>,
+    written_bytes: usize,
+}
 
 /// What a write does to the expiry time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,6 +133,10 @@ pub(crate) enum Expiry {
 pub(crate) struct Database<'a> {
     snapshot: &'a Snapshot,
     slots: BTreeMap<StrongKey, Slot>,
+    /// The sum of [`Slot::written_bytes`].
+    written_bytes: usize,
+    budget: Budget,
+    now_ms: i64,
     /// The keys that may be used, in order. The snapshot knows nothing of the others.
     pub(crate) declared: Vec<StrongKey>,
     /// The number of the selected database.
@@ -58,13 +148,50 @@ pub(crate) struct Database<'a> {
 
 impl<'a> Database<'a> {
     pub(crate) fn new(snapshot: &'a Snapshot, protocol: Protocol, string_bytes_max: usize, seed: u64) -> Self {
-        let (slots, declared) = (BTreeMap::new(), Vec::new());
-        Self { snapshot, slots, declared, selected: 0, protocol, string_bytes_max, random: seed }
+        Self {
+            snapshot,
+            slots: BTreeMap::new(),
+            written_bytes: 0,
+            budget: Budget(Cell::new(Ok(BATCH_WORK_MAX))),
+            now_ms: clock::now_ms(snapshot),
+            declared: Vec::new(),
+            selected: 0,
+            protocol,
+            string_bytes_max,
+            random: seed,
+        }
     }
 
     /// Returns the Unix time in milliseconds. It stands still during a batch.
-    pub(crate) fn now_ms(&self) -> i64 {
-        i64::try_from(self.snapshot.wall.0).unwrap_or(i64::MAX)
+    pub(crate) const fn now_ms(&self) -> i64 {
+        self.now_ms
+    }
+
+    /// Takes work from the budget of the batch, in the units of [`BATCH_WORK_MAX`]. Work that is linear in the members of
+    /// a collection is charged by each access to it. After a failure, every access to a key fails too.
+    pub(crate) fn charge(&self, work: usize) -> Result<(), Error> {
+        self.budget.charge(work)
+    }
+
+    pub(crate) fn work_left(&self) -> usize {
+        self.budget.0.get().unwrap_or(0)
+    }
+
+    /// Returns whether the batch has exceeded a limit, and so will be discarded.
+    pub(crate) fn is_exhausted(&self) -> bool {
+        self.budget.0.get().is_err()
+    }
+
+    /// Records that the batch has exceeded a limit.
+    pub(crate) fn exceed(&self, excess: Excess) {
+        self.budget.0.update(|left| left.and(Err(excess)));
+    }
+
+    /// Parses an operand of `INCRBYFLOAT`, and charges for the software arithmetic on it.
+    pub(crate) fn long_double(&self, bytes: &[u8]) -> Result<LongDouble, Error> {
+        let number = LongDouble::parse(bytes);
+        let bits = number.as_ref().map_or(0, |number| number.exponent_magnitude()) + bytes.len().min(FLOAT_BYTES_MAX);
+        self.charge(5_000 + bytes.len() + bits * bits / 16).and(number)
     }
 
     /// Returns a random number below `bound`, which must not be 0.
@@ -74,17 +201,37 @@ impl<'a> Database<'a> {
     }
 
     fn slot(&mut self, key: &[u8]) -> Result<&mut Slot, Error> {
+        self.slot_and_budget(key).map(|(slot, _)| slot)
+    }
+
+    fn slot_and_budget(&mut self, key: &[u8]) -> Result<(&mut Slot, &Budget), Error> {
+        self.charge(KEY_WORK + key.len())?;
         let key = strong_key(self.selected, key)?;
         if self.declared.binary_search(&key).is_err() {
             return Err(Error::new(format_args!("the key '{}' is not declared: pass it in KEYS", key.text())));
         }
-        let entry = |Item { value, deadline_ms }: &Item| Entry {
-            value: value.clone(),
-            object: None,
-            deadline_ms: *deadline_ms,
-        };
         let items = &self.snapshot.items;
-        Ok(self.slots.entry(key).or_insert_with_key(|key| Slot { entry: items.get(key).map(entry), ..Slot::default() }))
+        let load = |key: &StrongKey| Slot { entry: items.get(key).map(Entry::stored), ..Slot::default() };
+        Ok((self.slots.entry(key).or_insert_with_key(load), &self.budget))
+    }
+
+    /// Changes a slot, and keeps the count of written bytes.
+    fn update<T>(&mut self, key: &[u8], change: impl FnOnce(&mut Slot) -> T) -> Result<T, Error> {
+        let slot = self.slot(key)?;
+        let (before, result, after) = (slot.written_bytes(), change(slot), slot.written_bytes());
+        self.written_bytes = self.written_bytes - before + after;
+        if self.written_bytes > TRANSACTION_BYTES_MAX {
+            self.exceed(Excess::WrittenBytes);
+        }
+        Ok(result)
+    }
+
+    /// Runs `access` with another database selected.
+    pub(crate) fn in_database<T>(&mut self, database: u8, access: impl FnOnce(&mut Self) -> T) -> T {
+        let selected = std::mem::replace(&mut self.selected, database);
+        let result = access(self);
+        self.selected = selected;
+        result
     }
 
     /// Returns a key with its expiry time, for [`Self::put_entry`].
@@ -94,7 +241,7 @@ impl<'a> Database<'a> {
 
     /// Returns the type of a key, as `TYPE` names it; `None` if it does not exist.
     pub(crate) fn type_of(&mut self, key: &[u8]) -> Result<Option<&'static str>, Error> {
-        Ok(self.slot(key)?.entry.as_ref().map(|entry| type_name(&entry.value.content_type)))
+        Ok(self.slot(key)?.entry.as_ref().map(Entry::type_name))
     }
 
     pub(crate) fn exists(&mut self, key: &[u8]) -> Result<bool, Error> {
@@ -102,11 +249,24 @@ impl<'a> Database<'a> {
     }
 
     pub(crate) fn object(&mut self, key: &[u8]) -> Result<Option<&Object>, Error> {
-        let Some(entry) = &mut self.slot(key)?.entry else { return Ok(None) };
-        if entry.object.is_none() {
-            entry.object = Some(Rc::new(Object::decode(&entry.value)?));
+        let (Slot { entry: Some(entry), .. }, budget) = self.slot_and_budget(key)? else { return Ok(None) };
+        if let Content::Stored(value) = &entry.content {
+            // A malformed collection is decoded again by each command, so charge for it before it fails.
+            let is_collection = entry.type_name() != "string";
+            budget.charge(if is_collection {
+                (entry.bytes / 8).min(2 * MEMBERS_MAX) * MEMBER_CODING_WORK
+            } else {
+                0
+            })?;
+            let object = Object::decode(value)?;
+            entry.members = object.size().map_or(0, |(members, _)| members);
+            entry.content = Content::Decoded(value.clone(), Rc::new(object));
         }
-        Ok(entry.object.as_deref())
+        budget.charge(entry.members * MEMBER_WORK)?;
+        Ok(match &entry.content {
+            Content::Decoded(_, object) | Content::Changed(object) => Some(object),
+            Content::Stored(_) => None,
+        })
     }
 
     fn typed<T>(&mut self, key: &[u8], cast: fn(&Object) -> Option<&T>) -> Result<Option<&T>, Error> {
@@ -115,6 +275,10 @@ impl<'a> Database<'a> {
 
     pub(crate) fn string(&mut self, key: &[u8]) -> Result<Option<&Bytes>, Error> {
         self.typed(key, |object| if let Object::String(bytes) = object { Some(bytes) } else { None })
+    }
+
+    pub(crate) fn string_or_empty(&mut self, key: &[u8]) -> Result<Bytes, Error> {
+        Ok(self.string(key)?.cloned().unwrap_or_default())
     }
 
     pub(crate) fn hash(&mut self, key: &[u8]) -> Result<Option<&Hash>, Error> {
@@ -139,24 +303,35 @@ impl<'a> Database<'a> {
             return self.delete(key).map(drop);
         }
         object.check_size(self.string_bytes_max)?;
-        let deadline_ms = self.slot(key)?.entry.as_ref().and_then(|entry| entry.deadline_ms);
-        self.put_entry(key, Entry { value: object.encode(), object: Some(Rc::new(object)), deadline_ms })?;
-        self.set_expiry(key, expiry).map(drop)
+        if self.has_passed(expiry) {
+            return self.delete(key).map(drop);
+        }
+        let (members, bytes) = match &object {
+            Object::String(bytes) => (0, bytes.len()),
+            collection => collection.size().unwrap_or_default(),
+        };
+        let (content, deadline_ms) = (Content::Changed(Rc::new(object)), self.deadline_ms(expiry));
+        let was_written = self.update(key, |slot| {
+            let kept = slot.entry.as_ref().filter(|_| expiry == Expiry::Keep).and_then(|entry| entry.deadline_ms);
+            slot.entry = Some(Entry { content, bytes, members, deadline_ms: deadline_ms.or(kept) });
+            std::mem::replace(&mut slot.was_written, true)
+        })?;
+        self.charge(bytes / BYTES_PER_WORK + members * if was_written { MEMBER_WORK } else { MEMBER_CODING_WORK })
     }
 
     /// Sets a key to a copy of another, with its content type and expiry time.
     pub(crate) fn put_entry(&mut self, key: &[u8], entry: Entry) -> Result<(), Error> {
-        let slot = self.slot(key)?;
-        (slot.entry, slot.was_written) = (Some(entry), true);
-        Ok(())
+        self.charge(entry.members * MEMBER_CODING_WORK)?;
+        self.update(key, |slot| (slot.entry, slot.was_written) = (Some(entry), true))
     }
 
     /// Deletes a key. Returns true if it existed.
     pub(crate) fn delete(&mut self, key: &[u8]) -> Result<bool, Error> {
-        let slot = self.slot(key)?;
-        let existed = slot.entry.take().is_some();
-        slot.was_deleted |= existed;
-        Ok(existed)
+        self.update(key, |slot| {
+            let existed = slot.entry.take().is_some();
+            slot.was_deleted |= existed;
+            existed
+        })
     }
 
     /// Returns the Unix time in milliseconds at which a key expires; `None` if it does not, or does not exist.
@@ -168,46 +343,61 @@ impl<'a> Database<'a> {
 
     /// Changes the expiry time of a key. Returns true if it exists.
     pub(crate) fn set_expiry(&mut self, key: &[u8], expiry: Expiry) -> Result<bool, Error> {
-        let deadline_ms = match expiry {
-            Expiry::Keep => return self.exists(key),
-            Expiry::Never => None,
-            Expiry::At(at_ms) if at_ms <= self.now_ms() => return self.delete(key),
-            Expiry::At(at_ms) => Some(self.snapshot.clock_ms.saturating_add(at_ms.abs_diff(self.now_ms()))),
-        };
+        if expiry == Expiry::Keep {
+            return self.exists(key);
+        }
+        if self.has_passed(expiry) {
+            return self.delete(key);
+        }
+        let deadline_ms = self.deadline_ms(expiry);
         let Slot { entry: Some(entry), was_renewed, .. } = self.slot(key)? else { return Ok(false) };
         *was_renewed |= std::mem::replace(&mut entry.deadline_ms, deadline_ms) != deadline_ms;
         Ok(true)
     }
 
+    const fn has_passed(&self, expiry: Expiry) -> bool {
+        matches!(expiry, Expiry::At(at_ms) if at_ms <= self.now_ms)
+    }
+
+    /// Converts an expiry time in the future to the group's clock.
+    const fn deadline_ms(&self, expiry: Expiry) -> Option<u64> {
+        let Expiry::At(at_ms) = expiry else { return None };
+        Some(self.snapshot.clock_ms.saturating_add(at_ms.abs_diff(self.now_ms)))
+    }
+
+    /// Returns whether the batch has changed a key.
+    pub(crate) fn has_changed(&self, key: &StrongKey) -> bool {
+        self.slots.get(key).is_some_and(|slot| slot.was_deleted || slot.was_written || slot.was_renewed)
+    }
+
     pub(crate) fn savepoint(&self) -> Savepoint {
-        Savepoint(self.slots.clone())
+        // A failure shows at the next access to a key.
+        let _ = self.charge(self.slots.len() * KEY_WORK);
+        Savepoint { slots: self.slots.clone(), written_bytes: self.written_bytes }
     }
 
-    pub(crate) fn roll_back(&mut self, Savepoint(slots): Savepoint) {
-        self.slots = slots;
+    pub(crate) fn roll_back(&mut self, Savepoint { slots, written_bytes }: Savepoint) {
+        (self.slots, self.written_bytes) = (slots, written_bytes);
     }
 
-    /// Returns the size of the values that the batch has written.
-    pub(crate) fn written_bytes(&self) -> usize {
-        let written = self.slots.values().filter(|slot| slot.was_written).filter_map(|slot| slot.entry.as_ref());
-        written.map(|entry| entry.value.bytes.len()).sum()
-    }
-
-    /// Returns the changes of the batch.
-    pub(crate) fn into_writes(self) -> Vec<(StrongKey, Write)> {
-        let mut writes = Vec::new();
+    /// Returns the changes of the batch, or the limit that it has exceeded.
+    pub(crate) fn into_writes(self) -> Result<Vec<(StrongKey, Write)>, Excess> {
+        self.budget.0.get()?;
+        let (mut writes, mut bytes) = (Vec::new(), 0);
         for (key, Slot { entry, was_deleted, was_written, was_renewed }) in self.slots {
-            if was_deleted {
-                writes.push((key.clone(), Write::Delete));
+            let write = match entry {
+                Some(entry) if was_written => Some(Write::Put(entry.into_item())),
+                Some(entry) if was_renewed => Some(Write::Expire(entry.deadline_ms)),
+                _ => None,
+            };
+            for write in was_deleted.then_some(Write::Delete).into_iter().chain(write) {
+                bytes += key.as_bytes().len() + if let Write::Put(item) = &write { item.value.bytes.len() } else { 0 };
+                writes.push((key.clone(), write));
             }
-            match entry {
-                Some(Entry { value, deadline_ms, .. }) if was_written => {
-                    writes.push((key, Write::Put(Item { value, deadline_ms })));
-                }
-                Some(entry) if was_renewed => writes.push((key, Write::Expire(entry.deadline_ms))),
-                _ => {}
+            if bytes > TRANSACTION_BYTES_MAX {
+                return Err(Excess::WrittenBytes);
             }
         }
-        writes
+        Ok(writes)
     }
 }

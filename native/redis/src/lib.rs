@@ -8,12 +8,14 @@
 //! commands/         the commands on keys, one file for each type
 //! spec              what a command declares: its arity, keys and guarantees
 //! database          the keys as a batch sees them, with its changes
+//! clock             the offset between the wall clock and the group's clock
 //! object  key       how values and keys are stored
 //! reply  number     responses and their RESP encoding; Redis's number formats
 //! glob  limits      the patterns of `KEYS` and `MATCH`; the limits
 //! ```
 
 mod batch;
+mod clock;
 mod commands;
 mod database;
 pub mod glob;
@@ -25,6 +27,8 @@ mod reply;
 mod script;
 mod spec;
 pub mod table;
+#[cfg(test)]
+mod transcript;
 
 pub use self::batch::{Batch, Command, Step, evaluate};
 pub use self::reply::{Error, Protocol, Reply};

@@ -8,3 +8,7 @@ pub const MEMBERS_MAX: usize = 1_000;
 pub const COLLECTION_BYTES_MAX: usize = 64 * 1_024;
 /// Most members that `SRANDMEMBER`, `HRANDFIELD` and `ZRANDMEMBER` return for a negative count, which allows repetitions.
 pub const RANDOM_MEMBERS_MAX: usize = 10_000;
+/// Most work of one batch, in units of about a nanosecond of CPU time. Commands estimate it from their input.
+pub const BATCH_WORK_MAX: usize = 200_000_000;
+/// The largest product of the lengths of the two strings of `LCS`, which needs a byte of memory for each pair of bytes.
+pub const LCS_CELLS_MAX: usize = 16 * 1_024 * 1_024;

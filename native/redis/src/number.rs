@@ -11,7 +11,7 @@ pub const NOT_AN_INTEGER: Error = Error::fixed("ERR value is not an integer or o
 pub const NOT_A_FLOAT: Error = Error::fixed("ERR value is not a valid float");
 
 /// Most bytes of a number that is parsed in software. Redis has the same limit for `INCRBYFLOAT`.
-const FLOAT_BYTES_MAX: usize = 5 * 1_024 - 1;
+pub(crate) const FLOAT_BYTES_MAX: usize = 5 * 1_024 - 1;
 /// Beyond this exponent, any number of [`FLOAT_BYTES_MAX`] digits overflows or underflows.
 const EXPONENT_MAX: u32 = 40_000;
 
@@ -81,6 +81,11 @@ impl LongDouble {
     #[must_use]
     pub fn is_finite(self) -> bool {
         self.0.is_finite()
+    }
+
+    /// Returns the magnitude of its binary exponent. Conversion to or from text takes time quadratic in it.
+    pub(crate) fn exponent_magnitude(self) -> usize {
+        if self.0.is_finite_non_zero() { self.0.ilogb().unsigned_abs() as usize } else { 0 }
     }
 
     /// Returns the text of the sum: at most 17 decimals, and no exponent.

@@ -1,8 +1,12 @@
 //! The commands on keys. Each file declares its commands in a table, and implements them on a `Database`.
 
+mod bits;
 mod collection;
+mod counters;
+mod expiry;
 mod hashes;
 mod keyspace;
+mod lcs;
 mod lists;
 mod sets;
 mod sorted_sets;
@@ -16,6 +20,7 @@ use crate::spec::Spec;
 /// The commands by Redis's names for their groups.
 pub(crate) const GROUPS: &[(&str, &[Spec])] = &[
     ("string", strings::COMMANDS),
+    ("bitmap", bits::COMMANDS),
     ("generic", keyspace::COMMANDS),
     ("hash", hashes::COMMANDS),
     ("set", sets::COMMANDS),
