@@ -32,6 +32,7 @@ mod metrics;
 mod monitoring;
 mod operations;
 mod ownership;
+mod redis;
 mod reload;
 mod scenarios;
 mod scripts;

@@ -55,6 +55,15 @@ impl Node {
         self.flags = flags.iter().map(|flag| (*flag).to_owned()).collect();
     }
 
+    pub(crate) fn add_flags(&mut self, flags: &[&str]) {
+        self.flags.extend(flags.iter().map(|flag| (*flag).to_owned()));
+    }
+
+    /// Returns the value of a flag that was set.
+    pub(crate) fn flag(&self, name: &str) -> &str {
+        self.flags.iter().skip_while(|flag| *flag != name).nth(1).expect(name)
+    }
+
     pub(crate) fn address(&self) -> String {
         format!("127.0.0.1:{}", self.port)
     }

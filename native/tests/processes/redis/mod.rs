@@ -1,0 +1,38 @@
+//! The Redis protocol, on real nodes.
+
+mod client;
+
+use self::client::Client;
+use crate::support::{Cluster, Node, free_port, wait_until};
+
+/// Starts a cluster with both Redis ports on every node, and waits until each strong port serves keys.
+fn start(count: usize, flags: &[&str]) -> Cluster {
+    let cluster = Cluster::start_with(count, flags, open_ports);
+    for node in &cluster.nodes {
+        wait_until("the strong port serves keys", || strong(node).run("GET absent") == "nil");
+    }
+    cluster
+}
+
+/// Gives a node both Redis ports, from its next start.
+fn open_ports(node: &mut Node) {
+    node.add_flags(&["--redis-port", &free_port().to_string(), "--redis-eventual-port", &free_port().to_string()]);
+}
+
+fn strong_port(node: &Node) -> u16 {
+    node.flag("--redis-port").parse().expect("a port")
+}
+
+fn eventual_port(node: &Node) -> u16 {
+    node.flag("--redis-eventual-port").parse().expect("a port")
+}
+
+/// Connects to the strong port.
+fn strong(node: &Node) -> Client {
+    Client::connect(strong_port(node))
+}
+
+/// Connects to the eventual port.
+fn eventual(node: &Node) -> Client {
+    Client::connect(eventual_port(node))
+}
