@@ -11,6 +11,11 @@ use crate::limits::RANDOM_MEMBERS_MAX;
 use crate::number::integer;
 use crate::reply::{Error, Reply};
 
+/// The work of choosing a member at random.
+const CHOICE_WORK: usize = 100;
+/// The work of one step of matching a pattern.
+const PATTERN_STEP_WORK: usize = 5;
+
 /// Returns whether an argument is this keyword, in any case.
 pub(super) fn is(arg: &[u8], keyword: &str) -> bool {
     arg.eq_ignore_ascii_case(keyword.as_bytes())
@@ -146,6 +151,7 @@ impl RandomChoice {
         let chosen = if self.count.is_none_or(|count| count >= 0) || pairs.is_empty() {
             choose_distinct(db, pairs, count)
         } else if count <= RANDOM_MEMBERS_MAX {
+            db.charge(count * CHOICE_WORK)?;
             (0..count).map(|_| pairs[db.random_below(pairs.len())].clone()).collect()
         } else {
             return Err(Error::new(format_args!(
@@ -167,11 +173,15 @@ impl RandomChoice {
 pub(super) type Scanned = Vec<(Bytes, Option<Bytes>)>;
 
 /// Runs `HSCAN`, `SSCAN` or `ZSCAN`. As for Redis's small collections, the first page holds everything.
-pub(super) fn scan(args: &[Bytes], read: impl FnOnce() -> Result<Scanned, Error>) -> Result<Reply, Error> {
+pub(super) fn scan(
+    db: &mut Database<'_>,
+    args: &[Bytes],
+    read: impl FnOnce(&mut Database<'_>) -> Result<Scanned, Error>,
+) -> Result<Reply, Error> {
     if !is_cursor(&args[2]) {
         return Err(Error::fixed("ERR invalid cursor"));
     }
-    let (members, mut pattern) = (read()?, None);
+    let (mut members, mut pattern) = (read(db)?, None);
     // Redis ignores the options if the key does not exist.
     for option in args[3..].chunks(2).filter(|_| !members.is_empty()) {
         match option {
@@ -180,8 +190,17 @@ pub(super) fn scan(args: &[Bytes], read: impl FnOnce() -> Result<Scanned, Error>
             _ => return Err(Error::SYNTAX),
         }
     }
-    let found = members.iter().filter(|(member, _)| pattern.is_none_or(|pattern| glob::matches(pattern, member)));
-    let page = bulks(found.flat_map(|(member, value)| std::iter::once(member).chain(value)));
+    if let Some(pattern) = pattern {
+        let steps_max = db.work_left() / PATTERN_STEP_WORK;
+        let (mut steps, mut is_complete) = (steps_max, true);
+        members.retain(|(member, _)| {
+            let matches = glob::matches_within(pattern, member, &mut steps);
+            is_complete &= matches.is_some();
+            matches == Some(true)
+        });
+        db.charge(if is_complete { (steps_max - steps) * PATTERN_STEP_WORK } else { usize::MAX })?;
+    }
+    let page = bulks(members.iter().flat_map(|(member, value)| std::iter::once(member).chain(value)));
     Ok(Reply::Array(vec![Reply::text("0"), Reply::Array(page)]))
 }
 
@@ -190,4 +209,113 @@ fn is_cursor(arg: &[u8]) -> bool {
     let digits = if let [b'+' | b'-', digits @ ..] = arg { digits } else { arg };
     let is_number = |digits: &str| !digits.starts_with('+') && digits.parse::<u64>().is_ok();
     arg.is_empty() || str::from_utf8(digits).is_ok_and(is_number)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use quorate_core::transaction::Snapshot;
+
+    use super::*;
+    use crate::batch::Batch;
+    use crate::limits::{COLLECTION_BYTES_MAX, MEMBERS_MAX};
+    use crate::transcript::{batch, check, command};
+
+    const TOO_LARGE: &str = "-ERR a collection holds at most 1000 members and 65536 bytes";
+
+    #[test]
+    fn a_command_that_exceeds_the_member_limit_changes_nothing() {
+        let members = |step: usize| (0..MEMBERS_MAX * step).map(|at| format!(" {}", at / step)).collect::<String>();
+        check(&[
+            (&format!("HSET hash{}", members(2)), ":1000"),
+            ("HSET hash 0 changed new 1", TOO_LARGE),
+            ("HINCRBY hash new 1", TOO_LARGE),
+            ("HINCRBY hash 0 5", ":5"),
+            (&format!("ZADD zset{}", members(2)), ":1000"),
+            ("ZADD zset 5 0 1 new", TOO_LARGE),
+            ("ZINCRBY zset 2 0", "$1 2"),
+            (&format!("SADD set{}", members(1)), ":1000"),
+            ("SADD other new", ":1"),
+            ("SMOVE other set new", TOO_LARGE),
+            ("SUNIONSTORE other other set", TOO_LARGE),
+            ("SMEMBERS other", "*1 $3 new"),
+            (&format!("RPUSH list{}", members(1)), ":1000"),
+            ("RPUSH source new", ":1"),
+            ("RPOPLPUSH source list", TOO_LARGE),
+            ("LINSERT list BEFORE 5 new", TOO_LARGE),
+            ("LLEN source", ":1"),
+            ("RPOPLPUSH list list", "$3 999"),
+        ]);
+    }
+
+    #[test]
+    fn a_command_that_exceeds_the_byte_limit_changes_nothing() {
+        let large = "x".repeat(COLLECTION_BYTES_MAX - 1);
+        check(&[
+            (&format!("HSET hash ab {large}"), TOO_LARGE),
+            (&format!("HSET hash a {large}"), ":1"),
+            (&format!("RPUSH list a {large}"), ":2"),
+            ("LSET list 0 ab", TOO_LARGE),
+            ("LINDEX list 0", "$1 a"),
+        ]);
+    }
+
+    #[test]
+    fn huge_counts_cost_nothing() {
+        const TOO_MANY: &str = "-ERR value is out of range: a negative count may ask for at most 10000 members";
+        check(&[
+            ("SRANDMEMBER set -9223372036854775807", "*0"),
+            ("SADD set a", ":1"),
+            ("SRANDMEMBER set -9223372036854775807", TOO_MANY),
+            ("SRANDMEMBER set -10000", &format!("*10000{}", " $1 a".repeat(RANDOM_MEMBERS_MAX))),
+            ("SPOP set 9223372036854775807", "*1 $1 a"),
+            ("HSET hash a 1", ":1"),
+            ("HRANDFIELD hash -10001 WITHVALUES", TOO_MANY),
+            ("ZADD zset 1 a", ":1"),
+            ("ZRANDMEMBER zset -10001", TOO_MANY),
+            ("ZMPOP 9223372036854775807 zset MIN", "-ERR syntax error"),
+            ("RPUSH list a", ":1"),
+            ("LPOS list a RANK -9223372036854775808", "$-1"),
+        ]);
+    }
+
+    #[test]
+    fn a_set_of_integers_is_in_numeric_order() {
+        check(&[
+            ("SADD set 10 -1 9 -2", ":4"),
+            ("SMEMBERS set", "*4 $2 -2 $2 -1 $1 9 $2 10"),
+            ("SSCAN set 0 MATCH [19]*", "*2 $1 0 *2 $1 9 $2 10"),
+        ]);
+    }
+
+    /// Runs commands, and returns the strings in their responses.
+    fn strings(seed: u64, lines: &[&str]) -> Vec<String> {
+        let batch = Batch { seed, ..batch(lines.iter().copied().map(command).collect()) };
+        let reply = String::from_utf8(batch.run(&Snapshot::default()).reply.into()).unwrap();
+        reply.lines().filter(|line| !line.starts_with(['*', '$', ':'])).map(str::to_owned).collect()
+    }
+
+    #[test]
+    fn every_member_can_be_chosen_with_its_own_value() {
+        let cases = [
+            (["SADD k a1 b2 c3", "SPOP k"], 1),
+            (["SADD k a1 b2 c3", "SRANDMEMBER k -1"], 1),
+            (["HSET k a 1 b 2 c 3", "HRANDFIELD k 2 WITHVALUES"], 2),
+            (["ZADD k 1 a 2 b 3 c", "ZRANDMEMBER k -2 WITHSCORES"], 2),
+        ];
+        for (lines, width) in cases {
+            let chosen: Vec<_> = (0..50).flat_map(|seed| strings(seed, &lines)).collect();
+            let distinct: BTreeSet<_> = chosen.chunks(width).map(<[String]>::concat).collect();
+            assert_eq!(Vec::from_iter(distinct), ["a1", "b2", "c3"], "{lines:?}");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn spop_removes_the_distinct_members_that_it_returns(seed: u64, count in 0..7) {
+            let mut members = strings(seed, &["SADD k a b c d e", &format!("SPOP k {count}"), "SMEMBERS k"]);
+            members.sort();
+            prop_assert_eq!(members, ["a", "b", "c", "d", "e"]);
+        }
+    }
 }

@@ -82,11 +82,11 @@ fn hincrby(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
 }
 
 fn hincrbyfloat(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
-    let increment = LongDouble::parse(&args[3])?;
+    let increment = db.long_double(&args[3])?;
     if !increment.is_finite() {
         return Err(Error::fixed("ERR value is NaN or Infinity"));
     }
-    let value = field(db, args)?.map_or(Ok(LongDouble::ZERO), |value| LongDouble::parse(&value));
+    let value = field(db, args)?.map_or(Ok(LongDouble::ZERO), |value| db.long_double(&value));
     let sum = Bytes::from(value.map_err(|_| Error::fixed("ERR hash value is not a float"))?.sum_text(increment)?);
     set_fields(db, &args[1], &[[args[2].clone(), sum.clone()]])?;
     Ok(Reply::Bulk(sum))
@@ -108,5 +108,5 @@ fn hrandfield(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
 }
 
 fn hscan(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
-    scan(args, || Ok(fields(db, args)?.cloned().map(|(field, value)| (field, Some(value))).collect()))
+    scan(db, args, |db| Ok(fields(db, args)?.cloned().map(|(field, value)| (field, Some(value))).collect()))
 }

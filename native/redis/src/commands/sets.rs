@@ -99,7 +99,7 @@ fn srandmember(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
 }
 
 fn sscan(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
-    scan(args, || Ok(members(load(db, &args[1])?).into_iter().map(|member| (member, None)).collect()))
+    scan(db, args, |db| Ok(members(load(db, &args[1])?).into_iter().map(|member| (member, None)).collect()))
 }
 
 /// Combines the result so far with one more set.

@@ -172,7 +172,7 @@ fn zscan(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
     // Only here does Redis write whole scores up to 2^62 without an exponent.
     let is_integer = |score: f64| score.fract() == 0.0 && score.abs() <= (1_u64 << 62) as f64;
     let text = |score: f64| if is_integer(score) { format!("{score:.0}") } else { format_double(score) };
-    scan(args, || {
+    scan(db, args, |db| {
         let set = db.sorted_set(&args[1])?.into_iter().flatten();
         Ok(set.map(|(member, score)| (member.clone(), Some(text(*score).into()))).collect())
     })
