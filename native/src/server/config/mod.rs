@@ -11,7 +11,7 @@ mod variables;
 pub use live::{Running, Sources};
 pub use options::{LogFormat, Options, StorageKind};
 pub use pages::PageRights;
-pub(crate) use settings::is_self;
+pub(crate) use settings::{REDIS_EVENTUAL_PORT_TAG, REDIS_PORT_TAG, is_self};
 pub use settings::{Settings, SettingsError, TlsFiles, connection_threads};
 pub use sources::{SourceError, from_environment, from_file};
 pub(crate) use sources::{environment_warnings, with_tidy_lists};

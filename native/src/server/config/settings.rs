@@ -16,6 +16,11 @@ use super::pages::PageRights;
 use super::units::{DiscoveryService, Durability, Origin, Patience};
 use crate::server::limits::{CLIENT_MEMORY_DEFAULT, CLIENT_MEMORY_MIN, Shares};
 
+/// The member tag with which a node publishes its Redis port for strong keys.
+pub(crate) const REDIS_PORT_TAG: &str = "redis_port";
+/// The member tag with which a node publishes its Redis port for eventual keys.
+pub(crate) const REDIS_EVENTUAL_PORT_TAG: &str = "redis_eventual_port";
+
 /// The validated settings of a node.
 #[derive(Clone, Debug)]
 pub struct Settings {
@@ -258,7 +263,10 @@ fn core_config(options: Options) -> Result<Config, SettingsError> {
         ..defaults
     };
     timing.validate()?;
-    let tags: BTreeMap<_, _> = options.tag.unwrap_or_default().into_iter().collect();
+    let ports = [(REDIS_PORT_TAG, options.redis_port), (REDIS_EVENTUAL_PORT_TAG, options.redis_eventual_port)];
+    let ports = ports.into_iter().filter_map(|(name, port)| Some((name.to_owned(), port?.to_string())));
+    // An operator's tag takes precedence: clients may reach the port under another number.
+    let tags: BTreeMap<_, _> = ports.chain(options.tag.unwrap_or_default()).collect();
     let too_long = |text: &String| text.len() > limits::TAG_BYTES_MAX;
     if tags.len() > limits::TAGS_MAX || tags.iter().any(|(name, value)| too_long(name) || too_long(value)) {
         return Err(SettingsError::Tags);

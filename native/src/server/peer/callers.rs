@@ -39,6 +39,11 @@ impl Callers {
         is_another.then(|| caller.address.clone())
     }
 
+    /// Returns true if a node has an open connection.
+    pub(super) fn contains(&self, node: &NodeId) -> bool {
+        locked(&self.0).contains_key(node)
+    }
+
     /// Registers a connection.
     pub(super) fn enter(&self, hello: &Hello) -> ConnectionGuard<'_> {
         let Hello { node, instance, address, .. } = hello;

@@ -190,6 +190,11 @@ impl<R: Receive> Peers<R> {
         self.0.clone().serve(stream, Offer { speaks, acknowledges: false, authenticates: false }).await;
     }
 
+    /// Returns true if a node has an open connection to this one.
+    pub(crate) fn is_connected(&self, node: &NodeId) -> bool {
+        self.0.callers.contains(node)
+    }
+
     /// Returns the message counters.
     #[must_use]
     pub fn counters(&self) -> &PeerCounters {

@@ -1,8 +1,10 @@
 //! Translates failures into error responses. Those that changed nothing and may pass get a code that clients retry.
 
+use quorate_core::error::RequestError;
 use quorate_core::limits::{
     PROGRAM_KEYS_MAX, TRANSACTION_BYTES_MAX, TRANSACTION_READ_BYTES_MAX, TRANSACTION_RETURNED_BYTES_MAX,
 };
+use quorate_core::listing::ListError;
 use quorate_core::transaction::{StrongError, TransactionError};
 use quorate_redis::Error;
 
@@ -39,4 +41,21 @@ fn of_transaction(error: &TransactionError) -> Error {
 
 pub(super) fn of_memory(error: Exhausted) -> Error {
     Error(format!("OOM {error}").into())
+}
+
+/// Translates the failure of a request for an eventual key that has changed nothing.
+pub(super) fn of_eventual(error: &RequestError) -> Error {
+    let code = match error {
+        RequestError::QuorumNotMet { .. } | RequestError::Timeout { .. } | RequestError::NotReady { .. } => {
+            "CLUSTERDOWN"
+        }
+        RequestError::Overloaded => "TRYAGAIN",
+        _ => "ERR",
+    };
+    Error(format!("{code} {error}").into())
+}
+
+pub(super) fn of_list(error: &ListError) -> Error {
+    let code = if *error == ListError::Overloaded { "TRYAGAIN" } else { "CLUSTERDOWN" };
+    Error(format!("{code} {error}").into())
 }

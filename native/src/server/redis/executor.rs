@@ -13,7 +13,7 @@ use super::limits::OUTPUT_BYTES_MAX;
 use super::service::{Port, Service};
 use super::session::Session;
 use super::socket::Socket;
-use super::{errors, outcomes, strong, table};
+use super::{errors, eventual, outcomes, strong, table};
 
 /// An error of any method means that the connection must close.
 pub(super) struct Executor<'a> {
@@ -98,7 +98,11 @@ impl<'a> Executor<'a> {
         let Self { service, session, socket: Socket { output, .. }, .. } = self;
         let error = match (service.check_level().await, session.port) {
             (Err(error), _) => error,
-            (Ok(()), Port::Eventual) => Error::new("the eventual port is not available"),
+            (Ok(()), Port::Eventual) => {
+                // Boxed, so that connections of the strong port do not hold its state.
+                Box::pin(eventual::execute(service, session, std::mem::take(&mut group.steps), output)).await;
+                return true;
+            }
             (Ok(()), Port::Strong) => match strong::execute(service, session, group, watched).await {
                 Ok(responses) => {
                     output.extend_from_slice(&responses);

@@ -33,3 +33,33 @@ pub(super) const OUTPUT_BYTES_MAX: usize = 64 * KIB;
 pub(super) const CLIENT_NAME_BYTES_MAX: usize = KIB;
 /// Longest time for which a client may neither continue a command that it has begun, nor read its responses.
 pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Most commands of a pipeline that the eventual port executes concurrently.
+pub(super) const WAVE_COMMANDS_MAX: usize = 128;
+/// Most bytes of values that one command reads on the eventual port.
+pub(super) const EVENTUAL_READ_BYTES_MAX: usize = 16 * MIB;
+/// Size of the responses to one group, in bytes, after which the eventual port executes no more of its commands.
+pub(super) const EVENTUAL_RESPONSE_BYTES_MAX: usize = 32 * MIB;
+/// Most requests that one connection has in flight on the eventual port.
+pub(super) const EVENTUAL_REQUESTS_MAX: usize = 512;
+
+/// Largest effective `COUNT` of `SCAN`.
+pub(super) const SCAN_COUNT_MAX: usize = 1_000;
+/// Most cursors of the strong port that a node keeps.
+pub(super) const CURSORS_MAX: usize = 4_096;
+/// Most steps for matching a pattern against one page of keys.
+pub(super) const MATCH_STEPS_MAX: usize = 10_000_000;
+/// Most keys that `KEYS` returns.
+pub(super) const LISTED_KEYS_MAX: usize = 100_000;
+/// Most keys that `KEYS`, `DBSIZE` or `RANDOMKEY` reads.
+pub(super) const COUNTED_KEYS_MAX: usize = 1_000_000;
+/// Longest time for which those commands read.
+pub(super) const KEYSPACE_TIME_MAX: Duration = Duration::from_secs(10);
+/// The number of eventual keys after which `RANDOMKEY` reads no further page.
+pub(super) const RANDOM_KEY_CANDIDATES: usize = 100;
+/// Longest time for which `FLUSHDB` or `FLUSHALL` deletes.
+pub(super) const FLUSH_TIME_MAX: Duration = Duration::from_secs(60);
+/// Most commands or settings that `COMMAND` or `CONFIG` may name.
+pub(super) const DESCRIBED_NAMES_MAX: usize = 1_000;
+/// Longest pattern for their names, in bytes.
+pub(super) const NAME_PATTERN_BYTES_MAX: usize = 128;

@@ -5,21 +5,29 @@
 //! connection          reads requests, and decides when to close
 //! pipeline            checks each request; MULTI, EXEC and WATCH, with their state in `transaction`
 //! executor            runs commands in order, one `group` at a time; `outcomes` records them
-//! strong              executes a group on strong keys
+//! strong  eventual/   execute a group on strong keys, or on eventual keys
 //! table               finds a command; `command` describes those of the server, such as the ones in `control`
+//! keyspace/           the commands on whole databases, with their `cursors`
+//! cluster             discovery for cluster clients
+//! introspection/      the commands that describe the node; `subcommand` checks their first argument
 //! service  session    the state of the node, and of one connection; `clients` lists the connections
 //! socket  parser      buffers; RESP and `inline` requests
 //! errors  limits  port
 //! ```
 
 mod clients;
+mod cluster;
 mod command;
 mod connection;
 mod control;
+mod cursors;
 mod errors;
+mod eventual;
 mod executor;
 mod group;
 mod inline;
+mod introspection;
+mod keyspace;
 mod limits;
 mod outcomes;
 mod parser;
@@ -29,6 +37,7 @@ mod service;
 mod session;
 mod socket;
 mod strong;
+mod subcommand;
 mod table;
 mod transaction;
 

@@ -4,19 +4,25 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
+use quorate_core::error::RequestError;
+use quorate_core::event::OperationKind;
 use quorate_core::level::Level;
 use quorate_core::limits::TRANSACTION_BYTES_MAX;
+use quorate_core::shard::{Reply, Request};
 use quorate_core::transaction::{StrongAnswer, StrongError, StrongQuery, StrongRequest};
 use quorate_redis::Error;
 
 use super::clients::Clients;
+use super::cursors::Cursors;
+use super::limits::EVENTUAL_REQUESTS_MAX;
 pub(super) use super::port::Port;
 use crate::server::config::Settings;
 use crate::server::memory::{Account, Memory, UNCHARGED_BYTES, returned_bytes};
 use crate::server::observability::audit::AuditLog;
+use crate::server::observability::clocks::Clocks;
 use crate::server::observability::metrics::Metrics;
-use crate::server::operations::OperationLog;
-use crate::server::runtime::Runtime;
+use crate::server::operations::{LoggedOperation, OperationLog};
+use crate::server::runtime::{ReplyBudget, Runtime};
 use crate::server::security::tokens::Tokens;
 
 /// The release of Redis that this server reports. Clients choose their commands by it.
@@ -31,6 +37,7 @@ pub(crate) struct Service {
     pub(super) tokens: Option<Arc<Tokens>>,
     pub(super) audit: Option<AuditLog>,
     pub(super) clients: Clients,
+    pub(super) cursors: Cursors,
     /// True once the cluster version allows Redis commands.
     has_level: AtomicBool,
 }
@@ -47,6 +54,7 @@ impl Service {
     ) -> Arc<Self> {
         Arc::new(Self {
             clients: Clients::default(),
+            cursors: Cursors::new(runtime.instance()),
             has_level: AtomicBool::new(false),
             settings,
             runtime,
@@ -110,6 +118,28 @@ impl Service {
         } else {
             Err(if write { StrongError::NoMajority { write } } else { StrongError::Overloaded })
         }
+    }
+
+    /// Executes requests for eventual keys concurrently, and records them in the metrics and the operation log.
+    pub(super) async fn eventual(&self, requests: Vec<Request>, budget: &ReplyBudget) -> Vec<Reply> {
+        let mut replies = Vec::with_capacity(requests.len());
+        for requests in requests.chunks(EVENTUAL_REQUESTS_MAX) {
+            for (request, (reply, took)) in requests.iter().zip(self.runtime.batch(requests.to_vec(), budget).await) {
+                let (kind, key) = (request.kind(), &request.key);
+                self.metrics.requested(kind, reply.as_ref().as_ref().err().map(RequestError::code), took);
+                if let Ok(success) = &*reply {
+                    let (mut value, siblings) = (request.value(), success.set.value_count());
+                    if kind == OperationKind::Get {
+                        self.metrics.found(siblings);
+                        value = success.set.values().first().and_then(|(_, version)| version.value.value());
+                    }
+                    let clocks = Arc::new(Clocks::of(success.set.context(), &success.issuers));
+                    self.operations.add(LoggedOperation { kind, key, value, clocks, siblings });
+                }
+                replies.push(*reply);
+            }
+        }
+        replies
     }
 
     /// Charges the connection for bytes that it holds already, and for their copy in its output. Returns false if they

@@ -31,11 +31,6 @@ impl Session {
         Self { port, protocol, database: 0, token: None, client, account, is_closing: false, read_bytes: 0 }
     }
 
-    /// Returns true if the token's prefixes cover a stored name.
-    pub(super) fn allows(&self, stored_name: &str) -> bool {
-        self.check_name(stored_name).is_ok()
-    }
-
     /// Checks a stored name against the token's prefixes.
     pub(super) fn check_name(&self, stored_name: &str) -> Result<(), Error> {
         match self.token.as_ref().and_then(|token| token.grant.prefixes.as_ref()) {

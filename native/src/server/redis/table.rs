@@ -7,10 +7,17 @@ use super::command::{Groups, ServerCommand};
 use super::control::{self, excerpt};
 use super::service::{Port, Service};
 use super::session::Session;
+use super::{cluster, introspection, keyspace};
 use crate::server::security::tokens::Role;
 
 /// The server commands, by Redis's names for their groups.
-pub(super) const GROUPS: Groups = &[("connection", control::COMMANDS), ("transactions", control::TRANSACTIONS)];
+pub(super) const GROUPS: Groups = &[
+    ("connection", control::COMMANDS),
+    ("transactions", control::TRANSACTIONS),
+    ("generic", keyspace::COMMANDS),
+    ("cluster", cluster::COMMANDS),
+    ("server", introspection::COMMANDS),
+];
 
 /// The commands that are out of scope, each list with the reason and the alternative.
 pub(super) const UNSUPPORTED: &[(&str, &[&str])] = &[

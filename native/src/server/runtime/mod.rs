@@ -437,6 +437,11 @@ impl Runtime {
         peer::upgrade(&self.peers, request, permit)
     }
 
+    /// Returns true if a node has an open connection to this one. That ends as soon as its process does.
+    pub(crate) fn is_connected(&self, node: &NodeId) -> bool {
+        self.peers.is_connected(node)
+    }
+
     /// Returns this node's store.
     #[must_use]
     pub const fn store(&self) -> &Store {

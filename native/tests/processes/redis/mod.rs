@@ -1,6 +1,9 @@
 //! The Redis protocol, on real nodes.
 
 mod client;
+mod databases;
+mod discovery;
+mod eventual_keys;
 
 use self::client::Client;
 use crate::support::{Cluster, Node, free_port, wait_until};

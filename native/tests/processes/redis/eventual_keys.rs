@@ -1,0 +1,121 @@
+//! The eventual port: its commands, its refusals, and its availability without a majority.
+
+use serde_json::json;
+
+use super::{eventual, start, strong};
+use crate::support::{Node, wait_until};
+
+const NOT_ATOMIC: &str = "is not atomic on the eventual port, and can lose a concurrent write: use --redis-port, or accept \
+                          lost writes with `quorate layout apply --strategy redis/0/=lww`";
+
+#[test]
+fn a_pipeline_keeps_the_order_of_each_key() {
+    let cluster = start(1, &[]);
+    let mut client = eventual(&cluster.nodes[0]);
+    client.expect(&[
+        ("GET a", "nil"),
+        ("SET a 1", "+OK"),
+        ("SETEX b 1000 hello", "+OK"),
+        ("SET a 2", "+OK"),
+        ("MGET a b a c", r#"["2", "hello", "2", nil]"#),
+        ("GETRANGE b 1 -2", r#""ell""#),
+        ("TTL a", ":-1"),
+        ("SET c 1 EXAT 2000000000000", "-ERR invalid expire time"),
+        ("SET a 3 EX 0", "-ERR invalid expire time in 'set' command"),
+        ("MULTI", "+OK"),
+        ("MSET c 3 d 4", "+QUEUED"),
+        ("DEL a c c absent", "+QUEUED"),
+        ("EXEC", "[+OK, :2]"),
+        ("SET d 5 PXAT 1", "+OK"),
+        ("EXISTS a b b c d", ":2"),
+        ("PSETEX brief 1 x", "+OK"),
+    ]);
+    let ttl: u64 = client.run("TTL b").trim_start_matches(':').parse().expect("a TTL");
+    assert!((900..=1_000).contains(&ttl), "{ttl}");
+    wait_until("the key expires", || client.run("GET brief") == "nil");
+    assert_eq!(strong(&cluster.nodes[0]).run("GET b"), "nil", "the ports have separate keys");
+}
+
+#[test]
+fn commands_that_can_lose_a_write_need_last_writer_wins() {
+    let cluster = start(1, &[]);
+    let (node, mut client) = (&cluster.nodes[0], eventual(&cluster.nodes[0]));
+    for line in ["SET k v NX", "SET k v KEEPTTL", "SETNX k v", "EXPIRE k 5", "PERSIST k", "GETEX k EX 5"] {
+        assert!(client.run(line).ends_with(NOT_ATOMIC), "{line}");
+    }
+    let advice: Vec<_> = NOT_ATOMIC.split('`').nth(1).expect("a command").split(' ').skip(1).collect();
+    node.cli(&advice).expect("the advice works");
+    wait_until("the strategy applies", || client.run("SET k 1 NX") == "+OK");
+    for line in ["INCR n", "SET k v GET", "HSET h f v", "WATCH k", "EVAL return 0", "GETDEL k"] {
+        assert!(client.run(line).contains("--redis-port"), "{line}");
+    }
+    client.expect(&[
+        ("SET k 2 NX", "nil"),
+        ("EXPIRE k 1000", ":1"),
+        ("SET k 3 XX KEEPTTL", "+OK"),
+        ("PERSIST k", ":1"),
+        ("GETEX k PXAT 1", r#""3""#),
+        ("EXPIRE k 1000", ":0"),
+        ("SELECT 1", "+OK"),
+        ("SETNX k v", "-ERR SETNX is not atomic"),
+    ]);
+}
+
+#[test]
+fn a_read_returns_the_newest_sibling_and_a_write_replaces_all() {
+    let cluster = start(1, &[]);
+    let (node, mut client) = (&cluster.nodes[0], eventual(&cluster.nodes[0]));
+    let context = node.write("redis/0/k", &json!(0)).json()["context"].clone();
+    for value in [1, 2] {
+        assert_eq!(node.put("redis/0/k", &json!({"value": value, "context": context})).status, 200);
+    }
+    let read = || node.request("GET", "/api/v1/data/redis/0/k", &[("accept", "application/octet-stream")], b"");
+    assert_eq!(read().json()["error"]["code"], "siblings");
+    client.expect(&[("GET k", r#""2""#), ("SET k 3", "+OK")]);
+    assert_eq!(read().body, b"3");
+}
+
+#[test]
+fn large_responses_wait_for_memory() {
+    let cluster = start(1, &["--client-memory", "32MiB"]);
+    let (mut client, value) = (eventual(&cluster.nodes[0]), "x".repeat(1 << 20));
+    let keys: Vec<_> = (0..8).map(|number| number.to_string()).collect();
+    keys.iter().for_each(|key| assert_eq!(client.call(&["SET", key, &value]).to_string(), "+OK"));
+    client.send(&keys.iter().map(|key| vec!["STRLEN", key]).collect::<Vec<_>>());
+    keys.iter().for_each(|key| assert_eq!(client.read().to_string(), ":1048576", "{key}"));
+}
+
+/// A paused node neither responds nor closes its connections, like one behind a network partition.
+fn signal(nodes: &[Node], name: &str) {
+    nodes.iter().for_each(|node| node.signal(name));
+}
+
+#[test]
+fn a_minority_serves_keys_and_the_majority_gets_its_writes() {
+    let cluster = start(3, &["--read-quorum", "1", "--write-quorum", "1"]);
+    let versions = |node: &Node| node.get("/api/v1/layout").json()["active_versions"].as_array().map(Vec::len);
+    wait_until("the rebalancing completes", || cluster.nodes.iter().all(|node| versions(node) == Some(1)));
+    let (minority, majority) = cluster.nodes.split_at(1);
+    let mut client = eventual(&minority[0]);
+    client.expect(&[("SET old 1 EX 1000", "+OK")]);
+    wait_until("the key is replicated", || majority.iter().all(|node| eventual(node).run("EXISTS old") == ":1"));
+    signal(majority, "STOP");
+    client.expect(&[("GET new", "nil"), ("SET new 2 EX 1000", "+OK"), ("DEL old", ":1"), ("KEYS *", r#"["new"]"#)]);
+    signal(majority, "CONT");
+    for node in majority {
+        wait_until("the writes arrive", || eventual(node).run("MGET old new") == r#"[nil, "2"]"#);
+    }
+}
+
+#[test]
+fn a_write_without_its_quorum_closes_the_connection() {
+    let mut cluster = start(2, &["--probe-interval", "100ms", "--probe-timeout", "50ms"]);
+    cluster.nodes[1].terminate();
+    let mut client = eventual(&cluster.nodes[0]);
+    client.expect(&[
+        ("SET k 1", "-ERR the outcome is unknown"),
+        ("SET k 2", "-ERR the outcome of an earlier write is unknown, so this command was not executed"),
+    ]);
+    assert_eq!(client.try_read(), None);
+    eventual(&cluster.nodes[0]).expect(&[("GET k", "-CLUSTERDOWN")]);
+}
