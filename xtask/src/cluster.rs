@@ -10,7 +10,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use quorate_local::{Process, STOP_TIMEOUT, Signal, http, log_tail, serve, terminate};
+use quorate_local::{Process, STOP_TIMEOUT, Signal, http, log_tail, redis_flags, serve, terminate};
 use serde_json::Value;
 
 use crate::directory;
@@ -28,6 +28,8 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) struct Plan {
     pub(crate) binary: PathBuf,
     pub(crate) first_port: u16,
+    /// The first Redis port for strong keys, if the nodes serve that protocol. Those for eventual keys follow the last.
+    pub(crate) first_redis_port: Option<u16>,
     /// Number of nodes.
     pub(crate) size: u16,
     /// Extra flags for every node.
@@ -61,18 +63,23 @@ impl Plan {
         (0..self.size).map(|index| (Ipv4Addr::LOCALHOST, self.first_port + index).into()).collect()
     }
 
+    /// Returns a node's Redis ports for strong and for eventual keys.
+    pub(crate) fn redis_ports(&self, index: u16) -> Option<[u16; 2]> {
+        self.first_redis_port.map(|first| [first + index, first + self.size + index])
+    }
+
     /// # Errors
     /// Names the first port that is in use.
     pub(crate) fn check_ports(&self) -> Result<()> {
         let size = self.size;
-        ensure!(self.first_port <= u16::MAX - (size - 1), "--port {} is too high for {size} nodes", self.first_port);
-        for address in self.addresses() {
-            TcpListener::bind(address).map(drop).with_context(|| {
-                format!(
-                    "port {} cannot be used: stop what listens there, or choose another with --port",
-                    address.port()
-                )
-            })?;
+        let redis = self.first_redis_port.map(|first| ("--redis-port", first, 2 * size));
+        for (flag, first, count) in [("--port", self.first_port, size)].into_iter().chain(redis) {
+            let last = first.checked_add(count - 1);
+            for port in first..=last.with_context(|| format!("{flag} {first} is too high for {size} nodes"))? {
+                TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map(drop).with_context(|| {
+                    format!("port {port} cannot be used: stop what listens there, or choose another with {flag}")
+                })?;
+            }
         }
         Ok(())
     }
@@ -92,7 +99,12 @@ impl Plan {
     fn start_node(&self, index: usize, seeds: &[SocketAddr]) -> Result<Node> {
         let (name, mut others) = (name(index), self.addresses());
         let address = others.remove(index);
-        let command = |seeds| serve(&self.binary, &name, address.port(), &self.data.join(&name), seeds);
+        let redis_flags = self.redis_ports(index.try_into()?).map(redis_flags);
+        let command = |seeds| {
+            let mut command = serve(&self.binary, &name, address.port(), &self.data.join(&name), seeds);
+            command.args(redis_flags.iter().flatten());
+            command
+        };
         let log = self.data.join(format!("{name}.log"));
         File::create(&log).with_context(|| format!("cannot write {}", log.display()))?;
         let process = Process::spawn_logged(command(seeds).args(&self.flags), &log)
@@ -250,7 +262,14 @@ mod tests {
     use super::*;
 
     fn plan(first_port: u16) -> Plan {
-        Plan { binary: "false".into(), first_port, size: SIZE, flags: Vec::new(), data: "data".into() }
+        Plan {
+            binary: "false".into(),
+            first_port,
+            first_redis_port: None,
+            size: SIZE,
+            flags: Vec::new(),
+            data: "data".into(),
+        }
     }
 
     #[test]

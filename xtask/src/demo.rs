@@ -29,6 +29,9 @@ pub(crate) struct Options {
     /// The first of three consecutive ports on 127.0.0.1, one per node
     #[arg(long, default_value_t = 8081)]
     port: u16,
+    /// The first of six consecutive ports for the Redis protocol: three for strong keys, then three for eventual keys
+    #[arg(long, default_value_t = 7381)]
+    redis_port: u16,
     /// Directory for the nodes' data and logs [default: data/ in the repository]
     #[arg(long)]
     data: Option<PathBuf>,
@@ -41,6 +44,7 @@ pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Opti
     let mut plan = Plan {
         binary: PathBuf::new(),
         first_port: options.port,
+        first_redis_port: Some(options.redis_port),
         size: SIZE,
         flags: Vec::new(),
         data: options.data.clone().unwrap_or_else(|| workspace.root().join("data")),
@@ -125,6 +129,10 @@ fn print_usage(plan: &Plan) {
     );
     println!("  curl http://{second}/api/v1/data/greeting");
     println!("  curl http://{third}/gossip/members");
+    if let Some([strong, eventual]) = plan.redis_ports(0) {
+        println!("  redis-cli -p {strong} incr visits          # strong keys");
+        println!("  redis-cli -p {eventual} set greeting hello   # eventual keys");
+    }
     println!("\nThese nodes are not optimised. `cargo install --locked --path native` builds a release.");
     println!("Logs: {}/node-*.log. Ctrl-C stops all three.", plan.data.display());
     println!("Building the web UI, which takes about three minutes the first time.\n");

@@ -2,8 +2,8 @@
 //!
 //! It uses free ports and its own directory, so that it does not disturb a running demo.
 
-use std::io::{BufRead, BufReader, Read};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::io::{BufRead, BufReader, Read, Write as _};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -18,11 +18,13 @@ use crate::progress::Progress;
 use crate::workspace::{self, Workspace};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+/// The ports for HTTP, followed by those for the Redis protocol.
+const PORTS: u16 = 3 * SIZE;
 
 pub(crate) fn run(workspace: &Workspace, progress: &mut Progress) -> Result<()> {
     let data = workspace.target().join("rehearsal");
     directory::remove(&data)?;
-    let port = Ports::XTASK.take(SIZE)?;
+    let port = Ports::XTASK.take(PORTS)?;
     let first = progress.part("first demo", |_| demo(workspace, port, &data))?;
     let second = progress.part("second demo, same data", |_| demo(workspace, port, &data))?;
     ensure!(first == second, "the second demo runs cluster {second}, although its data belongs to {first}");
@@ -42,6 +44,8 @@ fn demo(workspace: &Workspace, port: u16, data: &Path) -> Result<String> {
     let mut demo = Process::spawn(command(workspace, port, data)?.stdin(Stdio::null()).stdout(Stdio::piped()))?;
     let mut lines = BufReader::new(demo.stdout.take().context("its output is a pipe")?).lines();
     let outcome = await_line(&mut lines, CLUSTER_READY)
+        .and_then(|()| await_line(&mut lines, &format!("  redis-cli -p {} ", port + SIZE)))
+        .and_then(|()| (port + SIZE..port + PORTS).try_for_each(ping))
         .and_then(|()| cluster_id((Ipv4Addr::LOCALHOST, port).into()))
         .and_then(|id| await_line(&mut lines, WEB_UI_READY).map(|()| id));
     demo.signal(Signal::INT)?;
@@ -50,7 +54,7 @@ fn demo(workspace: &Workspace, port: u16, data: &Path) -> Result<String> {
     let status = demo.wait()?;
     let id = outcome?;
     ensure!(status.success(), "the demo exited with {status} after Ctrl-C: {}", rest.join("\n"));
-    for offset in 0..SIZE {
+    for offset in 0..PORTS {
         TcpListener::bind((Ipv4Addr::LOCALHOST, port + offset)).context("a node outlived the demo")?;
     }
     Ok(id)
@@ -75,10 +79,19 @@ fn command(workspace: &Workspace, port: u16, data: &Path) -> Result<Command> {
     command
         .args(["demo", "--tested", "--port"])
         .arg(port.to_string())
+        .arg("--redis-port")
+        .arg((port + SIZE).to_string())
         .arg("--data")
         .arg(data)
         .current_dir(workspace.root());
     Ok(command)
+}
+
+fn ping(port: u16) -> Result<()> {
+    let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
+    stream.set_read_timeout(Some(REQUEST_TIMEOUT))?;
+    stream.write_all(b"PING\r\n")?;
+    await_line(&mut BufReader::new(stream).lines(), "+PONG")
 }
 
 fn cluster_id(address: SocketAddr) -> Result<String> {

@@ -12,4 +12,4 @@ pub use rustix::process::Signal;
 
 pub use self::poll::poll;
 pub use self::ports::Ports;
-pub use self::process::{Process, STOP_TIMEOUT, log_tail, serve, terminate};
+pub use self::process::{Process, STOP_TIMEOUT, log_tail, redis_flags, serve, terminate};

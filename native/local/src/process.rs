@@ -28,6 +28,12 @@ pub fn serve(binary: impl AsRef<OsStr>, id: &str, port: u16, directory: &Path, s
     command
 }
 
+/// Returns the flags that open a node's Redis ports, for strong and for eventual keys.
+#[must_use]
+pub fn redis_flags([strong, eventual]: [u16; 2]) -> [String; 4] {
+    ["--redis-port".into(), strong.to_string(), "--redis-eventual-port".into(), eventual.to_string()]
+}
+
 /// A child process that is killed on drop.
 #[derive(Debug)]
 pub struct Process(Child);

@@ -24,7 +24,7 @@ struct Demo {
 
 impl Demo {
     fn start(root: &Path, nodes: u16, flags: &[&str]) -> Self {
-        let first_port = Ports::TESTS.take(nodes + 1).expect("free ports");
+        let first_port = Ports::TESTS.take(3 * (nodes + 1)).expect("free ports");
         let (nodes, port) = (nodes.to_string(), first_port.to_string());
         let mut command = quorate(&["demo", "--nodes", &nodes, "--port", &port, "--keys", "200"]);
         let (child, lines) = spawn_with_lines(command.args(flags).env("TMPDIR", root));
@@ -80,11 +80,12 @@ fn the_demo_loses_no_writes_and_stays_up_until_interrupted() {
     let number = acknowledged.split_whitespace().last().and_then(|number| number.parse::<u64>().ok());
     assert!(number > Some(300), "{acknowledged}");
     demo.wait_line("The cluster is running at http://127.0.0.1:");
+    demo.wait_line(&format!("`redis-cli -p {}` for strong keys", demo.first_port + 5));
     let response = crate::support::http::send(demo.first_port, "GET", "/gossip/members", &[], b"").expect("it is up");
     assert_eq!(response.json()["alive_members"], 4);
     let status = demo.interrupt();
     assert_eq!(status.code(), Some(0), "{}", demo.seen.join("\n"));
-    demo.check_nothing_is_left(root.path(), 5);
+    demo.check_nothing_is_left(root.path(), 15);
 }
 
 #[test]
@@ -93,17 +94,17 @@ fn an_interrupted_demo_cleans_up() {
     let mut demo = Demo::start(root.path(), 3, &[]);
     demo.wait_line("3 nodes formed a cluster");
     assert_eq!(demo.interrupt().code(), Some(130));
-    demo.check_nothing_is_left(root.path(), 4);
+    demo.check_nothing_is_left(root.path(), 12);
 }
 
 #[test]
 fn a_port_in_use_is_reported_before_any_node_starts() {
-    let first = Ports::TESTS.take(4).expect("free ports");
+    let first = Ports::TESTS.take(12).expect("free ports");
     let taken = TcpListener::bind(("127.0.0.1", first + 3)).expect("it is free");
     let port = taken.local_addr().expect("an address").port();
     let (code, _, message) = outcome(&mut quorate(&["demo", "--nodes", "3", "--port", &first.to_string()]));
     assert_eq!(code, 1);
     assert!(message.contains(&format!("port {port} is in use")) && message.contains("--port"), "{message}");
     let (_, _, message) = outcome(&mut quorate(&["demo", "--port", "65535"]));
-    assert!(message.contains("6 consecutive ports are needed"));
+    assert!(message.contains("18 consecutive ports are needed"));
 }

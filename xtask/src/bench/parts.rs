@@ -185,7 +185,14 @@ impl<'a> Run<'a> {
     fn plan(&self, size: u16, name: &str, flags: &[&str]) -> Result<Plan> {
         let flags = flags.iter().map(ToString::to_string).collect();
         let first_port = Ports::XTASK.take(size)?;
-        Ok(Plan { binary: self.binary.clone(), first_port, size, flags, data: self.data.join(name) })
+        Ok(Plan {
+            binary: self.binary.clone(),
+            first_port,
+            first_redis_port: None,
+            size,
+            flags,
+            data: self.data.join(name),
+        })
     }
 
     fn start(&self, size: u16, name: &str, flags: &[&str]) -> Result<Nodes> {

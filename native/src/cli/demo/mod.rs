@@ -28,7 +28,8 @@ pub struct DemoArguments {
     /// Initial number of nodes
     #[arg(long, default_value_t = 5, value_parser = value_parser!(u16).range(3..=20))]
     nodes: u16,
-    /// First port on 127.0.0.1; each node uses one port, including the node that is added later
+    /// First port on 127.0.0.1; each node, including the one that is added later, uses one for HTTP, and two of those
+    /// after them for the Redis protocol
     #[arg(long, default_value_t = 8081, value_parser = value_parser!(u16).range(1..))]
     port: u16,
     /// Number of keys to preload
@@ -85,7 +86,7 @@ pub async fn run(arguments: &DemoArguments, out: &mut impl Write) -> Result<Exit
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     // Sent when the terminal is closed.
     let mut hangup = signal(SignalKind::hangup())?;
-    // The node that is added later needs a port too.
+    // The node that is added later needs ports too.
     let mut demo = Demo::new(Nodes::new(arguments.port, arguments.nodes + 1)?, arguments);
     let script = async {
         demo.run(out).await?;

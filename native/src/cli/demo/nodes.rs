@@ -8,17 +8,22 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::path::PathBuf;
 
 use quorate_core::id::Address;
-use quorate_local::{Process, log_tail, serve, terminate};
+use quorate_local::{Process, log_tail, redis_flags, serve, terminate};
 use tempfile::TempDir;
 
 use super::DemoError;
 use crate::server::config::Endpoint;
+
+/// A node has a port for HTTP, and two for the Redis protocol.
+const PORTS_PER_NODE: u16 = 3;
 
 /// A running node.
 #[derive(Debug)]
 pub(super) struct Node {
     pub(super) name: String,
     pub(super) endpoint: Endpoint,
+    /// Its Redis ports for strong and for eventual keys.
+    pub(super) redis_ports: [u16; 2],
     log: PathBuf,
     process: Process,
 }
@@ -27,6 +32,8 @@ pub(super) struct Node {
 #[derive(Debug)]
 pub(super) struct Nodes {
     first_port: u16,
+    /// The most nodes that will be started.
+    capacity: u16,
     program: PathBuf,
     /// Declared first, so that the nodes are killed before their directory is removed.
     running: Vec<Node>,
@@ -36,8 +43,9 @@ pub(super) struct Nodes {
 }
 
 impl Nodes {
-    /// Checks that `needed` consecutive ports are free, and creates the directory.
-    pub(super) fn new(first_port: u16, needed: u16) -> Result<Self, DemoError> {
+    /// Checks that the ports of `capacity` nodes are free, and creates the directory.
+    pub(super) fn new(first_port: u16, capacity: u16) -> Result<Self, DemoError> {
+        let needed = PORTS_PER_NODE * capacity;
         let last = first_port.checked_add(needed - 1).ok_or(DemoError::NoRoom { port: first_port, needed })?;
         for port in first_port..=last {
             TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(|error| match error.kind() {
@@ -46,7 +54,7 @@ impl Nodes {
             })?;
         }
         let directory = tempfile::Builder::new().prefix("quorate-demo-").tempdir()?;
-        Ok(Self { first_port, program: std::env::current_exe()?, directory, running: Vec::new(), started: 0 })
+        Ok(Self { first_port, capacity, program: std::env::current_exe()?, directory, running: Vec::new(), started: 0 })
     }
 
     pub(super) fn running(&self) -> &[Node] {
@@ -77,12 +85,14 @@ impl Nodes {
         let directory = self.directory.path().join(&name);
         let log = directory.with_extension("log");
         let mut command = serve(&self.program, &name, port, &directory, &seeds);
+        let redis_ports = [port + self.capacity, port + 2 * self.capacity];
+        command.args(redis_flags(redis_ports));
         // The user's environment must not configure these nodes.
         command.args(["--cluster", "demo", "--evict-after", "5s"]).env_clear();
         let process = Process::spawn_logged(&mut command, &log)?;
         self.started += 1;
         let endpoint = Endpoint(Address::new(&address).expect("an address"));
-        self.running.push(Node { name, endpoint, log, process });
+        self.running.push(Node { name, endpoint, redis_ports, log, process });
         Ok(self.running.last().expect("just pushed"))
     }
 

@@ -174,6 +174,11 @@ impl<'a> Demo<'a> {
     pub(super) async fn stay(&mut self, out: &mut impl Write) -> Result<(), DemoError> {
         let page = self.nodes.endpoints()[0].0.to_string();
         writeln!(out, "\nThe cluster is running at http://{page}/   Ctrl-C stops it and deletes its data.")?;
+        let [strong, eventual] = self.nodes.running()[0].redis_ports;
+        writeln!(
+            out,
+            "Redis protocol: `redis-cli -p {strong}` for strong keys, `redis-cli -p {eventual}` for eventual keys"
+        )?;
         writeln!(out, "Data and logs: {}", self.nodes.directory())?;
         out.flush()?;
         loop {
