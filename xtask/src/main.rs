@@ -24,6 +24,7 @@ mod lint;
 mod package;
 mod page;
 mod progress;
+mod redis_suite;
 mod release;
 mod server;
 mod sim;
@@ -75,6 +76,8 @@ enum Task {
     Bench(bench::Options),
     /// Kill, pause, partition and wipe real nodes under load, and check that the guarantees hold
     Torture(torture::Options),
+    /// Run the tests of a Redis source tree against the strong port, and count the results
+    RedisSuite(redis_suite::Options),
     /// Fuzz all untrusted input
     Fuzz(fuzz::Options),
     /// Plant each known bug in turn, check that it is found, and write core/tests/planted.md
@@ -124,6 +127,7 @@ fn run(task: Task) -> Result<ExitCode> {
         Task::Bugs(options) => bugs::run(&workspace, &mut progress, &options).map(|()| ExitCode::SUCCESS),
         Task::Fuzz(options) => fuzz::run(&workspace, &mut progress, &options),
         Task::Torture(options) => torture::run(&workspace, &mut progress, &options).map(|()| ExitCode::SUCCESS),
+        Task::RedisSuite(options) => redis_suite::run(&workspace, &mut progress, &options).map(|()| ExitCode::SUCCESS),
         Task::Serve => trunk::serve(&workspace, &mut progress).map(|()| ExitCode::SUCCESS),
         Task::Manual(options) => page::add_manual(&workspace, &options).map(|()| ExitCode::SUCCESS),
         Task::Release => release::run(&workspace, &mut progress),
