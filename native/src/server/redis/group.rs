@@ -115,6 +115,12 @@ impl Group {
         self.commands().any(|label| label.writes && !label.keys.is_empty())
     }
 
+    /// Returns true if a command converts an expiry time to Unix time. Only the leader's wall clock gives the time back that
+    /// a client has set.
+    pub(super) fn needs_leader_clock(&self) -> bool {
+        self.commands().any(|label| matches!(label.name, Some("expiretime" | "pexpiretime")))
+    }
+
     pub(super) fn has_script(&self) -> bool {
         self.commands().any(Label::is_script)
     }

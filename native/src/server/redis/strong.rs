@@ -44,6 +44,7 @@ pub(super) async fn execute(
     let responses = async {
         if watched.is_empty()
             && !group.writes()
+            && !group.needs_leader_clock()
             && let Some(snapshot) = snapshot(service, session, &keys).await?
         {
             let is_quick = !group.has_script() && group.size.bytes * session.read_bytes <= INLINE_WORK_MAX;
