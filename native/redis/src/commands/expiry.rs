@@ -86,7 +86,7 @@ fn conditions(options: &[Bytes]) -> Result<[bool; 4], Error> {
 pub(super) fn ttl(db: &mut Database<'_>, args: &[Bytes], unit: TimeUnit) -> Result<Reply, Error> {
     let (length, origin) = unit.length_and_origin(db.now_ms());
     Ok(Reply::Integer(match db.expires_at(&args[1])? {
-        Some(at_ms) => at_ms.saturating_sub(origin).saturating_add(length / 2) / length,
+        Some(at_ms) => (at_ms - origin) / length + i64::from(2 * ((at_ms - origin) % length) >= length),
         None if db.exists(&args[1])? => -1,
         None => -2,
     }))
@@ -117,6 +117,7 @@ mod tests {
             ("EXPIRETIME k", ":1010"),
             ("PEXPIREAT k 9223372036854775807", ":1"),
             ("PEXPIRETIME k", ":9223372036854775807"),
+            ("EXPIRETIME k", ":9223372036854776"),
             ("PERSIST k", ":1"),
             ("PERSIST k", ":0"),
             ("EXPIRE k -9223372036854775808", "-ERR invalid expire time in 'expire' command"),
