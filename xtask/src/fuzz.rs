@@ -18,7 +18,7 @@ use crate::{command, directory};
 
 const CARGO_FUZZ_VERSION: &str = "0.13.2";
 /// The fuzz targets. Each has a file in `fuzz/`.
-const TARGETS: [&str; 5] = ["peer_frame", "context", "target", "body", "record"];
+const TARGETS: [&str; 6] = ["peer_frame", "context", "target", "body", "redis_request", "record"];
 /// Maximum input length in bytes, enough for every structured format.
 const INPUT_BYTES_MAX: u32 = 4_096;
 /// Memory limits of the whole process and of one allocation, in MiB.

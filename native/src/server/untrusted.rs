@@ -19,7 +19,7 @@ use quorate_core::storage::{Batch, MemoryStore, Space, Storage as _};
 use quorate_core::strong::{self, Strong};
 use quorate_core::time::{Time, WallTime};
 
-use crate::server::{http, peer};
+use crate::server::{http, peer, redis};
 
 /// Processes a peer frame, both as a handshake and as a message. A member can send arbitrary bytes too.
 pub fn peer_frame(bytes: &[u8]) {
@@ -78,6 +78,11 @@ pub fn target(bytes: &[u8]) {
 /// Parses the body and headers of a request.
 pub fn body(bytes: &[u8]) {
     http::read_body(bytes);
+}
+
+/// Parses the requests of a Redis client.
+pub fn redis_request(bytes: &[u8]) {
+    redis::read_requests(bytes);
 }
 
 /// Loads a stored row: the first byte selects the row, and the rest is its content. The node must start or return an
@@ -208,7 +213,7 @@ mod tests {
 
         #[test]
         fn untrusted_input_never_crashes_a_node(bytes in bytes()) {
-            for take in [peer_frame, context, target, body, record] {
+            for take in [peer_frame, context, target, body, redis_request, record] {
                 take(&bytes);
             }
         }

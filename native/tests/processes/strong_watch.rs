@@ -13,7 +13,7 @@ use crate::support::{Cluster, Node, TIMEOUT, wait_until};
 const WATCH: &str = "/api/v1/strong/watch";
 
 /// Opens a watch, and reads its first event.
-fn open(node: &Node, query: &str) -> TcpStream {
+pub(crate) fn open(node: &Node, query: &str) -> TcpStream {
     let mut stream = TcpStream::connect(node.address()).expect("connects");
     stream.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
     let request = format!("GET {WATCH}?{query} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n\r\n", node.address());
@@ -22,7 +22,7 @@ fn open(node: &Node, query: &str) -> TcpStream {
     stream
 }
 
-fn read_until(stream: &mut TcpStream, wanted: &str) {
+pub(crate) fn read_until(stream: &mut TcpStream, wanted: &str) {
     let (mut text, mut byte) = (Vec::new(), [0]);
     while !text.ends_with(wanted.as_bytes()) {
         assert!(stream.read_exact(&mut byte).is_ok(), "no {wanted:?} in {}", String::from_utf8_lossy(&text));

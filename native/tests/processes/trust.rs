@@ -55,14 +55,14 @@ fn a_node_with_a_secret_does_not_join_a_cluster_without_one() {
 }
 
 /// The paths of a CA certificate, a certificate that it has signed for this machine, and that certificate's key.
-struct Certificates {
-    authority: PathBuf,
+pub(crate) struct Certificates {
+    pub(crate) authority: PathBuf,
     certificate: PathBuf,
     key: PathBuf,
 }
 
 impl Certificates {
-    fn make(directory: &Path, name: &str) -> Self {
+    pub(crate) fn make(directory: &Path, name: &str) -> Self {
         Self::of(directory, name, &["127.0.0.1", "localhost"])
     }
 
@@ -89,7 +89,7 @@ impl Certificates {
         }
     }
 
-    fn flags(&self) -> Vec<&str> {
+    pub(crate) fn flags(&self) -> Vec<&str> {
         let files = [("--tls-cert", &self.certificate), ("--tls-key", &self.key), ("--tls-ca", &self.authority)];
         files.into_iter().flat_map(|(flag, file)| [flag, file.to_str().expect("text")]).collect()
     }
@@ -172,18 +172,22 @@ fn nodes_discovered_through_dns_are_verified_against_the_queried_name() {
     }
 }
 
-/// Sends a request over TLS without a client certificate, and reads until the server closes the connection.
-fn without_certificate(port: u16, authority: &Path, request: &str) -> String {
+/// Speaks TLS on a socket, without a client certificate.
+pub(crate) fn tls_client(authority: &Path, stream: TcpStream) -> StreamOwned<ClientConnection, TcpStream> {
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_file(authority).expect("a certificate")).expect("valid");
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions().expect("versions");
     let config = config.with_root_certificates(roots).with_no_client_auth();
     let name = "127.0.0.1".try_into().expect("a name");
-    let connection = ClientConnection::new(Arc::new(config), name).expect("valid");
+    StreamOwned::new(ClientConnection::new(Arc::new(config), name).expect("valid"), stream)
+}
+
+/// Sends a request over TLS without a client certificate, and reads until the server closes the connection.
+fn without_certificate(port: u16, authority: &Path, request: &str) -> String {
     let stream = TcpStream::connect(("127.0.0.1", port)).expect("connects");
     stream.set_read_timeout(Some(TIMEOUT)).expect("sets");
-    let mut stream = StreamOwned::new(connection, stream);
+    let mut stream = tls_client(authority, stream);
     stream.write_all(request.as_bytes()).expect("writes");
     let mut response = Vec::new();
     // The server may close the connection without a TLS `close_notify`.

@@ -40,6 +40,8 @@ mod strong;
 mod subcommand;
 mod table;
 mod transaction;
+#[cfg(any(test, fuzzing))]
+mod untrusted;
 
 use std::sync::Arc;
 
@@ -47,10 +49,12 @@ use tokio::sync::watch;
 
 pub(crate) use self::port::Port;
 pub(crate) use self::service::Service;
+#[cfg(any(test, fuzzing))]
+pub(crate) use self::untrusted::read_requests;
 use crate::server::listener::Listener;
 
 /// The response to a client that connects to a TLS port without TLS.
-const NEEDS_TLS: &[u8] = b"-ERR this port requires TLS: use rediss://, or redis-cli --tls\r\n";
+const NEEDS_TLS: &[u8] = b"-ERR this port requires TLS: connect with the scheme rediss, or with redis-cli --tls\r\n";
 
 /// Serves a port until `stop` is set. Then waits for the commands in flight.
 pub(crate) async fn serve(service: Arc<Service>, port: Port, listener: Listener, stop: watch::Receiver<bool>) {

@@ -1,9 +1,14 @@
 //! The Redis protocol, on real nodes.
 
+mod access;
 mod client;
 mod databases;
 mod discovery;
 mod eventual_keys;
+mod interplay;
+mod limits;
+mod protocol;
+mod transactions;
 
 use self::client::Client;
 use crate::support::{Cluster, Node, free_port, wait_until};

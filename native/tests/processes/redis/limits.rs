@@ -1,0 +1,63 @@
+//! Size and memory limits on the strong port.
+
+use super::client::{Value, encode};
+use super::{start, strong};
+use crate::support::wait_until;
+
+#[test]
+fn a_command_above_a_limit_gets_an_error_and_keeps_the_connection() {
+    let cluster = start(1, &["--max-value-size", "100KiB"]);
+    let set = |bytes: usize| format!("SET k {}", "v".repeat(bytes));
+    let keys = (0..1_001).fold("MGET".to_owned(), |line, key| format!("{line} {key}"));
+    strong(&cluster.nodes[0]).expect(&[
+        (&set(102_400), "+OK"),
+        (&set(102_401), "-ERR an argument of 102401 bytes exceeds this port's limit of 102400 bytes"),
+        (&format!("GET {}", "k".repeat(1_024)), "-ERR key is too long"),
+        (&keys, "-ERR a command or transaction may use at most 1000 keys"),
+        (&format!("DEL{}", " k".repeat(100_000)), "-ERR the command exceeds the limit of 4296704 bytes"),
+        ("MULTI", "+OK"),
+        ("DEL k", "+QUEUED"),
+        (&set(102_401), "-ERR an argument"),
+        ("EXEC", "-EXECABORT"),
+        ("STRLEN k", ":102400"),
+    ]);
+}
+
+#[test]
+fn a_pipeline_that_is_too_large_for_one_request_is_split_but_a_transaction_is_not() {
+    let cluster = start(1, &[]);
+    let mut client = strong(&cluster.nodes[0]);
+    // Short commands with large effects, and then with large responses.
+    client.expect(
+        &["a", "b", "c"].map(|key| format!("SETRANGE {key} 599999 x")).each_ref().map(|line| (&**line, ":600000")),
+    );
+    client.send(&vec![vec!["GET", "a"]; 9]);
+    assert!((0..9).all(|_| matches!(client.read(), Value::Bulk(bytes) if bytes.len() == 600_000)));
+    client.expect(&[
+        ("MULTI", "+OK"),
+        ("APPEND a y", "+QUEUED"),
+        ("APPEND b y", "+QUEUED"),
+        ("EXEC", "-EXECABORT"),
+        ("STRLEN a", ":600000"),
+    ]);
+}
+
+#[test]
+fn stalled_clients_are_closed_when_memory_is_short_and_idle_ones_are_not() {
+    let cluster = start(1, &["--client-memory", "32MiB"]);
+    let node = &cluster.nodes[0];
+    let (mut idle, value) = (strong(node), "v".repeat(1_000_000));
+    assert_eq!(idle.run(&format!("SET k {value}")), "+OK");
+    let stall = |_| {
+        let mut client = strong(node);
+        client.send_bytes(&encode(&["GET", "k"]).repeat(2));
+        client
+    };
+    let stalled: Vec<_> = (0..12).map(stall).collect();
+    let open = || node.metric("quorate_redis_connections{port=\"strong\"}");
+    wait_until("responses pile up", || node.metric("quorate_client_memory_bytes{share=\"requests\"}") > 0);
+    wait_until("a stalled client is closed", || open() <= stalled.len());
+    assert_eq!(idle.run("PING"), "+PONG");
+    drop(stalled);
+    wait_until("the memory is released", || node.metric("quorate_client_memory_bytes{share=\"requests\"}") == 0);
+}
