@@ -121,7 +121,8 @@ impl Group {
         self.commands().any(|label| matches!(label.name, Some("expiretime" | "pexpiretime")))
     }
 
-    pub(super) fn has_script(&self) -> bool {
-        self.commands().any(Label::is_script)
+    /// Returns true if a command can take long even on small values.
+    pub(super) fn may_be_slow(&self) -> bool {
+        self.commands().any(|label| label.is_script() || label.name == Some("lcs"))
     }
 }

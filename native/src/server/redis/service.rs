@@ -95,17 +95,42 @@ impl Service {
 
     /// Executes a request for strong keys, records it in the metrics, and charges its result to the connection.
     pub(super) async fn strong(&self, query: StrongQuery) -> Result<StrongAnswer, StrongError> {
-        let (operation, write, begun) = (Metrics::strong_operation(&query), query.writes(), Instant::now());
         let reserved_bytes = match &query {
             StrongQuery::Read { bytes_max, .. } => usize::try_from(*bytes_max).unwrap_or(usize::MAX),
             StrongQuery::List { .. } => 2 * TRANSACTION_BYTES_MAX,
             _ => 0,
         };
+        if reserved_bytes > UNCHARGED_BYTES {
+            // Boxed, so that the task of every connection stays small.
+            return Box::pin(self.large_read(query, reserved_bytes)).await;
+        }
+        let write = query.writes();
+        let reply = self.measured(query).await;
+        if self.charge(returned_bytes(&reply)).await {
+            reply
+        } else {
+            Err(if write { StrongError::NoMajority { write } } else { StrongError::Overloaded })
+        }
+    }
+
+    /// Reads values within a reservation. If their memory is not free, it waits without them, and reads again.
+    async fn large_read(&self, query: StrongQuery, reserved_bytes: usize) -> Result<StrongAnswer, StrongError> {
+        let account = Account::current();
+        loop {
+            let mark = account.spent();
+            let reserved = account.reserve_strong_read(reserved_bytes).await.map_err(|_| StrongError::Overloaded)?;
+            let reply = self.measured(query.clone()).await;
+            if account.try_spend(returned_bytes(&reply)) {
+                return reply;
+            }
+            drop((reply, reserved));
+            account.prepare_retry(mark).await.map_err(|_| StrongError::Overloaded)?;
+        }
+    }
+
+    async fn measured(&self, query: StrongQuery) -> Result<StrongAnswer, StrongError> {
+        let (operation, begun) = (Metrics::strong_operation(&query), Instant::now());
         let is_bounded_read = matches!(query, StrongQuery::Read { .. });
-        let _reserved = match reserved_bytes {
-            ..=UNCHARGED_BYTES => None,
-            bytes => Some(Account::current().reserve_strong_read(bytes).await.map_err(|_| StrongError::Overloaded)?),
-        };
         let reply = self.runtime.strong(StrongRequest { query, timeout: None }).await;
         let reply = reply.unwrap_or_else(|| Err(StrongError::NotFounded { reason: "this node is stopping".into() }));
         let failure = reply.as_ref().err().map(StrongError::code);
@@ -113,11 +138,7 @@ impl Service {
         if !(is_bounded_read && failure == Some("too_large")) {
             self.metrics.strong_requested(operation, failure, begun.elapsed());
         }
-        if self.charge(returned_bytes(&reply)).await {
-            reply
-        } else {
-            Err(if write { StrongError::NoMajority { write } } else { StrongError::Overloaded })
-        }
+        reply
     }
 
     /// Executes requests for eventual keys concurrently, and records them in the metrics and the operation log.

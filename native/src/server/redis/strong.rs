@@ -42,19 +42,35 @@ pub(super) async fn execute(
     let (seed, steps) = (RandomState::new().hash_one(0), std::mem::take(&mut group.steps));
     let batch = Batch { protocol: session.protocol, string_bytes_max, seed, steps };
     let responses = async {
-        if watched.is_empty()
-            && !group.writes()
+        let (writes, mark) = (group.writes(), session.account.spent());
+        while !writes
+            && watched.is_empty()
             && !group.needs_leader_clock()
             && let Some(snapshot) = snapshot(service, session, &keys).await?
         {
-            let is_quick = !group.has_script() && group.size.bytes * session.read_bytes <= INLINE_WORK_MAX;
-            return evaluate(service, &batch, snapshot, is_quick).await;
+            let is_quick = !group.may_be_slow() && group.size.bytes * session.read_bytes <= INLINE_WORK_MAX;
+            let responses = evaluate(service, &batch, snapshot, is_quick).await?;
+            // They are copied to the output.
+            if session.account.try_spend(2 * responses.len()) {
+                return Ok(responses);
+            }
+            drop(responses);
+            session.account.prepare_retry(mark).await.map_err(|_| StrongError::Overloaded)?;
         }
-        run(service, Program { keys, watched, code: batch.encode() }).await
+        let responses = run(service, Program { keys, watched, code: batch.encode() }).await;
+        if writes { responses } else { responses.map_err(without_writes) }
     };
     let responses = responses.await;
     group.steps = batch.steps;
     responses
+}
+
+/// Adapts the error of a program that only reads: it has changed nothing, whatever its outcome.
+fn without_writes(error: StrongError) -> StrongError {
+    match error {
+        StrongError::NoMajority { .. } => StrongError::NoMajority { write: false },
+        error => error,
+    }
 }
 
 /// Returns the value of a lone `SET` without options, which needs no evaluation.
@@ -76,7 +92,8 @@ pub(super) async fn watch(
             break;
         }
         // An empty program commits the time. Otherwise the expiry would count as a change after `WATCH`.
-        run(service, Program { keys: keys.clone(), watched: Vec::new(), code: Batch::default().encode() }).await?;
+        let empty = Program { keys: keys.clone(), watched: Vec::new(), code: Batch::default().encode() };
+        run(service, empty).await.map_err(without_writes)?;
         found = read(service, session, &keys).await?;
     }
     let watched = |(key, stored): (StrongKey, &Option<Stored>)| Watched {
@@ -151,7 +168,7 @@ async fn evaluate(service: &Service, batch: &Batch, snapshot: Snapshot, is_quick
     if reply.len() > TRANSACTION_RETURNED_BYTES_MAX {
         return Err(TransactionError::ReturnsTooMuch.into());
     }
-    if service.charge(reply.len()).await { Ok(reply) } else { Err(StrongError::Overloaded) }
+    Ok(reply)
 }
 
 async fn evaluate_in_background(_service: &Service, batch: Batch, snapshot: Snapshot) -> Option<Execution> {
