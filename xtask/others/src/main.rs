@@ -49,6 +49,8 @@ enum Store {
     Etcd,
     /// A write completes once one replica has acknowledged it
     Redis,
+    /// Quorate's Redis port, whose writes need no WAIT
+    Quorate,
 }
 
 /// A connection to either store.
@@ -61,7 +63,8 @@ impl Connection {
     async fn open(store: Store, address: SocketAddr) -> Result<Self> {
         Ok(match store {
             Store::Etcd => Self::Etcd(etcd::Connection::open(address).await?),
-            Store::Redis => Self::Redis(redis::Connection::open(address).await?),
+            Store::Redis => Self::Redis(redis::Connection::open(address, true).await?),
+            Store::Quorate => Self::Redis(redis::Connection::open(address, false).await?),
         })
     }
 

@@ -8,33 +8,43 @@ use tokio::net::TcpStream;
 
 use super::expect;
 
-pub(super) struct Connection(BufStream<TcpStream>);
+pub(super) struct Connection {
+    stream: BufStream<TcpStream>,
+    /// True if a write is replicated only after `WAIT`.
+    waits: bool,
+}
 
 impl Connection {
-    pub(super) async fn open(address: SocketAddr) -> Result<Self> {
+    pub(super) async fn open(address: SocketAddr, waits: bool) -> Result<Self> {
         let stream = TcpStream::connect(address).await?;
         stream.set_nodelay(true)?;
-        Ok(Self(BufStream::new(stream)))
+        Ok(Self { stream: BufStream::new(stream), waits })
     }
 
     /// Writes a key, and waits until one replica has acknowledged it.
     pub(super) async fn put(&mut self, key: &str, value: &[u8]) -> Result<()> {
         self.send(&[b"SET", key.as_bytes(), value]).await?;
-        self.send(&[b"WAIT", b"1", b"10000"]).await?;
-        self.0.flush().await?;
-        let (set, waited) = (self.line().await?, self.line().await?);
+        if self.waits {
+            self.send(&[b"WAIT", b"1", b"10000"]).await?;
+        }
+        self.stream.flush().await?;
+        let set = self.line().await?;
         expect(&set, set == b"+OK\r\n")?;
-        expect(&waited, waited.starts_with(b":") && waited != b":0\r\n")
+        if self.waits {
+            let waited = self.line().await?;
+            expect(&waited, waited.starts_with(b":") && waited != b":0\r\n")?;
+        }
+        Ok(())
     }
 
     pub(super) async fn get(&mut self, key: &str) -> Result<()> {
         self.send(&[b"GET", key.as_bytes()]).await?;
-        self.0.flush().await?;
+        self.stream.flush().await?;
         let head = self.line().await?;
         let length = head.strip_prefix(b"$").and_then(|text| std::str::from_utf8(text).ok()?.trim().parse().ok());
         expect(&head, length.is_some())?;
         let mut value = vec![0; length.unwrap_or(0) + 2];
-        self.0.read_exact(&mut value).await?;
+        self.stream.read_exact(&mut value).await?;
         Ok(())
     }
 
@@ -45,13 +55,13 @@ impl Connection {
             command.extend_from_slice(part);
             command.extend_from_slice(b"\r\n");
         }
-        self.0.write_all(&command).await?;
+        self.stream.write_all(&command).await?;
         Ok(())
     }
 
     async fn line(&mut self) -> Result<Vec<u8>> {
         let mut line = Vec::new();
-        self.0.read_until(b'\n', &mut line).await?;
+        self.stream.read_until(b'\n', &mut line).await?;
         Ok(line)
     }
 }

@@ -55,6 +55,8 @@ enum Part {
     Others,
     /// Strong keys on three nodes, then etcd, which must be installed
     Strong,
+    /// The strong Redis port on three nodes, then Redis, which must be installed, and HTTP
+    Redis,
     /// Strong keys on five nodes under load, with the leader killed and stopped twenty times each; takes minutes
     Leaders,
     /// A node that lost its disk catches up on a million strong keys while clients write; takes minutes
@@ -91,7 +93,10 @@ pub(crate) fn run(
     let binary = server::given_or(options.binary.as_ref(), || release(progress))?;
     let bare = match &options.bare {
         Some(bare) => bare.clone(),
-        None => server::release_example(workspace, progress, "bare_quorum")?,
+        None if options.parts.iter().any(|part| matches!(part, Part::Speed | Part::Sizes)) => {
+            server::release_example(workspace, progress, "bare_quorum")?
+        }
+        None => PathBuf::new(),
     };
     let interrupted = interruption()?;
     // One directory per process, so that concurrent runs do not delete each other's data.
@@ -107,6 +112,10 @@ pub(crate) fn run(
         Part::Strong => {
             let program = server::other_stores_client(workspace, progress)?;
             run.strong(progress, &program)
+        }
+        Part::Redis => {
+            let program = server::other_stores_client(workspace, progress)?;
+            run.redis(progress, &program)
         }
         Part::Leaders => run.leaders(progress),
         Part::Newcomer => run.newcomer(progress),

@@ -8,6 +8,7 @@ mod health;
 mod leaders;
 mod memory;
 mod others;
+mod redis;
 mod sizes;
 mod speed;
 mod strong;

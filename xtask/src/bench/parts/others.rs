@@ -95,7 +95,7 @@ pub(super) fn start_etcd(data: &Path) -> Result<Other> {
 }
 
 /// Starts a primary, which serves the clients and syncs every write to disk, and two replicas.
-fn start_redis(data: &Path) -> Result<Other> {
+pub(super) fn start_redis(data: &Path) -> Result<Other> {
     let first = Ports::XTASK.take(SIZE)?;
     let mut redis = Other { processes: Vec::new(), addresses: vec![(Ipv4Addr::LOCALHOST, first).into()] };
     for number in 0..SIZE {

@@ -1,0 +1,116 @@
+//! Compares the strong Redis port of three nodes with Redis, and with HTTP on the same nodes. Clients connect to the
+//! leader, as they do to Redis's primary. On Debian, it needs the package `redis-server`.
+//!
+//! `redis-benchmark` cannot follow each `SET` with `WAIT`. So it measures Redis without waiting for a replica, which
+//! favours Redis, and the load generator for other stores measures both sides with equal durability.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Context, Result};
+use quorate_local::Ports;
+use serde_json::{Value, json};
+
+use super::leaders::leader;
+use super::others::start_redis;
+use super::speed::{Line, Servers};
+use super::{CONNECTIONS, KEYS, Run, SIZE, STRONG_READS, STRONG_WRITES, VALUE_BYTES};
+use crate::bench::load::Client;
+use crate::bench::table::Figures;
+use crate::cluster::Plan;
+use crate::progress::Progress;
+use crate::{command, usage};
+
+/// The requests of one run of `redis-benchmark`, which has no option for a duration.
+const REQUESTS: u32 = 200_000;
+
+impl Run<'_> {
+    /// Measures `SET`, `GET`, and `INCR` on one key.
+    pub(in crate::bench) fn redis(&mut self, progress: &mut Progress, program: &Path) -> Result<()> {
+        let first_port = Ports::XTASK.take(2 * SIZE)?;
+        let plan = Plan { first_redis_port: Some(first_port), ..self.plan(SIZE, "redis-protocol", &[])? };
+        let nodes = progress.part("nodes, Redis", |_| self.start_plan(&plan))?;
+        let redis = start_redis(&self.data.join("redis-primary"))?;
+        self.run_rounds(progress, |run| {
+            let number: u16 = leader(&nodes.addresses)?.trim_start_matches("node-").parse()?;
+            let port = [SocketAddr::from((Ipv4Addr::LOCALHOST, first_port + number - 1))];
+            let http = Servers { addresses: &nodes.addresses[usize::from(number - 1)..][..1], ..run.nodes_of(&nodes) };
+            let own = Servers { client: Client::Other(program, "quorate"), addresses: &port, ids: http.ids.clone() };
+            run.compare_redis(&own, &redis.servers(program, "redis"), &http)
+        })?;
+        self.remarks.push(format!("r-b: {REQUESTS} requests by redis-benchmark, which cannot send WAIT"));
+        nodes.cluster.stop()
+    }
+
+    fn compare_redis(&self, own: &Servers<'_>, redis: &Servers<'_>, http: &Servers<'_>) -> Result<Vec<Line>> {
+        let load = |servers, what, flags| self.measure_load(servers, what, CONNECTIONS, flags);
+        let (durable, redis_durable) = (load(own, "SET", &[])?, load(redis, "Redis: SET, WAIT 1", &[])?);
+        let (set, redis_set) = (benchmark(own, "set")?, benchmark(redis, "set")?);
+        let (get, redis_get) = (benchmark(own, "get")?, benchmark(redis, "get")?);
+        let incr = benchmark(own, "incr")?;
+        let (writes, reads) = (load(http, "HTTP: writes", STRONG_WRITES)?, load(http, "HTTP: reads", STRONG_READS)?);
+        let lines = [
+            ("SET, against Redis with WAIT 1", durable, Some(redis_durable)),
+            ("Redis: SET, WAIT 1", redis_durable, None),
+            ("r-b SET, against Redis without WAIT", set, Some(redis_set)),
+            ("Redis: r-b SET", redis_set, None),
+            ("r-b GET, against Redis", get, Some(redis_get)),
+            ("Redis: r-b GET", redis_get, None),
+            ("r-b INCR on one key, against our SET", incr, Some(set)),
+            ("r-b SET, against HTTP", set, Some(writes)),
+            ("HTTP: strong writes", writes, None),
+            ("r-b GET, against HTTP", get, Some(reads)),
+            ("HTTP: strong reads", reads, None),
+        ];
+        Ok(lines.into_iter().map(|(what, figures, baseline)| (what.to_owned(), figures, baseline)).collect())
+    }
+}
+
+/// Runs one test of `redis-benchmark`, which fails at the first error response.
+fn benchmark(servers: &Servers<'_>, test: &str) -> Result<Figures> {
+    let mut benchmark = Command::new("redis-benchmark");
+    benchmark.args(["-p", &servers.addresses[0].port().to_string(), "-t", test, "-n", &REQUESTS.to_string()]);
+    benchmark.args(["-c", &CONNECTIONS.to_string(), "-d", &VALUE_BYTES.to_string()]);
+    if test != "incr" {
+        benchmark.args(["-r", &KEYS.to_string()]);
+    }
+    let before = usage::cpu_time(&servers.ids)?;
+    let report = command::output(&mut benchmark)?;
+    let used = usage::cpu_time(&servers.ids)?.saturating_sub(before);
+    let figures = parse_report(&report).and_then(|figures| Figures::of(&figures, used));
+    figures.with_context(|| format!("the output of redis-benchmark lacks the expected figures:\n{report}"))
+}
+
+/// Converts a report of `redis-benchmark` to the form of `quorate bench --json`.
+fn parse_report(report: &str) -> Option<Value> {
+    let number = |text: &str| text.split_whitespace().next()?.parse::<f64>().ok();
+    let latency_us = |percentile: f64| {
+        let buckets = report.lines().filter_map(|line| line.split_once("% <= "));
+        let reached = buckets.filter(|(share, _)| number(share).is_some_and(|share| share >= percentile));
+        reached.filter_map(|(_, bound_ms)| Some((number(bound_ms)? * 1e3).round() as u64)).min()
+    };
+    Some(json!({
+        "operations": REQUESTS,
+        "operations_per_second": number(report.split_once("throughput summary:")?.1)?,
+        "failed": 0,
+        "never_begun": 0,
+        "writes": { "p50_us": latency_us(50.0)?, "p99_us": latency_us(99.0)?, "p99_9_us": latency_us(99.9)? },
+    }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_lowest_bucket_that_reaches_a_percentile_is_its_latency() {
+        let report = "50.000% <= 0.503 milliseconds (cumulative count 5)\n99.219% <= 2.015 milliseconds\n\
+                      100.000% <= 9.007 milliseconds\n\n99.100% <= 1.903 milliseconds\n\
+                      Summary:\n  throughput summary: 41666.67 requests per second\n";
+        let figures = parse_report(report).expect("a report");
+        assert_eq!(figures["operations_per_second"], 41_666.67);
+        assert_eq!(figures["writes"], json!({ "p50_us": 503, "p99_us": 1_903, "p99_9_us": 9_007 }));
+        assert_eq!(parse_report("Error from server"), None);
+    }
+}
