@@ -111,3 +111,28 @@ impl Activity {
 pub(crate) fn locked(activity: &Mutex<Activity>) -> MutexGuard<'_, Activity> {
     activity.lock().unwrap_or_else(PoisonError::into_inner)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_client_is_stalled_once_it_is_a_second_behind_the_minimum_rate() {
+        for (is_awaited, moved, notices) in [
+            (true, 0, Some(4)),
+            (true, 1, Some(5)),
+            (true, QUOTA_BYTES / 2, Some(8)),
+            (true, QUOTA_BYTES, None),
+            (false, 0, None),
+        ] {
+            let activity = Activity::new();
+            let mut activity = locked(&activity);
+            activity.blocked.write = is_awaited;
+            let stalled_at = (1..100).find(|_| {
+                activity.moved = moved;
+                activity.is_stalled()
+            });
+            assert_eq!(stalled_at, notices, "{moved} bytes between notices");
+        }
+    }
+}
