@@ -224,12 +224,13 @@ fn protocol(workspace: &Workspace) -> Result<Outcome> {
 }
 
 /// The programs that process tests run, each with its Debian package. In CI a test fails without its program.
-const PROCESS_TEST_TOOLS: [(&str, &str); 5] = [
+const PROCESS_TEST_TOOLS: [(&str, &str); 6] = [
     ("curl", "curl"),
     ("strace", "strace"),
     ("systemd-analyze", "systemd"),
     ("haproxy", "haproxy"),
     ("nginx", "nginx-light"),
+    ("redis-server", "redis-server"),
 ];
 
 fn cluster(workspace: &Workspace, progress: &mut Progress) -> Result<Outcome> {

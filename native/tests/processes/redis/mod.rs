@@ -3,6 +3,7 @@
 mod access;
 mod client;
 mod databases;
+mod differential;
 mod discovery;
 mod eventual_keys;
 mod interplay;
