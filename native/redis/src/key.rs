@@ -7,10 +7,22 @@ use bytes::Bytes;
 use quorate_core::limits::KEY_BYTES_MAX;
 use quorate_core::transaction::StrongKey;
 
+use crate::limits::DATABASES;
+use crate::number::integer;
 use crate::reply::Error;
 
 /// The prefix of the keys of all databases.
 pub const PREFIX: &str = "redis/";
+
+/// Parses the number of a database.
+///
+/// # Errors
+/// It is not a number, or there is no such database.
+pub fn database_number(arg: &[u8]) -> Result<u8, Error> {
+    let number = i32::try_from(integer(arg)?)
+        .map_err(|_| Error::fixed("ERR value is out of range, value must between -2147483648 and 2147483647"))?;
+    u8::try_from(number).ok().filter(|number| *number < DATABASES).ok_or(Error::fixed("ERR DB index is out of range"))
+}
 
 /// Returns the stored name of a key. The empty key gives the prefix of its database.
 #[must_use]

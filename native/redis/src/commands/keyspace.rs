@@ -4,8 +4,7 @@ use bytes::Bytes;
 
 use super::expiry::{TimeUnit, UNDER_LWW, expire, persist, ttl};
 use crate::database::Database;
-use crate::limits::DATABASES;
-use crate::number::integer;
+use crate::key::database_number;
 use crate::reply::{Error, Reply};
 use crate::spec::{Eventual, Keys, Spec};
 
@@ -56,12 +55,6 @@ fn rename(db: &mut Database<'_>, args: &[Bytes], may_replace: bool) -> Result<bo
     db.delete(source)?;
     db.put_entry(destination, entry)?;
     Ok(true)
-}
-
-fn database_number(arg: &[u8]) -> Result<u8, Error> {
-    let number = i32::try_from(integer(arg)?)
-        .map_err(|_| Error::fixed("ERR value is out of range, value must between -2147483648 and 2147483647"))?;
-    u8::try_from(number).ok().filter(|number| *number < DATABASES).ok_or(Error::fixed("ERR DB index is out of range"))
 }
 
 fn move_destination(args: &[Bytes]) -> Option<(u8, &Bytes)> {

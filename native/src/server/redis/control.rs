@@ -1,7 +1,7 @@
 //! The commands that set up or test a connection.
 
 use bytes::Bytes;
-use quorate_redis::limits::DATABASES;
+use quorate_redis::key::database_number;
 use quorate_redis::number::integer;
 use quorate_redis::{Error, Eventual, Protocol, Reply};
 
@@ -108,14 +108,8 @@ fn ping(call: Call<'_>) -> Result<Reply, Error> {
 }
 
 fn select(call: Call<'_>) -> Result<Reply, Error> {
-    call.session.database = database(&call.args[1])?;
+    call.session.database = database_number(&call.args[1])?;
     Ok(Reply::OK)
-}
-
-/// Parses the argument of `SELECT`.
-pub(super) fn database(index: &[u8]) -> Result<u8, Error> {
-    let index = u8::try_from(integer(index)?).ok().filter(|index| *index < DATABASES);
-    index.ok_or(Error::fixed("ERR DB index is out of range"))
 }
 
 fn time(_: Call<'_>) -> Result<Reply, Error> {
@@ -123,7 +117,8 @@ fn time(_: Call<'_>) -> Result<Reply, Error> {
     Ok(Reply::Array(vec![Reply::text(now.as_secs().to_string()), Reply::text(now.subsec_micros().to_string())]))
 }
 
-/// Returns the start of an argument, for an error message.
+/// Returns the start of an argument, for an error message. As in Redis, it ends before a null byte.
 pub(super) fn excerpt(argument: &Bytes, bytes_max: usize) -> String {
-    String::from_utf8_lossy(&argument[..argument.len().min(bytes_max)]).into_owned()
+    let start: Vec<u8> = argument.iter().copied().take(bytes_max).take_while(|byte| *byte != 0).collect();
+    String::from_utf8_lossy(&start).into_owned()
 }

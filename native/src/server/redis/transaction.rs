@@ -6,9 +6,9 @@ use bytes::Bytes;
 use quorate_core::limits::PROGRAM_KEYS_MAX;
 use quorate_core::transaction::{StrongKey, Watched};
 use quorate_redis::Error;
+use quorate_redis::key::database_number;
 
 use super::command::Scope;
-use super::control;
 use super::parser::memory_of;
 use super::table::Known;
 
@@ -42,7 +42,7 @@ impl Queue {
             return Err(Error::new(format_args!("the transaction exceeds the limit of {bytes_max} bytes: split it")));
         }
         if known.name() == "select" {
-            self.database = control::database(&args[1]).unwrap_or(self.database);
+            self.database = database_number(&args[1]).unwrap_or(self.database);
         }
         self.commands.push((known, args));
         Ok(())
