@@ -80,7 +80,7 @@ pub(super) fn index_range(start: i64, stop: i64, len: usize) -> Range<usize> {
     start.min(end).min(len)..end.min(len)
 }
 
-/// Returns the value of each name. It passes over `pairs` once, however many names there are.
+/// Returns the value of each name. It reads `pairs` once, however many names there are.
 pub(super) fn look_up<'a, 'b, T>(
     pairs: Option<&'a Vec<(Bytes, T)>>,
     names: impl IntoIterator<Item = &'b Bytes>,

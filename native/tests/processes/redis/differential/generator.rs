@@ -140,7 +140,7 @@ fn is_comparable(args: &Args) -> bool {
         b"setbit" | b"setrange" => !args[1..].iter().filter_map(|arg| number(arg)).any(is_far),
         // Redis pages through a set that is not all integers.
         b"sscan" => args.len() < 3 || args[2] == b"0" && after(&["count"]).last().is_some_and(|count| count != 1),
-        // Redis would send responses for ever, or overflow.
+        // Redis would never finish its response, or overflow.
         b"srandmember" | b"hrandfield" | b"zrandmember" => at(2) != -i64::MAX,
         b"lmpop" | b"zmpop" => at(1) != i64::MAX,
         b"lpos" => !after(&["rank"]).any(|rank| rank == i64::MIN),
