@@ -59,7 +59,8 @@ async fn timed_out(activity: &Mutex<Activity>) {
 
 async fn run(mut pipeline: Pipeline<'_>, stop: &AtomicBool) {
     let ended = converse(&mut pipeline, stop).await;
-    if let Err(error) = pipeline.executor.socket.close(ended.is_err()).await {
+    let may_have_input = ended.is_err() || stop.load(Ordering::Relaxed);
+    if let Err(error) = pipeline.executor.socket.close(may_have_input).await {
         tracing::trace!("a Redis connection ended: {error}");
     }
 }

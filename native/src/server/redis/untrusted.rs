@@ -57,7 +57,7 @@ mod tests {
             (b"SET /path 1\n", &[b"SET", b"/path", b"1"]),
         ];
         for (line, words) in cases {
-            let expected = words.iter().copied().map(Bytes::from_static).collect();
+            let expected: Vec<_> = words.iter().copied().map(Bytes::from_static).collect();
             assert_eq!(parse(line, 1, BOUNDS), (vec![Ok(expected)], None), "{}", line.escape_ascii());
         }
     }
