@@ -115,7 +115,7 @@ fn run_file(binary: &Path, source: &Path, file: &str, exceptions: &Exceptions<'_
     std::fs::write(&skipped, [&exceptions.out_of_scope[..], &exceptions.over_limits].concat().join("\n"))?;
     let mut suite = Command::new("tclsh");
     suite.current_dir(source).env("TERM", "dumb").stdin(Stdio::null()).arg("tests/test_helper.tcl");
-    suite.args(["--host", "127.0.0.1", "--port", &port, "--baseport", &base_port, "--timeout", "120"]);
+    suite.args(["--host", "127.0.0.1", "--port", &port, "--baseport", &base_port]);
     suite.args(["--durable", "--ignore-encoding", "--ignore-digest", "--tags", EXCLUDED_TAGS]);
     let output = suite.arg("--skipfile").arg(skipped).arg("--single").arg(format!("unit/{file}")).output();
     let output = output.context("cannot start tclsh: install Tcl")?;

@@ -244,6 +244,13 @@ impl<'a> Database<'a> {
         Ok(self.slot(key)?.entry.as_ref().map(Entry::type_name))
     }
 
+    /// Returns the size of the value that stores a key; `None` if it does not exist.
+    pub(crate) fn stored_bytes(&mut self, key: &[u8]) -> Result<Option<usize>, Error> {
+        let Some(entry) = self.entry(key)? else { return Ok(None) };
+        self.charge(entry.members * MEMBER_CODING_WORK)?;
+        Ok(Some(entry.into_item().value.bytes.len()))
+    }
+
     pub(crate) fn exists(&mut self, key: &[u8]) -> Result<bool, Error> {
         Ok(self.slot(key)?.entry.is_some())
     }

@@ -30,6 +30,8 @@ pub enum Keys {
         /// The distance between two keys.
         step: u8,
     },
+    /// The argument after a subcommand, if there is one.
+    AfterSubcommand,
     /// Their number is at this position, and they follow it.
     Counted(u8),
 }
@@ -48,6 +50,7 @@ impl Keys {
             Self::None => (0..0, 1),
             Self::Range { last: last @ 0.., step } => (1..usize::from(last.unsigned_abs()) + 1, step),
             Self::Range { last, step } => (1..(args.len() + 1).saturating_sub(last.unsigned_abs().into()), step),
+            Self::AfterSubcommand => (2..3, 1),
             Self::Counted(at) => {
                 let first = usize::from(at) + 1;
                 let count = args.get(first - 1).and_then(|count| integer(count).ok()?.try_into().ok());

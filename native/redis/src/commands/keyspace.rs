@@ -15,6 +15,7 @@ pub(super) const COMMANDS: &[Spec] = &[
     Spec::writes("expire", -3, |db, args| expire(db, args, TimeUnit::Seconds)).eventual(UNDER_LWW),
     Spec::writes("expireat", -3, |db, args| expire(db, args, TimeUnit::UnixSeconds)).eventual(UNDER_LWW),
     Spec::reads("expiretime", 2, |db, args| ttl(db, args, TimeUnit::UnixSeconds)).eventual(Eventual::Yes),
+    Spec::reads("memory", -2, memory_usage).keys(Keys::AfterSubcommand).eventual(Eventual::Yes),
     Spec { foreign_key: move_destination, ..Spec::writes("move", 3, move_key) },
     Spec::writes("persist", 2, persist).eventual(UNDER_LWW),
     Spec::writes("pexpire", -3, |db, args| expire(db, args, TimeUnit::Milliseconds)).eventual(UNDER_LWW),
@@ -43,6 +44,21 @@ fn del(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
 
 fn type_of(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
     Ok(Reply::Status(db.type_of(&args[1])?.unwrap_or("none").into()))
+}
+
+/// Returns the bytes of a key and its stored value. They are exact, so `SAMPLES` has no effect.
+fn memory_usage(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
+    if !args[1].eq_ignore_ascii_case(b"usage") {
+        let given = String::from_utf8_lossy(&args[1]);
+        return Err(Error::new(format_args!("unknown subcommand '{given:.128}'. Supported: USAGE")));
+    }
+    let [_, _, key, options @ ..] = args else { return Err(Error::arity("memory|usage")) };
+    for option in options.chunks(2) {
+        if !matches!(option, [name, count] if name.eq_ignore_ascii_case(b"samples") && integer(count)? >= 0) {
+            return Err(Error::SYNTAX);
+        }
+    }
+    Ok(db.stored_bytes(key)?.map_or(Reply::Nil, |bytes| Reply::count(key.len() + bytes)))
 }
 
 /// Returns true if it has renamed the key.
@@ -129,6 +145,18 @@ mod tests {
             ("TYPE b", "+string"),
             ("EXISTS a b b c", ":3"),
             ("DEL a b b c", ":2"),
+        ]);
+    }
+
+    #[test]
+    fn memory_usage_is_the_size_of_the_key_and_its_stored_value() {
+        check(&[
+            ("MEMORY USAGE key", "$-1"),
+            ("RPUSH key ab", ":1"),
+            ("MEMORY USAGE key SAMPLES 0", ":15"),
+            ("MEMORY USAGE key SAMPLES", "-ERR syntax"),
+            ("MEMORY USAGE", "-ERR wrong number"),
+            ("MEMORY DOCTOR", "-ERR unknown subcommand 'DOCTOR'"),
         ]);
     }
 

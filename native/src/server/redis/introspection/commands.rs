@@ -84,6 +84,7 @@ impl Described {
     fn info(&self) -> Reply {
         let (first, last, step) = match self.keys {
             Keys::Range { last, step } => (1, last.into(), step.into()),
+            Keys::AfterSubcommand => (2, 2, 1),
             _ => (0, 0, 0),
         };
         let flags = [
