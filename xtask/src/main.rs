@@ -16,6 +16,7 @@ mod demo;
 mod demo_test;
 mod deploy;
 mod directory;
+mod failover;
 mod fuzz;
 mod generated;
 mod image;

@@ -19,7 +19,9 @@ use crate::page::Quality;
 use crate::progress::{Outcome, Progress, again};
 use crate::server::{PROCESSES, TEST_PACKAGES};
 use crate::workspace::{Workspace, this_binary};
-use crate::{command, components, demo_test, deploy, generated, lint, package, page, server, sim, tools, torture};
+use crate::{
+    command, components, demo_test, deploy, failover, generated, lint, package, page, server, sim, tools, torture,
+};
 
 #[derive(Args)]
 pub(crate) struct Options {
@@ -56,6 +58,8 @@ enum Step {
     Cluster,
     /// TypeScript and Python clients generated from the OpenAPI document, against a node
     Generated,
+    /// Redis clients in cluster mode, while one of three nodes is killed
+    Failover,
     /// Real nodes killed, paused, partitioned and wiped under load, for a minute
     Torture,
     /// The demo, run twice on the same data
@@ -142,6 +146,7 @@ impl Step {
             | Self::Wasm
             | Self::Browser
             | Self::Generated
+            | Self::Failover
             | Self::Torture
             | Self::Demo
             | Self::Sim
@@ -166,6 +171,7 @@ impl Step {
             Self::Smoke => 5,
             Self::Browser => 350,
             Self::Generated => 40,
+            Self::Failover => 20,
             Self::Torture => 85,
             Self::Demo => 3,
             Self::Sim => 102,
@@ -193,6 +199,7 @@ impl Step {
             Self::Smoke => browser(workspace, progress, |name| name == "smoke.test.mjs"),
             Self::Browser => browser(workspace, progress, |name| name != "smoke.test.mjs"),
             Self::Generated => generated::check(workspace, progress),
+            Self::Failover => failover::check(workspace, progress),
             Self::Torture => torture::slice(workspace, progress),
             Self::Demo => demo_test::run(workspace, progress).map(|()| Outcome::Passed),
             Self::Deploy => deploy::check(workspace, progress),
