@@ -1,6 +1,6 @@
 //! Checks that the manual's tables match the binary and that its commands work.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -112,6 +112,28 @@ fn metric_rows(metrics: &str) -> Vec<Vec<String>> {
         vec![format!("`{name}`"), kind.to_owned(), labels.join(", "), meaning.to_owned()]
     };
     metrics.split("# HELP ").skip(1).map(row).collect()
+}
+
+/// Parses the response to `COMMAND DOCS` into rows of group, commands, role and support on the eventual port.
+fn redis_rows(node: &Node) -> Vec<Vec<String>> {
+    let mut rows: BTreeMap<[String; 3], Vec<String>> = BTreeMap::new();
+    for [name, group, summary] in crate::redis::command_docs(node) {
+        let facts = summary.strip_prefix("role: ").and_then(|facts| facts.split_once("; eventual port: "));
+        let (role, eventual) = facts.expect("a role and the support");
+        rows.entry([group, role.into(), eventual.into()]).or_default().push(format!("`{}`", name.to_uppercase()));
+    }
+    let row = |([group, role, eventual], mut names): ([String; 3], Vec<String>)| {
+        names.sort();
+        vec![group, names.join(" "), role, eventual]
+    };
+    rows.into_iter().map(row).collect()
+}
+
+#[test]
+fn the_table_of_redis_commands_matches_the_binary() {
+    let root = tempfile::tempdir().expect("a directory");
+    let node = Node::started(root.path(), "node", &["--redis-port", &crate::support::free_port().to_string()]);
+    check("docs/redis.md", "commands", &table(&["group", "commands", "role", "eventual port"], redis_rows(&node)));
 }
 
 #[test]

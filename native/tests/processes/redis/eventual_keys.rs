@@ -43,7 +43,7 @@ fn commands_that_can_lose_a_write_need_last_writer_wins() {
     for line in ["SET k v NX", "SET k v KEEPTTL", "SETNX k v", "EXPIRE k 5", "PERSIST k", "GETEX k EX 5"] {
         assert!(client.run(line).ends_with(NOT_ATOMIC), "{line}");
     }
-    let advice: Vec<_> = NOT_ATOMIC.split('`').nth(1).expect("a command").split(' ').skip(1).collect();
+    let advice: Vec<_> = NOT_ATOMIC.split('`').nth(1).expect("a command").split(' ').skip(1).chain(["--yes"]).collect();
     node.cli(&advice).expect("the advice works");
     wait_until("the strategy applies", || client.run("SET k 1 NX") == "+OK");
     for line in ["INCR n", "SET k v GET", "HSET h f v", "WATCH k", "EVAL return 0", "GETDEL k"] {

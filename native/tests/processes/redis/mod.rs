@@ -11,7 +11,7 @@ mod limits;
 mod protocol;
 mod transactions;
 
-use self::client::Client;
+use self::client::{Client, Value};
 use crate::support::{Cluster, Node, free_port, wait_until};
 
 /// Starts a cluster with both Redis ports on every node, and waits until each strong port serves keys.
@@ -44,4 +44,15 @@ fn strong(node: &Node) -> Client {
 /// Connects to the eventual port.
 fn eventual(node: &Node) -> Client {
     Client::connect(eventual_port(node))
+}
+
+/// Returns the name, group and summary of each command.
+pub(crate) fn command_docs(node: &Node) -> Vec<[String; 3]> {
+    let Value::Array(docs) = strong(node).call(&["COMMAND", "DOCS"]) else { panic!("not a map in RESP2") };
+    let text = |value: &Value| value.to_string().trim_matches('"').to_owned();
+    let entry = |entry: &[Value]| match entry {
+        [name, Value::Array(fields)] => [name, &fields[3], &fields[1]].map(text),
+        _ => panic!("not a command with its fields: {entry:?}"),
+    };
+    docs.chunks(2).map(entry).collect()
 }
