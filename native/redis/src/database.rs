@@ -162,7 +162,7 @@ impl<'a> Database<'a> {
         }
     }
 
-    /// Returns the Unix time in milliseconds. It stands still during a batch.
+    /// Returns the Unix time in milliseconds. It is constant during a batch.
     pub(crate) const fn now_ms(&self) -> i64 {
         self.now_ms
     }
