@@ -31,6 +31,8 @@ pub(super) enum TooLarge {
     Argument { bytes: usize, max: usize },
     #[error("the command exceeds the limit of {max} bytes, counting {ARGUMENT_OVERHEAD_BYTES} more for each argument")]
     Command { max: usize },
+    #[error("the keys of WATCH are too large, so the next EXEC will abort")]
+    Watch,
 }
 
 /// Input after which the connection must close. The messages are those of Redis.
@@ -179,6 +181,8 @@ impl Parser {
     }
 
     fn skip(&mut self, reason: TooLarge) {
+        let is_watch = self.args.first().is_some_and(|name| name.eq_ignore_ascii_case(b"watch"));
+        let reason = if is_watch { TooLarge::Watch } else { reason };
         (self.too_large, self.args, self.bytes) = (Some(reason), Vec::new(), 0);
     }
 

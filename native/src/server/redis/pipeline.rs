@@ -11,7 +11,7 @@ use super::command::{Control, Handler};
 use super::executor::Executor;
 use super::group::{Label, Size};
 use super::limits::{ARGUMENT_BYTES_MIN, COMMAND_OVERHEAD_BYTES};
-use super::parser::{Bounds, Request};
+use super::parser::{Bounds, Request, TooLarge};
 use super::table::{self, Known};
 use super::transaction::{Queue, Watches};
 use super::{errors, strong};
@@ -55,6 +55,8 @@ impl<'a> Pipeline<'a> {
     }
 
     pub(super) async fn accept(&mut self, request: Request) -> io::Result<()> {
+        // A transaction must not run without a guard that its client has asked for.
+        self.watches.is_broken |= request == Err(TooLarge::Watch);
         let found = request.map_err(Error::new).and_then(|args| Ok((table::find(&args)?, args)));
         let (known, args) = match found {
             Ok(found) => found,
@@ -63,6 +65,7 @@ impl<'a> Pipeline<'a> {
         self.last_command = known.name();
         let (label, checked) = self.check(known, &args);
         if let Err(error) = checked {
+            self.watches.is_broken |= control_of(known) == Some(Control::Watch) && args.len() > 1;
             return self.reject(label, error).await;
         }
         let bytes_max = self.bounds().command_bytes;
@@ -119,7 +122,6 @@ impl<'a> Pipeline<'a> {
             let reason = error.0.strip_prefix("ERR ").unwrap_or(&error.0);
             error = Error(format!("EXECABORT Transaction discarded because of: {reason}").into());
         }
-        self.watches.is_broken |= label.name == Some("watch") && !label.keys.is_empty();
         self.queue.iter_mut().for_each(Queue::abort);
         // The keys of a rejected command must not become part of a request.
         if !label.keys.is_empty() {
