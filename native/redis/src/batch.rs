@@ -7,6 +7,7 @@ use quorate_core::transaction::{Execution, Program, Snapshot, Watched};
 use serde::{Deserialize, Serialize};
 
 use crate::clock;
+use crate::cost::Cost;
 use crate::database::{Database, Excess};
 use crate::key::strong_key;
 use crate::reply::{Error, Protocol, Reply, header};
@@ -51,10 +52,22 @@ pub struct Batch {
 }
 
 impl Batch {
-    /// Returns the code of its program.
+    /// Returns how long its evaluation may take.
+    #[must_use]
+    pub fn cost(&self) -> Cost {
+        let steps = self.steps.iter().flat_map(|step| match step {
+            Step::Exec { steps, .. } => steps,
+            other => std::slice::from_ref(other),
+        });
+        Cost::of(
+            steps.filter_map(|step| if let Step::Command(command) = step { Some(&command.args[..]) } else { None }),
+        )
+    }
+
+    /// Returns the code of its program. The last byte is its cost, which the leader needs before it decodes the rest.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        postcard::to_allocvec(self).expect("every batch serialises").into()
+        postcard::to_allocvec(&(self, self.cost() as u8)).expect("every batch serialises").into()
     }
 
     /// Runs the steps, and concatenates their responses.

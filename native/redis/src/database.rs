@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_core::limits::TRANSACTION_BYTES_MAX;
@@ -143,6 +144,8 @@ pub(crate) struct Database<'a> {
     pub(crate) selected: u8,
     pub(crate) protocol: Protocol,
     pub(crate) string_bytes_max: usize,
+    /// The thread's CPU time when the first script of the batch started.
+    pub(crate) scripts_started: Option<Duration>,
     random: u64,
 }
 
@@ -158,6 +161,7 @@ impl<'a> Database<'a> {
             selected: 0,
             protocol,
             string_bytes_max,
+            scripts_started: None,
             random: seed,
         }
     }
@@ -375,6 +379,11 @@ impl<'a> Database<'a> {
     /// Returns whether the batch has changed a key.
     pub(crate) fn has_changed(&self, key: &StrongKey) -> bool {
         self.slots.get(key).is_some_and(|slot| slot.was_deleted || slot.was_written || slot.was_renewed)
+    }
+
+    /// Returns the size of the values that the batch has written.
+    pub(crate) const fn written_bytes(&self) -> usize {
+        self.written_bytes
     }
 
     pub(crate) fn savepoint(&self) -> Savepoint {

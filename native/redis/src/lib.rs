@@ -3,6 +3,7 @@
 //!
 //! ```text
 //! batch             the commands of one request, and their evaluation
+//! cost              how long a batch may take, which decides the thread that evaluates it
 //! table             finds a command by its name
 //! script/           Lua scripts
 //! commands/         the commands on keys, one file for each type
@@ -17,6 +18,7 @@
 mod batch;
 mod clock;
 mod commands;
+mod cost;
 mod database;
 pub mod glob;
 pub mod key;
@@ -24,12 +26,13 @@ pub mod limits;
 pub mod number;
 pub mod object;
 mod reply;
-mod script;
+pub mod script;
 mod spec;
 pub mod table;
 #[cfg(test)]
 mod transcript;
 
 pub use self::batch::{Batch, Command, Step, evaluate};
+pub use self::cost::Cost;
 pub use self::reply::{Error, Protocol, Reply};
 pub use self::spec::{Access, Eventual, Keys, Spec};

@@ -1,5 +1,7 @@
 //! The limits of the Redis protocol, beyond those of the core.
 
+use std::time::Duration;
+
 /// The number of databases.
 pub const DATABASES: u8 = 16;
 /// Most members of a collection: a hash, set, list or sorted set. Each change rewrites all of them.
@@ -12,3 +14,11 @@ pub const RANDOM_MEMBERS_MAX: usize = 10_000;
 pub const BATCH_WORK_MAX: usize = 200_000_000;
 /// The largest product of the lengths of the two strings of `LCS`, which needs a byte of memory for each pair of bytes.
 pub const LCS_CELLS_MAX: usize = 16 * 1_024 * 1_024;
+/// Most bytes of a script. Nothing can interrupt Lua's compiler, whose time can grow quadratically.
+pub const SCRIPT_BYTES_MAX: usize = 64 * 1_024;
+/// Most CPU time of a script.
+pub const SCRIPT_TIME_MAX: Duration = Duration::from_millis(100);
+/// Most CPU time of a batch, from the start of its first script to the end of its last.
+pub const BATCH_SCRIPT_TIME_MAX: Duration = Duration::from_millis(500);
+/// Most memory of a script, with its writes, its response and the garbage that Lua has not collected yet.
+pub const SCRIPT_MEMORY_MAX: usize = 16 * 1_024 * 1_024;

@@ -75,6 +75,8 @@ pub enum Reply {
     Map(Vec<(Self, Self)>),
     /// An array of arrays of two; a flat array in RESP2.
     Pairs(Vec<(Self, Self)>),
+    /// A response that is already encoded in the client's protocol.
+    Encoded(Bytes),
 }
 
 impl From<Result<Self, Error>> for Reply {
@@ -119,6 +121,7 @@ impl Reply {
         match self {
             Self::Status(text) => line(out, b'+', text),
             Self::Error(Error(text)) => line(out, b'-', text),
+            Self::Encoded(bytes) => out.extend_from_slice(bytes),
             Self::Integer(number) => header(out, ':', number),
             Self::Verbatim(text) if is_resp3 => bulk(out, '=', &[b"txt:", &text[..]].concat()),
             Self::Bulk(bytes) | Self::Verbatim(bytes) => bulk(out, '$', bytes),

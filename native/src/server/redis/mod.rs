@@ -10,6 +10,7 @@
 //! keyspace/           the commands on whole databases, with their `cursors`
 //! cluster             discovery for cluster clients
 //! introspection/      the commands that describe the node; `subcommand` checks their first argument
+//! scripts             SCRIPT and FUNCTION; `script_cache` also turns EVALSHA into EVAL
 //! service  session    the state of the node, and of one connection; `clients` lists the connections
 //! socket  parser      buffers; RESP and `inline` requests
 //! errors  limits  port
@@ -33,6 +34,8 @@ mod outcomes;
 mod parser;
 mod pipeline;
 mod port;
+mod script_cache;
+mod scripts;
 mod service;
 mod session;
 mod socket;

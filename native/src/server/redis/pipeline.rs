@@ -111,7 +111,8 @@ impl<'a> Pipeline<'a> {
         (label, known.check(service, session, args.len()).and(keys))
     }
 
-    fn key_step(&self, _spec: &Spec, args: Vec<Bytes>) -> Result<Step, Error> {
+    fn key_step(&self, spec: &Spec, mut args: Vec<Bytes>) -> Result<Step, Error> {
+        self.executor.service.scripts.resolve(spec, &mut args)?;
         Ok(Step::Command(Command { database: self.executor.session.database, args }))
     }
 

@@ -16,6 +16,7 @@ use super::clients::Clients;
 use super::cursors::Cursors;
 use super::limits::EVENTUAL_REQUESTS_MAX;
 pub(super) use super::port::Port;
+use super::script_cache::ScriptCache;
 use crate::server::config::Settings;
 use crate::server::memory::{Account, Memory, UNCHARGED_BYTES, returned_bytes};
 use crate::server::observability::audit::AuditLog;
@@ -38,6 +39,7 @@ pub(crate) struct Service {
     pub(super) audit: Option<AuditLog>,
     pub(super) clients: Clients,
     pub(super) cursors: Cursors,
+    pub(super) scripts: ScriptCache,
     /// True once the cluster version allows Redis commands.
     has_level: AtomicBool,
 }
@@ -55,6 +57,7 @@ impl Service {
         Arc::new(Self {
             clients: Clients::default(),
             cursors: Cursors::new(runtime.instance()),
+            scripts: ScriptCache::default(),
             has_level: AtomicBool::new(false),
             settings,
             runtime,

@@ -159,20 +159,13 @@ async fn snapshot(
 }
 
 async fn evaluate(service: &Service, batch: &Batch, snapshot: Snapshot, is_quick: bool) -> Result<Bytes, StrongError> {
-    let execution = if is_quick {
-        Some(batch.run(&snapshot))
-    } else {
-        evaluate_in_background(service, batch.clone(), snapshot).await
-    };
+    let execution =
+        if is_quick { Some(batch.run(&snapshot)) } else { service.runtime.evaluate(batch.clone(), snapshot).await };
     let Execution { reply, .. } = execution.ok_or(StrongError::Overloaded)?;
     if reply.len() > TRANSACTION_RETURNED_BYTES_MAX {
         return Err(TransactionError::ReturnsTooMuch.into());
     }
     Ok(reply)
-}
-
-async fn evaluate_in_background(_service: &Service, batch: Batch, snapshot: Snapshot) -> Option<Execution> {
-    tokio::task::spawn_blocking(move || batch.run(&snapshot)).await.ok()
 }
 
 async fn run(service: &Service, program: Program) -> Result<Bytes, StrongError> {

@@ -7,7 +7,7 @@ use super::command::{Groups, ServerCommand};
 use super::control::{self, excerpt};
 use super::service::{Port, Service};
 use super::session::Session;
-use super::{cluster, introspection, keyspace};
+use super::{cluster, introspection, keyspace, scripts};
 use crate::server::security::tokens::Role;
 
 /// The server commands, by Redis's names for their groups.
@@ -15,6 +15,7 @@ pub(super) const GROUPS: Groups = &[
     ("connection", control::COMMANDS),
     ("transactions", control::TRANSACTIONS),
     ("generic", keyspace::COMMANDS),
+    ("scripting", scripts::COMMANDS),
     ("cluster", cluster::COMMANDS),
     ("server", introspection::COMMANDS),
 ];
@@ -67,6 +68,7 @@ pub(super) const UNSUPPORTED: &[(&str, &[&str])] = &[
         "Redis's replication is not supported: nodes replicate by themselves",
         &["failover", "psync", "replicaof", "slaveof", "sync"],
     ),
+    ("functions are not supported: use EVAL or EVALSHA", &["fcall", "fcall_ro"]),
     ("access control lists are not supported: use --tokens-file", &["acl"]),
 ];
 

@@ -7,6 +7,7 @@ mod arrival;
 mod callers;
 mod clock;
 mod control;
+mod evaluators;
 mod event_sink;
 mod fatal;
 mod inbox;
@@ -20,6 +21,7 @@ mod shard;
 mod strong;
 mod syncer;
 mod wake;
+mod workers;
 
 use std::io;
 use std::sync::atomic::Ordering;
@@ -44,8 +46,9 @@ use quorate_core::shard::{self as core_shard, Reply, Request, Shard};
 use quorate_core::storage::StorageError;
 use quorate_core::strong::{self as core_strong, Strong, StrongStatus};
 use quorate_core::time::Time;
-use quorate_core::transaction::{StrongError, StrongReply, StrongRequest};
+use quorate_core::transaction::{Execution, Snapshot, StrongError, StrongReply, StrongRequest};
 use quorate_core::view::SeatView;
+use quorate_redis::Batch;
 use tokio::sync::{broadcast, mpsc, oneshot};
 use tokio::time::timeout;
 
@@ -54,6 +57,7 @@ use self::callers::Caller;
 pub(crate) use self::callers::{ReplyBudget, TimedReply};
 use self::clock::Clock;
 use self::control::ControlMachine;
+use self::evaluators::Evaluators;
 use self::event_sink::EventSink;
 use self::inbox::Inbox;
 use self::input::{ControlInput, ShardInput, StrongInput};
@@ -117,6 +121,7 @@ pub struct Runtime {
     control: mpsc::Sender<ControlInput>,
     shards: Vec<mpsc::Sender<ShardInput>>,
     strong: mpsc::Sender<StrongInput>,
+    evaluators: Arc<Evaluators>,
     /// The liveness probes of the threads.
     pulses: Vec<Pulse>,
     /// The channel to subscribers of user events.
@@ -178,7 +183,8 @@ impl Runtime {
             pulses.extend(machine::spawn(format!("shard-{index}"), clock, store.clone(), machine, inputs)?);
         }
         let machine = Strong::start(clock.now(), strong_start(settings, &node), store.clone(), strong_rng)?;
-        let machine = StrongMachine::new(machine, Outbox::relayed(peers.clone()), control.clone(), witness.clone());
+        let (outbox, evaluators) = (Outbox::relayed(peers.clone()), Arc::new(Evaluators::new(strong.downgrade())));
+        let machine = StrongMachine::new(machine, outbox, control.clone(), evaluators.clone(), witness.clone());
         pulses.extend(machine::spawn("strong".into(), clock, store.clone(), machine, strong_inputs)?);
         let (leaves, left) = oneshot::channel();
         let (events, _) = broadcast::channel(EVENTS_WAITING_MAX);
@@ -195,6 +201,7 @@ impl Runtime {
             control,
             shards,
             strong,
+            evaluators,
             pulses,
             events,
             left,
@@ -268,6 +275,11 @@ impl Runtime {
             Err(mpsc::error::TrySendError::Full(_)) => Some(Err(StrongError::Overloaded)),
             Err(mpsc::error::TrySendError::Closed(_)) => None,
         }
+    }
+
+    /// Evaluates Redis commands that write nothing on a worker thread. Returns `None` if the workers are overloaded.
+    pub(crate) async fn evaluate(&self, batch: Batch, snapshot: Snapshot) -> Option<Execution> {
+        self.evaluators.evaluate(batch, snapshot).await.ok()
     }
 
     /// Returns the state of the strong keys, as this node sees it.

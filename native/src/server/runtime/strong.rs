@@ -1,13 +1,16 @@
 //! Drives the strong keys' state machine on its own thread, and matches its replies to the waiting callers.
 
+use std::sync::Arc;
+
 use quorate_core::id::Token;
 use quorate_core::storage::Seq;
 use quorate_core::strong::{Input, Output, Strong};
 use quorate_core::time::{Time, WallTime};
-use quorate_core::transaction::StrongReply;
+use quorate_core::transaction::{Evaluated, Evaluation, StrongReply};
 use tokio::sync::{mpsc, oneshot};
 
 use super::callers::{deliver, respond};
+use super::evaluators::{COLLECT_INTERVAL, Evaluators};
 use super::event_sink::EventSink;
 use super::fatal::die;
 use super::input::{ControlInput, StrongInput};
@@ -26,6 +29,9 @@ pub(super) struct StrongMachine {
     next_token: u64,
     /// Replies that have not been delivered yet.
     replies: Vec<(oneshot::Sender<StrongReply>, StrongReply)>,
+    evaluators: Arc<Evaluators>,
+    /// Evaluations that have not been started yet.
+    evaluations: Vec<Evaluation>,
     /// Notified once another node can lead.
     stopping: Option<oneshot::Sender<()>>,
     log: trace::Data,
@@ -39,15 +45,28 @@ impl StrongMachine {
         strong: Strong<Store>,
         outbox: Outbox,
         control: mpsc::Sender<ControlInput>,
+        evaluators: Arc<Evaluators>,
         witness: EventSink,
     ) -> Self {
-        let (callers, next_token, replies, stopping, log, corruption) = Default::default();
-        Self { strong, outbox, control, callers, next_token, replies, stopping, log, corruption, witness }
+        let (callers, next_token, replies, evaluations, stopping, log, corruption) = Default::default();
+        Self {
+            strong,
+            outbox,
+            control,
+            callers,
+            next_token,
+            replies,
+            evaluators,
+            evaluations,
+            stopping,
+            log,
+            corruption,
+            witness,
+        }
     }
 
     fn step(&mut self, now: Time, input: Input) -> Due {
         let mut due = Due::default();
-        let mut results = Vec::new();
         self.strong.set_wall_time(WallTime(epoch::now_ms()));
         for output in self.strong.step(now, input) {
             match output {
@@ -62,7 +81,7 @@ impl StrongMachine {
                     let _ = self.control.blocking_send(ControlInput::Shard(event));
                 }
                 Output::MayStop => respond(self.stopping.take(), ()),
-                Output::Evaluate(evaluation) => results.push(evaluation.run(quorate_redis::evaluate)),
+                Output::Evaluate(evaluation) => self.evaluations.push(*evaluation),
                 Output::Failed(error) => die(&error),
                 Output::Event(event) => {
                     self.log.log(&event);
@@ -71,6 +90,11 @@ impl StrongMachine {
             }
         }
         self.log_corruption();
+        due
+    }
+
+    fn on_evaluated(&mut self, now: Time, results: Vec<Evaluated>) -> Due {
+        let mut due = Due::default();
         results.into_iter().for_each(|evaluated| due.add(self.step(now, Input::Evaluated(evaluated))));
         due
     }
@@ -108,11 +132,7 @@ impl Machine for StrongMachine {
                 self.callers.insert(token, reply);
                 self.step(now, Input::Request { token, request })
             }
-            StrongInput::Evaluated(results) => {
-                let mut due = Due::default();
-                results.into_iter().for_each(|evaluated| due.add(self.step(now, Input::Evaluated(evaluated))));
-                due
-            }
+            StrongInput::Evaluated(results) => self.on_evaluated(now, results),
             StrongInput::Control(event) => self.step(now, Input::Control(event)),
             StrongInput::Inspect(inspect) => {
                 inspect(&self.strong);
@@ -130,7 +150,19 @@ impl Machine for StrongMachine {
     }
 
     fn on_time(&mut self, now: Time) -> Due {
-        self.step(now, Input::Timer)
+        let mut due = self.step(now, Input::Timer);
+        let (results, is_backlogged) = self.evaluators.exchange(std::mem::take(&mut self.evaluations));
+        if !results.is_empty() {
+            due.add(self.on_evaluated(now, results));
+            // Proposes the effects in this turn, so that they share its fsync.
+            due.add(self.step(now, Input::Timer));
+        }
+        if !self.evaluations.is_empty() {
+            due.wake = Some(now);
+        } else if is_backlogged {
+            due.wake = due.wake.into_iter().chain([now + COLLECT_INTERVAL]).min();
+        }
+        due
     }
 
     fn on_durable(&mut self, now: Time, upto: Seq) -> Due {

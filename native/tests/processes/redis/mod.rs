@@ -9,6 +9,7 @@ mod eventual_keys;
 mod interplay;
 mod limits;
 mod protocol;
+mod scripts;
 mod transactions;
 
 use self::client::{Client, Value};
