@@ -381,11 +381,6 @@ impl<'a> Database<'a> {
         self.slots.get(key).is_some_and(|slot| slot.was_deleted || slot.was_written || slot.was_renewed)
     }
 
-    /// Returns the size of the values that the batch has written.
-    pub(crate) const fn written_bytes(&self) -> usize {
-        self.written_bytes
-    }
-
     pub(crate) fn savepoint(&self) -> Savepoint {
         // A failure shows at the next access to a key.
         let _ = self.charge(self.slots.len() * KEY_WORK);

@@ -20,5 +20,5 @@ pub const SCRIPT_BYTES_MAX: usize = 64 * 1_024;
 pub const SCRIPT_TIME_MAX: Duration = Duration::from_millis(100);
 /// Most CPU time of a batch, from the start of its first script to the end of its last.
 pub const BATCH_SCRIPT_TIME_MAX: Duration = Duration::from_millis(500);
-/// Most memory of a script, with its writes, its response and the garbage that Lua has not collected yet.
+/// Most memory of a script, with its response and the garbage that Lua has not collected yet.
 pub const SCRIPT_MEMORY_MAX: usize = 16 * 1_024 * 1_024;

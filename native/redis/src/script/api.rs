@@ -25,33 +25,9 @@ const CONSTANTS: [(&str, u32); 10] = [
     ("REDIS_VERSION_NUM", 0x07_02_00),
 ];
 
-/// The commands on connections, servers and whole databases that scripts are most likely to try.
-const NOT_ALLOWED: [&str; 24] = [
-    "auth",
-    "client",
-    "cluster",
-    "config",
-    "dbsize",
-    "discard",
-    "eval",
-    "eval_ro",
-    "evalsha",
-    "evalsha_ro",
-    "exec",
-    "flushall",
-    "flushdb",
-    "function",
-    "hello",
-    "info",
-    "keys",
-    "multi",
-    "randomkey",
-    "scan",
-    "script",
-    "unwatch",
-    "wait",
-    "watch",
-];
+/// The commands that scripts are most likely to try, but that block or concern a connection, a node or a whole database.
+const NOT_ALLOWED: &str = "auth blmove blpop brpop brpoplpush bzpopmax bzpopmin client cluster config dbsize discard eval \
+    eval_ro evalsha evalsha_ro exec flushall flushdb function hello info keys multi randomkey scan script unwatch wait watch";
 
 const WRONG_ARITY: Error = Error::fixed("ERR Wrong number of args calling Redis command from script");
 const WRONG_ARGUMENTS: &str = "ERR wrong number or type of arguments";
@@ -109,18 +85,12 @@ fn error_reply(call: &Call<'_>) -> mlua::Result<Value> {
 
 /// Runs the commands of one script.
 pub(super) struct Commands<'a, 'b> {
-    db: &'a mut Database<'b>,
-    context: &'a Context,
-    is_read_only: bool,
-    /// The size of the batch's writes before the script.
-    written_before: usize,
+    pub(super) db: &'a mut Database<'b>,
+    pub(super) context: &'a Context,
+    pub(super) is_read_only: bool,
 }
 
-impl<'a, 'b> Commands<'a, 'b> {
-    pub(super) fn new(db: &'a mut Database<'b>, context: &'a Context, is_read_only: bool) -> Self {
-        Self { written_before: db.written_bytes(), db, context, is_read_only }
-    }
-
+impl Commands<'_, '_> {
     /// Implements `redis.call`, which raises an error response, and `redis.pcall`, which returns it.
     pub(super) fn call(&mut self, lua: &Lua, values: MultiValue, raises: bool) -> mlua::Result<Value> {
         let (budget, protocol) = (&self.context.budget, self.context.protocol.get());
@@ -128,7 +98,6 @@ impl<'a, 'b> Commands<'a, 'b> {
             Some(args) => self.execute(&args),
             None => Err(Error::fixed("ERR Lua redis lib command arguments must be strings or integers")),
         };
-        budget.limit_memory(lua, self.db.written_bytes().saturating_sub(self.written_before))?;
         let reply = match Reply::from(result) {
             Reply::Error(error) if raises => return Err(raise(error)),
             reply => reply,
@@ -183,8 +152,9 @@ impl<'a, 'b> Commands<'a, 'b> {
             }
             ("select", [number]) if integer(number)? == i64::from(self.db.selected) => Ok(Reply::OK),
             ("select", [_]) => Err(Error::fixed("ERR a script cannot change the database: send SELECT before it")),
-            ("ping" | "echo" | "time" | "select", _) => Err(WRONG_ARITY),
-            (name, _) if NOT_ALLOWED.contains(&name) => {
+            ("ping", _) => Err(Error::arity("ping")),
+            ("echo" | "time" | "select", _) => Err(WRONG_ARITY),
+            (name, _) if NOT_ALLOWED.split(' ').any(|known| known == name) => {
                 Err(Error::fixed("ERR This Redis command is not allowed from script"))
             }
             _ => Err(Error::fixed("ERR Unknown Redis command called from script")),

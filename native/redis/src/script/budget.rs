@@ -43,10 +43,8 @@ struct Deadline {
 #[derive(Default)]
 pub(super) struct Budget {
     deadline: Cell<Option<Deadline>>,
-    /// The most memory that Lua and Rust may hold together.
+    /// The most memory that Lua and Rust may hold together. The database has its own, smaller limit for writes.
     memory_max: Cell<usize>,
-    /// The size of the script's writes.
-    written_bytes: Cell<usize>,
     exceeded: Cell<Option<Limit>>,
 }
 
@@ -58,7 +56,6 @@ impl Budget {
         let (cpu_time, limit) = if own <= shared { (own, Limit::Time) } else { (shared, Limit::BatchTime) };
         self.deadline.set(Some(Deadline { cpu_time, limit, earliest: Instant::now() + cpu_time.saturating_sub(now) }));
         self.memory_max.set(lua.used_memory() + SCRIPT_MEMORY_MAX);
-        self.written_bytes.set(0);
     }
 
     /// Ends the budget, and returns the limit that the script has exceeded.
@@ -93,7 +90,7 @@ impl Budget {
 
     /// Returns the memory that is left for a buffer outside Lua.
     pub(super) fn memory_left(&self, lua: &Lua) -> usize {
-        self.memory_max.get().saturating_sub(lua.used_memory() + self.written_bytes.get())
+        self.memory_max.get().saturating_sub(lua.used_memory())
     }
 
     /// Checks the time, and that a buffer of this size fits into the memory that is left.
@@ -101,11 +98,10 @@ impl Budget {
         if buffer_bytes >= self.memory_left(lua) { Err(self.exceed(Limit::Memory)) } else { self.check_time() }
     }
 
-    /// Limits Lua's allocator to the memory that the script's writes leave.
-    pub(super) fn limit_memory(&self, lua: &Lua, written_bytes: usize) -> mlua::Result<()> {
-        self.written_bytes.set(written_bytes);
+    /// Applies the memory limit to Lua's allocator.
+    pub(super) fn limit_memory(&self, lua: &Lua) -> mlua::Result<()> {
         self.check(lua, 0)?;
-        lua.set_memory_limit(self.memory_max.get() - written_bytes).map(drop)
+        lua.set_memory_limit(self.memory_max.get()).map(drop)
     }
 }
 

@@ -97,7 +97,7 @@ impl Interpreter {
         let (redis, internal) = (redis.table, internal.table);
         let (xpcall, on_error) = (lua.globals().raw_get("xpcall")?, internal.raw_get("on_error")?);
         let globals = lua.load(include_str!("sandbox.lua")).set_name(SANDBOX).call(internal)?;
-        // Coroutines inherit this hook, but count their instructions anew. Checking at calls covers them, and also the
+        // Coroutines inherit this hook, but each has its own instruction count. Checking at calls covers them, and also the
         // loops of C functions that call other C functions.
         let (triggers, hooked) = (HookTriggers::ON_CALLS.every_nth_instruction(CHECK_INTERVAL), context.clone());
         lua.set_global_hook(triggers, move |_, _| hooked.budget.check_time().map(|()| VmState::Continue))?;
@@ -115,7 +115,7 @@ impl Interpreter {
         context.protocol.set(Protocol::Resp2);
         context.random.set(db.random_below(usize::MAX) as u64);
         context.error_position.set(None);
-        context.budget.limit_memory(lua, 0)?;
+        context.budget.limit_memory(lua)?;
         for (name, strings) in [("KEYS", invocation.keys), ("ARGV", invocation.arguments)] {
             let table = lua.create_table_with_capacity(strings.len(), 0)?;
             for (index, string) in strings.iter().enumerate() {
@@ -123,7 +123,7 @@ impl Interpreter {
             }
             self.globals.raw_set(name, table)?;
         }
-        let commands = &RefCell::new(Commands::new(db, context, is_read_only || invocation.is_read_only));
+        let commands = &RefCell::new(Commands { db, context, is_read_only: is_read_only || invocation.is_read_only });
         let (is_ok, value): (bool, Value) = lua.scope(|scope| {
             for (name, raises) in [("call", true), ("pcall", false)] {
                 let call = move |lua: &Lua, args| commands.borrow_mut().call(lua, args, raises);

@@ -21,8 +21,9 @@ pub(super) const COLLECT_INTERVAL: Duration = Duration::from_millis(1);
 const INLINE_TIME_MAX: Duration = Duration::from_millis(2);
 /// The time after which a worker starts no further program of an evaluation. The leader queues the others again.
 const EVALUATION_TIME_MAX: Duration = Duration::from_millis(50);
-/// A job that has waited this long is rejected without running. The leader has given up on it by then.
-const WAIT_MAX: Duration = Duration::from_secs(2);
+/// A job that has waited this long is rejected without running. The leader gives up after twice this time, so
+/// under overload a later start would mostly produce results that it discards.
+const WAIT_MAX: Duration = Duration::from_secs(1);
 /// Most threads of each kind. Within this, there is one for every two cores, and at least two.
 const THREADS_MAX: usize = 8;
 

@@ -70,7 +70,7 @@ fn errors_have_the_texts_of_redis() {
         ("return redis.pcall()", "-ERR Please specify at least one argument for this redis lib call"),
         ("return redis.pcall('eval', 'return 1', 0)", "-ERR This Redis command is not allowed from script"),
         ("return redis.pcall('select', 1)", "-ERR a script cannot change the database…"),
-        ("return {pcall(redis.call, 'ping', 1, 2)}", "*2 $-1 $58 ERR Wrong number …"),
+        ("return {pcall(redis.call, 'time', 1)}", "*2 $-1 $58 ERR Wrong number …"),
         ("return {xpcall(function() redis.setresp(4) end, function(e) return e end)}", "*2 $-1 -ERR RESP version …"),
         ("return {coroutine.resume(coroutine.create(function() redis.call() end))}", "*2 $-1 -ERR Please …"),
         ("return unknown", "-ERR user_script:1: Script attempted to access nonexistent global variable 'unknown'…"),
