@@ -5,6 +5,7 @@ use bytes::Bytes;
 use super::expiry::{TimeUnit, UNDER_LWW, expire, persist, ttl};
 use crate::database::Database;
 use crate::key::database_number;
+use crate::number::integer;
 use crate::reply::{Error, Reply};
 use crate::spec::{Eventual, Keys, Spec};
 
