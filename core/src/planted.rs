@@ -155,6 +155,24 @@ pub enum PlantedBug {
     ForgetSlowReadIndex,
     /// A snapshot for an unreachable member buffers every later change.
     UnboundedSnapshot,
+    /// The effects of a program are applied although a key that it read has expired.
+    EffectsWithoutGuards,
+    /// A renewal overtakes an evaluation, whose guards compare only revisions, so the program undoes it.
+    GuardIgnoresDeadline,
+    /// Each retry of a forwarded program gets a new idempotency key, so it is applied twice.
+    RepeatProgram,
+    /// The rejection of a program's retry is passed on, although the first attempt may have been applied.
+    RejectRetriedProgram,
+    /// The keys of a rejected evaluation are never released.
+    RejectedProgramKeepsKeys,
+    /// A program does not notice that a watched key was renewed.
+    WatchIgnoresDeadline,
+    /// A program does not notice that a watched key was created and deleted.
+    WatchMissesDeletion,
+    /// A key that is created and deleted within one evaluation leaves no trace for the programs that watch it.
+    BatchHidesCreation,
+    /// A program is evaluated before the writes that precede it are applied, and may miss a watched change.
+    EvaluateBeforeWrites,
 }
 
 /// The planted bug of a state machine, for components that do not have the whole configuration.
@@ -178,7 +196,7 @@ impl Planted {
 
 impl PlantedBug {
     /// All bugs.
-    pub const ALL: [Self; 72] = [
+    pub const ALL: [Self; 81] = [
         Self::ForgetHint,
         Self::ReuseDot,
         Self::AcknowledgeCovered,
@@ -251,5 +269,14 @@ impl PlantedBug {
         Self::FixedElectionTimeout,
         Self::ForgetSlowReadIndex,
         Self::UnboundedSnapshot,
+        Self::EffectsWithoutGuards,
+        Self::GuardIgnoresDeadline,
+        Self::RepeatProgram,
+        Self::RejectRetriedProgram,
+        Self::RejectedProgramKeepsKeys,
+        Self::WatchIgnoresDeadline,
+        Self::WatchMissesDeletion,
+        Self::BatchHidesCreation,
+        Self::EvaluateBeforeWrites,
     ];
 }

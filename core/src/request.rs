@@ -200,3 +200,32 @@ pub struct Success {
 
 /// The response to a client.
 pub type Reply = Result<Success, RequestError>;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_ttl_in_milliseconds_takes_precedence_and_has_the_limits_of_one_in_seconds() {
+        const MAX_MS: u64 = limits::TTL_S_MAX * 1_000;
+        let key = Key::new("key").expect("a valid key");
+        for (ttl_s, ttl_ms, expected_ms) in [
+            (Some(2), None, Some(2_000)),
+            (None, Some(1), Some(1)),
+            (Some(2), Some(1_500), Some(1_500)),
+            (None, Some(MAX_MS), Some(MAX_MS)),
+            (Some(2), Some(0), None),
+            (None, Some(MAX_MS + 1), None),
+            (None, Some(u64::MAX), None),
+        ] {
+            let mut request = Request { ttl_s, ttl_ms, ..Request::write(key.clone(), Some(Value::json("1")), None) };
+            assert_eq!(request.validate(3, 100).is_ok(), expected_ms.is_some(), "{ttl_s:?}, {ttl_ms:?}");
+            if let Some(expected_ms) = expected_ms {
+                request.set_expiry(WallTime(7));
+                assert_eq!((request.deadline(), request.ttl()), (Some(WallTime(7 + expected_ms)), None));
+            }
+        }
+        let delete = Request { ttl_ms: Some(1), ..Request::write(key, None, None) };
+        assert!(matches!(delete.validate(3, 100), Err(RequestError::InvalidTtl { .. })));
+    }
+}

@@ -37,7 +37,7 @@ const LOST_NODE_BUGS: [&str; 6] = [
     "no_fallback_while_rebalancing",
 ];
 /// Bugs in the strong keys.
-const STRONG_KEY_BUGS: [&str; 33] = [
+const STRONG_KEY_BUGS: [&str; 42] = [
     "forget_vote",
     "append_before_durable",
     "count_own_early",
@@ -71,6 +71,15 @@ const STRONG_KEY_BUGS: [&str; 33] = [
     "fixed_election_timeout",
     "forget_slow_read_index",
     "unbounded_snapshot",
+    "effects_without_guards",
+    "guard_ignores_deadline",
+    "repeat_program",
+    "reject_retried_program",
+    "rejected_program_keeps_keys",
+    "watch_ignores_deadline",
+    "watch_misses_deletion",
+    "batch_hides_creation",
+    "evaluate_before_writes",
 ];
 
 /// The result of one successful search.

@@ -146,7 +146,7 @@ impl Log {
     pub fn from(&self, index: Index) -> impl Iterator<Item = (Index, &Entry)> {
         let first = index.max(self.start.index.next());
         let place = self.place(first).unwrap_or(0).min(self.entries.len());
-        (first.0..).map(Index).zip(self.entries.range(place..))
+        (first.0..=u64::MAX).map(Index).zip(self.entries.range(place..))
     }
 
     /// Appends an entry.

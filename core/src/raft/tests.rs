@@ -607,3 +607,12 @@ fn the_log_tracks_the_bytes_after_each_entry() {
         assert_eq!(log.start_of_last(bytes), place.clamp(log.start().index, log.last().index));
     }
 }
+
+#[test]
+fn the_log_can_be_read_from_any_index() {
+    let entries = alloc::vec![Entry { term: Term(1), content: Payload::Empty }; 2];
+    let log = Log::new(Point::default(), Seats::default(), entries);
+    for (from, expected) in [(0, &[1, 2][..]), (2, &[2]), (3, &[]), (u64::MAX, &[])] {
+        assert_eq!(log.from(Index(from)).map(|(index, _)| index.0).collect::<Vec<_>>(), expected, "from {from}");
+    }
+}

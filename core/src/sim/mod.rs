@@ -34,6 +34,7 @@ pub use schedule::action::{
 };
 pub use schedule::consistency::Asking;
 pub use schedule::file::Recorded;
+pub use schedule::program::ProgramCommand;
 pub use schedule::strong_operation::StrongOperation;
 pub use schedule::workload::{Popularity, Workload};
 pub use schedule::{Schedule, Step};

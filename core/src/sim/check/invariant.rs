@@ -86,11 +86,13 @@ pub enum Invariant {
     StrongWatchesKeepUp,
     /// Bytes and scans of the strong keys are bounded.
     StrongCostsAreBounded,
+    /// A program runs at most once, and atomically.
+    StrongProgramsAreAtomic,
 }
 
 impl Invariant {
     /// All invariants.
-    pub const ALL: [Self; 40] = [
+    pub const ALL: [Self; 41] = [
         Self::AcknowledgedIsKept,
         Self::DotsAreUnique,
         Self::SiblingsFollowHistory,
@@ -131,6 +133,7 @@ impl Invariant {
         Self::StrongTtlsAreKept,
         Self::StrongWatchesKeepUp,
         Self::StrongCostsAreBounded,
+        Self::StrongProgramsAreAtomic,
     ];
 
     /// Returns the invariant as a sentence.
@@ -222,6 +225,10 @@ impl Invariant {
             Self::StrongCostsAreBounded => {
                 "Responses, messages, steps and the history are bounded in bytes, and scans do not repeatedly walk \
                  over the same tombstones."
+            }
+            Self::StrongProgramsAreAtomic => {
+                "A program, such as a Redis command, runs at most once and as if alone. It does nothing if a key that it \
+                 watches has changed."
             }
         }
     }

@@ -12,12 +12,13 @@ use super::append::{Appended, Appending};
 use super::watch::SeenRevisions;
 use crate::id::{NodeId, RequestKey, Token};
 use crate::limits;
+use crate::raft::Index;
 use crate::sim::StrongOperation;
-use crate::sim::world::HostIndex;
+use crate::sim::world::{HostIndex, Script};
 use crate::time::Time;
 use crate::transaction::{
-    Condition, Found, KeyRange, Moment, Op, Outcome, Revision, StrongAnswer, StrongError, StrongKey, StrongQuery,
-    StrongReply, StrongRequest, Test, Transaction, TransactionName,
+    Condition, Found, KeyRange, Moment, Op, Outcome, Revision, Stored, StrongAnswer, StrongError, StrongKey,
+    StrongQuery, StrongReply, StrongRequest, Test, Transaction, TransactionName, Watched,
 };
 use crate::value::Value;
 
@@ -97,6 +98,8 @@ pub(crate) struct StrongClients {
     pub(crate) revisions: SeenRevisions,
     /// The idempotency key of each client's last acknowledged write, and its time.
     last_writes: BTreeMap<String, (TransactionName, Time)>,
+    /// The keys that each client watches, and the last entry that any node had applied when it received them.
+    watched: BTreeMap<String, (Vec<Watched>, Index)>,
 }
 
 impl StrongClients {
@@ -137,6 +140,20 @@ impl StrongClients {
         if let Some((key, revision)) = stored {
             let name = String::from_utf8_lossy(key.as_bytes()).into_owned();
             self.seen.insert((asked.client.clone(), name), revision);
+        }
+    }
+
+    /// Remembers the response to a read of several keys as the client's watched keys.
+    pub(crate) fn note_watched(&mut self, asked: &StrongInFlight, answer: &StrongAnswer, applied: Index) {
+        if let (StrongQuery::Read { keys, .. }, Found::Values(values)) = (&asked.query, &answer.found)
+            && asked.epoch == self.epoch
+        {
+            let watched = |(key, stored): (&StrongKey, &Option<Stored>)| Watched {
+                key: key.clone(),
+                at: answer.revision,
+                version: stored.as_ref().map(Stored::version),
+            };
+            self.watched.insert(asked.client.clone(), (keys.iter().zip(values).map(watched).collect(), applied));
         }
     }
 
@@ -198,6 +215,15 @@ impl StrongClients {
                 let transaction = put(key(written), format!("{}", self.next), None, None);
                 StrongQuery::Transact { name: self.used_name(client, now).or(Some(name)), transaction }
             }
+            StrongOperation::Read { keys } => {
+                StrongQuery::Read { keys: keys.iter().map(|name| key(name)).collect(), bytes_max: u32::MAX }
+            }
+            StrongOperation::Run { commands, watches } => {
+                let (watched, watched_before) =
+                    self.watched.get(client).filter(|_| *watches).cloned().unwrap_or_default();
+                let script = Script { id: self.next, commands: commands.clone(), watched, watched_before };
+                StrongQuery::Run { name: Some(name), program: script.into_program() }
+            }
             StrongOperation::Query { query, .. } => match StrongQuery::clone(query) {
                 StrongQuery::Transact { transaction, .. } => transact(transaction),
                 query => query,
@@ -214,7 +240,11 @@ impl StrongClients {
         retry: &[NodeId],
         has_group: bool,
     ) -> StrongInFlight {
-        let query = self.query_of(now, client, operation, has_group);
+        let mut query = self.query_of(now, client, operation, has_group);
+        if let (StrongQuery::Run { name, .. }, []) = (&mut query, retry) {
+            // As for a Redis client, only the node retries.
+            *name = None;
+        }
         let (retry, known, epoch) = (retry.to_vec(), self.known, self.epoch);
         let (client, tries, shown, until, sent) = (client.into(), 0, None, now + operation.extent().1, Sent::default());
         let appending = match operation {

@@ -1,6 +1,7 @@
 //! The event loop: pops the next event and delivers it, unless its process is slow or paused.
 
 use alloc::boxed::Box;
+use alloc::sync::Arc;
 use core::time::Duration;
 
 use super::World;
@@ -52,7 +53,9 @@ impl World {
             Item::Strong(arrival) => self.reach(arrival.host, Item::Strong(arrival)),
             Item::StrongResponse(reply) => self.strong_reply_arrives(&reply),
             Item::StrongRetry(asked, host) => _ = self.send_strong_request(host, StrongInFlight::clone(&asked)),
-            Item::Durable { host, .. } | Item::Wake { host, .. } => self.reach(host, item),
+            Item::Durable { host, .. } | Item::Wake { host, .. } | Item::Evaluated { host, .. } => {
+                self.reach(host, item)
+            }
             Item::Late(item) => self.take(*item),
             Item::Reply(reply) => self.reply_arrives(&reply),
             Item::Listed(reply) => self.page_arrives(&reply),
@@ -93,7 +96,7 @@ impl World {
             Item::Request(request) => request.host,
             Item::List(wanted) => wanted.host,
             Item::Strong(arrival) => arrival.host,
-            Item::Durable { host, .. } | Item::Wake { host, .. } => *host,
+            Item::Durable { host, .. } | Item::Wake { host, .. } | Item::Evaluated { host, .. } => *host,
             _ => unreachable!("not an input of a process"),
         };
         if self.cluster.hosts[host].paused {
@@ -112,6 +115,10 @@ impl World {
             Item::Strong(arrival) => self.strong_request_arrives(&arrival),
             Item::Durable { host, life, part, upto } if self.cluster.runs(host, life) => {
                 let outputs = self.cluster.hosts[host].durable(self.cluster.now, part, upto);
+                self.execute_outputs(host, outputs);
+            }
+            Item::Evaluated { host, life, result } if self.cluster.runs(host, life) => {
+                let outputs = self.cluster.hosts[host].evaluated(self.cluster.now, Arc::unwrap_or_clone(result));
                 self.execute_outputs(host, outputs);
             }
             Item::Wake { host, life, part, at }

@@ -207,6 +207,7 @@ impl World {
             | Item::Listed(_)
             | Item::StrongRetry(..)
             | Item::Durable { .. }
+            | Item::Evaluated { .. }
             | Item::Wake { .. }
             | Item::End { .. }
             | Item::Supervise { .. } => None,

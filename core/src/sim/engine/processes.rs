@@ -1,5 +1,6 @@
 //! Starts and ends processes, and executes their outputs.
 
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -117,6 +118,10 @@ impl World {
                     if self.cluster.hosts[host].wants_waking(part, at) {
                         self.put(at, Item::Wake { host, life, part, at });
                     }
+                }
+                HostOutput::Evaluate(evaluation) => {
+                    let (result, delay) = self.cluster.hosts[host].evaluator.evaluate(self.cluster.now, *evaluation);
+                    self.put(self.cluster.now + delay, Item::Evaluated { host, life, result: Arc::new(result) });
                 }
                 HostOutput::Event(event) => self.note(host, *event),
                 HostOutput::Routed(rings) => {

@@ -12,6 +12,7 @@ use crate::sim::clients::{
 use crate::sim::world::{HostIndex, Part};
 use crate::storage::Seq;
 use crate::time::Time;
+use crate::transaction::Evaluated;
 
 /// A future event. Large payloads are shared between clones of a simulation.
 #[derive(Clone, Debug)]
@@ -38,6 +39,8 @@ pub(super) enum Item {
     Listed(Arc<PageReply>),
     /// An fsync completes.
     Durable { host: HostIndex, life: u64, part: Part, upto: Seq },
+    /// An evaluation of programs completes.
+    Evaluated { host: HostIndex, life: u64, result: Arc<Evaluated> },
     /// A timer of a state machine fires.
     Wake { host: HostIndex, life: u64, part: Part, at: Time },
     /// A graceful shutdown completes.

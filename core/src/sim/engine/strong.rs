@@ -103,6 +103,7 @@ impl World {
         match reply {
             Ok(answer) => {
                 self.strong.learn(self.cluster.now, *token, &asked, answer);
+                self.strong.note_watched(&asked, answer, self.strong_checker.log.applied);
                 if self.cluster.now < asked.until {
                     self.continue_watch(&asked, host, answer.revision);
                 }

@@ -308,6 +308,8 @@ pub(crate) fn strong_operation(operation: &StrongOperation) -> String {
         StrongOperation::Follow { prefix, watchers, .. } => format!("open {watchers} watches of the prefix {prefix:?}"),
         StrongOperation::ForceEmpty { nodes } => format!("force a Raft group of {}, even an empty one", names(nodes)),
         StrongOperation::Advance { by } => format!("advance the revision by {by}"),
+        StrongOperation::Read { keys } => format!("read and watch {}", list(keys)),
+        StrongOperation::Run { commands, watches } => super::program::describe(commands, *watches),
         StrongOperation::Query { query, .. } if query.writes() => "change strong keys".into(),
         StrongOperation::Query { .. } => "read strong keys".into(),
     }

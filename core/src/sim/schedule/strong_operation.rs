@@ -7,6 +7,7 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::program::ProgramCommand;
 use crate::id::NodeId;
 use crate::transaction::StrongQuery;
 
@@ -122,5 +123,17 @@ pub enum StrongOperation {
         id: u32,
         /// The request.
         query: Box<StrongQuery>,
+    },
+    /// Read several keys at one revision, and remember them as this client's watched keys.
+    Read {
+        /// The keys.
+        keys: Vec<String>,
+    },
+    /// Run a program.
+    Run {
+        /// Its commands, in order.
+        commands: Vec<ProgramCommand>,
+        /// True to do nothing if one of this client's watched keys has changed.
+        watches: bool,
     },
 }

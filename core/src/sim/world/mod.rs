@@ -3,10 +3,12 @@
 
 mod cluster;
 pub(super) mod disk;
+mod evaluator;
 pub(super) mod host;
 mod network;
 
 pub(super) use self::cluster::Cluster;
 pub(super) use self::disk::StepCost;
+pub(super) use self::evaluator::{Receipt, Script};
 pub(super) use self::host::{CONTROL, Host, HostOutput, Part, Release, address_of, name_of, true_wall};
 pub(super) use self::network::{Fate, HostIndex, Link};

@@ -79,7 +79,8 @@ impl Requests {
                 self.leader.remote(context).is_some()
             }
         };
-        let has_reads = self.reads.needs_request() && replica.is_some_and(can_request_read_index);
+        let has_reads = self.reads.needs_request() && replica.is_some_and(can_request_read_index)
+            || replica.is_some_and(|replica| self.reads.has_ready(replica.map().state.applied.index));
         let is_due = self.pending.has_new() || has_reads || self.watches.has_backlog() || self.programs.is_due();
         if is_due { Some(context.now()) } else { self.pending.next_timeout() }
     }

@@ -109,7 +109,7 @@ impl Pending {
         self.next += 1;
         match &mut query {
             StrongQuery::Transact { name: name @ None, .. } | StrongQuery::Run { name: name @ None, .. } => {
-                *name = Some(self.keys.take())
+                *name = Some(self.keys.take());
             }
             StrongQuery::Watch { .. } => timeout = self.add_watch(now, number, WatchFormat::Changes, timeout),
             StrongQuery::Events { range, since, values } => {
@@ -229,7 +229,9 @@ impl Pending {
             error => matches!(error, StrongError::Superseded | StrongError::Future { .. }),
         };
         let unknown = StrongError::NoMajority { write: true };
-        if !query.writes() || is_result || error == unknown || self.bugs.has(PlantedBug::RejectAfterForwarding) {
+        let ignores_others = self.bugs.has(PlantedBug::RejectAfterForwarding)
+            || self.bugs.has(PlantedBug::RejectRetriedProgram) && matches!(query, StrongQuery::Run { .. });
+        if !query.writes() || is_result || error == unknown || ignores_others {
             return error;
         }
         if has_others {
@@ -257,6 +259,11 @@ impl Pending {
             {
                 query = StrongQuery::Events { range: range.clone(), since, values };
             }
+        }
+        if let (true, StrongQuery::Run { name: Some(name), .. }) =
+            (self.bugs.has(PlantedBug::RepeatProgram), &mut query)
+        {
+            name.id.0 ^= u128::from(request.attempts) << 48;
         }
         (request.state, request.attempts) = (State::Forwarded { retry_at }, request.attempts + 1);
         Some(StrongRequest { query, timeout: Some(timeout) })

@@ -1,8 +1,9 @@
 //! Programs on the leader, from their queue to their log entry.
 //!
 //! A key is held by one evaluation at a time, from its read until its effects are applied. The programs that wait for it
-//! meanwhile are evaluated together next, so a hot key costs one log entry per round trip. Holding keys only avoids
-//! wasted work. Safety comes from the conditions of the entry, which are the versions that were read.
+//! meanwhile are evaluated together next, so a hot key costs one log entry per round trip. An evaluation also waits for
+//! the unapplied transactions on its keys, so only expiry can change what it has read. The conditions of its entry, which
+//! are the versions that it has read, detect that.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -10,10 +11,11 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::Requests;
-use super::key_queues::{Holder, KeyQueues};
-use super::read_set::{ReadSet, Unread};
+use super::key_queues::{Access, Holder, KeyQueues};
+use super::read_set::{KEY_COST_BYTES, ReadSet, Unread};
 use super::request::{Number, State};
 use crate::limits;
+use crate::planted::{Planted, PlantedBug};
 use crate::raft::{Index, Term};
 use crate::storage::{Storage, StorageError};
 use crate::strong::context::Context;
@@ -22,14 +24,14 @@ use crate::strong::replica::Replica;
 use crate::strong::state_machine::{Action, ProgramReply, fingerprint};
 use crate::time::Time;
 use crate::transaction::{
-    Condition, Effects, Evaluated, Evaluation, KeyVersion, Snapshot, StrongError, StrongKey, StrongQuery, Test,
+    Condition, Effects, Evaluated, Evaluation, KeyVersion, Op, Snapshot, StrongError, StrongKey, StrongQuery, Test,
     Transaction, TransactionError, TransactionName,
 };
 
 /// The time after which the leader gives up on an evaluation, and rejects its programs.
 const EVALUATION_TIMEOUT: Duration = Duration::from_secs(2);
-/// The cost of reading a key, beyond its value, in the budget of a step.
-const KEY_COST_BYTES: usize = 1_024;
+/// The size of the replies above which an entry is rejected while disks are full, even if it writes nothing.
+const FULL_DISK_REPLY_BYTES_MAX: usize = 64 * 1_024;
 
 /// A request in an evaluation.
 #[derive(Clone, Copy, Debug)]
@@ -45,7 +47,37 @@ struct Batch {
     members: Vec<Member>,
     versions: BTreeMap<StrongKey, Option<KeyVersion>>,
     /// The size of the values that it has read, or of its effects.
-    bytes: usize,
+    value_bytes: usize,
+}
+
+impl Batch {
+    /// Returns the memory that it takes.
+    fn bytes(&self) -> usize {
+        self.value_bytes + self.versions.len() * KEY_COST_BYTES
+    }
+
+    /// Returns the conditions under which its effects are applied.
+    fn guards(&self, bugs: Planted) -> Vec<Condition> {
+        let guard = |(key, version): (&StrongKey, &Option<KeyVersion>)| {
+            let test = match *version {
+                Some(version) if bugs.has(PlantedBug::GuardIgnoresDeadline) => Test::Revision(version.revision),
+                Some(version) => Test::Version(version),
+                None => Test::Exists(false),
+            };
+            Condition { key: key.clone(), test }
+        };
+        self.versions.iter().filter(|_| !bugs.has(PlantedBug::EffectsWithoutGuards)).map(guard).collect()
+    }
+}
+
+/// Returns the keys that a transaction must lock.
+fn written_keys(transaction: &Transaction, bugs: Planted) -> impl Iterator<Item = &StrongKey> {
+    let writes = move |op: &&Op| match op {
+        Op::Get(_) => false,
+        Op::Renew { .. } => !bugs.has(PlantedBug::GuardIgnoresDeadline),
+        Op::Put { .. } | Op::Add { .. } | Op::Delete(_) => true,
+    };
+    transaction.ops().filter(writes).map(Op::key)
 }
 
 /// The programs of one term as leader.
@@ -71,25 +103,38 @@ impl Programs {
         self.has_new_effects || self.may_start() && self.queues.has_candidates()
     }
 
+    /// Locks the keys of a transaction that has become the entry at `index`, until that is applied.
+    pub(super) fn note_transaction(&mut self, index: Index, mut keys: Vec<StrongKey>) {
+        keys.retain(|key| self.queues.share(key));
+        if !keys.is_empty() {
+            self.proposed.push_back((index, keys));
+        }
+    }
+
     const fn may_start(&self) -> bool {
         self.bytes < limits::EVALUATION_BYTES_MAX / 2
     }
 }
 
+/// Returns the keys that an action locks while it is unapplied.
+pub(super) fn keys_to_lock(action: &Action, bugs: Planted) -> Vec<StrongKey> {
+    let transaction = action.transaction().filter(|_| !bugs.has(PlantedBug::EvaluateBeforeWrites));
+    transaction.into_iter().flat_map(|transaction| written_keys(transaction, bugs)).cloned().collect()
+}
+
 impl Requests {
     /// Queues a program, or a transaction that shares a key with one. Returns false for any other request.
-    pub(super) fn queue_for_keys(&mut self, number: Number) -> bool {
+    pub(super) fn queue_for_keys(&mut self, number: Number, bugs: Planted) -> bool {
         let queues = &mut self.programs.queues;
-        let keys = match self.pending.get(number).map(|request| &request.query) {
-            Some(StrongQuery::Run { program, .. }) => program.all_keys(),
+        match self.pending.get(number).map(|request| &request.query) {
+            Some(StrongQuery::Run { program, .. }) => queues.enqueue(number, Access::Exclusive, program.all_keys()),
             Some(StrongQuery::Transact { transaction, .. })
-                if transaction.ops().any(|op| queues.is_contended(op.key())) && !transaction.is_read() =>
+                if written_keys(transaction, bugs).any(|key| queues.is_contended(key)) =>
             {
-                transaction.ops().map(|op| op.key().clone()).collect()
+                queues.enqueue(number, Access::Shared, written_keys(transaction, bugs).cloned().collect());
             }
             _ => return false,
-        };
-        queues.enqueue(number, keys);
+        }
         self.pending.set_state(number, State::Queued);
         true
     }
@@ -140,7 +185,7 @@ impl Requests {
         Ok(())
     }
 
-    /// Starts to evaluate a ready program, and those that wait directly behind it. Returns the cost of its reads.
+    /// Starts to evaluate a ready program, and those that wait behind it. Returns the cost of that.
     fn evaluate<S: Storage>(
         &mut self,
         context: &mut Context<S>,
@@ -149,40 +194,52 @@ impl Requests {
     ) -> Result<usize, StorageError> {
         let (id, clock_ms) = (self.programs.next, replica.clock_ms(context.now()));
         self.programs.next += 1;
+        // A delete must not be rejected together with a put.
+        let members_max = if replica.is_short_of_space(context) { 1 } else { limits::EVALUATION_PROGRAMS_MAX };
         let (mut read, mut members, mut programs) = (ReadSet::default(), Vec::<Member>::new(), Vec::new());
-        let mut next = BTreeSet::from([first]);
-        while let Some(number) = next.pop_first().filter(|_| members.len() < limits::EVALUATION_PROGRAMS_MAX) {
+        let (mut next, mut cost) = (BTreeSet::from([first]), 0);
+        while members.len() < members_max
+            && cost < limits::STRONG_STEP_BYTES
+            && let Some(number) = next.pop_first()
+        {
+            let queues = &mut self.programs.queues;
+            let Some(keys) = queues.keys(number) else { continue };
+            cost += (1 + keys.len()) * KEY_COST_BYTES;
+            next.extend(queues.behind(number));
             let query = self.pending.get(number).map(|request| &request.query);
             let Some(StrongQuery::Run { name: Some(name), program }) = query else { continue };
-            let Some(keys) = self.programs.queues.keys_if_ready(number, Some(id)) else { continue };
             // A retry must see the result of the original.
-            if members.iter().any(|member| member.name.id == name.id) {
+            if !queues.is_ready(number, Some(id)) || members.iter().any(|member| member.name.id == name.id) {
                 continue;
             }
             match read.add((replica.map(), &context.storage), clock_ms, program, keys) {
                 Ok(has_changed) => {
+                    cost += program.code.len();
                     members.push(Member { number, name: *name, fingerprint: fingerprint(program) });
                     programs.push((program.clone(), has_changed));
-                    next.append(&mut self.programs.queues.grant(number, id));
+                    queues.grant(number, id);
                 }
-                Err(_) if number != first => break,
-                Err(unread) => self.reject_unread(context, replica, number, unread)?,
+                Err(unread) => {
+                    if number == first {
+                        self.reject_unread(context, replica, number, unread)?;
+                    }
+                    break;
+                }
             }
         }
         let ReadSet { versions, items, bytes } = read;
-        let cost = bytes + versions.len() * KEY_COST_BYTES;
         if !members.is_empty() {
             let snapshot = Snapshot { clock_ms, wall: context.wall, items, has_watched_change: false };
             context.effects.push(Output::Evaluate(Box::new(Evaluation { id, snapshot, programs })));
-            self.programs.bytes += bytes;
-            self.programs
-                .evaluating
-                .insert(id, (context.now() + EVALUATION_TIMEOUT, Batch { members, versions, bytes }));
+            let batch = Batch { members, versions, value_bytes: bytes };
+            self.programs.bytes += batch.bytes();
+            self.programs.evaluating.insert(id, (context.now() + EVALUATION_TIMEOUT, batch));
         }
-        Ok(cost)
+        Ok(cost + bytes)
     }
 
-    fn reject_unread<S>(
+    /// Fails a request whose keys could not be read, or lets it wait for an intact replica.
+    pub(super) fn reject_unread<S>(
         &mut self,
         context: &mut Context<S>,
         replica: &mut Replica,
@@ -211,8 +268,8 @@ impl Requests {
         match effects.and_then(fits) {
             Ok(effects) => {
                 batch.members.drain(effects.replies.len()..).for_each(|member| self.pending.retry(member.number));
-                self.programs.bytes = self.programs.bytes - batch.bytes + effects.bytes();
-                batch.bytes = effects.bytes();
+                self.programs.bytes = self.programs.bytes - batch.value_bytes + effects.bytes();
+                batch.value_bytes = effects.bytes();
                 self.programs.evaluated.push((batch, effects));
                 self.programs.has_new_effects = true;
             }
@@ -222,8 +279,10 @@ impl Requests {
 
     /// Ends a batch without an entry. Its first `count` requests fail, and the others are queued again.
     fn reject_batch<S>(&mut self, context: &mut Context<S>, batch: &Batch, count: usize, error: &StrongError) {
-        self.programs.bytes -= batch.bytes;
-        self.programs.queues.release(batch.versions.keys());
+        self.programs.bytes -= batch.bytes();
+        if count == 0 || !context.has_bug(PlantedBug::RejectedProgramKeepsKeys) {
+            self.programs.queues.release(batch.versions.keys());
+        }
         let (rejected, others) = batch.members.split_at(count);
         rejected.iter().for_each(|member| self.pending.finish(context, member.number, Err(error.clone())));
         others.iter().for_each(|member| self.pending.retry(member.number));
@@ -241,14 +300,12 @@ impl Requests {
         if batch.members.iter().any(|member| self.pending.get(member.number).is_none()) {
             return self.reject_batch(context, &batch, 0, &StrongError::Overloaded);
         }
-        let condition = |(key, version): (&StrongKey, &Option<KeyVersion>)| Condition {
-            key: key.clone(),
-            test: version.map_or(Test::Exists(false), Test::Version),
-        };
-        let conditions = batch.versions.iter().map(condition).collect();
-        let transaction = Transaction { conditions, ..Transaction::of(effects.ops(replica.clock_ms(context.now()))) };
-        if replica.lacks_space_for(context, &transaction) {
-            return self.reject_batch(context, &batch, batch.members.len(), &StrongError::Full);
+        let ops = effects.ops(replica.clock_ms(context.now()), &batch.versions, context.bugs());
+        let transaction = Transaction { conditions: batch.guards(context.bugs()), ..Transaction::of(ops) };
+        let has_large_replies = effects.reply_bytes > FULL_DISK_REPLY_BYTES_MAX;
+        if replica.lacks_space_for(context, &transaction) || has_large_replies && replica.is_short_of_space(context) {
+            // Several programs are evaluated again, one by one.
+            return self.reject_batch(context, &batch, usize::from(batch.members.len() == 1), &StrongError::Full);
         }
         let reply = |(member, bytes): (&Member, &bytes::Bytes)| ProgramReply {
             name: member.name,
@@ -260,7 +317,7 @@ impl Requests {
         let entry = is_admitted.then(|| replica.append(context, Action::Effects { transaction, replies })).flatten();
         let Some(entry) = entry else { return self.programs.evaluated.push((batch, effects)) };
         self.pending.propose(batch.members.iter().map(|member| member.number), entry);
-        self.programs.bytes -= batch.bytes;
+        self.programs.bytes -= batch.bytes();
         self.programs.proposed.push_back((entry.index, batch.versions.into_keys().collect()));
     }
 }

@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 use super::Requests;
 use super::bootstrap::needs_upgrade;
 use super::corrupt_keys::{hide_added_deletes, overwrite, unreadable_keys};
+use super::programs::keys_to_lock;
 use super::request::{Number, Request};
 use crate::level::Level;
 use crate::raft::{Entry, Point};
@@ -59,7 +60,7 @@ impl Requests {
         replica: &mut Replica,
         number: Number,
     ) -> Result<(), StorageError> {
-        if self.queue_for_keys(number) { Ok(()) } else { self.append(context, replica, number) }
+        if self.queue_for_keys(number, context.bugs()) { Ok(()) } else { self.append(context, replica, number) }
     }
 
     /// Like [`Self::propose`], for a request that need not wait for its keys.
@@ -76,11 +77,15 @@ impl Requests {
             Some(StrongQuery::Advance { beyond }) => Some(advance_beyond(replica.map(), beyond, context.wall)),
             _ => None,
         };
-        match action.map(|action| replica.append(context, action)) {
-            Some(Some(entry)) => self.pending.propose([number], entry),
+        let Some(action) = action else { return Ok(()) };
+        let keys = keys_to_lock(&action, context.bugs());
+        match replica.append(context, action) {
+            Some(entry) => {
+                self.pending.propose([number], entry);
+                self.programs.note_transaction(entry.index, keys);
+            }
             // Leadership is being transferred.
-            Some(None) => self.pending.wait(number),
-            None => {}
+            None => self.pending.wait(number),
         }
         Ok(())
     }

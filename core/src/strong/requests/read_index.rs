@@ -157,6 +157,18 @@ impl Reads {
     pub(super) fn take_ready(&mut self, applied: Index) -> Vec<Number> {
         self.ready.extract_if(.., |(index, ..)| *index <= applied).flat_map(|(.., numbers)| numbers).collect()
     }
+
+    /// Puts back ready reads that exceed the budget of a step. They go first in the next one.
+    pub(super) fn defer(&mut self, now: Time, applied: Index, numbers: Vec<Number>) {
+        if !numbers.is_empty() {
+            self.ready.insert(0, (applied, now, numbers));
+        }
+    }
+
+    /// Returns whether [`Self::take_ready`] has anything to take.
+    pub(super) fn has_ready(&self, applied: Index) -> bool {
+        self.ready.iter().any(|(index, ..)| *index <= applied)
+    }
 }
 
 #[cfg(test)]

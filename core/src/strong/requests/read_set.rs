@@ -1,18 +1,39 @@
-//! Reads the keys of the programs that are evaluated together.
+//! Reads many keys at the last revision: for a client, or for the programs that are evaluated together.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use crate::limits;
+use crate::planted::PlantedBug;
 use crate::storage::{Storage, StorageError};
 use crate::strong::state_machine::Map;
 use crate::transaction::{Item, KeyVersion, Program, Stored, StrongKey};
 
-/// The reason why a program's keys could not be read.
+/// The cost of a key, beyond its value, in the budgets of a step and of memory.
+pub(super) const KEY_COST_BYTES: usize = 1_024;
+
+/// The reason why a request's keys could not be read.
 pub(super) enum Unread {
-    /// With those of the earlier programs, they exceed the limits of one log entry.
+    /// They exceed the limits of one response or, with those of the earlier programs, of one log entry.
     TooLarge,
     Failed(StrongKey, StorageError),
+}
+
+/// Reads keys whose values total at most `bytes_max`, and at most the limit of a transaction. Also returns the cost.
+pub(super) fn read_values<S: Storage>(
+    map: &Map,
+    storage: &S,
+    keys: &[StrongKey],
+    bytes_max: u32,
+) -> (Result<Vec<Option<Stored>>, Unread>, usize) {
+    let (bytes_max, mut bytes) = (limits::TRANSACTION_READ_BYTES_MAX.min(bytes_max as usize), 0);
+    let read = |key: &StrongKey| {
+        let stored = map.get(storage, key, map.state.revision).map_err(|error| Unread::Failed(key.clone(), error))?;
+        bytes += stored.as_ref().map_or(0, |stored| stored.value.bytes.len());
+        if bytes > bytes_max { Err(Unread::TooLarge) } else { Ok(stored.filter(|stored| map.is_visible(stored))) }
+    };
+    let values = keys.iter().map(read).collect();
+    (values, bytes + keys.len() * KEY_COST_BYTES)
 }
 
 /// The keys of one evaluation.
@@ -51,7 +72,10 @@ impl ReadSet {
             let key = &watched.key;
             let version =
                 read.get(key).map_or_else(|| self.versions[key], |stored| stored.as_ref().map(Stored::version));
-            has_changed = version != watched.version
+            let revisions = [version, watched.version].map(|version| version.map(|version| version.revision));
+            let ignores_deadline = map.bugs.has(PlantedBug::WatchIgnoresDeadline);
+            has_changed = revisions[0] != revisions[1]
+                || version != watched.version && !ignores_deadline
                 || version.is_none()
                     && map
                         .has_existed_since(storage, watched, &mut self.bytes)

@@ -1,15 +1,19 @@
 //! Reads from this node's replica.
 
+use alloc::vec::Vec;
+
 use super::Requests;
+use super::read_set::{Unread, read_values};
 use super::request::{Number, PAGE, State};
 use crate::id::{NodeId, RequestId};
+use crate::limits;
 use crate::message::StrongMessage;
 use crate::planted::PlantedBug;
 use crate::raft::Index;
 use crate::storage::{PageLimit, Storage, StorageError};
 use crate::strong::context::Context;
 use crate::strong::replica::Replica;
-use crate::transaction::{Found, Moment, StrongAnswer, StrongError, StrongQuery, TransactionError};
+use crate::transaction::{Found, Moment, Stored, StrongAnswer, StrongError, StrongQuery};
 
 /// Returns whether a query is served from this replica, and not forwarded to the leader.
 pub(super) fn serves_read(replica: &Replica, query: &StrongQuery) -> bool {
@@ -80,10 +84,40 @@ impl Requests {
                 context.send(node, StrongMessage::ReadAt { request, index });
             }
         }
-        for number in self.reads.take_ready(replica.map().state.applied.index) {
-            self.serve_read(context, replica, number)?;
+        let applied = replica.map().state.applied.index;
+        let (mut ready, mut cost) = (self.reads.take_ready(applied).into_iter(), 0);
+        while cost < limits::STRONG_STEP_BYTES
+            && let Some(number) = ready.next()
+        {
+            match self.pending.get(number).map(|request| &request.query) {
+                Some(StrongQuery::Read { keys, bytes_max }) => {
+                    let (values, bytes) = read_values(replica.map(), &context.storage, keys, *bytes_max);
+                    cost += bytes;
+                    self.respond_with_values(context, replica, number, values)?;
+                }
+                _ => self.serve_read(context, replica, number)?,
+            }
         }
+        self.reads.defer(context.now(), applied, ready.collect());
         Ok(())
+    }
+
+    fn respond_with_values<S>(
+        &mut self,
+        context: &mut Context<S>,
+        replica: &mut Replica,
+        number: Number,
+        values: Result<Vec<Option<Stored>>, Unread>,
+    ) -> Result<(), StorageError> {
+        let (revision, clock_ms) = (replica.map().state.revision, replica.clock_ms(context.now()));
+        match values {
+            Ok(values) => {
+                let answer = StrongAnswer { revision, clock_ms, found: Found::Values(values) };
+                self.pending.finish(context, number, Ok(answer));
+                Ok(())
+            }
+            Err(unread) => self.reject_unread(context, replica, number, unread),
+        }
     }
 
     fn serve_read<S: Storage>(
@@ -142,13 +176,6 @@ impl Requests {
                 page.keys.retain(|(_, stored)| !map.is_expired(stored, made_ms));
                 Found::Keys(page)
             }
-            StrongQuery::Read { keys, bytes_max } => {
-                let Some(values) = map.get_many(&context.storage, keys, *bytes_max)? else {
-                    self.pending.finish(context, number, Err(TransactionError::ReadsTooMuch.into()));
-                    return Ok(());
-                };
-                Found::Values(values)
-            }
             StrongQuery::Watch { .. } => {
                 self.pending.set_state(number, State::Watching { since: revision });
                 return self.check_watch(context, replica, number);
@@ -157,6 +184,7 @@ impl Requests {
             | StrongQuery::Advance { .. }
             | StrongQuery::FoundAgain { .. }
             | StrongQuery::Events { .. }
+            | StrongQuery::Read { .. }
             | StrongQuery::Run { .. } => {
                 return Ok(());
             }

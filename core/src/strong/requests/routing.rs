@@ -16,7 +16,22 @@ use crate::storage::{Storage, StorageError};
 use crate::strong::context::Context;
 use crate::strong::replica::Replica;
 use crate::strong::state_machine::Events;
-use crate::transaction::{Found, StrongAnswer, StrongError, StrongQuery, StrongReply, StrongRequest, check_key_count};
+use crate::transaction::{
+    Found, StrongAnswer, StrongError, StrongQuery, StrongReply, StrongRequest, Test, check_key_count,
+};
+
+/// Returns the cluster version that a request needs, if it has no older form.
+fn level_of(query: &StrongQuery) -> Level {
+    match query {
+        StrongQuery::Read { .. } | StrongQuery::Run { .. } => Level::PROGRAMS,
+        StrongQuery::Transact { transaction, .. }
+            if transaction.conditions.iter().any(|condition| matches!(condition.test, Test::Version(_))) =>
+        {
+            Level::PROGRAMS
+        }
+        _ => Level::FIRST,
+    }
+}
 
 impl Requests {
     /// Accepts or rejects a request. `is_unreadable` is true if the store has a replica that it cannot load.
@@ -38,13 +53,12 @@ impl Requests {
         if let Some(error) = self.pending.earlier_rejection(&caller) {
             return caller.reply(context, Err(error));
         }
-        let too_old = || needs_upgrade("this request", context.layout()?.level(), Level::PROGRAMS);
         let rejection = match &request.query {
             query if self.pending.is_full(query) => Some(StrongError::Overloaded),
             StrongQuery::Transact { transaction, .. } => transaction.validate().err().map(StrongError::Transaction),
             StrongQuery::Advance { beyond } => rejects_advance(context.level(), *beyond),
-            StrongQuery::Read { keys, .. } => check_key_count(keys.len()).err().map(Into::into).or_else(too_old),
-            StrongQuery::Run { program, .. } => program.validate().err().map(Into::into).or_else(too_old),
+            StrongQuery::Read { keys, .. } => check_key_count(keys.len()).err().map(Into::into),
+            StrongQuery::Run { program, .. } => program.validate().err().map(Into::into),
             _ => None,
         };
         let needs_group = !matches!(request.query, StrongQuery::FoundAgain { .. });
@@ -81,6 +95,10 @@ impl Requests {
         let Some(Request { query, caller, .. }) = self.pending.get(number) else { return Ok(()) };
         match (replica, caller) {
             _ if context.open_group().is_none() => self.pending.wait(number),
+            // This is checked only now, because a node that has just started does not know the cluster version.
+            _ if let Some(error) = needs_upgrade("this request", context.level(), level_of(query)) => {
+                self.pending.finish(context, number, Err(error));
+            }
             (Some(replica), _) if replica.leads() && query.is_proposal() => self.propose(context, replica, number)?,
             (Some(replica), _) if serves_read(replica, query) => self.begin_read(context, replica, number)?,
             // It can serve the request once its no-op is committed.

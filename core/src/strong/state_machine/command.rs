@@ -35,7 +35,8 @@ pub(in crate::strong) enum Action {
     Maintain { floor: Revision, expire_before: Bytes },
     /// Makes the revision jump ahead, after a restore or a recovery.
     Advance { to: Revision },
-    /// The effects of programs. The transaction's conditions are the versions that they read.
+    /// The effects of programs. The transaction's conditions are the versions that they read. A put that is directly
+    /// followed by a delete marks an absent key that they created and deleted.
     Effects { transaction: Transaction, replies: Vec<ProgramReply> },
 }
 

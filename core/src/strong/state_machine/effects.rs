@@ -8,8 +8,9 @@ use super::idempotency::Idempotent;
 use super::map::Map;
 use super::rows::rows;
 use super::write_buffer::WriteBuffer;
+use crate::planted::PlantedBug;
 use crate::storage::{Space, Storage, StorageError};
-use crate::transaction::{Done, Outcome, Revision, Stored, Transaction, Watched};
+use crate::transaction::{Done, Op, Outcome, Revision, Stored, Transaction, Watched};
 
 impl Map {
     /// Applies the effects of programs and records their replies. Changes nothing if a key is no longer as they read it,
@@ -31,6 +32,7 @@ impl Map {
         if !is_new || !self.transact(buffer, transaction, &[])?.is_ok_and(|outcome| outcome.succeeded) {
             return Ok(Applied::Programs(earlier.into_iter().map(|earlier| earlier.result).collect()));
         }
+        self.record_transient_keys(buffer, transaction);
         let mut results = Vec::with_capacity(replies.len());
         for (reply, earlier) in replies.iter().zip(earlier) {
             let done = [Done::Reply(reply.bytes.clone())].into();
@@ -39,6 +41,20 @@ impl Map {
             results.push(Some(Applied::Outcome(Ok(outcome))));
         }
         Ok(Applied::Programs(results))
+    }
+
+    /// Adds the keys that the last revision both created and deleted to the history, for [`Self::has_existed_since`]. No
+    /// read sees such a row, because it is valid from a revision until the same one.
+    fn record_transient_keys<S: Storage>(&mut self, buffer: &mut WriteBuffer<'_, S>, transaction: &Transaction) {
+        let revision = self.state.revision;
+        for ops in transaction.then.windows(2) {
+            if let [Op::Put { key, value, .. }, Op::Delete(deleted)] = ops
+                && key == deleted
+            {
+                let stored = Stored { revision, created: revision, deadline_ms: None, value: value.clone() };
+                self.progress.history_bytes += buffer.put(&self.generation.past(key, revision), &stored) as u64;
+            }
+        }
     }
 
     /// Returns whether a key that was absent at its read has existed since, or may have. Adds the bytes that it reads to
@@ -52,13 +68,17 @@ impl Map {
         if !(self.state.floor..=self.state.revision).contains(at) {
             return Ok(true);
         }
+        if self.bugs.has(PlantedBug::WatchMissesDeletion) {
+            return Ok(false);
+        }
         // The first row may be a value that had expired before the read, and was removed after it.
         let [from, to] = [at.next(), Revision(u64::MAX)].map(|until| self.generation.past(key, until));
         let past = storage.scan(Space::Strong, &from, Some(&to), rows(2))?.rows;
         let expired = storage.get(Space::Strong, &self.generation.now(key))?;
         for row in past.into_iter().map(|(_, row)| row).chain(expired) {
             *bytes += row.len();
-            if decode::<Stored>(&row)?.revision > *at {
+            // The history of a key that was overwritten while corrupt stays unreadable until it is compacted.
+            if decode::<Stored>(&row).ok().is_none_or(|stored| stored.revision > *at) {
                 return Ok(true);
             }
         }

@@ -50,6 +50,11 @@ impl Map {
             && !self.bugs.has(PlantedBug::ExpiryWaitsInLine)
     }
 
+    /// Returns whether a read at the last revision sees a stored key.
+    pub(in crate::strong) fn is_visible(&self, stored: &Stored) -> bool {
+        !self.is_expired(stored, self.progress.revision_ms)
+    }
+
     /// Returns the time at which a revision was made. The revision must not be compacted.
     pub(in crate::strong) fn time_of<S: Storage>(&self, storage: &S, revision: Revision) -> Result<u64, StorageError> {
         if revision >= self.state.revision {

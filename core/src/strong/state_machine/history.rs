@@ -7,7 +7,6 @@ use bytes::Bytes;
 use super::codec::decode;
 use super::map::Map;
 use super::rows::{Table, read_past, rows, successor, within_table};
-use crate::limits;
 use crate::storage::{PageLimit, Space, Storage, StorageError};
 use crate::transaction::{KeyPage, KeyRange, Moment, Revision, Stored, StrongKey};
 
@@ -34,25 +33,6 @@ impl Map {
         let now = storage.get(Space::Strong, &self.generation.now(key))?;
         let now: Option<Stored> = now.map(|row| decode(&row)).transpose()?;
         Ok(now.filter(|stored| stored.revision <= at))
-    }
-
-    /// Reads keys at the last revision. Returns `None` if their values exceed `bytes_max`, or the limit of a transaction.
-    pub(in crate::strong) fn get_many<S: Storage>(
-        &self,
-        storage: &S,
-        keys: &[StrongKey],
-        bytes_max: u32,
-    ) -> Result<Option<Vec<Option<Stored>>>, StorageError> {
-        let mut left = limits::TRANSACTION_READ_BYTES_MAX.min(bytes_max as usize);
-        let mut values = Vec::with_capacity(keys.len());
-        for key in keys {
-            let stored = self.get(storage, key, self.state.revision)?;
-            let bytes = stored.as_ref().map_or(0, |stored| stored.value.bytes.len());
-            let Some(rest) = left.checked_sub(bytes) else { return Ok(None) };
-            left = rest;
-            values.push(stored.filter(|stored| !self.is_expired(stored, self.progress.revision_ms)));
-        }
-        Ok(Some(values))
     }
 
     /// Lists keys in order at a revision. A page ends before a corrupt key, and fails if it starts with one.

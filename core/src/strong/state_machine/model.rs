@@ -1,7 +1,7 @@
 //! A naive reference model of the strong keys, which keeps a whole map for each revision. Tests and the simulator check
 //! the real implementation against it.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
@@ -27,12 +27,15 @@ pub(crate) struct Model {
     pub(crate) floor: Revision,
     pub(crate) names: BTreeMap<u128, (u64, Result<Outcome, TransactionError>)>,
     fingerprints: BTreeMap<u128, Option<u64>>,
+    /// The keys that programs created and deleted within one revision.
+    pub(crate) transient: BTreeSet<(Revision, StrongKey)>,
 }
 
 impl Default for Model {
     fn default() -> Self {
-        let (made_ms, is_bounded, clock_ms, floor, names, fingerprints) = Default::default();
-        Self { maps: [(Revision(0), Keys::new())].into(), made_ms, is_bounded, clock_ms, floor, names, fingerprints }
+        let (made_ms, is_bounded, clock_ms, floor, names, fingerprints, transient) = Default::default();
+        let maps = [(Revision(0), Keys::new())].into();
+        Self { maps, made_ms, is_bounded, clock_ms, floor, names, fingerprints, transient }
     }
 }
 
@@ -82,11 +85,19 @@ impl Model {
         }
     }
 
-    /// Applies a log entry.
+    /// Applies a log entry. If it takes effect for programs, returns the keys before it and the programs' replies.
     #[cfg(feature = "sim")]
-    pub(crate) fn apply_entry(&mut self, entry: &crate::raft::Entry) {
-        let Some(command) = entry.command() else { return };
-        self.apply(&super::codec::decode(command).expect("leaders write commands"));
+    pub(crate) fn apply_entry(&mut self, entry: &crate::raft::Entry) -> Option<(Keys, Vec<bytes::Bytes>)> {
+        let command: Command = super::codec::decode(entry.command()?).expect("leaders write commands");
+        let Action::Effects { replies, .. } = &command.action else {
+            self.apply(&command);
+            return None;
+        };
+        let is_new =
+            replies.iter().all(|reply| self.earlier_result(reply.name, Some(reply.fingerprint), false).is_none());
+        let before = self.now().clone();
+        let has_results = matches!(self.apply(&command), Applied::Programs(results) if !results.contains(&None));
+        (is_new && has_results).then(|| (before, replies.iter().map(|reply| reply.bytes.clone()).collect()))
     }
 
     pub(super) fn apply(&mut self, Command { level, clock_ms, action }: &Command) -> Applied {
@@ -169,6 +180,10 @@ impl Model {
         }
         let outcome = self.prepare(transaction, &[]).and_then(|()| self.carry_out(transaction));
         let Ok(Outcome { succeeded: true, revision, .. }) = outcome else { return Applied::Programs(earlier) };
+        let put = transaction.then.iter().filter(|op| matches!(op, Op::Put { .. })).map(Op::key);
+        let transient = put.filter(|key| !self.now().contains_key(key));
+        let transient: Vec<_> = transient.map(|key| (revision, key.clone())).collect();
+        self.transient.extend(transient);
         let record = |ProgramReply { name, fingerprint, bytes }: &ProgramReply| {
             let outcome = Ok(Outcome { succeeded: true, revision, results: [Done::Reply(bytes.clone())].into() });
             self.names.insert(name.id.0, (name.number, outcome.clone()));

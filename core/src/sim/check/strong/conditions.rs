@@ -1,7 +1,7 @@
 //! The conditions under which the manual guarantees progress: which nodes can reach each other, the time of the last
 //! fault, and the time spent without a leader.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -12,6 +12,7 @@ use crate::sim::world::{Cluster, Host, HostIndex};
 use crate::storage::Room;
 use crate::strong::Strong;
 use crate::time::Time;
+use crate::transaction::{Program, StrongKey, StrongQuery};
 
 /// The highest fsync latency at which a leader must still be elected.
 const SYNC_MAX: Duration = Duration::from_millis(600);
@@ -24,6 +25,10 @@ const RECOVERY_HOPS: u32 = 40;
 /// The interval at which the Raft group's clock is written. A restarted leader cannot know the time since the last
 /// write.
 const CLOCK_INTERVAL: Duration = Duration::from_millis(500);
+/// The longest hop at which requests that wait for each other's keys must still succeed. Each may take a round trip.
+const QUEUED_HOP_MAX: Duration = Duration::from_millis(50);
+/// The time for which a program may delay other requests for its keys, including its retries.
+const QUEUED_FOR: Duration = Duration::from_secs(30);
 
 /// The history of the conditions.
 #[derive(Clone, Debug, Default)]
@@ -43,6 +48,8 @@ pub(crate) struct Conditions {
     lost_disks: BTreeSet<HostIndex>,
     /// Replicas that were corrupted or restored from an old backup. Their nodes may drop them.
     pub(super) doubtful: BTreeSet<SeatId>,
+    /// The last time at which a client began a program with each key.
+    program_keys: BTreeMap<StrongKey, Time>,
 }
 
 impl Conditions {
@@ -150,6 +157,21 @@ impl Conditions {
             && self
                 .side_of(cluster, host)
                 .is_some_and(|side| side.iter().all(is_member) && self.is_majority(cluster, log, &side, room))
+    }
+
+    pub(super) fn note_program(&mut self, now: Time, program: &Program) {
+        self.program_keys.extend(program.all_keys().into_iter().map(|key| (key, now)));
+    }
+
+    /// Returns true if a request may fail because it waits for programs, and an evaluator, a disk or a link is slow.
+    pub(super) fn may_wait_too_long(&self, cluster: &Cluster, query: &StrongQuery, sent_at: Time) -> bool {
+        let has_program = |key| self.program_keys.get(key).is_some_and(|at| sent_at < *at + QUEUED_FOR);
+        let is_queued = match query {
+            StrongQuery::Transact { transaction, .. } => transaction.ops().any(|op| has_program(op.key())),
+            query => matches!(query, StrongQuery::Run { .. }),
+        };
+        let has_faulty_evaluator = cluster.hosts.iter().any(|host| sent_at < host.evaluator.faulty_until);
+        is_queued && (has_faulty_evaluator || cluster.hop() > QUEUED_HOP_MAX)
     }
 
     /// Records that the replica on this node's disk is corrupt or rolled back.

@@ -114,9 +114,14 @@ impl Costs {
 /// Describes a response that is too large.
 pub(super) fn oversized(answer: &StrongAnswer) -> Option<String> {
     let size = |stored: &Stored| stored.value.bytes.len();
-    let result = |done: &Done| if let Done::Found(Some(stored)) = done { size(stored) } else { 0 };
+    let result = |done: &Done| match done {
+        Done::Found(Some(stored)) => size(stored),
+        Done::Reply(reply) => reply.len(),
+        _ => 0,
+    };
     let bytes = match &answer.found {
         Found::Keys(page) => page.keys.iter().map(|(_, stored)| size(stored)).sum(),
+        Found::Values(values) => values.iter().flatten().map(size).sum(),
         Found::Outcome(outcome) => outcome.results.iter().map(result).sum(),
         Found::Changes(changes) | Found::Events { changes, .. } => {
             changes.iter().flat_map(|(_, keys)| keys).flat_map(|(_, stored)| stored).map(size).sum()

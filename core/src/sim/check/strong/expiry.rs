@@ -8,10 +8,12 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::responses::ResponseContext;
-use crate::sim::clients::reads_the_past;
+use crate::sim::ProgramCommand;
+use crate::sim::clients::{put, reads_the_past};
+use crate::sim::world::{Receipt, Script};
 use crate::time::Time;
 use crate::transaction::{
-    Condition, Done, Found, Op, Outcome, Revision, Stored, StrongKey, StrongQuery, Test, Transaction,
+    Condition, Done, Found, Op, Outcome, Program, Revision, Stored, StrongKey, StrongQuery, Test, Transaction,
 };
 
 /// The maximum delay of an expiry while there is a leader.
@@ -87,10 +89,16 @@ impl Leases {
         let answer = reply.as_ref().ok().filter(|_| asked.epoch == context.clients.epoch)?;
         let check = |(key, stored)| self.check_ttl_of(context, key, stored, answer.clock_ms);
         let fault = shown(&asked.query, &answer.found).into_iter().find_map(check);
-        if let (StrongQuery::Transact { transaction, .. }, Found::Outcome(outcome)) = (&asked.query, &answer.found) {
+        if let Found::Outcome(outcome) = &answer.found {
             let (sent_at, acknowledged_at, leaderless) = (asked.sent.first_at, cluster.now, asked.sent.leaderless);
             let lease = Lease { revision: outcome.revision, ttl: Duration::ZERO, sent_at, acknowledged_at, leaderless };
-            self.acknowledge(transaction, outcome, lease);
+            match &asked.query {
+                StrongQuery::Transact { transaction, .. } => self.acknowledge(transaction, outcome, lease),
+                StrongQuery::Run { program, .. } => {
+                    self.acknowledge(&as_transaction(program), &as_outcome(outcome), lease)
+                }
+                _ => {}
+            }
         }
         fault
     }
@@ -124,6 +132,32 @@ impl Leases {
     }
 }
 
+/// Returns a transaction that grants the same TTL as a program of one command. Any other write ends a known TTL, like a
+/// delete.
+pub(super) fn as_transaction(program: &Program) -> Transaction {
+    let commands = Script::of(program).map(|script| script.commands).unwrap_or_default();
+    match (&commands[..], &program.keys[..]) {
+        ([ProgramCommand::Acquire { ttl_ms, .. }], [key]) => {
+            put(key.clone(), String::new(), Some(Revision(0)), Some(u64::from(*ttl_ms)))
+        }
+        ([ProgramCommand::Renew { ttl_ms, .. }], [key]) => {
+            Transaction::of([Op::Renew { key: key.clone(), ttl_ms: Some(u64::from(*ttl_ms)) }].into())
+        }
+        (_, keys) => Transaction::of(keys.iter().cloned().map(Op::Delete).collect()),
+    }
+}
+
+/// Converts the outcome of a program into that of its [`as_transaction`].
+fn as_outcome(outcome: &Outcome) -> Outcome {
+    let receipt = if let [Done::Reply(reply)] = &outcome.results[..] { Receipt::decode(reply) } else { None };
+    let done = receipt.and_then(|receipt| match (&receipt.script.commands[..], &receipt.found?[..]) {
+        ([ProgramCommand::Acquire { .. }], [None]) => Some(Done::Put(outcome.revision)),
+        ([ProgramCommand::Renew { .. }], [Some(_)]) => Some(Done::Renewed(true)),
+        _ => None,
+    });
+    Outcome { succeeded: done.is_some(), revision: outcome.revision, results: done.into_iter().collect() }
+}
+
 /// Returns the key that a transaction writes only if it is absent. Such a write cannot change a running TTL.
 fn acquired(transaction: &Transaction) -> Option<&StrongKey> {
     let [Condition { key, test: Test::Exists(false) }] = &transaction.conditions[..] else { return None };
@@ -141,6 +175,9 @@ fn shown<'a>(query: &'a StrongQuery, found: &'a Found) -> Vec<(&'a StrongKey, Op
     match (query, found) {
         _ if reads_the_past(query) => Vec::new(),
         (StrongQuery::Get { key, .. }, Found::Key(stored)) => [(key, stored.as_ref())].into(),
+        (StrongQuery::Read { keys, .. }, Found::Values(values)) => {
+            keys.iter().zip(values.iter().map(Option::as_ref)).collect()
+        }
         (_, Found::Keys(page)) => page.keys.iter().map(|(key, stored)| (key, Some(stored))).collect(),
         (StrongQuery::Transact { transaction, .. }, Found::Outcome(outcome)) => {
             match (acquired(transaction), outcome.results.first()) {

@@ -8,6 +8,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::programs::{AppliedEntry, Programs};
 use crate::id::GroupId;
 use crate::raft::{Entry, Index, Payload, Seats};
 use crate::sim::check::checker::Checker;
@@ -37,9 +38,12 @@ pub(crate) struct Log {
     replaced: Vec<GroupId>,
     pub(crate) logs: BTreeMap<GroupId, BTreeMap<Index, Entry>>,
     /// The last entry applied to the model.
-    applied: Index,
+    pub(crate) applied: Index,
     pub(crate) seats: Seats,
     pub(crate) model: Model,
+    pub(super) programs: Programs,
+    /// A wrong result of a program that has not been reported yet.
+    pub(super) wrong_program: Option<String>,
 }
 
 impl Log {
@@ -116,7 +120,7 @@ impl Log {
         let log = self.logs.get(&before).map(|log| log.range(..first).map(|(index, entry)| (*index, entry.clone())));
         let log = log.into_iter().flatten().collect();
         self.logs.insert(successor, log);
-        (self.applied, self.model) = (Index(0), Model::default());
+        (self.applied, self.model, self.programs) = (Index(0), Model::default(), Programs::default());
         if self.group.is_some() {
             self.group = Some(successor);
             self.apply_log(successor);
@@ -133,8 +137,14 @@ impl Log {
             if let Payload::Seats(seats) = &entry.content {
                 self.seats = seats.clone();
             }
-            self.model.apply_entry(entry);
-            self.applied = self.applied.next();
+            let (index, revision) = (self.applied.next(), self.model.revision());
+            if let Some((before, replies)) = self.model.apply_entry(entry)
+                && let Some(fault) =
+                    self.programs.check(&AppliedEntry { index, revision, before, model: &self.model }, replies)
+            {
+                self.wrong_program.get_or_insert(format!("entry {index}: {fault}"));
+            }
+            self.applied = index;
         }
     }
 
@@ -178,6 +188,13 @@ impl Log {
                 let is_it = matches!(expected, Some(Ok(expected)) if expected == outcome);
                 (!is_it && !self.is_correct_read(transaction, outcome)).then(|| format!("{expected:?}"))
             }
+            (StrongQuery::Read { keys, .. }, Found::Values(values)) => {
+                let visible = visible();
+                let expected: Vec<_> = keys.iter().map(|key| show(visible.get(key))).collect();
+                let actual: Vec<_> = values.iter().map(|stored| show(stored.as_ref())).collect();
+                (actual != expected).then(|| format!("{expected:?}"))
+            }
+            (StrongQuery::Run { program, .. }, Found::Outcome(outcome)) => self.programs.mismatch(program, outcome),
             (StrongQuery::Watch { range, since }, Found::Changes(changes)) => {
                 let expected = since.map(|since| self.changes(range, since, *revision));
                 let is_it = expected.as_ref().is_none_or(|expected| same_changes(expected, changes));
@@ -219,8 +236,11 @@ impl Log {
                 (_, Some(after)) => after.revision == revision,
                 (before, None) => before.is_some(),
             });
-            let changed: BTreeMap<StrongKey, Option<Stored>> =
-                changed.map(|key| (key.clone(), after.get(key).cloned())).collect();
+            let transient = self.model.transient.iter().filter(|(at, key)| *at == revision && range.has(key));
+            let changed: BTreeMap<StrongKey, Option<Stored>> = changed
+                .chain(transient.map(|(_, key)| key))
+                .map(|key| (key.clone(), after.get(key).cloned()))
+                .collect();
             if !changed.is_empty() {
                 changes.push((revision, changed.into_iter().collect()));
             }

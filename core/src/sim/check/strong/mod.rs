@@ -1,6 +1,6 @@
 //! The checks of the strong keys. `log` checks that responses are strictly serializable, and `append` checks lists
-//! without the log. The other documented guarantees have a module each: `membership`, `responses`, `expiry`, `watches`
-//! and `costs`. `conditions` defines when progress is guaranteed.
+//! without the log. The other documented guarantees have a module each: `membership`, `responses`, `expiry`, `watches`,
+//! `programs` and `costs`. `conditions` defines when progress is guaranteed.
 
 pub(crate) mod append;
 mod conditions;
@@ -8,6 +8,7 @@ pub(super) mod costs;
 mod expiry;
 mod log;
 pub(super) mod membership;
+mod programs;
 mod responses;
 #[cfg(test)]
 mod tests;
@@ -19,7 +20,7 @@ use alloc::vec::Vec;
 use self::append::list_anomaly;
 use self::conditions::Conditions;
 use self::costs::{Costs, check_slots, oversized};
-use self::expiry::Leases;
+use self::expiry::{Leases, as_transaction};
 use self::log::Log;
 use self::membership::Members;
 use self::responses::{ResponseContext, Responses, check_failure};
@@ -108,6 +109,9 @@ impl StrongChecker {
                 let detail = format!("{}: {detail}", cluster.host_name(host));
                 checker.breaks(Invariant::StrongOrderIsOne, cluster.now, detail);
             }
+            if let Some(detail) = self.log.wrong_program.take() {
+                checker.breaks(Invariant::StrongProgramsAreAtomic, cluster.now, detail);
+            }
             if let Some(before) = seats.filter(|before| *before != self.log.seats) {
                 self.conditions.reconfigured_at = cluster.now;
                 self.members.check_voters(cluster, checker, &self.log, &before);
@@ -139,6 +143,10 @@ impl StrongChecker {
         if let StrongQuery::Transact { name: Some(name), transaction } = &asked.query {
             asked.sent.reuses = clients.used_name(&asked.client, now) == Some(*name);
             self.leases.begin(transaction);
+            self.costs.changed_at = Some(now);
+        } else if let StrongQuery::Run { program, .. } = &asked.query {
+            self.leases.begin(&as_transaction(program));
+            self.conditions.note_program(now, program);
             self.costs.changed_at = Some(now);
         }
     }

@@ -7,10 +7,12 @@ use alloc::string::String;
 
 use super::conditions::Conditions;
 use super::log::Log;
+use crate::level::Level;
+use crate::sim::ProgramCommand;
 use crate::sim::check::checker::Checker;
 use crate::sim::check::invariant::Invariant;
 use crate::sim::clients::{StrongClients, StrongInFlight, is_rejection, watched};
-use crate::sim::world::{Cluster, HostIndex};
+use crate::sim::world::{Cluster, Host, HostIndex, Script};
 use crate::storage::Room;
 use crate::time::Time;
 use crate::transaction::{
@@ -38,6 +40,8 @@ pub(super) struct ResponseContext<'a> {
 pub(crate) struct Responses {
     /// The idempotency keys of writes whose attempts were all rejected.
     rejected: BTreeSet<TransactionName>,
+    /// The ids of such programs.
+    rejected_programs: BTreeSet<u64>,
     /// The highest revision that a client saw before the last force.
     pub(super) before_force: Option<Revision>,
 }
@@ -51,7 +55,6 @@ impl Responses {
     /// Records the outcome of a write, and checks that one that reuses an idempotency key fails.
     pub(super) fn check_write(&mut self, context: ResponseContext<'_>) -> Option<String> {
         let ResponseContext { clients, asked, reply, .. } = context;
-        let StrongQuery::Transact { name: Some(name), .. } = &asked.query else { return None };
         let is_current = asked.epoch == clients.epoch;
         match reply {
             Ok(answer) if asked.sent.reuses && is_current => {
@@ -59,7 +62,14 @@ impl Responses {
             }
             Err(error) if is_rejection(error) && !asked.sent.is_in_doubt && !asked.sent.reuses => {
                 let is_retried = error.is_retryable() && asked.tries < asked.retry.len();
-                self.rejected.extend(Some(*name).filter(|_| !is_retried));
+                match &asked.query {
+                    _ if is_retried => {}
+                    StrongQuery::Transact { name, .. } => self.rejected.extend(*name),
+                    StrongQuery::Run { program, .. } => {
+                        self.rejected_programs.extend(Script::of(program).map(|script| script.id));
+                    }
+                    _ => {}
+                }
             }
             Ok(_) | Err(_) => {}
         }
@@ -72,6 +82,11 @@ impl Responses {
             let detail = format!("a rejected write was applied: {:?}", log.outcome_of(*name));
             checker.breaks(Invariant::StrongResponsesAreTrue, cluster.now, detail);
             self.rejected.clear();
+        }
+        if let Some(id) = self.rejected_programs.iter().find(|id| log.programs.is_applied(**id)) {
+            let detail = format!("the rejected program {id} was applied");
+            checker.breaks(Invariant::StrongResponsesAreTrue, cluster.now, detail);
+            self.rejected_programs.clear();
         }
     }
 
@@ -107,6 +122,11 @@ fn room_for(query: &StrongQuery) -> Room {
         {
             Room::Values
         }
+        StrongQuery::Run { program, .. } => {
+            let frees = |command: &_| matches!(command, ProgramCommand::Delete { .. } | ProgramCommand::Renew { .. });
+            let only_frees = Script::of(program).is_some_and(|script| script.commands.iter().all(frees));
+            if only_frees { Room::Tombstones } else { Room::Values }
+        }
         _ => Room::Tombstones,
     }
 }
@@ -118,7 +138,13 @@ pub(super) fn check_failure(context: ResponseContext<'_>) -> Option<String> {
     let is_alike =
         |(_, other): &&(HostIndex, StrongInFlight)| watched(&other.query).is_some() == watched(&asked.query).is_some();
     let is_crowded = || clients.open.values().filter(is_alike).count() >= OPEN_MAX;
-    let is_wrong = !is_crowded() && conditions.must_serve(cluster, log, host, asked.sent.at, room_for(&asked.query));
+    let is_old = |host: &Host| host.control().is_some_and(|control| control.level() < Level::PROGRAMS);
+    let needs_upgrade = matches!(asked.query, StrongQuery::Read { .. } | StrongQuery::Run { .. })
+        && matches!(error, StrongError::NotFounded { .. })
+        && cluster.hosts.iter().any(is_old);
+    let is_excused =
+        needs_upgrade || is_crowded() || conditions.may_wait_too_long(cluster, &asked.query, asked.sent.at);
+    let is_wrong = !is_excused && conditions.must_serve(cluster, log, host, asked.sent.at, room_for(&asked.query));
     let since = conditions.disturbed_at;
     is_wrong.then(|| format!("it failed with `{}`, although a majority has been up since {since}", error.code()))
 }

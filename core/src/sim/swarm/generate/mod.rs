@@ -7,6 +7,7 @@ mod keys;
 mod layout_changes;
 mod listing;
 mod permanent_failures;
+mod programs;
 mod quorum_loss;
 mod races;
 mod scenarios;
@@ -168,6 +169,7 @@ impl Draw {
             self.storms();
             self.lose_strong_keys();
             self.corrupt_strong_keys();
+            self.run_programs(&strong::KEYS);
         }
         self.steps.sort_by_key(|step| step.at);
         Schedule { setting: self.setting, steps: self.steps }

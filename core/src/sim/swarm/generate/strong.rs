@@ -15,7 +15,7 @@ use crate::time::Time;
 /// The number of operations per run.
 const OPERATIONS: u64 = 500;
 /// The keys that they use.
-const KEYS: [&str; 5] = ["lock", "leader", "config", "a", "a/b"];
+pub(super) const KEYS: [&str; 5] = ["lock", "leader", "config", "a", "a/b"];
 /// The counters between which money is transferred.
 const ACCOUNTS: [&str; 3] = ["alice", "bob", "carol"];
 /// The key of the list that clients append to.

@@ -28,11 +28,12 @@ use crate::shard::{self, Reply, Request, Shard};
 use crate::storage::{MemoryStore, Seq, Space, StorageError};
 use crate::strong::{self, Strong};
 use crate::time::{Time, WallTime};
-use crate::transaction::{StrongReply, StrongRequest};
+use crate::transaction::{Evaluated, Evaluation, StrongReply, StrongRequest};
 use crate::view::ProcessState;
 
 use self::drive::Drive;
 use super::disk::{SimStore, StepCost};
+use super::evaluator::Evaluator;
 use crate::sim::Setting;
 
 /// The number of shards per process: more than one, to exercise routing between them.
@@ -102,6 +103,7 @@ pub(crate) enum HostOutput {
         part: Part,
         at: Time,
     },
+    Evaluate(Box<Evaluation>),
     Event(Box<Event>),
     /// The node routes by this layout from now on. It is durable, so no node may see another layout with the same
     /// version.
@@ -234,6 +236,7 @@ pub(crate) struct Host {
     /// The disks while no process runs, the control plane's first.
     disks: Vec<SimStore>,
     drive: Drive,
+    pub(crate) evaluator: Evaluator,
     clock: WallClock,
     /// The latest clock reading at its last adjustment, or used by a shard. A shard takes up to a second to notice that
     /// the clock was set back.
@@ -301,6 +304,7 @@ impl Host {
             has_blind_leaders: setting.blind_leaders,
             sync_max: setting.sync_max,
             rng: stream("process"),
+            evaluator: Evaluator::new(stream("evaluator")),
             drive,
             node,
         }
@@ -557,6 +561,11 @@ impl Host {
         self.run(now, ProcessInput::Strong(strong::Input::Request { token, request }))
     }
 
+    /// Delivers the result of an evaluation.
+    pub(crate) fn evaluated(&mut self, now: Time, evaluated: Evaluated) -> Vec<HostOutput> {
+        self.run(now, ProcessInput::Strong(strong::Input::Evaluated(evaluated)))
+    }
+
     pub(crate) fn wake(&mut self, now: Time, part: Part) -> Vec<HostOutput> {
         let input = match part.checked_sub(1) {
             None => ProcessInput::Node(node::Input::Timer),
@@ -809,8 +818,9 @@ fn from_strong_output(output: strong::Output, inputs: &mut VecDeque<ProcessInput
         strong::Output::Wake { at } => HostOutput::Wake { part: STRONG, at },
         strong::Output::Failed(error) => HostOutput::Failed(error),
         strong::Output::Event(event) => HostOutput::Event(Box::new(event)),
+        strong::Output::Evaluate(evaluation) => HostOutput::Evaluate(evaluation),
         // A graceful shutdown ends after a fixed delay, whichever node is the leader then.
-        strong::Output::MayStop | strong::Output::Evaluate(_) => return None,
+        strong::Output::MayStop => return None,
     })
 }
 

@@ -1,5 +1,6 @@
 //! Tests of the state machine against a naive model that keeps a whole map for each revision.
 
+mod effects;
 mod rules;
 
 use alloc::vec::Vec;

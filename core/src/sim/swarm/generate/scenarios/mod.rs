@@ -4,6 +4,7 @@
 
 mod clients;
 mod members;
+mod programs;
 mod resources;
 
 use alloc::format;
@@ -22,7 +23,11 @@ use crate::time::Time;
 const FOCUSED_PER_MILLION: u32 = 800_000;
 /// Focused runs that also have random faults, per million.
 const DISTURBED_PER_MILLION: u32 = 250_000;
-/// The kinds of those faults.
+/// Focused runs with bursts of programs during their scenarios, per million.
+const WITH_PROGRAMS_PER_MILLION: u32 = 200_000;
+/// Focused runs that end with a scenario of programs, unless their last one is final, per million.
+const THEN_PROGRAMS_PER_MILLION: u32 = 250_000;
+/// The kinds of random faults.
 const FAULTS: [Kind; 8] = [
     Kind::Crash,
     Kind::Stop,
@@ -123,6 +128,14 @@ impl Draw {
         } else {
             Time(last_began.0.saturating_sub(ns(QUIET * 2)))
         });
+        scene.rng = Rng::labelled(scene.draw.setting.seed, "scenario of programs");
+        if scene.rng.chance(WITH_PROGRAMS_PER_MILLION) {
+            scene.draw.run_programs(&programs::KEYS);
+        }
+        if index < REPEATABLE.len() && scene.rng.chance(THEN_PROGRAMS_PER_MILLION) {
+            scene.now = scene.now + QUIET;
+            programs::contention(&mut scene);
+        }
         self.steps.sort_by_key(|step| step.at);
         Schedule { setting: self.setting, steps: self.steps }
     }

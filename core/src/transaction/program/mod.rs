@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Op, Revision, Stored, StrongError, StrongKey, TransactionError};
 use crate::limits;
+use crate::planted::{Planted, PlantedBug};
 use crate::time::WallTime;
 use crate::value::Value;
 
@@ -181,7 +182,7 @@ pub(crate) struct Effects {
     pub(crate) replies: Vec<Bytes>,
     /// An upper bound of the size of `changes`.
     written_bytes: usize,
-    reply_bytes: usize,
+    pub(crate) reply_bytes: usize,
 }
 
 impl Effects {
@@ -224,10 +225,15 @@ impl Effects {
         }
     }
 
-    /// Returns the operations that make these changes, in a command with this reading of the group's clock.
-    pub(crate) fn ops(&self, clock_ms: u64) -> Vec<Op> {
+    /// Returns the operations that make these changes, in a command with this reading of the group's clock. `read` are
+    /// the versions before them.
+    pub(crate) fn ops(&self, clock_ms: u64, read: &BTreeMap<StrongKey, Option<KeyVersion>>, bugs: Planted) -> Vec<Op> {
         let mut ops = Vec::with_capacity(self.changes.len());
         for (key, Change { item, was_deleted, was_put }) in &self.changes {
+            // A key that was created and deleted must leave a trace, for the programs that watch it.
+            if item.is_none() && read.get(key) == Some(&None) && !bugs.has(PlantedBug::BatchHidesCreation) {
+                ops.push(Op::Put { key: key.clone(), value: Value::json("null"), ttl_ms: None });
+            }
             if *was_deleted {
                 ops.push(Op::Delete(key.clone()));
             }
@@ -248,3 +254,6 @@ fn written_bytes(execution: &Execution) -> usize {
     let value_bytes = |write: &Write| if let Write::Put(item) = write { item.value.bytes.len() } else { 0 };
     execution.writes.iter().map(|(key, write)| key.as_bytes().len() + value_bytes(write)).sum()
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,83 @@
+//! Tests of the evaluation of several programs, and of the operations that result.
+
+use alloc::string::String;
+use alloc::vec;
+
+use super::*;
+
+const NOW_MS: u64 = 100;
+
+fn key(name: &str) -> StrongKey {
+    StrongKey::new(String::from(name)).expect("a valid key")
+}
+
+fn put(deadline_ms: Option<u64>) -> Write {
+    Write::Put(Item { value: Value::json("1"), deadline_ms })
+}
+
+/// Creates an evaluation of programs that declare and watch `k`.
+fn evaluation(exists: bool, programs: usize) -> Evaluation {
+    let items = exists.then(|| (key("k"), Item { value: Value::json("0"), deadline_ms: None })).into_iter().collect();
+    let watched = vec![Watched { key: key("k"), at: Revision(0), version: None }];
+    let program = Program { keys: vec![key("k")], watched, code: Bytes::new() };
+    let snapshot = Snapshot { clock_ms: NOW_MS, items, ..Snapshot::default() };
+    Evaluation { id: 0, snapshot, programs: vec![(program, false); programs] }
+}
+
+fn writing(name: &str, write: Write) -> Execution {
+    Execution { writes: vec![(key(name), write)], reply: Bytes::new() }
+}
+
+#[test]
+fn the_writes_of_consecutive_programs_are_combined() {
+    let set = |value: &'static str, ttl_ms| Op::Put { key: key("k"), value: Value::json(value), ttl_ms };
+    let (delete, renew) = (|| Op::Delete(key("k")), |ttl_ms| Op::Renew { key: key("k"), ttl_ms });
+    for (exists, writes, ops) in [
+        (true, vec![put(None), put(Some(150))], vec![set("1", Some(40))]),
+        (true, vec![Write::Expire(Some(150))], vec![renew(Some(40))]),
+        (true, vec![Write::Expire(Some(105))], vec![renew(Some(0))]),
+        (true, vec![Write::Expire(Some(NOW_MS))], vec![delete()]),
+        (true, vec![put(Some(150)), Write::Expire(None)], vec![set("1", None)]),
+        (true, vec![Write::Delete, put(None)], vec![delete(), set("1", None)]),
+        (true, vec![put(None), Write::Delete, Write::Expire(None)], vec![delete()]),
+        (false, vec![Write::Expire(Some(150)), Write::Delete, put(Some(NOW_MS))], vec![]),
+        (false, vec![put(None), Write::Delete], vec![set("null", None), delete()]),
+    ] {
+        let mut executions = writes.iter().map(|write| writing("k", write.clone()));
+        let effects = evaluation(exists, writes.len()).run(|_, _| executions.next()).effects.expect("they fit");
+        let read = [(key("k"), exists.then_some(KeyVersion { revision: Revision(1), deadline_ms: None }))].into();
+        assert_eq!(effects.ops(NOW_MS + 10, &read, Planted::default()), ops, "{writes:?}");
+    }
+}
+
+#[test]
+fn a_program_sees_the_writes_of_earlier_ones_and_they_count_as_watched_changes() {
+    let (mut writes, mut seen) = ([Write::Delete, put(None), Write::Delete, Write::Delete].into_iter(), Vec::new());
+    evaluation(false, 4).run(|_, snapshot| {
+        seen.push((snapshot.items.len(), snapshot.has_watched_change));
+        Some(writing("k", writes.next()?))
+    });
+    assert_eq!(seen, [(0, false), (0, false), (1, true), (0, true)]);
+}
+
+#[test]
+fn an_evaluation_ends_before_the_first_program_that_does_not_fit_and_rejects_only_the_first() {
+    let (written, returned) = (limits::TRANSACTION_BYTES_MAX, limits::TRANSACTION_RETURNED_BYTES_MAX);
+    let large = |bytes| writing("k", Write::Put(Item { value: Value::json(vec![b'1'; bytes]), deadline_ms: None }));
+    let replying = |bytes| Execution { reply: vec![0; bytes].into(), ..Execution::default() };
+    let stray = || writing("other", Write::Delete);
+    for (executions, expected) in [
+        (vec![], Err(StrongError::Overloaded)),
+        (vec![replying(1), replying(1)], Ok(2)),
+        (vec![stray(), replying(1)], Err(TransactionError::UndeclaredKey(key("other")).into())),
+        (vec![replying(1), stray(), replying(1)], Ok(1)),
+        (vec![large(written)], Err(TransactionError::TooLarge { bytes: written as u64 + 1 }.into())),
+        (vec![large(written - 1), large(1)], Ok(1)),
+        (vec![replying(returned + 1)], Err(TransactionError::ReturnsTooMuch.into())),
+        (vec![replying(returned), replying(1)], Ok(1)),
+    ] {
+        let mut executions = executions.into_iter();
+        let effects = evaluation(true, 3).run(|_, _| executions.next()).effects;
+        assert_eq!(effects.map(|effects| effects.replies.len()), expected);
+    }
+}
