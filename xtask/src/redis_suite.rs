@@ -108,7 +108,9 @@ fn run_file(binary: &Path, source: &Path, file: &str, exceptions: &Exceptions<'_
     let (data, first_port) = (tempfile::tempdir()?, Ports::XTASK.take(2 + SUITE_PORTS)?);
     let (port, base_port) = ((first_port + 1).to_string(), (first_port + 2 + SUITE_PORTS).to_string());
     let flags = ["--redis-port", &port, "--durability", "os"].map(str::to_owned).into();
-    let mut cluster = Plan { binary: binary.into(), first_port, size: 1, flags, data: data.path().into() }.start()?;
+    let mut cluster =
+        Plan { binary: binary.into(), first_port, first_redis_port: None, size: 1, flags, data: data.path().into() }
+            .start()?;
     let (_never, interrupted) = std::sync::mpsc::channel();
     cluster.wait_until_ready(&interrupted)?;
     let skipped = data.path().join("skipped");

@@ -140,7 +140,7 @@ impl Component for Dashboard {
             _listeners: [
                 on_shortcut(move |shortcut| on_key.send_message(Msg::Shortcut(shortcut))),
                 EventListener::new(&gloo::utils::window(), "hashchange", move |_| {
-                    on_address.send_message(Msg::Navigated)
+                    on_address.send_message(Msg::Navigated);
                 }),
             ],
         }

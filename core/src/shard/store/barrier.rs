@@ -15,6 +15,7 @@ use crate::storage::Seq;
 
 /// An action deferred until a batch is durable.
 #[derive(Clone, Debug)]
+#[allow(clippy::large_enum_variant, reason = "most deferred actions are messages")]
 pub(in crate::shard) enum Deferred {
     /// Send this message.
     Send { to: NodeId, slice: Slice, message: ShardMessage },

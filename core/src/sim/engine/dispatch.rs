@@ -54,7 +54,7 @@ impl World {
             Item::StrongResponse(reply) => self.strong_reply_arrives(&reply),
             Item::StrongRetry(asked, host) => _ = self.send_strong_request(host, StrongInFlight::clone(&asked)),
             Item::Durable { host, .. } | Item::Wake { host, .. } | Item::Evaluated { host, .. } => {
-                self.reach(host, item)
+                self.reach(host, item);
             }
             Item::Late(item) => self.take(*item),
             Item::Reply(reply) => self.reply_arrives(&reply),

@@ -37,8 +37,11 @@ pub(crate) struct Receipt {
     /// The group's clock at its evaluation.
     pub(crate) clock_ms: u64,
     /// The value and expiry time that each command found. `None` if a watched key had changed.
-    pub(crate) found: Option<Vec<Option<(Value, Option<u64>)>>>,
+    pub(crate) found: Option<Vec<Seen>>,
 }
+
+/// The value and expiry time of a key; `None` if it is absent.
+type Seen = Option<(Value, Option<u64>)>;
 
 impl Receipt {
     pub(crate) fn decode(reply: &[u8]) -> Option<Self> {

@@ -139,7 +139,7 @@ impl Requests {
         true
     }
 
-    /// Releases the keys of applied entries. If this node's leadership has changed, routes all queued requests anew.
+    /// Releases the keys of applied entries. If this node's leadership has changed, routes all queued requests again.
     pub(super) fn follow_log(&mut self, replica: Option<&Replica>) {
         let leader = replica.filter(|replica| replica.leads());
         let (term, programs) = (leader.map(|leader| leader.raft.current_term()), &mut self.programs);

@@ -22,9 +22,12 @@ struct Group<'a> {
     first: &'a MemberHealth,
 }
 
+/// Builds the alert for the nodes that share a fault.
+type Describe = fn(&Group<'_>) -> Alert;
+
 /// Returns the alerts about nodes, causes before their consequences.
 pub(super) fn all(report: &Report, cli: &Cli) -> Vec<Alert> {
-    let faults: [(Vec<&str>, fn(&Group<'_>) -> Alert); 11] = [
+    let faults: [(Vec<&str>, Describe); 11] = [
         (report.in_state(NodeState::Unreachable), unreachable),
         (report.in_state(NodeState::Dead), dead),
         (report.in_state(NodeState::Stopped), stopped),

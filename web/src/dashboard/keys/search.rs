@@ -64,7 +64,7 @@ impl Component for Search {
                 return true;
             }
             Msg::Open if !self.typed.is_empty() => {
-                Route::Keys(KeysRoute { key: Some(self.typed.clone()), ..route }).go()
+                Route::Keys(KeysRoute { key: Some(self.typed.clone()), ..route }).go();
             }
             Msg::Filter | Msg::Open => Route::Keys(route).replace(),
         }

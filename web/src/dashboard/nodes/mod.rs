@@ -48,7 +48,6 @@ pub fn NodesPage(Props { session, health, node }: &Props) -> Html {
 }
 
 /// Warns that the nodes are shown as of an earlier report. Empty while the report is current.
-#[must_use]
 pub fn stale_notice(health: &Health) -> Html {
     html! {
         if let (Some(_), Some(error)) = (&health.report.value, &health.report.error) {

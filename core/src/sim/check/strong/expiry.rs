@@ -95,7 +95,7 @@ impl Leases {
             match &asked.query {
                 StrongQuery::Transact { transaction, .. } => self.acknowledge(transaction, outcome, lease),
                 StrongQuery::Run { program, .. } => {
-                    self.acknowledge(&as_transaction(program), &as_outcome(outcome), lease)
+                    self.acknowledge(&as_transaction(program), &as_outcome(outcome), lease);
                 }
                 _ => {}
             }

@@ -142,7 +142,7 @@ impl Log {
                 && let Some(fault) =
                     self.programs.check(&AppliedEntry { index, revision, before, model: &self.model }, replies)
             {
-                self.wrong_program.get_or_insert(format!("entry {index}: {fault}"));
+                self.wrong_program.get_or_insert_with(|| format!("entry {index}: {fault}"));
             }
             self.applied = index;
         }
