@@ -9,8 +9,9 @@ use serde::{Deserialize, Serialize};
 use crate::clock;
 use crate::cost::Cost;
 use crate::database::{Database, Excess};
+use crate::error::Error;
 use crate::key::strong_key;
-use crate::reply::{Error, Protocol, Reply, header};
+use crate::reply::{Protocol, Reply, header};
 use crate::table;
 
 /// One command of a client.

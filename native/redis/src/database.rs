@@ -12,11 +12,12 @@ use quorate_core::value::Value;
 use xxhash_rust::xxh64::xxh64;
 
 use crate::clock;
+use crate::error::Error;
 use crate::key::strong_key;
 use crate::limits::{BATCH_WORK_MAX, MEMBERS_MAX};
 use crate::number::{FLOAT_BYTES_MAX, LongDouble};
 use crate::object::{Hash, List, Object, Set, SortedSet, type_name};
-use crate::reply::{Error, Protocol};
+use crate::reply::Protocol;
 
 /// The work of finding a key.
 const KEY_WORK: usize = 200;

@@ -7,9 +7,9 @@ use bytes::Bytes;
 use quorate_core::limits::KEY_BYTES_MAX;
 use quorate_core::transaction::StrongKey;
 
+use crate::error::Error;
 use crate::limits::DATABASES;
 use crate::number::integer;
-use crate::reply::Error;
 
 /// The prefix of the keys of all databases.
 pub const PREFIX: &str = "redis/";

@@ -20,6 +20,7 @@ mod clock;
 mod commands;
 mod cost;
 mod database;
+mod error;
 pub mod glob;
 pub mod key;
 pub mod limits;
@@ -34,5 +35,6 @@ mod transcript;
 
 pub use self::batch::{Batch, Command, Step, evaluate};
 pub use self::cost::Cost;
-pub use self::reply::{Error, Protocol, Reply};
+pub use self::error::Error;
+pub use self::reply::{Protocol, Reply};
 pub use self::spec::{Access, Eventual, Keys, Spec};

@@ -3,7 +3,7 @@
 use rustc_apfloat::Float;
 use rustc_apfloat::ieee::{Double, X87DoubleExtended};
 
-use crate::reply::Error;
+use crate::error::Error;
 
 /// An argument or a value is not an integer of 64 bits.
 pub const NOT_AN_INTEGER: Error = Error::fixed("ERR value is not an integer or out of range");

@@ -6,9 +6,10 @@ use std::collections::{BTreeSet, VecDeque};
 use bytes::Bytes;
 use quorate_core::value::{ContentType, Value};
 
+use crate::error::Error;
 use crate::limits::{COLLECTION_BYTES_MAX, MEMBERS_MAX};
 use crate::number;
-use crate::reply::{Error, bulk, header};
+use crate::reply::{bulk, header};
 
 const STRING: &str = "application/octet-stream";
 const HASH: &str = "application/x-redis-hash";

@@ -6,6 +6,7 @@ use std::io::Write as _;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use crate::error::Error;
 use crate::number::format_double;
 
 /// The protocol version of a connection.
@@ -16,34 +17,6 @@ pub enum Protocol {
     Resp2,
     /// RESP3, after `HELLO 3`.
     Resp3,
-}
-
-/// An error response. Its first word is its code, such as `ERR`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Error(pub Cow<'static, str>);
-
-impl Error {
-    /// An option is unknown, incomplete or in conflict with another.
-    pub const SYNTAX: Self = Self::fixed("ERR syntax error");
-    /// The key has another type.
-    pub const WRONG_TYPE: Self = Self::fixed("WRONGTYPE Operation against a key holding the wrong kind of value");
-
-    /// Creates an error from a text that starts with its code.
-    #[must_use]
-    pub const fn fixed(text: &'static str) -> Self {
-        Self(Cow::Borrowed(text))
-    }
-
-    /// Creates an error with the code `ERR`.
-    pub fn new(message: impl std::fmt::Display) -> Self {
-        Self(format!("ERR {message}").into())
-    }
-
-    /// Creates the error for a wrong number of arguments.
-    #[must_use]
-    pub fn arity(command: &str) -> Self {
-        Self::new(format_args!("wrong number of arguments for '{command}' command"))
-    }
 }
 
 /// A response. Types that RESP2 lacks are encoded as Redis does.

@@ -3,8 +3,9 @@
 use bytes::Bytes;
 
 use crate::database::Database;
+use crate::error::Error;
 use crate::number::integer;
-use crate::reply::{Error, Reply};
+use crate::reply::Reply;
 
 /// Runs a command. The arguments include its name, and match its arity. An error must leave the keys unchanged.
 pub(crate) type Handler = fn(&mut Database<'_>, &[Bytes]) -> Result<Reply, Error>;

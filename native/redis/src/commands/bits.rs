@@ -6,8 +6,9 @@ use bytes::Bytes;
 
 use super::strings::{clamp_range, is_reversed_from_end, overwrite};
 use crate::database::Database;
+use crate::error::Error;
 use crate::number::integer;
-use crate::reply::{Error, Reply};
+use crate::reply::Reply;
 use crate::spec::Spec;
 
 pub(super) const COMMANDS: &[Spec] = &[

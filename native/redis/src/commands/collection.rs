@@ -6,10 +6,11 @@ use std::ops::Range;
 use bytes::Bytes;
 
 use crate::database::Database;
+use crate::error::Error;
 use crate::glob;
 use crate::limits::RANDOM_MEMBERS_MAX;
 use crate::number::integer;
-use crate::reply::{Error, Reply};
+use crate::reply::Reply;
 
 /// The work of choosing a member at random.
 const CHOICE_WORK: usize = 100;

@@ -3,9 +3,10 @@
 use bytes::Bytes;
 
 use crate::database::{Database, Expiry};
+use crate::error::Error;
 use crate::number::{LongDouble, integer};
 use crate::object::Object;
-use crate::reply::{Error, Reply};
+use crate::reply::Reply;
 
 pub(super) fn add(db: &mut Database<'_>, key: &[u8], increment: i64) -> Result<Reply, Error> {
     let value = db.string(key)?.map_or(Ok(0), |text| integer(text))?;

@@ -3,8 +3,9 @@
 use bytes::Bytes;
 
 use crate::database::{Database, Expiry};
+use crate::error::Error;
 use crate::number::integer;
-use crate::reply::{Error, Reply};
+use crate::reply::Reply;
 use crate::spec::Eventual;
 
 /// The support of a command that reads a key and then writes it, which is not atomic on eventual keys.

@@ -6,9 +6,10 @@ use bytes::Bytes;
 
 use super::collection::{RandomChoice, bulks, look_up, remove_names, scan, value_of};
 use crate::database::{Database, Expiry};
+use crate::error::Error;
 use crate::number::{LongDouble, integer};
 use crate::object::Object;
-use crate::reply::{Error, Reply};
+use crate::reply::Reply;
 use crate::spec::Spec;
 
 pub(super) const COMMANDS: &[Spec] = &[

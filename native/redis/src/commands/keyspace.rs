@@ -4,9 +4,10 @@ use bytes::Bytes;
 
 use super::expiry::{TimeUnit, UNDER_LWW, expire, persist, ttl};
 use crate::database::Database;
+use crate::error::Error;
 use crate::key::database_number;
 use crate::number::integer;
-use crate::reply::{Error, Reply};
+use crate::reply::Reply;
 use crate::spec::{Eventual, Keys, Spec};
 
 pub(super) const COMMANDS: &[Spec] = &[

@@ -3,9 +3,10 @@
 use bytes::Bytes;
 
 use crate::database::Database;
+use crate::error::Error;
 use crate::limits::LCS_CELLS_MAX;
 use crate::number::integer;
-use crate::reply::{Error, Reply};
+use crate::reply::Reply;
 
 /// The work of comparing one pair of bytes.
 const CELL_WORK: usize = 4;

@@ -4,9 +4,10 @@ use bytes::Bytes;
 
 use super::collection::{bulks, index_range, is, limit, magnitude, multi_pop, pop_count};
 use crate::database::{Database, Expiry};
+use crate::error::Error;
 use crate::number::integer;
 use crate::object::{List, Object};
-use crate::reply::{Error, Reply};
+use crate::reply::Reply;
 use crate::spec::{Keys, Spec};
 
 pub(super) const COMMANDS: &[Spec] = &[

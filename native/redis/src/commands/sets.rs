@@ -6,9 +6,10 @@ use bytes::Bytes;
 
 use super::collection::{RandomChoice, bulks, choose_distinct, counted_keys, is, limit, pop_count, scan};
 use crate::database::{Database, Expiry};
+use crate::error::Error;
 use crate::number::integer;
 use crate::object::{Object, Set};
-use crate::reply::{Error, Reply};
+use crate::reply::Reply;
 use crate::spec::{Keys, Spec};
 
 pub(super) const COMMANDS: &[Spec] = &[

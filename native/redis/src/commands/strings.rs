@@ -7,9 +7,10 @@ use bytes::Bytes;
 use super::expiry::{TimeUnit, UNDER_LWW, invalid_time};
 use super::{counters, lcs};
 use crate::database::{Database, Expiry};
+use crate::error::Error;
 use crate::number::integer;
 use crate::object::{Object, string_too_large};
-use crate::reply::{Error, Reply};
+use crate::reply::Reply;
 use crate::spec::{Eventual, Keys, Spec};
 
 const KEY_VALUE_PAIRS: Keys = Keys::Range { last: -1, step: 2 };

@@ -7,9 +7,10 @@ use super::native::{Call, Context, Library, as_number, field, raise};
 use super::{resp, source};
 use crate::commands;
 use crate::database::Database;
+use crate::error::Error;
 use crate::key::strong_key;
 use crate::number::{format_double, integer};
-use crate::reply::{Error, Protocol, Reply};
+use crate::reply::{Protocol, Reply};
 use crate::spec::Access;
 
 const CONSTANTS: [(&str, u32); 10] = [

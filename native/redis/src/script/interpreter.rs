@@ -14,7 +14,8 @@ use super::native::{self, Call, Context, Library, SANDBOX};
 use super::source::{self, Compiled};
 use super::{bit, json, random, resp, strings};
 use crate::database::Database;
-use crate::reply::{Error, Protocol};
+use crate::error::Error;
+use crate::reply::Protocol;
 
 /// The instructions between two checks of the time. They are few, because one can copy or compare megabytes.
 const CHECK_INTERVAL: u32 = 32;

@@ -29,8 +29,9 @@ use bytes::Bytes;
 use self::interpreter::{Failure, Invocation};
 pub use self::source::{check, digest, too_large};
 use crate::database::Database;
+use crate::error::Error;
 use crate::number::integer;
-use crate::reply::{Error, Reply};
+use crate::reply::Reply;
 use crate::spec::{Keys, Spec};
 
 /// The stack that a thread needs to run scripts.

@@ -8,7 +8,8 @@ use std::rc::Rc;
 use mlua::{IntoLuaMulti, Lua, LuaString, MultiValue, Table, Value};
 
 use super::budget::{Budget, Limit};
-use crate::reply::{Error, Protocol};
+use crate::error::Error;
+use crate::reply::Protocol;
 
 /// The chunk name of `sandbox.lua`.
 pub(super) const SANDBOX: &str = "=sandbox";

@@ -3,7 +3,8 @@
 use mlua::{Lua, Table, Value};
 
 use super::native::{Context, as_number, field};
-use crate::reply::{Error, Protocol, Reply, bulk, header};
+use crate::error::Error;
+use crate::reply::{Protocol, Reply, bulk, header};
 
 /// Most levels of tables in a script's result. A deeper table, as in a cycle, becomes an error.
 const DEPTH_MAX: usize = 128;

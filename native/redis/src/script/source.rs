@@ -3,8 +3,8 @@
 use mlua::chunk::ChunkMode;
 use mlua::{Function, Lua, LuaOptions, StdLib};
 
+use crate::error::Error;
 use crate::limits::SCRIPT_BYTES_MAX;
-use crate::reply::Error;
 
 /// The flags that allow what no script is denied here.
 const IGNORED_FLAGS: [&str; 4] = ["allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"];

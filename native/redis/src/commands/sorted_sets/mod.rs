@@ -9,9 +9,10 @@ use bytes::Bytes;
 use self::ranges::{By, Order, count_range, list_range, remove_members, remove_range, zrangestore};
 use super::collection::{RandomChoice, is, look_up, multi_pop, pop_count, scan, value_of};
 use crate::database::{Database, Expiry};
+use crate::error::Error;
 use crate::number::{double, format_double};
 use crate::object::{Object, SortedSet};
-use crate::reply::{Error, Reply};
+use crate::reply::Reply;
 use crate::spec::{Keys, Spec};
 
 pub(super) const COMMANDS: &[Spec] = &[

@@ -6,9 +6,10 @@ use bytes::Bytes;
 
 use crate::commands::collection::{bulks, index_range, is, magnitude, remove_names};
 use crate::database::{Database, Expiry};
+use crate::error::Error;
 use crate::number::{double, integer};
 use crate::object::{Object, SortedSet};
-use crate::reply::{Error, Reply};
+use crate::reply::Reply;
 
 type Scored = (Bytes, f64);
 
