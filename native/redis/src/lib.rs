@@ -12,7 +12,8 @@
 //! clock             the offset between the wall clock and the group's clock
 //! object  key       how values and keys are stored
 //! reply  number     responses and their RESP encoding; Redis's number formats
-//! glob  limits      the patterns of `KEYS` and `MATCH`; the limits
+//! glob              the patterns of `KEYS` and `MATCH`
+//! error  limits
 //! ```
 
 mod batch;
