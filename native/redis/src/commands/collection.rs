@@ -52,8 +52,11 @@ pub(super) fn pop_count(args: &[Bytes]) -> Result<Option<usize>, Error> {
     }
 }
 
+/// The keys of a command, and its other arguments.
+type KeysAndRest<'a> = (&'a [Bytes], &'a [Bytes]);
+
 /// Splits the arguments after a number of keys into those keys and the rest. `None` if there are too few.
-pub(super) fn counted_keys(args: &[Bytes]) -> Result<Option<(&[Bytes], &[Bytes])>, Error> {
+pub(super) fn counted_keys(args: &[Bytes]) -> Result<Option<KeysAndRest<'_>>, Error> {
     Ok(args[2..].split_at_checked(count_from(1, &args[1], "numkeys should be greater than 0")?))
 }
 

@@ -26,7 +26,7 @@ pub(super) const COMMANDS: &[Spec] = &[
     Spec::writes("smove", 4, smove).keys(Keys::TWO),
     Spec::writes("spop", -2, spop),
     Spec::reads("srandmember", -2, srandmember),
-    Spec::writes("srem", -3, |db, args| change(db, args, |set, member| set.remove(member))),
+    Spec::writes("srem", -3, |db, args| change(db, args, Set::remove::<Bytes>)),
     Spec::reads("sscan", -3, sscan),
     Spec::reads("sunion", -2, |db, args| list(db, args, unite)).keys(Keys::ALL),
     Spec::writes("sunionstore", -3, |db, args| store(db, args, unite)).keys(Keys::ALL),

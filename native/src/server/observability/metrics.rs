@@ -190,9 +190,7 @@ impl Metrics {
             names.add(store.fsync);
             names.add(store.damaged_reads);
         }
-        let build = options("build_info", "Always 1. The labels name the release and the commit of the binary.");
-        let build = names.add(IntGaugeVec::new(build, &["version", "commit"]).expect("a good name"));
-        build.with_label_values(&[crate::version::RELEASE, crate::version::COMMIT]).set(1);
+        Self::add_build_info(&names);
         let durations = names.durations(
             "request_duration_seconds",
             "Latency of requests for eventual keys, from arrival at this node until quorum or failure.",
@@ -256,6 +254,12 @@ impl Metrics {
         };
         metrics.initialise_at_zero();
         metrics
+    }
+
+    fn add_build_info(names: &Registrar) {
+        let build = options("build_info", "Always 1. The labels name the release and the commit of the binary.");
+        let build = names.add(IntGaugeVec::new(build, &["version", "commit"]).expect("a good name"));
+        build.with_label_values(&[crate::version::RELEASE, crate::version::COMMIT]).set(1);
     }
 
     /// Creates series at zero before their first event, so that an alert on an increase has a baseline.

@@ -8,6 +8,7 @@ use quorate_core::error::RequestError;
 use quorate_core::event::OperationKind;
 use quorate_core::level::Level;
 use quorate_core::limits::TRANSACTION_BYTES_MAX;
+use quorate_core::node::Node;
 use quorate_core::shard::{Reply, Request};
 use quorate_core::transaction::{StrongAnswer, StrongError, StrongQuery, StrongRequest};
 use quorate_redis::Error;
@@ -83,7 +84,7 @@ impl Service {
         if self.has_level.load(Ordering::Relaxed) {
             return Ok(());
         }
-        let level = Box::pin(self.runtime.node(|node| node.level())).await;
+        let level = Box::pin(self.runtime.node(Node::level)).await;
         let (level, needed) = (level.map_err(|error| Error(format!("TRYAGAIN {error}").into()))?, Level::PROGRAMS);
         if level < needed {
             let message = format!(

@@ -114,6 +114,16 @@ fn serve_redis(
     }
 }
 
+async fn open_store(settings: &Settings) -> Result<Store, ServeError> {
+    let (path, kind, durability) = (settings.data_dir.clone(), settings.storage, settings.durability);
+    let open = move || Store::open(&path, kind, durability);
+    let store = tokio::task::spawn_blocking(open).await.map_err(io::Error::other)??;
+    if store.durability().is_some() {
+        restart::watch(&settings.data_dir);
+    }
+    Ok(store)
+}
+
 /// Runs a node until SIGINT or SIGTERM, or until it has left its cluster, then shuts it down. Its reloadable files are
 /// added to `reloads`.
 ///
@@ -140,12 +150,7 @@ pub async fn serve(settings: Settings, reloads: &Reloads) -> Result<(), ServeErr
         None => None,
     };
     let redis_listeners = bind_redis(&settings, &server)?;
-    let (path, kind, durability) = (settings.data_dir.clone(), settings.storage, settings.durability);
-    let open = move || Store::open(&path, kind, durability);
-    let store = tokio::task::spawn_blocking(open).await.map_err(io::Error::other)??;
-    if store.durability().is_some() {
-        restart::watch(&settings.data_dir);
-    }
+    let store = open_store(&settings).await?;
     let operations = OperationLog::open(settings.node_id.clone(), store.clone())?;
     let metrics = Arc::new(Metrics::new(store.meters()));
     let (watch, watched) = Watch::new();

@@ -138,7 +138,8 @@ mod tests {
 
     #[test]
     fn a_command_waits_for_every_earlier_one_on_its_keys() {
-        let cases: [(&[&str], usize, &[&[usize]]); 4] = [
+        type Rounds<'a> = &'a [&'a [usize]];
+        let cases: [(&[&str], usize, Rounds<'_>); 4] = [
             (&["a", "b", "c"], 9, &[&[0, 1, 2]]),
             (&["a", "a", "b", "b"], 9, &[&[0, 2], &[1, 3]]),
             (&["a", "a b", "b", "c c"], 9, &[&[0, 3], &[1], &[2]]),

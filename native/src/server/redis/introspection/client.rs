@@ -64,7 +64,7 @@ fn describe(client: &Client) -> String {
     let [name, library, version] =
         [&details.name, &details.library_name, &details.library_version].map(|text| String::from_utf8_lossy(text));
     let (age, idle) = (client.connected_at.elapsed().as_secs(), details.active_at.elapsed().as_secs());
-    let (flags, queued) = details.queued.map_or(("N", "-1".into()), |count| ("x", count.to_string()));
+    let (flags, queued) = details.queued.map_or_else(|| ("N", "-1".into()), |count| ("x", count.to_string()));
     let user = details.user.as_deref().unwrap_or("default").replace(char::is_whitespace, "_");
     let protocol = if details.protocol == Protocol::Resp3 { 3 } else { 2 };
     format!(

@@ -139,7 +139,7 @@ fn is_comparable(args: &Args) -> bool {
         b"setex" | b"psetex" | b"expire" | b"pexpire" | b"expireat" => !is_soon(at(2)),
         b"setbit" | b"setrange" => !args[1..].iter().filter_map(|arg| number(arg)).any(is_far),
         // Redis pages through a set that is not all integers.
-        b"sscan" => args.len() < 3 || args[2] == b"0" && after(&["count"]).last().is_some_and(|count| count != 1),
+        b"sscan" => args.len() < 3 || args[2] == b"0" && after(&["count"]).next_back().is_some_and(|count| count != 1),
         // Redis would never finish its response, or overflow.
         b"srandmember" | b"hrandfield" | b"zrandmember" => at(2) != -i64::MAX,
         b"lmpop" | b"zmpop" => at(1) != i64::MAX,
