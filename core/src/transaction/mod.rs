@@ -1,5 +1,6 @@
 //! Transactions on strong keys, and their outcomes. These are plain data types; `strong` executes them.
 
+mod evaluation;
 mod program;
 mod request;
 
@@ -9,8 +10,10 @@ use core::fmt;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::program::{Effects, check_key_count};
-pub use self::program::{Evaluated, Evaluation, Execution, Item, KeyVersion, Program, Snapshot, Watched, Write};
+pub(crate) use self::evaluation::Effects;
+pub use self::evaluation::{Evaluated, Evaluation, Execution, Item, Snapshot, Write};
+pub(crate) use self::program::check_key_count;
+pub use self::program::{KeyVersion, Program, Watched};
 pub use self::request::{
     Changed, Found, KeyPage, KeyRange, Moment, StrongAnswer, StrongError, StrongQuery, StrongReply, StrongRequest,
 };

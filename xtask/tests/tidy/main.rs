@@ -148,8 +148,8 @@ fn workspace_crates_have_only_the_allowed_dependencies() {
     let mut problems = Vec::new();
     for (package, used) in dependencies() {
         let allowed = match package.as_str() {
-            "quorate" => &["quorate-client", "quorate-core", "quorate-local"][..],
-            "quorate-protocol" | "quorate-wasm" => &["quorate-core"],
+            "quorate" => &["quorate-client", "quorate-core", "quorate-local", "quorate-redis"][..],
+            "quorate-protocol" | "quorate-redis" | "quorate-wasm" => &["quorate-core"],
             "quorate-web" => &["quorate-client", "quorate-core"],
             "xtask" => &["quorate-local"],
             "quorate-client" | "quorate-core" | "quorate-local" | "xtask-bindgen" | "xtask-others" => &[],

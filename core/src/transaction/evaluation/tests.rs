@@ -4,6 +4,7 @@ use alloc::string::String;
 use alloc::vec;
 
 use super::*;
+use crate::transaction::Revision;
 
 const NOW_MS: u64 = 100;
 
