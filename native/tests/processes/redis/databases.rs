@@ -28,7 +28,7 @@ fn scan(connect: impl Fn() -> Client, options: &[&str]) -> Vec<String> {
 fn a_scan_returns_each_key_once_and_a_flush_deletes_only_redis_keys() {
     let cluster = start(1, &[]);
     let node = &cluster.nodes[0];
-    let others = ["/api/v1/data/redis", "/api/v1/strong/keys/redis"];
+    let others = ["/api/v1/data/redis", "/api/v1/strong/data/redis"];
     others.iter().for_each(|path| assert_eq!(node.request("PUT", path, &[], b"kept").status, 200));
     let keys: BTreeSet<String> = (0..300).map(|number| format!("{}%{number}", ["a", "b"][number % 2])).collect();
     let matching = |test: fn(&str) -> bool| keys.iter().filter(|key| test(key)).cloned().collect::<Vec<_>>();

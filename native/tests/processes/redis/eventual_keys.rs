@@ -65,11 +65,11 @@ fn commands_that_can_lose_a_write_need_last_writer_wins() {
 fn a_read_returns_the_newest_sibling_and_a_write_replaces_all() {
     let cluster = start(1, &[]);
     let (node, mut client) = (&cluster.nodes[0], eventual(&cluster.nodes[0]));
-    let context = node.write("redis/0/k", &json!(0)).json()["context"].clone();
+    let context = node.write("redis%2F0%2Fk", &json!(0)).json()["context"].clone();
     for value in [1, 2] {
-        assert_eq!(node.put("redis/0/k", &json!({"value": value, "context": context})).status, 200);
+        assert_eq!(node.put("redis%2F0%2Fk", &json!({"value": value, "context": context})).status, 200);
     }
-    let read = || node.request("GET", "/api/v1/data/redis/0/k", &[("accept", "application/octet-stream")], b"");
+    let read = || node.request("GET", "/api/v1/data/redis%2F0%2Fk", &[("accept", "application/octet-stream")], b"");
     assert_eq!(read().json()["error"]["code"], "siblings");
     client.expect(&[("GET k", r#""2""#), ("SET k 3", "+OK")]);
     assert_eq!(read().body, b"3");

@@ -11,7 +11,7 @@ fn strong_keys_are_visible_over_http_and_in_watches() {
     let (mut client, mut watch) = (strong(node), open(node, "prefix=redis/3/"));
     client.expect(&[("SELECT 3", "+OK"), ("INCRBY 100% 42", ":42")]);
     read_until(&mut watch, r#""key":"redis/3/100%25""#);
-    let path = "/api/v1/strong/data/redis/3/100%2525";
+    let path = "/api/v1/strong/data/redis%2F3%2F100%2525";
     assert_eq!(node.request("GET", path, &[("Accept", "application/octet-stream")], b"").body, b"42");
     assert_eq!(node.request("PUT", path, &[("Content-Type", "text/plain")], b"7").status, 200);
     client.expect(&[("INCR 100%", ":8"), ("DEL 100%", ":1")]);

@@ -44,7 +44,8 @@ pub(super) fn run(ports: [u16; 2], seed: u64, count: u64) {
     }
     assert!(differences.is_empty(), "seed {seed}, {sent} commands:\n\n{}", differences.join("\n"));
     let names = quorate_redis::table::groups().flat_map(|(_, specs)| specs).map(|spec| spec.name);
-    let untested: Vec<_> = names.filter(|name| !succeeded.contains(*name)).collect();
+    // `MEMORY USAGE` depends on each server's encodings.
+    let untested: Vec<_> = names.filter(|name| *name != "memory" && !succeeded.contains(*name)).collect();
     assert!(untested.is_empty(), "{untested:?} never succeeded: add templates to grammar.rs, or run more commands");
 }
 
