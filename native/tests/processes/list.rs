@@ -75,7 +75,7 @@ fn invalid_list_parameters_are_rejected_by_name() {
     let cluster = Cluster::start(1, &[]);
     let node = &cluster.nodes[0];
     for (method, query, part) in [
-        ("GET", "perfix=a", "unknown parameter \"perfix\": expected one of prefix, limit, after, values, timeout_ms"),
+        ("GET", "perfix=a", "unknown parameter \"perfix\": expected one of prefix, limit, after, values, summary"),
         ("GET", "limit=0", "limit must be 1 to 10000"),
         ("GET", "after=7", "invalid cursor \"7\""),
         ("GET", "values=1", "values must be true or false"),

@@ -149,7 +149,8 @@ mod tests {
         }
         assert!(!workers.has_backlog());
         assert_eq!(workers.submit((0..QUEUE_MAX + 3).map(|_| channel().1).collect()).len(), 3);
-        assert_eq!((workers.shared.lock().threads, workers.has_backlog()), (2, true));
+        assert_eq!(workers.shared.lock().threads, 2);
+        assert!(workers.has_backlog());
     }
 
     #[test]
