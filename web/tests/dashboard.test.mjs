@@ -84,7 +84,8 @@ describe("the dashboard", () => {
     const main = page.locator("main");
     await go("");
     await page.locator(".node-table").waitFor();
-    assert.ok(await main.evaluate((element) => (element.scrollTop = 100) && element.scrollTop));
+    await main.evaluate((element) => element.scrollTo(0, 100));
+    assert.ok(await main.evaluate((element) => element.scrollTop));
     await go("nodes/node-2");
     await page.locator(".node-facts").waitFor();
     assert.equal(await main.evaluate((element) => element.scrollTop), 0);
