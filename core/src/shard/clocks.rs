@@ -86,7 +86,8 @@ impl Clocks {
     }
 
     /// Returns true if too few of the `reachable` members have reported. One report suffices if it agrees with the
-    /// local clock; otherwise a second one is needed to decide which clock is wrong.
+    /// local clock; otherwise a second one is needed to decide which clock is wrong. A node that reaches no member
+    /// trusts its own clock, even a wrong one.
     pub(super) fn is_unchecked(&self, now: Time, reachable: usize) -> bool {
         let mut reports = self.reports(now);
         match (reports.next(), reports.next()) {
