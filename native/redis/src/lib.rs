@@ -13,7 +13,7 @@
 //! object  key       how values and keys are stored
 //! reply  number     responses and their RESP encoding; Redis's number formats
 //! glob              the patterns of `KEYS` and `MATCH`
-//! error  limits
+//! error  limits  version
 //! ```
 
 mod batch;
@@ -33,9 +33,11 @@ mod spec;
 pub mod table;
 #[cfg(test)]
 mod transcript;
+mod version;
 
 pub use self::batch::{Batch, Command, Step, evaluate};
 pub use self::cost::Cost;
 pub use self::error::Error;
 pub use self::reply::{Protocol, Reply};
 pub use self::spec::{Access, Eventual, Keys, Spec};
+pub use self::version::REDIS_VERSION;

@@ -12,6 +12,7 @@ use crate::key::strong_key;
 use crate::number::{format_double, integer};
 use crate::reply::{Protocol, Reply};
 use crate::spec::Access;
+use crate::version::REDIS_VERSION;
 
 const CONSTANTS: [(&str, u32); 10] = [
     ("LOG_DEBUG", 0),
@@ -36,7 +37,7 @@ const WRONG_ARGUMENTS: &str = "ERR wrong number or type of arguments";
 /// Adds everything but `call` and `pcall`, which belong to one script.
 pub(super) fn install(redis: &Library<'_>) -> mlua::Result<()> {
     CONSTANTS.into_iter().try_for_each(|(name, value)| redis.table.raw_set(name, value))?;
-    redis.table.raw_set("REDIS_VERSION", "7.2.0")?;
+    redis.table.raw_set("REDIS_VERSION", REDIS_VERSION)?;
     redis.add("error_reply", error_reply)?;
     redis.add("status_reply", |call| match (call.args.len(), call.value(1)) {
         (1, status @ Value::String(_)) => field(call.lua, "ok", status),

@@ -3,11 +3,10 @@
 use bytes::Bytes;
 use quorate_redis::key::database_number;
 use quorate_redis::number::integer;
-use quorate_redis::{Error, Eventual, Protocol, Reply};
+use quorate_redis::{Error, Eventual, Protocol, REDIS_VERSION, Reply};
 
 use super::clients::check_client_name;
 use super::command::{Call, Control, Handler, ServerCommand};
-use super::service::REDIS_VERSION;
 use crate::epoch;
 
 pub(super) const COMMANDS: &[ServerCommand] = &[

@@ -27,9 +27,6 @@ use crate::server::operations::{LoggedOperation, OperationLog};
 use crate::server::runtime::{ReplyBudget, Runtime};
 use crate::server::security::tokens::Tokens;
 
-/// The release of Redis that this server reports. Clients choose their commands by it.
-pub(super) const REDIS_VERSION: &str = "7.2.0";
-
 pub(crate) struct Service {
     pub(super) settings: Settings,
     pub(super) runtime: Arc<Runtime>,

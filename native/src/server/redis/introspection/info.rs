@@ -3,10 +3,10 @@
 use std::fmt::Write as _;
 
 use quorate_redis::number::integer;
-use quorate_redis::{Error, Reply};
+use quorate_redis::{Error, REDIS_VERSION, Reply};
 
 use crate::server::redis::command::Call;
-use crate::server::redis::service::{Port, REDIS_VERSION, Service};
+use crate::server::redis::service::{Port, Service};
 use crate::server::redis::session::Session;
 use crate::version;
 
