@@ -27,6 +27,9 @@ pub(super) const GROUP_BYTES_MAX: usize = MIB;
 pub(super) const GROUP_SCRIPTS_MAX: usize = 16;
 /// Most bytes of commands that are buffered while the client does not read its responses.
 pub(super) const PIPELINE_BYTES_MAX: usize = 64 * MIB;
+/// Largest value, in bytes, that is read together with those of other connections. A put may have half of it, so that
+/// a full group fits a transaction.
+pub(super) const COMBINED_VALUE_BYTES_MAX: usize = 16 * KIB;
 /// Size of the responses, in bytes, at which they are sent before the next command runs.
 pub(super) const OUTPUT_BYTES_MAX: usize = 64 * KIB;
 /// Longest name of a client, in bytes.

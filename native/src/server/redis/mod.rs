@@ -12,12 +12,14 @@
 //! introspection/      the commands that describe the node; `subcommand` checks their first argument
 //! scripts             SCRIPT and FUNCTION; `script_cache` also turns EVALSHA into EVAL
 //! service  session    the state of the node, and of one connection; `clients` lists the connections
+//! combiner            turns the small strong requests of many connections into one
 //! socket  parser      buffers; RESP and `inline` requests
 //! errors  limits  port
 //! ```
 
 mod clients;
 mod cluster;
+mod combiner;
 mod command;
 mod connection;
 mod control;

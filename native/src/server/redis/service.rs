@@ -10,10 +10,11 @@ use quorate_core::level::Level;
 use quorate_core::limits::TRANSACTION_BYTES_MAX;
 use quorate_core::node::Node;
 use quorate_core::shard::{Reply, Request};
-use quorate_core::transaction::{StrongAnswer, StrongError, StrongQuery, StrongRequest};
+use quorate_core::transaction::{StrongAnswer, StrongError, StrongQuery};
 use quorate_redis::Error;
 
 use super::clients::Clients;
+use super::combiner::Combiner;
 use super::cursors::Cursors;
 use super::limits::EVENTUAL_REQUESTS_MAX;
 pub(super) use super::port::Port;
@@ -38,6 +39,7 @@ pub(crate) struct Service {
     pub(super) clients: Clients,
     pub(super) cursors: Cursors,
     pub(super) scripts: ScriptCache,
+    combiner: Combiner,
     /// True once the cluster version allows Redis commands.
     has_level: AtomicBool,
 }
@@ -56,6 +58,7 @@ impl Service {
             clients: Clients::default(),
             cursors: Cursors::new(runtime.instance()),
             scripts: ScriptCache::default(),
+            combiner: Combiner::start(runtime.clone()),
             has_level: AtomicBool::new(false),
             settings,
             runtime,
@@ -132,8 +135,7 @@ impl Service {
     async fn measured(&self, query: StrongQuery) -> Result<StrongAnswer, StrongError> {
         let (operation, begun) = (Metrics::strong_operation(&query), Instant::now());
         let is_bounded_read = matches!(query, StrongQuery::Read { .. });
-        let reply = self.runtime.strong(StrongRequest { query, timeout: None }).await;
-        let reply = reply.unwrap_or_else(|| Err(StrongError::NotFounded { reason: "this node is stopping".into() }));
+        let reply = self.combiner.execute(query).await;
         let failure = reply.as_ref().err().map(StrongError::code);
         // Such a read is repeated with a larger reservation, so the client sees no failure.
         if !(is_bounded_read && failure == Some("too_large")) {
