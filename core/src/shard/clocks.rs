@@ -97,6 +97,11 @@ impl Clocks {
         }
     }
 
+    /// Returns true if no other member's report is valid.
+    pub(super) fn is_only_clock(&self, now: Time) -> bool {
+        self.reports(now).next().is_none()
+    }
+
     /// Returns the lower and upper median of all clocks, including the local one. They are equal for an odd count.
     fn medians(&self, now: Time) -> (WallTime, WallTime) {
         let mut all: Vec<WallTime> = self.reports(now).chain([self.wall(now)]).collect();

@@ -50,14 +50,35 @@ impl<S: Storage> Coordinator<'_, S> {
                 self.operation.stage = Stage::CheckingClock;
                 return;
             }
-            let off_ms = self.context.clock_off_ms().unsigned_abs();
-            if Duration::from_millis(off_ms) > limits::CLOCK_DRIFT_MAX {
-                return self.end(Err(RequestError::ClockOff { node: self.picture.me.clone(), off_ms }));
+            if let Some(error) = self.clock_error() {
+                return self.end(Err(error));
             }
+            self.operation.has_unchecked_expiry = self.context.clocks.is_only_clock(self.context.effects.now);
             self.operation.stage = Stage::Queued;
             self.operation.request.set_expiry(self.context.wall_now());
         }
         self.route();
+    }
+
+    fn clock_error(&self) -> Option<RequestError> {
+        let off_ms = self.context.clock_off_ms().unsigned_abs();
+        let is_off = Duration::from_millis(off_ms) > limits::CLOCK_DRIFT_MAX;
+        is_off.then(|| RequestError::ClockOff { node: self.picture.me.clone(), off_ms })
+    }
+
+    /// Returns true if the request may proceed with its expiry time. One that was set while this node was isolated is
+    /// checked once another member is reachable: the request waits for that member's clock, and fails if it disagrees.
+    pub(super) fn confirm_expiry(&mut self) -> bool {
+        if !self.operation.has_unchecked_expiry {
+            return true;
+        }
+        if self.context.is_clock_unchecked() {
+            return false;
+        }
+        let Some(error) = self.clock_error() else { return true };
+        let is_stored = matches!(self.operation.stage, Stage::Writing { .. });
+        self.end(Err(if is_stored { RequestError::Timeout { coordinator: self.picture.me.clone() } } else { error }));
+        false
     }
 
     /// Coordinates the request if this node owns the key, and otherwise forwards it.

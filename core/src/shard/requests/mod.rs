@@ -106,6 +106,7 @@ impl Requests {
             due: deadline,
             stage: Stage::Queued,
             replacing: None,
+            has_unchecked_expiry: false,
             disk_full: false,
             read_fallbacks: Vec::new(),
         });
@@ -221,6 +222,7 @@ impl Requests {
     pub(super) fn on_clock_report<S: Storage>(&mut self, context: &mut Context<S>) {
         let waits = |operation: &Coordination| matches!(operation.stage, Stage::CheckingClock);
         self.with_each(context, waits, |coordinator| coordinator.begin());
+        self.with_each(context, |operation| operation.has_unchecked_expiry, |coordinator| coordinator.evaluate());
     }
 
     /// Retries the writes that are waiting for dots in the given slices.

@@ -43,6 +43,8 @@ pub(super) struct Coordination {
     pub(super) replacing: Option<VersionVector>,
     /// The value bytes in the request and in the responses received.
     pub(super) value_bytes: u64,
+    /// True if its expiry time was set while no other member could be asked for the time.
+    pub(super) has_unchecked_expiry: bool,
     /// True if a replica rejected it for lack of space.
     pub(super) disk_full: bool,
     /// The fallbacks that responded to the read before a write.

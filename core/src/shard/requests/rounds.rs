@@ -308,7 +308,12 @@ impl<S: Storage> Coordinator<'_, S> {
             }
             return;
         }
-        match round.quorum_state(view) {
+        let state = round.quorum_state(view);
+        if state == QuorumState::Met && !self.confirm_expiry() {
+            return;
+        }
+        let Some(round) = self.operation.round() else { return };
+        match state {
             QuorumState::Open | QuorumState::Missed if reading_for_write && round.finds_only_corruption(view) => {
                 // If no owner can return the versions to replace, each one decides independently whether to accept the
                 // write.
