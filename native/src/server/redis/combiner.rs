@@ -1,7 +1,8 @@
 //! Combines the small requests that different connections make at the same moment into one request for strong keys.
-//! They then share a log entry or a read. No request waits for a timer or for an earlier request.
+//! They then share a log entry or a read. While one is in flight, the next one collects requests (group commit).
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_core::limits::TRANSACTION_KEYS_MAX;
@@ -14,11 +15,15 @@ use tokio::sync::{mpsc, oneshot};
 use super::limits::COMBINED_VALUE_BYTES_MAX;
 use crate::server::runtime::Runtime;
 
-/// A handle to the task that combines requests.
+/// The longest time for which requests wait for the previous group, so that they do not add its timeout to their own.
+const WAIT_MAX: Duration = Duration::from_millis(3);
+
+/// A handle to the tasks that combine requests.
 pub(super) struct Combiner {
     runtime: Arc<Runtime>,
-    /// A connection has one request in flight, so the connection limit bounds this queue.
-    queue: mpsc::UnboundedSender<Waiting>,
+    /// A connection has one request in flight, so the connection limit bounds the queues.
+    reads: mpsc::UnboundedSender<Waiting>,
+    puts: mpsc::UnboundedSender<Waiting>,
 }
 
 struct Waiting {
@@ -28,9 +33,12 @@ struct Waiting {
 
 impl Combiner {
     pub(super) fn start(runtime: Arc<Runtime>) -> Self {
-        let (queue, waiting) = mpsc::unbounded_channel();
-        tokio::spawn(combine(runtime.clone(), waiting));
-        Self { runtime, queue }
+        let [reads, puts] = [(); 2].map(|()| {
+            let (queue, waiting) = mpsc::unbounded_channel();
+            tokio::spawn(combine(runtime.clone(), waiting));
+            queue
+        });
+        Self { runtime, reads, puts }
     }
 
     /// Executes a request, together with others if it is a small unconditional put or a read of one small value.
@@ -39,7 +47,8 @@ impl Combiner {
             return execute(&self.runtime, query).await;
         }
         let (write, (reply, receiver)) = (query.writes(), oneshot::channel());
-        self.queue.send(Waiting { query, reply }).map_err(|_| stopping())?;
+        let queue = if write { &self.puts } else { &self.reads };
+        queue.send(Waiting { query, reply }).map_err(|_| stopping())?;
         receiver.await.unwrap_or(Err(StrongError::NoMajority { write }))
     }
 }
@@ -57,9 +66,9 @@ async fn combine(runtime: Arc<Runtime>, mut queue: mpsc::UnboundedReceiver<Waiti
         // Lets the other connections that are ready add their requests.
         tokio::task::yield_now().await;
         let others = std::iter::from_fn(|| queue.try_recv().ok()).take(TRANSACTION_KEYS_MAX - 1);
-        for group in groups(std::iter::once(first).chain(others)) {
-            tokio::spawn(execute_group(runtime.clone(), group));
-        }
+        let groups = groups(std::iter::once(first).chain(others)).into_iter();
+        let executing = join_all(groups.map(|group| tokio::spawn(execute_group(runtime.clone(), group))));
+        let _ = tokio::time::timeout(WAIT_MAX, executing).await;
     }
 }
 
@@ -76,23 +85,20 @@ fn combinable_key(query: &StrongQuery) -> Option<&StrongKey> {
     }
 }
 
-/// Groups reads with reads, and puts with puts. A group writes each key once, so that a watch sees every put.
+/// Splits requests of one kind into groups that write each key once, so that a watch sees every put.
 fn groups(requests: impl Iterator<Item = Waiting>) -> Vec<Vec<Waiting>> {
-    let (mut reads, mut puts) = (Vec::new(), Vec::<Vec<Waiting>>::new());
+    let mut groups: Vec<Vec<Waiting>> = Vec::new();
     for request in requests {
         let key = combinable_key(&request.query);
-        if !request.query.is_proposal() {
-            reads.push(request);
-        } else if let Some(group) =
-            puts.iter_mut().find(|group| group.iter().all(|put| combinable_key(&put.query) != key))
-        {
-            group.push(request);
-        } else {
-            puts.push(vec![request]);
+        let fits = |group: &&mut Vec<Waiting>| {
+            !request.query.is_proposal() || group.iter().all(|other| combinable_key(&other.query) != key)
+        };
+        match groups.iter_mut().find(fits) {
+            Some(group) => group.push(request),
+            None => groups.push(vec![request]),
         }
     }
-    puts.extend((!reads.is_empty()).then_some(reads));
-    puts
+    groups
 }
 
 fn combined(group: &[Waiting]) -> StrongQuery {
@@ -179,11 +185,14 @@ mod tests {
     }
 
     #[test]
-    fn a_group_has_only_reads_or_only_puts_of_different_keys() {
-        let queries = [put(&["a"], 1), read(&["a"], 2), put(&["a"], 1), put(&["b"], 1), read(&["a"], 3)];
-        let groups = groups(queries.into_iter().map(|query| Waiting { query, reply: oneshot::channel().0 }));
-        let combined: Vec<_> = groups.iter().map(|group| combined(group)).collect();
-        assert_eq!(combined, [put(&["a", "b"], 1), put(&["a"], 1), read(&["a", "a"], 5)]);
+    fn a_group_writes_each_key_once() {
+        for (queries, expected) in [
+            (vec![put(&["a"], 1), put(&["a"], 1), put(&["b"], 1)], vec![put(&["a", "b"], 1), put(&["a"], 1)]),
+            (vec![read(&["a"], 2), read(&["a"], 3)], vec![read(&["a", "a"], 5)]),
+        ] {
+            let groups = groups(queries.into_iter().map(|query| Waiting { query, reply: oneshot::channel().0 }));
+            assert_eq!(groups.iter().map(|group| combined(group)).collect::<Vec<_>>(), expected);
+        }
     }
 
     #[test]
