@@ -5,8 +5,10 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+use crate::causality::CrdtType;
 use crate::id::NodeId;
 use crate::level::Level;
+use crate::limits;
 use crate::storage::StorageError;
 
 /// The nodes that responded to a request, and those that failed.
@@ -127,6 +129,47 @@ pub enum RequestError {
         /// The difference from the median, in milliseconds.
         off_ms: u64,
     },
+    /// The change is not valid for any key. Nothing was changed.
+    #[error("the change cannot be applied: {0}")]
+    InvalidChange(String),
+    /// The key has another type than the change needs. Nothing was changed.
+    #[error("{}: use another key, or delete this one first", format_types(*found, *needed))]
+    WrongType {
+        /// The key's type; `None` for a plain value.
+        found: Option<CrdtType>,
+        /// The type that the change needs; `None` for a set or a map.
+        needed: Option<CrdtType>,
+    },
+    /// The increment would take the counter out of the range of 64-bit integers. Nothing was changed.
+    #[error("the counter would overflow: its range is {} to {}", i64::MIN, i64::MAX)]
+    Overflow,
+    /// The change would make a set or map grow beyond its limit. Nothing was changed.
+    #[error(
+        "the set or map would have {entries} members or fields with {bytes} bytes, and its limits are {} and {}: remove \
+         some, or use several keys",
+        limits::CRDT_ENTRIES_MAX,
+        limits::CRDT_BYTES_MAX
+    )]
+    CrdtFull {
+        /// The resulting number of members or fields.
+        entries: u64,
+        /// Their resulting size in bytes.
+        bytes: u64,
+    },
+    /// The counter has too many runs for this store to start another. Nothing was changed.
+    #[error(
+        "the counter has outlived {} crashes or replacements of its nodes: continue it under a new key",
+        limits::COUNTER_RUNS_MAX
+    )]
+    CounterFull,
+}
+
+fn format_types(found: Option<CrdtType>, needed: Option<CrdtType>) -> String {
+    if (found, needed) == (None, Some(CrdtType::Counter)) {
+        return "the key has a plain value that is not a 64-bit integer".into();
+    }
+    let (found, needed) = (found.map_or("plain value", CrdtType::name), needed.map_or("set or map", CrdtType::name));
+    alloc::format!("the key has a {found}, and this change needs a {needed}")
 }
 
 /// Formats the response count of a failed request.
@@ -149,8 +192,11 @@ impl RequestError {
             Self::InvalidQuorum { .. }
             | Self::InvalidTimeout { .. }
             | Self::InvalidContext(_)
-            | Self::InvalidTtl { .. } => "invalid_argument",
-            Self::TooLarge { .. } => "too_large",
+            | Self::InvalidTtl { .. }
+            | Self::InvalidChange(_)
+            | Self::Overflow => "invalid_argument",
+            Self::TooLarge { .. } | Self::CrdtFull { .. } | Self::CounterFull => "too_large",
+            Self::WrongType { .. } => "wrong_type",
             Self::TooManySiblings { .. } => "too_many_siblings",
             Self::Overloaded => "overloaded",
             Self::NotReady { .. } => "not_ready",

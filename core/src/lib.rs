@@ -17,6 +17,7 @@ extern crate std;
 
 pub mod broadcast;
 pub mod causality;
+pub mod change;
 pub mod config;
 mod digest;
 pub mod effects;

@@ -25,6 +25,20 @@ pub const SIBLING_BYTES_MAX: usize = 16 * 1_024 * 1_024;
 pub const SIBLINGS_WIRE_MAX: usize = 10_000;
 /// Sibling count from which a key is reported: a client keeps writing without merging.
 pub const SIBLINGS_WARN: usize = 25;
+/// Most members of a set, or fields of a map. Concurrent additions may exceed it, and removals are always allowed.
+pub const CRDT_ENTRIES_MAX: usize = 1_000;
+/// Most bytes of the members of a set, or of the names and values of a map. The same exceptions apply.
+pub const CRDT_BYTES_MAX: usize = 64 * 1_024;
+/// The factor by which a restored set or map may exceed those limits, as concurrent additions on three owners can.
+pub const CRDT_RESTORE_FACTOR: usize = 3;
+/// Most runs of a counter. Each crash and each new store can add one; beyond the limit, such a store rejects increments.
+pub const COUNTER_RUNS_MAX: usize = ACTORS_MAX;
+/// Most runs of a decoded counter. Concurrent increments may exceed [`COUNTER_RUNS_MAX`].
+pub const COUNTER_RUNS_WIRE_MAX: usize = 10_000;
+/// The number of runs at which the only node of a cluster merges them.
+pub const COUNTER_RUNS_ALONE_MAX: usize = 8;
+/// Most versions that combined changes to one key write.
+pub const COMBINED_VERSIONS_MAX: usize = 1_024;
 /// Most idempotency keys of superseded versions that a store retains per key. The oldest are evicted first.
 pub const REQUESTS_REMEMBERED_MAX: usize = 128;
 /// Most idempotency keys of superseded versions in a decoded set.
@@ -213,4 +227,6 @@ const _: () = assert!(SIBLINGS_WARN < SIBLINGS_MAX);
 const _: () = assert!(SPANS_GROWN < SPANS_PER_ACTOR_MAX);
 const _: () = assert!(REQUESTS_REMEMBERED_MAX < REQUESTS_WIRE_MAX);
 const _: () = assert!(SIBLINGS_MAX < SIBLINGS_WIRE_MAX);
+const _: () = assert!(3 * CRDT_RESTORE_FACTOR * CRDT_ENTRIES_MAX < SIBLINGS_WIRE_MAX);
+const _: () = assert!(((CRDT_RESTORE_FACTOR * CRDT_ENTRIES_MAX + COMBINED_VERSIONS_MAX) as u64) < DOT_LEASE);
 const _: () = assert!(DOT_LEASE < COUNTER_MAX);

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 pub use self::collection::{ArcDigest, CollectionMessage, SealedStore};
 use crate::broadcast::BroadcastMessage;
 use crate::causality::{Content, Dot, Floor, SiblingSet};
+use crate::change::Changed;
 use crate::config::ClusterConfig;
 use crate::event::{EventId, MessageKind};
 use crate::hash::{Position, Slice};
@@ -19,7 +20,7 @@ use crate::layout::{Decision, LayoutId, News, NewsDigest, Verdict};
 use crate::limits;
 use crate::membership::{Member, MembershipMessage};
 use crate::merkle::Sum;
-use crate::request::{Operation, Reply, Request};
+use crate::request::{Operation, Reply, Request, Success};
 use crate::storage::StorageError;
 use crate::wire;
 
@@ -275,6 +276,15 @@ pub enum ShardMessage {
     Exchange(ExchangeMessage),
     /// Key listing.
     List(ListMessage),
+    /// The response to a [`Self::Forward`] with a successful change.
+    ChangeAnswer {
+        /// The id of the request.
+        request: RequestId,
+        /// The response for the client.
+        success: Box<Success>,
+        /// The effect of the change.
+        changed: Changed,
+    },
 }
 
 /// One page of a slice transfer.
@@ -414,7 +424,7 @@ impl Message {
                 ShardMessage::Hint { .. } => MessageKind::Hint,
                 ShardMessage::HandOff { .. } => MessageKind::HandOff,
                 ShardMessage::Forward { .. } => MessageKind::Forward,
-                ShardMessage::ForwardAnswer { .. } => MessageKind::ForwardAnswer,
+                ShardMessage::ForwardAnswer { .. } | ShardMessage::ChangeAnswer { .. } => MessageKind::ForwardAnswer,
                 ShardMessage::Pull { .. } => MessageKind::Transfer,
                 ShardMessage::Pulled { .. } => MessageKind::TransferAnswer,
                 ShardMessage::Leftovers { .. } | ShardMessage::LeftoversAnswer { .. } => MessageKind::HandOff,
@@ -491,6 +501,16 @@ impl NodeMessage {
 }
 
 impl ShardMessage {
+    /// Returns the response to a forwarded request.
+    pub(crate) fn reply_to(request: RequestId, reply: Reply) -> Self {
+        match reply {
+            Ok(success @ Success { changed: Some(changed), .. }) => {
+                Self::ChangeAnswer { request, success: Box::new(success), changed }
+            }
+            reply => Self::ForwardAnswer { request, reply: Box::new(reply) },
+        }
+    }
+
     fn validate(&self, slice: Slice) -> Result<(), String> {
         let check_slice = |key: &Key| {
             let found = Position::of(key).slice();
@@ -505,9 +525,9 @@ impl ShardMessage {
             | Self::Hint { key, .. }
             | Self::HandOff { key, .. } => check_slice(key),
             Self::Forward {
-                body: Request { operation: Operation::Write { value: Content::Ended(_), .. }, .. },
+                body: Request { operation: Operation::Write { value: Content::Ended(_) | Content::Part(_), .. }, .. },
                 ..
-            } => Err(String::from("a write of an expired value")),
+            } => Err(String::from("a write of an expired value, or of a part of a CRDT")),
             Self::Forward { body, .. } => check_slice(&body.key),
             Self::Pulled { result: Ok(page), .. } => page.objects.iter().try_for_each(|(key, _)| check_slice(key)),
             Self::Collection(message) => message.validate(slice),
@@ -517,7 +537,8 @@ impl ShardMessage {
             | Self::Pull { .. }
             | Self::Pulled { result: Err(_), .. }
             | Self::LeftoversAnswer { result: Err(_), .. }
-            | Self::ForwardAnswer { .. } => Ok(()),
+            | Self::ForwardAnswer { .. }
+            | Self::ChangeAnswer { .. } => Ok(()),
         }
     }
 }

@@ -173,6 +173,28 @@ pub enum PlantedBug {
     BatchHidesCreation,
     /// A program is evaluated before the writes that precede it are applied, and may miss a watched change.
     EvaluateBeforeWrites,
+    /// A forwarded change with an idempotency key goes to a second owner if the first is slow.
+    HedgeChange,
+    /// A change whose dot was sealed is applied again.
+    RepeatSealedChange,
+    /// A store continues its run of a counter after a crash.
+    ContinueRunAfterCrash,
+    /// A delete drops the state of a counter.
+    DeletedCounterIsNotReset,
+    /// An increment drops the state of a counter that has expired.
+    ExpiredCounterIsNotReset,
+    /// A new TTL is set by writing the value again.
+    ExpireRewritesValue,
+    /// An increment writes the expiry time that it has seen.
+    IncrementCarriesExpiry,
+    /// A CRDT's tombstones are collected while an owner has a concurrent part.
+    CollectPartsEarly,
+    /// A change sends only its own versions to the other replicas.
+    SendOnlyChangedParts,
+    /// A set above its size limit rejects removals.
+    FullSetRejectsRemoval,
+    /// Changes are accepted while nodes of an earlier release may be members.
+    ChangeBeforeUpgrade,
 }
 
 /// The planted bug of a state machine, for components that do not have the whole configuration.
@@ -196,7 +218,7 @@ impl Planted {
 
 impl PlantedBug {
     /// All bugs.
-    pub const ALL: [Self; 81] = [
+    pub const ALL: [Self; 92] = [
         Self::ForgetHint,
         Self::ReuseDot,
         Self::AcknowledgeCovered,
@@ -278,5 +300,16 @@ impl PlantedBug {
         Self::WatchMissesDeletion,
         Self::BatchHidesCreation,
         Self::EvaluateBeforeWrites,
+        Self::HedgeChange,
+        Self::RepeatSealedChange,
+        Self::ContinueRunAfterCrash,
+        Self::DeletedCounterIsNotReset,
+        Self::ExpiredCounterIsNotReset,
+        Self::ExpireRewritesValue,
+        Self::IncrementCarriesExpiry,
+        Self::CollectPartsEarly,
+        Self::SendOnlyChangedParts,
+        Self::FullSetRejectsRemoval,
+        Self::ChangeBeforeUpgrade,
     ];
 }

@@ -7,7 +7,8 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::causality::{Content, SiblingSet};
+use crate::causality::{Content, CrdtType, SiblingSet};
+use crate::change::{Change, Changed, Expiry};
 use crate::error::{Answers, RequestError};
 use crate::event::OperationKind;
 use crate::id::{ActorId, Key, NodeId, RequestKey, TraceId};
@@ -33,7 +34,7 @@ pub struct Request {
     pub timeout: Option<Duration>,
     /// The id of the request in the logs of all nodes. Defaults to none.
     pub trace: Option<TraceId>,
-    /// The TTL of the written value, in whole seconds. The node that receives the request converts it to an expiry time
+    /// The TTL of the written value or changed key, in whole seconds. The receiving node converts it to an expiry time
     /// by its own clock, so it is never sent to peers. Defaults to none: the value never expires.
     #[serde(skip)]
     pub ttl_s: Option<u64>,
@@ -55,6 +56,13 @@ pub enum Operation {
         /// finds.
         context: Option<String>,
         /// The idempotency key.
+        request_key: Option<RequestKey>,
+    },
+    /// Change the key's CRDT or its TTL.
+    Change {
+        /// The change.
+        change: Change,
+        /// The idempotency key. A retry is recognised only if its quorum has seen the first attempt.
         request_key: Option<RequestKey>,
     },
 }
@@ -81,25 +89,49 @@ impl Request {
         Self::new(key, Operation::Write { value: value.into(), context, request_key: None })
     }
 
+    /// Creates a change with the cluster's defaults.
+    #[must_use]
+    pub const fn change_of(key: Key, change: Change) -> Self {
+        Self::new(key, Operation::Change { change, request_key: None })
+    }
+
+    /// Returns the change, if the request is one.
+    #[must_use]
+    pub const fn change(&self) -> Option<&Change> {
+        match &self.operation {
+            Operation::Change { change, .. } => Some(change),
+            Operation::Get | Operation::Write { .. } => None,
+        }
+    }
+
+    /// Returns the idempotency key, if any.
+    #[must_use]
+    pub const fn request_key(&self) -> Option<RequestKey> {
+        match &self.operation {
+            Operation::Write { request_key, .. } | Operation::Change { request_key, .. } => *request_key,
+            Operation::Get => None,
+        }
+    }
+
     const fn new(key: Key, operation: Operation) -> Self {
         let (quorum, primaries, timeout, trace, ttl_s, ttl_ms) = (None, None, None, None, None, None);
         Self { key, operation, quorum, primaries, sloppy: true, timeout, trace, ttl_s, ttl_ms }
     }
 
-    /// Returns the kind of operation.
+    /// Returns the kind of operation. A change counts as a put.
     #[must_use]
     pub const fn kind(&self) -> OperationKind {
         match self.operation {
             Operation::Get => OperationKind::Get,
             Operation::Write { value: Content::Deleted, .. } => OperationKind::Delete,
-            Operation::Write { .. } => OperationKind::Put,
+            Operation::Write { .. } | Operation::Change { .. } => OperationKind::Put,
         }
     }
 
-    /// Returns the size of the written value in bytes, or 0 if there is none.
+    /// Returns the size of the written value or of the change in bytes, or 0 if there is none.
     #[must_use]
     pub fn value_bytes(&self) -> u64 {
-        let bytes = self.value().map_or(0, |value| value.bytes.len());
+        let bytes = self.value().map_or_else(|| self.change().map_or(0, Change::bytes), |value| value.bytes.len());
         u64::try_from(bytes).unwrap_or(u64::MAX)
     }
 
@@ -108,7 +140,7 @@ impl Request {
     pub const fn value(&self) -> Option<&Value> {
         match &self.operation {
             Operation::Write { value, .. } => value.value(),
-            Operation::Get => None,
+            Operation::Get | Operation::Change { .. } => None,
         }
     }
 
@@ -118,7 +150,8 @@ impl Request {
     pub const fn deadline(&self) -> Option<WallTime> {
         match &self.operation {
             Operation::Write { value, .. } => value.deadline(),
-            Operation::Get => None,
+            Operation::Change { change: Change { expiry: Expiry::At(at), .. }, .. } => Some(*at),
+            Operation::Get | Operation::Change { .. } => None,
         }
     }
 
@@ -131,11 +164,13 @@ impl Request {
     pub(crate) fn set_expiry(&mut self, now: WallTime) {
         let ttl = self.ttl();
         (self.ttl_s, self.ttl_ms) = (None, None);
-        if let Some(ttl) = ttl
-            && let Operation::Write { value: content, .. } = &mut self.operation
-            && let Some(value) = content.value().cloned()
-        {
-            *content = Content::Until(value, now.after(ttl));
+        let Some(at) = ttl.map(|ttl| now.after(ttl)) else { return };
+        match &mut self.operation {
+            Operation::Write { value: content, .. } => {
+                content.value().cloned().into_iter().for_each(|value| *content = Content::Until(value, at));
+            }
+            Operation::Change { change, .. } => change.expiry = Expiry::At(at),
+            Operation::Get => {}
         }
     }
 
@@ -164,24 +199,26 @@ impl Request {
             return Err(RequestError::InvalidTimeout { given: ms(timeout), max: ms(limits::TIMEOUT_MAX) });
         }
         if let Some(given) = self.ttl_ms.map(|ms| ms.div_ceil(1_000)).or(self.ttl_s)
-            && (self.value().is_none() || !(1..=limits::TTL_S_MAX).contains(&given))
+            && (self.value().is_none() && self.change().is_none() || !(1..=limits::TTL_S_MAX).contains(&given))
         {
             return Err(RequestError::InvalidTtl { given, max: limits::TTL_S_MAX });
         }
-        if let Some(value) = self.value()
-            && value.bytes.len() > value_bytes_max
-        {
-            let wide = |size: usize| u64::try_from(size).expect("a size fits 64 bits");
-            return Err(RequestError::TooLarge { bytes: wide(value.bytes.len()), max: wide(value_bytes_max) });
+        let (bytes, max) = (self.value_bytes(), u64::try_from(value_bytes_max).expect("a size fits 64 bits"));
+        if bytes > max {
+            return Err(RequestError::TooLarge { bytes, max });
         }
-        Ok(())
+        if let Some(kind) = self.value().and_then(|value| CrdtType::of(&value.content_type)) {
+            return Err(RequestError::InvalidChange(alloc::format!("a plain write cannot create a {}", kind.name())));
+        }
+        self.change().map_or(Ok(()), Change::validate)
     }
 }
 
 /// A successful response. An absent key is also a success, with an empty set or only tombstones.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Success {
-    /// For a read, the merge of all responses received. For a write, the set as its coordinator stored it.
+    /// For a read, the merge of all responses received. For a write, the set as its coordinator stored it. It has no
+    /// parts: a CRDT is one value, with the content type of its [`CrdtType`].
     pub set: SiblingSet,
     /// The causal context for the client. For a read it covers the whole set; for a write, the write itself and what it
     /// replaced.
@@ -196,6 +233,9 @@ pub struct Success {
     pub layout_version: u64,
     /// The node of each actor in the set, where known.
     pub issuers: BTreeMap<ActorId, NodeId>,
+    /// The effect of a change; `None` for other requests. Peers get it in a message of its own.
+    #[serde(skip)]
+    pub changed: Option<Changed>,
 }
 
 /// The response to a client.

@@ -23,6 +23,14 @@ impl Value {
     pub fn json(text: impl Into<Bytes>) -> Self {
         Self { content_type: ContentType::json(), bytes: text.into() }
     }
+
+    /// Parses the value as a 64-bit integer in its shortest decimal form. JSON may have whitespace around it.
+    #[must_use]
+    pub fn integer(&self) -> Option<i64> {
+        let bytes = if self.content_type.is_json() { self.bytes.trim_ascii() } else { &self.bytes };
+        let is_shortest = matches!(bytes, b"0" | [b'1'..=b'9', ..] | [b'-', b'1'..=b'9', ..]) && bytes.len() <= 20;
+        is_shortest.then(|| core::str::from_utf8(bytes).ok()?.parse().ok()).flatten()
+    }
 }
 
 impl fmt::Debug for Value {
@@ -61,7 +69,11 @@ impl ContentType {
     /// Returns `application/json`.
     #[must_use]
     pub const fn json() -> Self {
-        Self(SmolStr::new_static(Self::JSON))
+        Self::from_static(Self::JSON)
+    }
+
+    pub(crate) const fn from_static(text: &'static str) -> Self {
+        Self(SmolStr::new_static(text))
     }
 
     /// Returns `true` for JSON, which the HTTP API returns inline rather than as base64.

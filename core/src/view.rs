@@ -24,7 +24,7 @@ pub use self::raft_activity::{
     RaftMessageView, VoteDecision,
 };
 pub use self::strong::{ContentView, EntryView, SeatRole, SeatView, StepView, StrongView, WaitView};
-use crate::causality::{SiblingSet, VersionVector};
+use crate::causality::{Part, SiblingSet, VersionVector};
 use crate::event::{EventId, LossReason, MessageKind, OperationKind};
 use crate::hash::Position;
 use crate::id::{ActorId, Address, Key, NodeId, Zone};
@@ -428,12 +428,24 @@ impl VersionView {
             issuer: issuer(dot.actor),
             actor: dot.actor,
             counter: dot.counter,
-            value: version.value.value().map(value_text),
+            value: version.value.value().map(value_text).or_else(|| version.value.part().map(part_text)),
             wall_ms: version.stamp.wall_ms,
             deadline_ms: version.value.deadline().map(|deadline| deadline.0),
         };
         set.live().map(view).collect()
     }
+}
+
+fn part_text(part: &Part) -> String {
+    let text = match part {
+        Part::Counter(counter) if counter.is_reset() => "counter reset".into(),
+        Part::Counter(counter) => alloc::format!("counter {:+}", counter.sum()),
+        Part::Member(name) => alloc::format!("+{name}"),
+        Part::Field(name, value) => alloc::format!("{name}: {value}"),
+        Part::Expiry(Some(_)) => "TTL".into(),
+        Part::Expiry(None) => "no TTL".into(),
+    };
+    text.chars().take(200).collect()
 }
 
 /// Formats a value for display: its text, without the quotes of a JSON string, truncated to 200 characters. Binary

@@ -81,6 +81,20 @@ const STRONG_KEY_BUGS: [&str; 42] = [
     "batch_hides_creation",
     "evaluate_before_writes",
 ];
+/// Bugs in counters, sets, maps and changed TTLs.
+const CRDT_BUGS: [&str; 11] = [
+    "hedge_change",
+    "repeat_sealed_change",
+    "continue_run_after_crash",
+    "deleted_counter_is_not_reset",
+    "expired_counter_is_not_reset",
+    "expire_rewrites_value",
+    "increment_carries_expiry",
+    "collect_parts_early",
+    "send_only_changed_parts",
+    "full_set_rejects_removal",
+    "change_before_upgrade",
+];
 
 /// The result of one successful search.
 #[derive(Debug, PartialEq, Eq)]
@@ -186,8 +200,12 @@ struct BugSearch<'a> {
 impl BugSearch<'_> {
     /// Returns the flag that selects the swarm for this bug, if any.
     fn mode(&self) -> Option<&'static str> {
-        let swarms =
-            [(&LAYOUT_BUGS[..], "--reconfigure"), (&LOST_NODE_BUGS, "--liveness"), (&STRONG_KEY_BUGS, "--strong")];
+        let swarms = [
+            (&LAYOUT_BUGS[..], "--reconfigure"),
+            (&LOST_NODE_BUGS, "--liveness"),
+            (&STRONG_KEY_BUGS, "--strong"),
+            (&CRDT_BUGS, "--crdt"),
+        ];
         swarms.into_iter().find_map(|(bugs, swarm)| bugs.contains(&self.bug.as_str()).then_some(swarm))
     }
 

@@ -16,8 +16,8 @@ use crate::workspace::Workspace;
 use crate::{command, package, page, server, tools};
 
 /// The number of seeds that CI runs for each kind of swarm: a minute and a half on two cores.
-const SLICE: [(Option<&str>, u64); 4] =
-    [(None, 60), (Some("--liveness"), 30), (Some("--reconfigure"), 12), (Some("--strong"), 60)];
+const SLICE: [(Option<&str>, u64); 5] =
+    [(None, 60), (Some("--liveness"), 30), (Some("--reconfigure"), 12), (Some("--strong"), 60), (Some("--crdt"), 100)];
 
 #[derive(Args)]
 pub(crate) struct Options {

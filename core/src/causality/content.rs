@@ -1,9 +1,11 @@
-//! The content of a version: a value with an optional expiry time, or a tombstone. The caller supplies the time.
+//! The content of a version: a value with an optional expiry time, a part of a CRDT, or a tombstone. The caller supplies
+//! the time.
 
 use core::cmp::Ordering;
 
 use serde::{Deserialize, Serialize};
 
+use super::part::Part;
 use crate::time::WallTime;
 use crate::value::Value;
 
@@ -20,6 +22,8 @@ pub enum Content {
     Until(Value, WallTime),
     /// An expired [`Self::Until`] whose value has been dropped.
     Ended(WallTime),
+    /// A part of a CRDT.
+    Part(Part),
 }
 
 impl Content {
@@ -37,7 +41,16 @@ impl Content {
     pub const fn value(&self) -> Option<&Value> {
         match self {
             Self::Value(value) | Self::Until(value, _) => Some(value),
-            Self::Deleted | Self::Ended(_) => None,
+            Self::Deleted | Self::Ended(_) | Self::Part(_) => None,
+        }
+    }
+
+    /// Returns the part of a CRDT, if it is one.
+    #[must_use]
+    pub const fn part(&self) -> Option<&Part> {
+        match self {
+            Self::Part(part) => Some(part),
+            _ => None,
         }
     }
 
@@ -47,7 +60,8 @@ impl Content {
     pub const fn deadline(&self) -> Option<WallTime> {
         match self {
             Self::Until(_, deadline) | Self::Ended(deadline) => Some(*deadline),
-            Self::Deleted | Self::Value(_) => None,
+            Self::Part(Part::Expiry(deadline)) => *deadline,
+            Self::Deleted | Self::Value(_) | Self::Part(_) => None,
         }
     }
 
@@ -84,8 +98,9 @@ impl Ord for Content {
             Self::Deleted => 0,
             Self::Value(_) => 1,
             Self::Until(..) | Self::Ended(_) => 2,
+            Self::Part(_) => 3,
         };
-        let key = |content| (place(content), content.deadline(), content.value());
+        let key = |content| (place(content), content.deadline(), content.value(), content.part());
         key(self).cmp(&key(other))
     }
 }

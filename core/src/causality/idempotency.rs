@@ -165,7 +165,7 @@ impl SiblingSet {
     /// the tombstone remains. It is not part of the lattice, so each store applies it locally.
     pub(crate) fn drop_deleted_duplicates(&mut self) -> bool {
         let is_deletion = |version: &Version| version.value == Content::Deleted;
-        if self.live.len() < 2 || !self.live.values().any(is_deletion) {
+        if self.live.len() < 2 || self.has_parts() || !self.live.values().any(is_deletion) {
             return false;
         }
         let values = self.live.values().filter(|version| !is_deletion(version));

@@ -70,6 +70,19 @@ impl Issuer {
         Self { actor, issued: leased, leased, remembered_after: leased }
     }
 
+    /// Like [`Self::resume`], for a store that has lost nothing since [`Self::close`] returned `remembered_after`.
+    pub(crate) const fn resume_closed(actor: ActorId, leased: u64, remembered_after: u64) -> Self {
+        Self { remembered_after, ..Self::resume(actor, leased) }
+    }
+
+    /// Gives up the unused dots up to `leased`, so that the next dot needs a new lease. Returns the counter above which
+    /// the store holds every dot.
+    pub(crate) fn close(&mut self, leased: u64) -> u64 {
+        self.extended(leased);
+        self.issued = self.leased;
+        self.remembered_after
+    }
+
     /// Returns the actor whose dots are issued.
     #[must_use]
     pub const fn actor(&self) -> ActorId {

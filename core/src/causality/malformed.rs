@@ -72,4 +72,10 @@ pub enum Malformed {
         /// The length in bytes.
         length: usize,
     },
+    /// A counter's runs are out of order, or too many.
+    #[error("the counter of {dot} has unsorted runs, or more than {}", limits::COUNTER_RUNS_WIRE_MAX)]
+    Counter {
+        /// The dot of its version.
+        dot: Dot,
+    },
 }

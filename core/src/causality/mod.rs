@@ -23,13 +23,17 @@
 
 mod by_dot;
 mod content;
+mod counter;
 mod dot;
 mod floor;
 mod fold;
 mod idempotency;
 mod issuer;
+mod lifetime;
 mod malformed;
+mod part;
 mod request_name;
+mod resolve;
 mod siblings;
 mod stamp;
 mod stripped;
@@ -37,10 +41,14 @@ mod token;
 mod vector;
 
 pub use content::Content;
+pub(crate) use counter::COUNTER_CONTEXT;
+pub use counter::Counter;
 pub use dot::Dot;
 pub use floor::Floor;
 pub use issuer::{FreshDot, IssueError, Issuer};
+pub(crate) use lifetime::Lifetime;
 pub use malformed::Malformed;
+pub use part::{CrdtType, Part};
 pub use request_name::RequestName;
 pub use siblings::{SetLimit, SiblingSet, UpdateError, Version};
 pub use stamp::{HybridClock, Stamp, StampAhead};

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use super::VersionVector;
+use super::{Dot, VersionVector};
 use crate::id::RequestKey;
 
 /// A write's idempotency key, together with a digest of the context that the write replaced.
@@ -29,6 +29,14 @@ impl RequestName {
         let digest = hash.finalize();
         let seen = u64::from_be_bytes(*digest.first_chunk::<8>().expect("a SHA-256 has 32 bytes"));
         Self { key, seen }
+    }
+
+    /// Creates the name of a change to a CRDT, which is never a duplicate of another dot. Two coordinators compute
+    /// different states from one change, so neither may be dropped.
+    pub(crate) fn unique(key: RequestKey, dot: Dot) -> Self {
+        let mut own = VersionVector::new();
+        own.insert(dot);
+        Self::new(key, &own)
     }
 }
 

@@ -16,7 +16,7 @@ use sha2::{Digest, Sha256};
 use super::by_dot::ByDot;
 use super::content::Content;
 use super::request_name::{Remembered, RequestName};
-use super::{Dot, DotSpan, FreshDot, Malformed, Stamp, VersionVector};
+use super::{Dot, DotSpan, FreshDot, Malformed, Part, Stamp, VersionVector};
 use crate::limits;
 use crate::time::WallTime;
 use crate::value::Value;
@@ -177,10 +177,34 @@ impl SiblingSet {
     /// Panics if the set already has a write with the same idempotency key that `context` does not cover. Check with
     /// [`SiblingSet::find_request`] first.
     pub fn update(&mut self, context: &VersionVector, fresh: FreshDot, version: Version) -> Result<(), UpdateError> {
-        let dot = fresh.dot();
         let duplicate = version.request.and_then(|request| self.find_request(request.key));
         let duplicate = duplicate.filter(|other| !context.covers(*other));
         assert!(duplicate.is_none(), "the write already exists as {duplicate:?}");
+        self.insert(context, fresh, version)
+    }
+
+    /// Like [`Self::update`], for a write of several versions with increasing dots. It may repeat an idempotency key.
+    pub(crate) fn update_all(
+        &mut self,
+        context: &VersionVector,
+        versions: Vec<(FreshDot, Version)>,
+    ) -> Result<(), UpdateError> {
+        let mut versions = versions.into_iter();
+        let Some((first, version)) = versions.next() else { return Ok(()) };
+        self.insert(context, first, version)?;
+        let mut last = first.dot();
+        for (fresh, version) in versions {
+            let dot = fresh.dot();
+            assert!(dot.actor == last.actor && dot.counter > last.counter, "{dot:?} does not follow {last:?}");
+            self.known.cover(DotSpan { actor: dot.actor, after: last.counter, upto: dot.counter });
+            self.live.insert(dot, version);
+            last = dot;
+        }
+        Ok(())
+    }
+
+    fn insert(&mut self, context: &VersionVector, fresh: FreshDot, version: Version) -> Result<(), UpdateError> {
+        let dot = fresh.dot();
         if self.known.covers(dot) || context.covers(dot) {
             let covered_upto = self.known.get(dot.actor).max(context.get(dot.actor));
             return Err(UpdateError::Covered { dot, covered_upto });
@@ -270,10 +294,13 @@ impl SiblingSet {
         self.live.len()
     }
 
-    /// Returns the total size of the live values, in bytes.
+    /// Returns the total size of the live values, members and fields, in bytes.
     #[must_use]
     pub fn value_bytes(&self) -> u64 {
-        let bytes = self.live.values().filter_map(|version| version.value.value()).map(|value| value.bytes.len());
+        let bytes = self.live.values().map(|version| match &version.value {
+            Content::Part(part) => part.bytes(),
+            content => content.value().map_or(0, |value| value.bytes.len()),
+        });
         u64::try_from(bytes.sum::<usize>()).unwrap_or(u64::MAX)
     }
 
@@ -281,39 +308,6 @@ impl SiblingSet {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.live.is_empty()
-    }
-
-    /// Returns `true` if the key was written and only tombstones are live.
-    #[must_use]
-    pub fn is_deleted(&self) -> bool {
-        !self.is_empty() && self.live.values().all(|version| version.value == Content::Deleted)
-    }
-
-    /// Returns `true` if the key was written and every live version is a tombstone or has expired by `at`.
-    #[must_use]
-    #[doc(alias = "is_expired")]
-    pub fn is_over(&self, at: WallTime) -> bool {
-        !self.is_empty() && self.live.values().all(|version| version.value.is_over(at))
-    }
-
-    /// Returns the latest expiry time of the live versions, or `None` if none expires or a value has no expiry time.
-    #[must_use]
-    #[doc(alias = "expires_at")]
-    pub fn ends_at(&self) -> Option<WallTime> {
-        let never_expires = |version: &Version| matches!(version.value, Content::Value(_));
-        let deadlines = self.live.values().filter_map(|version| version.value.deadline());
-        deadlines.max().filter(|_| !self.live.values().any(never_expires))
-    }
-
-    /// Drops the values that have expired by `at`; their versions stay live. Returns `true` if there were any.
-    #[doc(alias = "expire")]
-    pub fn end(&mut self, at: WallTime) -> bool {
-        let mut changed = false;
-        self.live.retain(|_, version| {
-            changed |= version.value.end(at);
-            true
-        });
-        changed
     }
 
     /// Clears the expiry time of values that have expired by `at`. Used only by a planted bug.
@@ -326,12 +320,6 @@ impl SiblingSet {
             }
             true
         });
-    }
-
-    /// Returns `true` if a live version has dropped its value although it has not expired by `at`.
-    #[must_use]
-    pub fn lacks_value(&self, at: WallTime) -> bool {
-        self.live.values().any(|version| matches!(version.value, Content::Ended(deadline) if deadline > at))
     }
 
     /// Returns the live versions that have a value, newest first. Equal values appear once, as the version that expires
@@ -519,6 +507,9 @@ impl TryFrom<Wire> for SiblingSet {
                 && value.bytes.len() > limits::VALUE_BYTES_MAX
             {
                 return Err(Malformed::ValueLength { length: value.bytes.len() });
+            }
+            if matches!(version.value.part(), Some(Part::Counter(counter)) if !counter.is_well_formed()) {
+                return Err(Malformed::Counter { dot });
             }
             live.insert(dot, version);
         }

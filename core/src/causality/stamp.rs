@@ -23,7 +23,7 @@ pub struct Stamp {
 
 impl Stamp {
     /// Returns the next timestamp, saturating at the maximum.
-    const fn next(self) -> Self {
+    pub(crate) const fn next(self) -> Self {
         match (self.logical.checked_add(1), self.wall_ms.checked_add(1)) {
             (Some(logical), _) => Self { wall_ms: self.wall_ms, logical },
             (None, Some(wall_ms)) => Self { wall_ms, logical: 0 },

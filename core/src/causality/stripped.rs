@@ -5,9 +5,13 @@ use bytes::Bytes;
 use super::{Content, SiblingSet};
 
 impl SiblingSet {
-    /// Returns the same versions with empty values. Stripped sets merge exactly as the full sets would.
+    /// Returns the same versions with empty values. Stripped sets merge exactly as the full sets would. A set with
+    /// parts keeps its values, because a counter may count from one.
     #[must_use]
     pub fn without_bytes(mut self) -> Self {
+        if self.has_parts() {
+            return self;
+        }
         self.live.retain(|_, version| {
             if let Content::Value(value) | Content::Until(value, _) = &mut version.value {
                 value.bytes = Bytes::new();

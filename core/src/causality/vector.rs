@@ -140,7 +140,7 @@ impl VersionVector {
     }
 
     /// Removes a dot. Returns `true` if it was covered.
-    pub(super) fn remove(&mut self, dot: Dot) -> bool {
+    pub(crate) fn remove(&mut self, dot: Dot) -> bool {
         let Some(index) = self
             .spans
             .iter()

@@ -49,6 +49,9 @@ pub enum Input {
     Wall(WallTime),
     /// An event from the control plane.
     Control(ShardEvent),
+    /// The process is about to exit. Once the batch of this step is durable, the next process knows that the store has
+    /// lost no write.
+    Stop,
 }
 
 /// One output of [`super::Shard::step`]. Outputs must be executed in order.

@@ -88,6 +88,7 @@ impl<S: Storage> Shard<S> {
             Input::Durable { upto } => self.on_durable(upto),
             Input::Wall(wall) => self.context.set_wall(wall),
             Input::Control(event) => self.on_control(event.0),
+            Input::Stop => self.context.close_leases(),
         }
         self.run_tasks();
         self.context.effects.clear_cause();
@@ -142,6 +143,14 @@ impl<S: Storage> Shard<S> {
             }
             ShardMessage::ForwardAnswer { request, reply } => {
                 self.requests.on_forward_answer(context, from, request, *reply);
+            }
+            ShardMessage::ChangeAnswer { request, success, changed } => {
+                self.requests.on_forward_answer(
+                    context,
+                    from,
+                    request,
+                    Ok(Success { changed: Some(changed), ..*success }),
+                );
             }
             ShardMessage::List(message) => self.listings.on_message(context, from, slice, message),
             message => self.upkeep.on_message(context, from, slice, message),

@@ -11,7 +11,7 @@ use serde::ser::{
 use crate::level::Level;
 
 /// The extended enums of messages and rows: the previous number of variants, and the cluster version that added more.
-pub(super) const GROWN: [(&str, u32, Level); 19] = [
+pub(super) const GROWN: [(&str, u32, Level); 23] = [
     ("Terms", 2, Level::LAYOUT_TERMS),
     ("Terms", 3, Level::STRONG_KEYS),
     ("Message", 2, Level::STRONG_KEYS),
@@ -31,6 +31,10 @@ pub(super) const GROWN: [(&str, u32, Level); 19] = [
     ("StrongQuery", 7, Level::PROGRAMS),
     ("Test", 3, Level::PROGRAMS),
     ("TransactionError", 6, Level::PROGRAMS),
+    ("Content", 4, Level::CRDTS),
+    ("Operation", 2, Level::CRDTS),
+    ("RequestError", 13, Level::CRDTS),
+    ("ShardMessage", 15, Level::CRDTS),
 ];
 
 /// Returns the lowest cluster version that can decode a value.

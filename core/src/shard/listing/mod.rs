@@ -22,7 +22,6 @@ use super::clocks;
 use super::interface::Output;
 use super::store::Context;
 use crate::causality::SiblingSet;
-use crate::config::Strategy;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId, RequestId, Token};
 use crate::level::Level;
@@ -391,21 +390,18 @@ impl Listing {
     /// Returns the client's view of a key at wall-clock time `now`, or `None` if it has no value then. A lost key is
     /// listed so that a client can rewrite it.
     fn shown<S: Storage>(&self, context: &Context<S>, now: WallTime, key: Key, object: Object) -> Option<ListedKey> {
-        let Object { mut set, is_lost } = object;
+        let Object { set, is_lost } = object;
         let now = now.max(context.horizon_of(self.request.slice(), [&set]));
-        context.drop_deleted_duplicates(&mut set);
-        let mut set = match context.routing().config.strategies.of(&key) {
-            Strategy::Lww => set.collapsed(),
-            Strategy::Siblings => set,
+        let (mut set, context) = match self.request.detail {
+            Detail::Keys => (context.resolve_values(&key, set, now), String::new()),
+            Detail::Contexts | Detail::Values => context.resolve(&key, set, now),
         };
-        set.end(now);
         if !is_lost && set.value_count() == 0 {
             return None;
         }
-        let context = match self.request.detail {
-            Detail::Keys => String::new(),
-            Detail::Contexts | Detail::Values => context.context_text(&key, &set, set.context()),
-        };
+        if self.request.detail != Detail::Values {
+            set = set.without_bytes();
+        }
         Some(ListedKey { key, set, context, is_lost })
     }
 }

@@ -77,8 +77,18 @@ impl<S: Storage> Coordinator<'_, S> {
         }
         let Some(error) = self.clock_error() else { return true };
         let is_stored = matches!(self.operation.stage, Stage::Writing { .. });
-        self.end(Err(if is_stored { RequestError::Timeout { coordinator: self.picture.me.clone() } } else { error }));
+        self.end(Err(if is_stored { self.unknown_outcome() } else { error }));
         false
+    }
+
+    /// Returns true if the write is stored under a dot that an owner has sealed, and needs another.
+    const fn has_minted(&self) -> bool {
+        self.operation.replacing.is_some()
+    }
+
+    /// Returns the error for a write that may be stored, but cannot be acknowledged.
+    pub(super) fn unknown_outcome(&self) -> RequestError {
+        RequestError::Timeout { coordinator: self.picture.me.clone() }
     }
 
     /// Coordinates the request if this node owns the key, and otherwise forwards it.
@@ -91,16 +101,19 @@ impl<S: Storage> Coordinator<'_, S> {
             Operation::Get => self.begin_reading(),
             // Last-writer-wins and idempotency keys need a read first, to find the versions to replace or an earlier
             // attempt.
-            Operation::Write { context: Some(_), request_key: None, .. }
-                if self.picture.config.strategies.of(&request.key) == Strategy::Siblings =>
+            Operation::Write { request_key: None, .. }
+                if self.operation.context.is_some()
+                    && self.picture.config.strategies.of(&request.key) == Strategy::Siblings =>
             {
                 self.begin_writing(None);
             }
-            Operation::Write { .. } => match self.shared.queue(self.operation.id, &request.key) {
-                Some(0) => self.begin_reading(),
-                Some(_) => {}
-                None => self.end(Err(RequestError::Overloaded)),
-            },
+            Operation::Write { .. } | Operation::Change { .. } => {
+                match self.shared.queue(self.operation.id, &request.key) {
+                    Some(0) => self.begin_reading(),
+                    Some(_) => {}
+                    None => self.end(Err(RequestError::Overloaded)),
+                }
+            }
         }
     }
 
@@ -131,6 +144,7 @@ impl<S: Storage> Coordinator<'_, S> {
         match &self.operation.stage {
             Stage::Forwarded(_) => self.forward_timed_out(),
             Stage::CheckingClock => self.end(Err(RequestError::NotReady { reason: String::from(clocks::UNCHECKED) })),
+            Stage::Leasing { .. } if self.has_minted() => self.end(Err(self.unknown_outcome())),
             Stage::Queued | Stage::Leasing { .. } => self.end(Err(RequestError::Overloaded)),
             Stage::Reading(_) | Stage::Writing { .. } => self.miss(),
             Stage::Over => {}
@@ -147,6 +161,7 @@ impl<S: Storage> Coordinator<'_, S> {
                 self.close();
             }
             Stage::Reading(_) | Stage::Writing { .. } => self.miss(),
+            Stage::Leasing { .. } if self.has_minted() => self.end(Err(self.unknown_outcome())),
             Stage::CheckingClock | Stage::Queued | Stage::Leasing { .. } => {
                 let reason = String::from("it is entering another cluster");
                 self.end(Err(RequestError::NotReady { reason }));
@@ -194,6 +209,9 @@ impl<S: Storage> Coordinator<'_, S> {
     }
 
     pub(super) fn reply(&mut self, reply: Reply) {
+        if self.operation.request.change().is_some() {
+            return self.reply_to_changes(&reply);
+        }
         let Coordination { origin, request, .. } = &*self.operation;
         self.shared.reply(self.context, origin, request.kind(), &request.key, reply);
     }

@@ -55,12 +55,11 @@ impl<S: Storage> Coordinator<'_, S> {
             return self.end(Err(RequestError::NotReady { reason }));
         };
         let transfer_time = self.transfer_time();
-        let request = &self.operation.request;
-        let hedge_delay = match request.kind() {
+        let hedge_delay = match self.operation.request.kind() {
             OperationKind::Get => Some(self.shared.forward_latency.hedge_delay()),
             // Two dots with one idempotency key count as one write but cost more, so hedge only if the first owner may
             // have crashed.
-            OperationKind::Put | OperationKind::Delete => is_idempotent(request).then_some(FORWARD_RETRY),
+            OperationKind::Put | OperationKind::Delete => self.is_idempotent().then_some(FORWARD_RETRY),
         };
         let forwarded = Forwarded {
             to: Vec::new(),
@@ -149,7 +148,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let Some(coordinator) = lost.into_iter().next().filter(|_| forwarded.to.is_empty()) else { return };
         let error = forwarded.failed.take().unwrap_or(RequestError::Timeout { coordinator });
         let tried = forwarded.tried.clone();
-        match self.next_owner(&tried).filter(|_| is_idempotent(&self.operation.request)) {
+        match self.next_owner(&tried).filter(|_| self.is_idempotent()) {
             Some(to) => self.forward_to(to),
             None => self.end(Err(error)),
         }
@@ -162,6 +161,18 @@ impl<S: Storage> Coordinator<'_, S> {
         silent.iter().for_each(|node| self.context.tell(FromShard::NoAnswer(node.clone())));
         let coordinator = silent.into_iter().next().expect("a pending request awaits at least one node");
         self.end(Err(error.unwrap_or(RequestError::Timeout { coordinator })));
+    }
+
+    /// Returns true if it is safe for two nodes to coordinate the request. Each would apply a change, whatever its
+    /// idempotency key.
+    fn is_idempotent(&self) -> bool {
+        match self.operation.request.operation {
+            Operation::Get => true,
+            Operation::Write { request_key, .. } => request_key.is_some(),
+            Operation::Change { request_key, .. } => {
+                request_key.is_some() && self.context.has_bug(PlantedBug::HedgeChange)
+            }
+        }
     }
 
     /// Returns the first owner that is up and has not been tried. An owner that was recently unresponsive, or whose
@@ -192,7 +203,7 @@ impl SharedState {
             repeated: match body.operation {
                 Operation::Get => Idempotence::Read,
                 Operation::Write { request_key: Some(_), .. } => Idempotence::Idempotent,
-                Operation::Write { request_key: None, .. } => Idempotence::Write,
+                Operation::Write { request_key: None, .. } | Operation::Change { .. } => Idempotence::Write,
             },
             again: hops == RETRANSMISSION && !context.has_bug(PlantedBug::RepeatForward),
             timeout: body.timeout.unwrap_or(limits::TIMEOUT_MAX).min(limits::TIMEOUT_MAX),
@@ -202,17 +213,12 @@ impl SharedState {
             // Either the request is in flight and will be replied to, or the reply was evicted and the outcome is
             // unknown.
             Lookup::Known => return false,
-            Lookup::Answered(reply) => Box::new(Reply::clone(&reply)),
-            Lookup::Forgotten => Box::new(Err(RequestError::Timeout { coordinator: context.start.node.clone() })),
-            Lookup::Full => Box::new(Err(RequestError::Overloaded)),
+            Lookup::Answered(reply) => Reply::clone(&reply),
+            Lookup::Forgotten => Err(RequestError::Timeout { coordinator: context.start.node.clone() }),
+            Lookup::Full => Err(RequestError::Overloaded),
         };
         let slice = Position::of(&body.key).slice();
-        context.send(from.clone(), slice, ShardMessage::ForwardAnswer { request, reply });
+        context.send(from.clone(), slice, ShardMessage::reply_to(request, reply));
         false
     }
-}
-
-/// Returns true if it is safe for two nodes to coordinate the request.
-const fn is_idempotent(request: &Request) -> bool {
-    matches!(request.operation, Operation::Get | Operation::Write { request_key: Some(_), .. })
 }

@@ -4,16 +4,21 @@
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
 use alloc::string::ToString;
+use alloc::vec::Vec;
 
 use super::coordinator::Coordinator;
 use super::operation::Write;
-use crate::causality::{Content, Dot, IssueError, RequestName, SiblingSet, Version, VersionVector};
+use crate::causality::{
+    Content, Counter, Dot, FreshDot, IssueError, Part, RequestName, SiblingSet, Stamp, UpdateError, Version,
+    VersionVector,
+};
 use crate::config::Strategy;
 use crate::error::RequestError;
 use crate::event::EventKind;
 use crate::hash::Slice;
 use crate::id::RequestKey;
 use crate::limits;
+use crate::planted::PlantedBug;
 use crate::request::Operation;
 use crate::shard::store::rows;
 use crate::storage::{Storage, StorageError};
@@ -21,23 +26,32 @@ use crate::storage::{Storage, StorageError};
 /// The outcome of minting a dot.
 pub(super) enum Minted {
     Fresh(Box<Write>),
+    /// The changes have no effect, so nothing is written.
+    Nothing,
+}
+
+/// The reason why no dot was minted. No state changes.
+pub(super) enum MintError {
     LeaseNeeded { slice: Slice, upto: u64 },
+    Failed(RequestError),
+}
+
+impl From<RequestError> for MintError {
+    fn from(error: RequestError) -> Self {
+        Self::Failed(error)
+    }
 }
 
 impl<S: Storage> Coordinator<'_, S> {
     /// Returns the key's set with the write added under a fresh dot. `seen` is the result of the preceding read, if
     /// any.
-    pub(super) fn mint(&mut self, seen: Option<&SiblingSet>) -> Result<Minted, RequestError> {
+    pub(super) fn mint(&mut self, seen: Option<&SiblingSet>) -> Result<Minted, MintError> {
         let again = self.operation.replacing.clone();
         let Operation::Write { value, request_key, .. } = &self.operation.request.operation else {
             unreachable!("only writes mint dots");
         };
         let (value, request_key) = (value.clone(), *request_key);
-        let slice = self.at().slice();
-        let wall = self.context.wall_now();
-        let (mut set, seen) = self.held_and_seen(seen).map_err(RequestError::Storage)?;
-        self.context.notice_unstored();
-        self.context.forget_requests(&mut set);
+        let (mut set, seen) = self.prepare_to_mint(seen)?;
         // If the client retried, another owner may have executed the write in the meantime.
         let is_replaced = |dot: &Dot| again.as_ref().is_some_and(|replaced| replaced.covers(*dot));
         let retried = request_key.and_then(|name| set.find_request(name)).filter(|dot| !is_replaced(dot));
@@ -46,36 +60,89 @@ impl<S: Storage> Coordinator<'_, S> {
             let seen = set.context_of(dot);
             return Ok(Minted::Fresh(Box::new(Write { set, fresh: dot, seen, again: true })));
         }
-        let replaces = self.replaces(&set, seen.as_deref(), again);
+        let is_blind = self.operation.context.is_none() && again.is_none();
+        let mut replaces = self.replaces(&set, seen.as_deref(), again);
+        let reset = if set.has_parts() { self.replace_parts(&set, &mut replaces, is_blind) } else { None };
         check_siblings(&set, &replaces)?;
-        let fresh = match self.context.next_dot(slice, &set, &replaces) {
-            Ok(fresh) => fresh,
-            Err(IssueError::LeaseNeeded { upto }) => return Ok(Minted::LeaseNeeded { slice, upto }),
-            Err(IssueError::Exhausted) => {
-                return Err(RequestError::Storage(StorageError::Io(IssueError::Exhausted.to_string())));
-            }
-        };
-        for (_, version) in set.live() {
-            // A timestamp too far ahead comes from a broken clock and is ignored for ordering.
-            let _ = self.shared.clock.observe(version.stamp, wall);
-        }
-        let request = request_key.map(|name| RequestName::new(name, &replaces));
-        let mut stamp = self.shared.clock.now(wall);
-        if value == Content::Deleted {
-            // With a clock that is behind, the tombstone would immediately be old enough for garbage collection.
-            stamp.wall_ms = stamp.wall_ms.max(self.context.clocks.corrected(self.context.effects.now).0);
-        }
-        let version = Version { stamp, value, request };
+        let fresh = self.next_dot(&set, &replaces)?;
+        let reset = reset.map(|reset| self.next_dot(&set, &replaces).map(|fresh| (fresh, reset))).transpose()?;
+        self.observe_stamps(&set);
+        let (request, stamp) = (request_key.map(|name| RequestName::new(name, &replaces)), self.stamp(&value));
         let unknown = self.operation.context.as_ref().map(|context| context.requests_unknown_to(&set, request_key));
-        // The dot is above all covered ones, so this fails only if the context has more actors than a key may have.
-        set.update(&replaces, fresh, version).map_err(|error| RequestError::InvalidContext(error.to_string()))?;
+        // The dots are above all covered ones, so this fails only if the context has more actors than a key may have.
+        let invalid = |error: UpdateError| RequestError::InvalidContext(error.to_string());
+        set.update(&replaces, fresh, Version { stamp, value, request }).map_err(invalid)?;
         set.remember_replaced(&replaces, unknown.unwrap_or_default());
-        self.context.note_minted(slice, fresh.dot());
+        self.context.note_minted(self.at().slice(), fresh.dot());
         self.note_minted(fresh.dot(), replaces, request_key);
+        if let Some((fresh, value)) = reset {
+            set.update(&VersionVector::new(), fresh, Version { stamp, value, request: None }).map_err(invalid)?;
+            self.note_minted(fresh.dot(), VersionVector::new(), None);
+        }
         self.note_siblings(&set);
         // Include superseded versions, or each response's context would have one more gap than the last.
         let seen = set.context_of(fresh.dot());
         Ok(Minted::Fresh(Box::new(Write { set, fresh: fresh.dot(), seen, again: false })))
+    }
+
+    /// Like [`Self::held_and_seen`], and first brings the store's records of its dots and idempotency keys up to date.
+    pub(super) fn prepare_to_mint<'a>(
+        &mut self,
+        seen: Option<&'a SiblingSet>,
+    ) -> Result<(SiblingSet, Option<Cow<'a, SiblingSet>>), RequestError> {
+        let (mut set, seen) = self.held_and_seen(seen).map_err(RequestError::Storage)?;
+        self.context.notice_unstored();
+        self.context.forget_requests(&mut set);
+        Ok((set, seen))
+    }
+
+    pub(super) fn next_dot(&mut self, set: &SiblingSet, replaces: &VersionVector) -> Result<FreshDot, MintError> {
+        let slice = self.at().slice();
+        self.context.next_dot(slice, set, replaces).map_err(|error| match error {
+            IssueError::LeaseNeeded { upto } => MintError::LeaseNeeded { slice, upto },
+            IssueError::Exhausted => RequestError::Storage(StorageError::Io(error.to_string())).into(),
+        })
+    }
+
+    pub(super) fn observe_stamps(&mut self, set: &SiblingSet) {
+        for (_, version) in set.live() {
+            // A timestamp too far ahead comes from a broken clock and is ignored for ordering.
+            let _ = self.shared.clock.observe(version.stamp, self.context.wall_now());
+        }
+    }
+
+    /// Returns the timestamp for a new version.
+    pub(super) fn stamp(&mut self, value: &Content) -> Stamp {
+        let mut stamp = self.shared.clock.now(self.context.wall_now());
+        if *value == Content::Deleted {
+            // With a clock that is behind, the tombstone would immediately be old enough for garbage collection.
+            stamp.wall_ms = stamp.wall_ms.max(self.context.clocks.corrected(self.context.effects.now).0);
+        }
+        stamp
+    }
+
+    /// Adjusts what a plain write replaces in a key with parts. Returns the reset of the counter, if it deletes any
+    /// increments: without that record, a concurrent state would bring them back.
+    fn replace_parts(&self, set: &SiblingSet, replaces: &mut VersionVector, is_blind: bool) -> Option<Content> {
+        // Whatever has expired would reappear if the write replaced only its expiry time.
+        let now = self.context.reading_time(self.at().slice(), [set]);
+        set.lifetimes()
+            .filter(|(.., lifetime)| lifetime.has_expired(now))
+            .for_each(|(dot, ..)| _ = replaces.insert(dot));
+        if self.context.has_bug(PlantedBug::DeletedCounterIsNotReset) {
+            return None;
+        }
+        // The local state may be newer than the one that was read, and include it.
+        let (mut reset, deleted) =
+            (Counter::default(), set.counters().filter(|(dot, _)| is_blind || replaces.covers(*dot)));
+        let dots: Vec<Dot> = deleted.inspect(|(_, counter)| reset.join(counter)).map(|(dot, _)| dot).collect();
+        if reset.is_reset() {
+            dots.into_iter().for_each(|dot| _ = replaces.remove(dot));
+            return None;
+        }
+        dots.into_iter().for_each(|dot| _ = replaces.insert(dot));
+        reset.reset();
+        Some(Content::Part(Part::Counter(reset)))
     }
 
     /// Returns the local set merged with `seen`, and `seen` stripped of dead versions.
@@ -120,7 +187,7 @@ impl<S: Storage> Coordinator<'_, S> {
         replaces
     }
 
-    fn note_minted(&mut self, dot: Dot, replaces: VersionVector, request: Option<RequestKey>) {
+    pub(super) fn note_minted(&mut self, dot: Dot, replaces: VersionVector, request: Option<RequestKey>) {
         let key = &self.operation.request.key;
         self.context.effects.event(|| EventKind::Minted { key: key.clone(), dot, replaces, request });
     }
@@ -138,7 +205,7 @@ impl<S: Storage> Coordinator<'_, S> {
 /// Rejects a write that would add a sibling to a key at its sibling count or size limit. A write that replaces siblings
 /// is allowed.
 fn check_siblings(set: &SiblingSet, replaces: &VersionVector) -> Result<(), RequestError> {
-    let left = set.live().filter(|(dot, _)| !replaces.covers(*dot));
+    let left = set.live().filter(|(dot, version)| !replaces.covers(*dot) && version.value.part().is_none());
     let sizes = left.map(|(_, version)| version.value.value().map_or(0, |value| value.bytes.len()));
     let (left, bytes) = sizes.fold((0, 0), |(count, bytes), size| (count + 1, bytes + size));
     // Two values of the maximum size may always coexist.

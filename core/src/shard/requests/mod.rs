@@ -5,6 +5,7 @@
 //! everything needed to handle the input. So nothing is looked up twice, and finished requests are removed in one
 //! place.
 
+mod changes;
 mod coordinator;
 mod forwarded_writes;
 mod forwarding;
@@ -26,10 +27,11 @@ use alloc::vec::Vec;
 use core::mem;
 
 use self::coordinator::Coordinator;
-use self::operation::{Coordination, Origin, Stage};
+use self::operation::{CombinedChange, Coordination, Origin, Stage};
 use self::quorum::View;
 use self::shared_state::SharedState;
 use super::store::Context;
+use crate::change::Change;
 use crate::event::EventKind;
 use crate::hash::{Position, Slice};
 use crate::id::{NodeId, RequestId, Token};
@@ -88,7 +90,7 @@ impl Requests {
     fn begin<S: Storage>(&mut self, context: &mut Context<S>, origin: Origin, request: Request) {
         self.free_capacity(context, request.value_bytes());
         let has_capacity = self.has_capacity(request.value_bytes());
-        let seen = match self.shared.admit(context, &request, has_capacity) {
+        let seen = match self.shared.admit(context, &origin, &request, has_capacity) {
             Ok(seen) => seen,
             Err(error) => return self.shared.reply(context, &origin, request.kind(), &request.key, Err(error)),
         };
@@ -109,6 +111,9 @@ impl Requests {
             has_unchecked_expiry: false,
             disk_full: false,
             read_fallbacks: Vec::new(),
+            combined: Vec::new(),
+            applied: Vec::new(),
+            written: Vec::new(),
         });
         self.shared.open(&operation);
         self.operations.insert(id, operation);
@@ -180,11 +185,31 @@ impl Requests {
 
     /// Starts a write that has reached the head of its key's queue, unless it has ended in the meantime.
     pub(super) fn start_queued<S: Storage>(&mut self, context: &mut Context<S>, id: RequestId) {
-        self.with(context, id, |coordinator| {
-            if matches!(coordinator.operation.stage, Stage::Queued) {
-                coordinator.begin_reading();
+        if self.operations.get(&id).is_some_and(|operation| matches!(operation.stage, Stage::Queued)) {
+            self.combine(id);
+            self.with(context, id, |coordinator| coordinator.begin_reading());
+        }
+    }
+
+    /// Moves the changes that wait directly behind a change into it. A change that arrives later must not join them: its
+    /// read would have begun before it was sent.
+    fn combine(&mut self, id: RequestId) {
+        let mut versions = 0;
+        while let Some(head) = self.operations.get(&id)
+            && let Some(next) = self.shared.second_in_queue(&head.request.key).and_then(|id| self.operations.get(&id))
+            && head.can_combine(next)
+        {
+            versions += next.request.change().map_or(0, Change::versions_max);
+            if versions > limits::COMBINED_VERSIONS_MAX {
+                return;
             }
-        });
+            let next = next.id;
+            let next = *self.operations.remove(&next).expect("it was just found");
+            self.shared.withdraw_second(&next);
+            let head = self.operations.get_mut(&id).expect("it was just found");
+            head.value_bytes += next.value_bytes;
+            head.combined.push(CombinedChange { origin: next.origin, request: next.request, cause: next.cause });
+        }
     }
 
     /// Evaluates a round after its requests have been sent, unless it is over.

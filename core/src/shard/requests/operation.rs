@@ -1,11 +1,13 @@
 //! The state of one request that this node coordinates or has forwarded. It sends nothing.
 
 use alloc::boxed::Box;
+use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::quorum::{Requirements, Round, RoundKind};
 use super::retry::Retry;
 use crate::causality::{ClientContext, Content, Dot, SiblingSet, VersionVector};
+use crate::change::Changed;
 use crate::config::Replication;
 use crate::error::{RequestError, StandIn};
 use crate::event::{EventId, OperationKind};
@@ -49,6 +51,28 @@ pub(super) struct Coordination {
     pub(super) disk_full: bool,
     /// The fallbacks that responded to the read before a write.
     pub(super) read_fallbacks: Vec<StandIn>,
+    /// The changes that share the rounds of this one.
+    pub(super) combined: Vec<CombinedChange>,
+    /// The result of this change and of each combined one, once they are applied.
+    pub(super) applied: Vec<Result<AppliedChange, RequestError>>,
+    /// The dots of the versions that they wrote.
+    pub(super) written: Vec<Dot>,
+}
+
+/// A change that another request coordinates.
+#[derive(Clone, Debug)]
+pub(super) struct CombinedChange {
+    pub(super) origin: Origin,
+    pub(super) request: Request,
+    pub(super) cause: Option<EventId>,
+}
+
+/// A client's view of a key just after its change.
+#[derive(Clone, Debug)]
+pub(super) struct AppliedChange {
+    pub(super) set: SiblingSet,
+    pub(super) context: String,
+    pub(super) changed: Changed,
 }
 
 /// The stage of a request, which determines what it is waiting for.
@@ -125,13 +149,17 @@ impl Coordination {
     ///
     /// A version that this read misses survives as a sibling. Next to a new value that is harmless, so one owner is
     /// enough. But it would outlive a delete or a value with a TTL, so those need a read quorum of owners, as a `404`
-    /// does.
+    /// does. A change merges with what it misses, so it needs no more responses to read than to write.
     pub(super) fn needs_to_write(&self, replication: Replication, planted: bool) -> Requirements {
         let votes = replication.r.get();
         let needs = Requirements { votes, primaries: 0, kind: RoundKind::ReadToWrite, sloppy: self.request.sloppy };
         match &self.request.operation {
             _ if self.context.is_some() || planted => needs,
             Operation::Write { value: Content::Value(_), .. } => Requirements { primaries: 1, ..needs },
+            Operation::Change { change, .. } if !change.replace => {
+                let asked = self.request.quorum.map_or(votes, |_| self.needs(replication).votes);
+                Requirements { votes: votes.min(asked), primaries: 1, ..needs }
+            }
             _ => Requirements { primaries: votes, sloppy: false, ..needs },
         }
     }

@@ -5,15 +5,14 @@
 //! expired value like any other: if engines dropped such values independently, repairs would bring them back.
 
 use alloc::collections::BTreeMap;
-use alloc::vec::Vec;
+use alloc::string::String;
 use core::mem;
 use core::time::Duration;
 
 use super::coordinator::Coordinator;
 use super::operation::Stage;
 use super::quorum::RoundKind;
-use crate::causality::{SiblingSet, Version};
-use crate::config::Strategy;
+use crate::causality::{COUNTER_CONTEXT, SiblingSet, Version};
 use crate::error::RequestError;
 use crate::event::{EventKind, OperationKind};
 use crate::hash::Position;
@@ -57,35 +56,31 @@ impl<S: Storage> Coordinator<'_, S> {
             self.note_quorum();
             self.dequeue();
         }
-        let set = self.shown(set);
-        let success = self.success(set);
+        let (set, context) = self.shown(set);
+        let success = self.success(set, context);
         self.reply(Ok(success));
         self.reschedule();
         self.evaluate();
     }
 
-    /// Returns the part of a set that is visible to a reader. Under last-writer-wins the newest version is chosen
-    /// before expiry is checked, so if it has expired, no older version reappears.
-    fn shown(&self, mut set: SiblingSet) -> SiblingSet {
-        let request = &self.operation.request;
+    /// Returns the client's view of a set, and its context. The context of a write covers only what it replaced.
+    fn shown(&self, set: SiblingSet) -> (SiblingSet, String) {
+        let key = &self.operation.request.key;
         let now = self.context.reading_time(self.at().slice(), [&set]);
-        if request.kind() == OperationKind::Get {
-            self.context.drop_deleted_duplicates(&mut set);
+        match &self.operation.stage {
+            // Each change has its own view already.
+            Stage::Writing { .. } if self.operation.request.change().is_some() => (SiblingSet::new(), String::new()),
+            Stage::Writing { .. } if !set.counter().is_reset() => (set.resolved(now, false), COUNTER_CONTEXT.into()),
+            Stage::Writing { write, .. } => {
+                let set = set.resolved(now, false);
+                let context = self.context.context_text(key, &set, &write.seen);
+                (set, context)
+            }
+            _ => self.context.resolve(key, set, now),
         }
-        if self.context.has_bug(PlantedBug::JudgeBeforeNewest) {
-            let expired: Vec<_> =
-                set.live().filter(|(_, version)| version.value.is_over(now)).map(|(dot, _)| dot).collect();
-            set.bury(|dot| expired.contains(&dot));
-        }
-        let mut shown = match self.picture.config.strategies.of(&request.key) {
-            Strategy::Lww if request.kind() == OperationKind::Get => set.collapsed(),
-            Strategy::Lww | Strategy::Siblings => set,
-        };
-        shown.end(now);
-        shown
     }
 
-    fn success(&mut self, set: SiblingSet) -> Success {
+    pub(super) fn success(&mut self, set: SiblingSet, context: String) -> Success {
         let (picture, at, view) = (self.picture, self.at(), self.view);
         let mut answers = self.operation.round().map(|round| round.answers(view)).unwrap_or_default();
         for pair in mem::take(&mut self.operation.read_fallbacks) {
@@ -94,22 +89,20 @@ impl<S: Storage> Coordinator<'_, S> {
             }
         }
         let request = &self.operation.request;
-        let seen = match &self.operation.stage {
-            Stage::Writing { write, .. } => &write.seen,
-            _ => set.context(),
-        };
         let mut issuers = BTreeMap::new();
-        for span in set.context().iter() {
+        let changed = self.operation.applied.iter().flatten().map(|applied| &applied.set);
+        for span in changed.last().unwrap_or(&set).context().iter() {
             issuers.extend(picture.issuers.get(&span.actor).map(|node| (span.actor, node.clone())));
         }
         Success {
-            context: self.context.context_text(&request.key, &set, seen),
+            context,
             coordinator: picture.me.clone(),
             replicas: shown_owners(picture, at, request.kind()).to_vec(),
             answers,
             layout_version: picture.rings.id.version,
             issuers,
             set,
+            changed: None,
         }
     }
 

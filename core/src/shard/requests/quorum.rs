@@ -453,11 +453,8 @@ impl Round {
             return self.is_dropped_everywhere(view);
         }
         let owners = view.owners.iter().filter(|owner| self.has_voted(owner)).count();
-        owners >= at_most(self.needs.votes, view.owners) || {
-            let mut merged = self.merged();
-            merged.end(self.reading_time);
-            !merged.values().is_empty()
-        }
+        owners >= at_most(self.needs.votes, view.owners)
+            || self.merged().resolved(self.reading_time, false).value_count() > 0
     }
 
     /// Returns true if owners have dropped a value that is unexpired by the local clock, and no other owner can supply

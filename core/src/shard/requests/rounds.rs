@@ -2,11 +2,12 @@
 //! responses. `outcome` builds the reply to the client.
 
 use alloc::boxed::Box;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::coordinator::Coordinator;
-use super::mint::Minted;
+use super::mint::{MintError, Minted};
 use super::operation::{Coordination, Stage};
 use super::quorum::{QuorumState, Requirements, Round, RoundKind};
 use super::retry::Retry;
@@ -40,7 +41,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let replication = self.picture.config.replication;
         let needs = match self.operation.request.operation {
             Operation::Get => self.operation.needs(replication),
-            Operation::Write { .. } => {
+            Operation::Write { .. } | Operation::Change { .. } => {
                 self.operation.needs_to_write(replication, self.context.has_bug(PlantedBug::EmptyFallbackVotes))
             }
         };
@@ -50,7 +51,12 @@ impl<S: Storage> Coordinator<'_, S> {
     /// Mints the write's dot, stores the write locally and replicates it to the other owners. `seen` is the result of
     /// the preceding read, if any.
     pub(super) fn begin_writing(&mut self, seen: Option<SiblingSet>) {
-        match self.mint(seen.as_ref()) {
+        let is_change = self.operation.request.change().is_some();
+        match if is_change { self.mint_changes(seen.as_ref()) } else { self.mint(seen.as_ref()) } {
+            Ok(Minted::Nothing) => {
+                let success = self.success(SiblingSet::new(), String::new());
+                self.end(Ok(success));
+            }
             Ok(Minted::Fresh(write)) => {
                 let mut needs = self.operation.needs(self.picture.config.replication);
                 if self.context.has_bug(PlantedBug::AcknowledgeEarly) {
@@ -58,13 +64,13 @@ impl<S: Storage> Coordinator<'_, S> {
                 }
                 self.begin_round(needs, |round| Stage::Writing { round, write });
             }
-            Ok(Minted::LeaseNeeded { slice, upto }) => {
+            Err(MintError::LeaseNeeded { slice, upto }) => {
                 self.enter(Stage::Leasing { seen });
                 if let Err(error) = self.context.lease(slice, upto) {
                     self.end(Err(RequestError::Storage(error)));
                 }
             }
-            Err(error) => self.end(Err(error)),
+            Err(MintError::Failed(error)) => self.end(Err(error)),
         }
     }
 
@@ -211,7 +217,9 @@ impl<S: Storage> Coordinator<'_, S> {
         let issuer = self.context.issuer(self.at().slice());
         let Stage::Writing { round, write } = &mut self.operation.stage else { return };
         let own = write.fresh.actor == issuer.actor();
-        if own && !write.again && held.context().get(issuer.actor()) <= issuer.issued() {
+        let (is_change, is_known) =
+            (self.operation.request.change().is_some(), held.context().get(issuer.actor()) <= issuer.issued());
+        if is_known && (is_change || own && !write.again) {
             if round.count(from) {
                 self.note_vote(from);
                 self.advance();
@@ -220,6 +228,11 @@ impl<S: Storage> Coordinator<'_, S> {
         }
         if round.replied {
             return;
+        }
+        if is_change {
+            // Other replicas may have accepted the change, so it cannot be applied again.
+            self.context.report_forgotten_dots(self.view.at.slice(), held);
+            return self.end(Err(self.unknown_outcome()));
         }
         // A previously stored write is replicated as superseded. Otherwise the rejected dot keeps the idempotency key,
         // so that a retry finds it, and the write continues without one.

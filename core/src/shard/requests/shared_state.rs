@@ -7,7 +7,7 @@ use alloc::string::{String, ToString};
 use super::forwarded_writes::ForwardedWrites;
 use super::latency::Latency;
 use super::operation::{Coordination, Origin};
-use crate::causality::{ClientContext, HybridClock};
+use crate::causality::{COUNTER_CONTEXT, ClientContext, HybridClock};
 use crate::error::RequestError;
 use crate::event::{EventKind, OperationKind};
 use crate::hash::Position;
@@ -15,6 +15,7 @@ use crate::id::{Key, NodeId, RequestId};
 use crate::level::Level;
 use crate::limits;
 use crate::message::ShardMessage;
+use crate::planted::PlantedBug;
 use crate::request::{Operation, Reply, Request};
 use crate::shard::interface::Output;
 use crate::shard::store::Context;
@@ -52,6 +53,7 @@ impl SharedState {
     pub(super) fn admit<S: Storage>(
         &self,
         context: &Context<S>,
+        origin: &Origin,
         request: &Request,
         has_capacity: bool,
     ) -> Result<Option<ClientContext>, RequestError> {
@@ -65,8 +67,11 @@ impl SharedState {
         if !has_capacity {
             return Err(RequestError::Overloaded);
         }
-        check_expiry_supported(context, request)?;
+        check_supported(context, origin, request)?;
         let Operation::Write { context: Some(context), .. } = &request.operation else { return Ok(None) };
+        if context == COUNTER_CONTEXT {
+            return Ok(None);
+        }
         let decoded = ClientContext::decode(&picture.secret, &request.key, context);
         decoded.map(Some).map_err(|error| RequestError::InvalidContext(error.to_string()))
     }
@@ -85,6 +90,16 @@ impl SharedState {
         }
         queue.push_back(id);
         Some(queue.len() - 1)
+    }
+
+    pub(super) fn second_in_queue(&self, key: &Key) -> Option<RequestId> {
+        self.write_queues.get(key)?.get(1).copied()
+    }
+
+    /// Forgets the second write in a key's queue, which the first one has taken over.
+    pub(super) fn withdraw_second(&mut self, operation: &Coordination) {
+        self.write_queues.get_mut(&operation.request.key).and_then(|queue| queue.remove(1));
+        self.timers.remove(&(operation.due, operation.id));
     }
 
     /// Removes a write from its key's queue. If it was the head, schedules the next one.
@@ -117,25 +132,27 @@ impl SharedState {
                 context.effects.push(Output::Reply { token: *token, reply: Box::new(reply) });
             }
             Origin::Peer { node, request, .. } => {
-                let reply = Box::new(reply);
                 self.forwarded.answered(node, *request, &reply, context.effects.now);
-                let message = ShardMessage::ForwardAnswer { request: *request, reply };
-                context.send(node.clone(), Position::of(key).slice(), message);
+                context.send(node.clone(), Position::of(key).slice(), ShardMessage::reply_to(*request, reply));
             }
         }
     }
 }
 
-/// Checks that the cluster version supports expiry, if the request uses it.
-fn check_expiry_supported<S: Storage>(context: &Context<S>, request: &Request) -> Result<(), RequestError> {
-    let has_ttl = request.ttl().is_some();
-    if !has_ttl && request.deadline().is_none() || context.supports_expiry() {
-        return Ok(());
-    }
-    if !has_ttl {
+/// Checks that the cluster version supports the request.
+fn check_supported<S: Storage>(context: &Context<S>, origin: &Origin, request: &Request) -> Result<(), RequestError> {
+    let needed = match request.change() {
+        Some(_) if !context.has_bug(PlantedBug::ChangeBeforeUpgrade) => Level::CRDTS,
+        _ if request.ttl().is_some() || request.deadline().is_some() => Level::DEADLINES,
+        _ => return Ok(()),
+    };
+    let level = context.routing().rings.layout().level();
+    match origin {
+        _ if level >= needed => Ok(()),
+        Origin::Client(_) => Err(RequestError::UpgradeUnfinished { level, needed }),
         // The forwarding node has a newer layout, which this node is about to receive.
-        let reason = String::from("it has not yet learned that the cluster upgrade is finished");
-        return Err(RequestError::NotReady { reason });
+        Origin::Peer { .. } => Err(RequestError::NotReady {
+            reason: String::from("it has not yet learned that the cluster upgrade is finished"),
+        }),
     }
-    Err(RequestError::UpgradeUnfinished { level: context.routing().rings.layout().level(), needed: Level::DEADLINES })
 }

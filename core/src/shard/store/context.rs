@@ -21,7 +21,7 @@ use crate::hash::{Slice, StableHasher};
 use crate::id::{Key, NodeId, RequestId, TraceId};
 use crate::message::{CollectionMessage, Envelope, Message, ShardMessage};
 use crate::node::{FromShard, NodeEvent, Picture, StartError};
-use crate::planted::PlantedBug;
+use crate::planted::{Planted, PlantedBug};
 use crate::shard::clocks::Clocks;
 use crate::shard::interface::{Output, Start};
 use crate::shard::task::Task;
@@ -201,6 +201,13 @@ impl<S: Storage> Context<S> {
     /// Returns true if this planted bug is enabled.
     pub(in crate::shard) fn has_bug(&self, bug: PlantedBug) -> bool {
         self.start.config.has_bug(bug)
+    }
+
+    pub(in crate::shard) const fn bugs(&self) -> Planted {
+        Planted(
+            #[cfg(feature = "planted")]
+            self.start.config.planted,
+        )
     }
 
     /// Returns a request id that is unique within this node.

@@ -97,6 +97,23 @@ impl<S: Storage> Context<S> {
         Ok(())
     }
 
+    /// Records that the store holds all the writes that it has minted, so that a restart adds no dot range to a key and
+    /// no run to a counter. The record follows those writes in the log, and the next lease overwrites it.
+    pub(in crate::shard) fn close_leases(&mut self) {
+        self.notice_unstored();
+        let mut batch = Batch::default();
+        for (slice, issuer) in self.issuers.iter_mut() {
+            let upto = self.leasing.get(&slice).copied().unwrap_or_default().max(issuer.leased());
+            if upto > 0 {
+                rows::put_closed_lease(&mut batch, slice, self.start.actor, upto, issuer.close(upto));
+            }
+        }
+        // After a failure, which is already traced, the next start counts as one after a crash.
+        if !batch.changes.is_empty() {
+            let _ = self.apply(batch);
+        }
+    }
+
     /// Activates a lease that has become durable.
     pub(in crate::shard) fn extend_lease(&mut self, slice: Slice, upto: u64) {
         self.leasing.retain(|of, pending| *of != slice || *pending > upto);

@@ -111,7 +111,7 @@ impl<S: Storage> Context<S> {
 
     /// Returns true if this node can set the floor without an agreement: it is the only owner, is synced and has no
     /// hints.
-    fn decides_alone(&self, slice: Slice) -> bool {
+    pub(in crate::shard) fn decides_alone(&self, slice: Slice) -> bool {
         let is_alone = self.picture.as_ref().is_some_and(|picture| picture.rings.layout().len() == 1);
         is_alone && self.may_collect(slice) && !self.hints.has_any_in(slice)
     }

@@ -5,7 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::{Context, rows};
-use crate::causality::{self, ClientContext, SiblingSet, VersionVector};
+use crate::causality::{self, COUNTER_CONTEXT, ClientContext, SiblingSet, VersionVector};
 use crate::config::Strategy;
 use crate::hash::{Position, Slice};
 use crate::id::Key;
@@ -213,6 +213,24 @@ impl<S: Storage> Context<S> {
             true => ClientContext::encode(secret, key, seen, set),
             false => causality::encode(secret, key, seen),
         }
+    }
+
+    /// Returns a reader's view of a set at time `now`, and its context.
+    pub(in crate::shard) fn resolve(&self, key: &Key, set: SiblingSet, now: WallTime) -> (SiblingSet, String) {
+        let has_counter = !set.counter().is_reset();
+        let set = self.resolve_values(key, set, now);
+        let context = if has_counter { COUNTER_CONTEXT.into() } else { self.context_text(key, &set, set.context()) };
+        (set, context)
+    }
+
+    /// Like [`Self::resolve`], without the context.
+    pub(in crate::shard) fn resolve_values(&self, key: &Key, mut set: SiblingSet, now: WallTime) -> SiblingSet {
+        self.drop_deleted_duplicates(&mut set);
+        if self.has_bug(PlantedBug::JudgeBeforeNewest) {
+            let expired: Vec<_> = set.live().filter(|(_, one)| one.value.is_over(now)).map(|(dot, _)| dot).collect();
+            set.bury(|dot| expired.contains(&dot));
+        }
+        set.resolved(now, self.routing().config.strategies.of(key) == Strategy::Lww)
     }
 
     /// Applies [`SiblingSet::drop_deleted_duplicates`] if all nodes support it. Older binaries mark a write that got a

@@ -13,8 +13,7 @@ use xxhash_rust::xxh64::xxh64;
 
 use super::marks::{Marks, SyncMark};
 #[cfg(feature = "sim")]
-use crate::causality::Floor;
-use crate::causality::SiblingSet;
+use crate::causality::{Floor, Issuer, SiblingSet};
 use crate::hash::{Position, Slice, StableHasher};
 use crate::id::{ActorId, Key};
 use crate::merkle::Sum;
@@ -33,9 +32,20 @@ fn synced_key(slice: Slice) -> String {
 }
 
 /// Returns the last counter that the actor may issue, or 0 if the lease belongs to another actor.
-pub(in crate::shard) fn leased_by(row: &[u8], actor: ActorId) -> Result<u64, StartError> {
-    let (owner, upto): (ActorId, u64) = postcard::from_bytes(row).map_err(|_| StartError::Row("shard/lease"))?;
-    Ok(if owner == actor { upto } else { 0 })
+pub(super) fn issuer_of(row: &[u8], actor: ActorId) -> Result<Issuer, StartError> {
+    let ((owner, upto), rest) =
+        postcard::take_from_bytes::<(ActorId, u64)>(row).map_err(|_| StartError::Row("shard/lease"))?;
+    Ok(match postcard::from_bytes(rest) {
+        _ if owner != actor => Issuer::new(actor),
+        Ok(remembered_after) => Issuer::resume_closed(actor, upto, remembered_after),
+        Err(_) => Issuer::resume(actor, upto),
+    })
+}
+
+/// Records a lease under which no more dots are issued. Earlier releases ignore the last number.
+pub(super) fn put_closed_lease(batch: &mut Batch, slice: Slice, actor: ActorId, upto: u64, remembered_after: u64) {
+    let row = postcard::to_allocvec(&(actor, upto, remembered_after)).expect("every row is serializable");
+    batch.put(Space::Meta, lease_key(slice).into_bytes(), row);
 }
 
 pub(in crate::shard) fn put_lease(batch: &mut Batch, slice: Slice, actor: ActorId, upto: u64) {

@@ -2,7 +2,7 @@
 
 use super::by_slice::BySlice;
 use super::marks::{Marks, SyncMark};
-use super::rows::{self, bounds, leased_by, marks_key, read_synced};
+use super::rows::{self, bounds, issuer_of, marks_key, read_synced};
 use super::slice_tree::SliceTree;
 use crate::causality::Issuer;
 use crate::node::StartError;
@@ -26,12 +26,11 @@ impl Rows {
         let (marks, trees) = (BySlice::new(), BySlice::new());
         let mut rows = Self { issuers, synced, marks, trees, holds_data: false };
         for &slice in &start.slices {
-            let leased = match storage.get(Space::Meta, rows::lease_key(slice).as_bytes())? {
-                Some(_) if start.config.has_bug(PlantedBug::ReuseDot) => 0,
-                Some(row) => leased_by(&row, start.actor)?,
-                None => 0,
+            let issuer = match storage.get(Space::Meta, rows::lease_key(slice).as_bytes())? {
+                Some(row) if !start.config.has_bug(PlantedBug::ReuseDot) => issuer_of(&row, start.actor)?,
+                _ => Issuer::new(start.actor),
             };
-            rows.issuers.insert(slice, Issuer::resume(start.actor, leased));
+            rows.issuers.insert(slice, issuer);
             if let Some(whole) = read_synced(storage, slice, start.actor)? {
                 rows.synced.insert(slice, whole);
             }

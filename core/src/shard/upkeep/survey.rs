@@ -17,7 +17,7 @@ use sha2::{Digest, Sha256};
 
 use super::job::Job;
 use super::parts::{PARTS, number_of, runs_of};
-use crate::causality::{Dot, Floor, SiblingSet, Version};
+use crate::causality::{Content, Dot, Floor, Part, SiblingSet, Version};
 use crate::hash::{Position, Slice, StableHasher};
 use crate::id::{Key, NodeId, RequestId};
 use crate::layout::LayoutId;
@@ -25,6 +25,7 @@ use crate::limits;
 use crate::merkle::{Arcs, Sum, TreeNode};
 use crate::message::{ArcDigest, CollectionMessage, Refusal, ShardMessage};
 use crate::node::Picture;
+use crate::planted::PlantedBug;
 use crate::ring::Span;
 use crate::shard::replica::RequestHeader;
 use crate::shard::store::{Context, rows};
@@ -177,10 +178,8 @@ fn read_part<S: Storage>(
     let limit = PageLimit { rows, bytes: limits::PAGE_BYTES_MAX };
     let page = context.scan(&from, end.as_deref(), limit)?;
     let floor = context.floor(slice);
-    let is_gone =
-        |dot: Dot, version: &Version| floor.covers(dot) && version.value.is_over(context.horizon_at(slice, dot));
     for object in &page.found {
-        add_to_digest(&mut digest, &object.key, &object.set, &survey.upto, is_gone);
+        add_to_digest(&mut digest, &object.key, &compared_dots(context, slice, &object.set, &floor, &survey.upto));
     }
     let read = u32::try_from(page.found.len() + page.damaged.len()).unwrap_or(u32::MAX);
     let is_whole = page.damaged.is_empty();
@@ -209,18 +208,48 @@ fn first_half(hash: Sha256) -> ArcDigest {
     *hash.finalize().first_chunk::<16>().expect("a SHA-256 has 32 bytes")
 }
 
-/// Adds a key's live versions below the bound to its part's digest. Skips those for which `is_gone` holds, because only
-/// some owners may have removed them so far. Keys must be added in ring order.
-fn add_to_digest(
-    digest: &mut ArcDigest,
-    key: &Key,
+/// Returns the dots that the owners of a key must agree on: those of its live versions below the bound. It skips the ones
+/// that can be collected already, because only some owners may have removed them so far.
+///
+/// The parts of a CRDT depend on each other. If an owner collected a reset or an expiry time while another holds a
+/// concurrent part, what was deleted would reappear. So if the versions below the bound could be collected, the parts
+/// above it are compared too.
+fn compared_dots<S: Storage>(
+    context: &Context<S>,
+    slice: Slice,
     set: &SiblingSet,
+    floor: &Floor,
     upto: &Floor,
-    is_gone: impl Fn(Dot, &Version) -> bool,
-) {
-    let live = set.live().filter(|(dot, version)| upto.covers(*dot) && !is_gone(*dot, version));
-    let mut live = live.map(|(dot, _)| dot).peekable();
-    if live.peek().is_none() {
+) -> Vec<Dot> {
+    if !set.has_parts() {
+        let is_gone =
+            |dot, version: &Version| floor.covers(dot) && version.value.is_over(context.horizon_at(slice, dot));
+        let compared = set.live().filter(|(dot, version)| upto.covers(*dot) && !is_gone(*dot, version));
+        return compared.map(|(dot, _)| dot).collect();
+    }
+    let [agreed, bounded] = [floor, upto].map(|bound| {
+        let mut below = set.clone();
+        below.bury(|dot| !bound.covers(dot));
+        below
+    });
+    let is_gone = agreed.is_over(context.horizon_of(slice, [&agreed]));
+    let hides_nothing =
+        |(_, version): (Dot, &Version)| matches!(version.value, Content::Deleted | Content::Part(Part::Expiry(None)));
+    let may_go = bounded.is_over(context.wall_now())
+        && !bounded.live().all(hides_nothing)
+        && !context.has_bug(PlantedBug::CollectPartsEarly);
+    let has_expiry = bounded.live().any(|(_, version)| matches!(version.value, Content::Part(Part::Expiry(_))));
+    let is_compared = |(dot, version): &(Dot, &Version)| match upto.covers(*dot) {
+        _ if floor.covers(*dot) && (is_gone || version.value == Content::Deleted) => false,
+        true => true,
+        false => may_go && (has_expiry || version.value.part().is_some()),
+    };
+    set.live().filter(is_compared).map(|(dot, _)| dot).collect()
+}
+
+/// Adds a key's dots to its part's digest. Keys must be added in ring order.
+fn add_to_digest(digest: &mut ArcDigest, key: &Key, dots: &[Dot]) {
+    if dots.is_empty() {
         return;
     }
     let mut hash = Sha256::new();
@@ -228,7 +257,7 @@ fn add_to_digest(
     hash.update(key.as_bytes());
     // No key contains this byte, so it separates the key from its dots.
     hash.update([0xff]);
-    for dot in live {
+    for dot in dots {
         hash.update(dot.actor.0.to_be_bytes());
         hash.update(dot.counter.to_be_bytes());
     }

@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::job::Job;
-use crate::causality::{Floor, Version};
+use crate::causality::{Floor, Lifetime, Version};
 use crate::event::EventKind;
 use crate::hash::{Position, Slice};
 use crate::id::NodeId;
@@ -93,8 +93,10 @@ impl Tombstones {
         for Collectable { key, expired_at } in keys {
             let Ok(set) = context.peek(&key) else { continue };
             // Age counts from expiry: a key that was written long ago but has only just expired is not old.
-            let over_since = |version: &Version| version.value.deadline().unwrap_or(WallTime(version.stamp.wall_ms));
-            if set.is_over(long_ago) && set.live().all(|(_, version)| over_since(version) <= long_ago) {
+            let is_old = |(_, version, lifetime): (_, &Version, Lifetime)| {
+                lifetime.expiry().unwrap_or(WallTime(version.stamp.wall_ms)) <= long_ago
+            };
+            if set.is_over(long_ago) && set.lifetimes().all(is_old) {
                 upto.raise_above(set.context());
                 horizon = horizon.max(expired_at.unwrap_or_default());
             }

@@ -6,6 +6,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::clocks::ClockHistory;
+use super::crdt::CrdtHistories;
 use super::invariant::Invariant;
 use super::loss_budget::Losses;
 use super::oracle::Oracle;
@@ -25,6 +26,7 @@ pub(crate) struct Checker {
     pub(crate) violations: Vec<Violation>,
     pub(crate) tally: Tally,
     pub(crate) oracle: Oracle,
+    pub(super) crdts: CrdtHistories,
     pub(crate) losses: Losses,
     /// The session histories of the clients, if they are tracked.
     pub(crate) sessions: Option<Box<Sessions>>,
@@ -51,6 +53,7 @@ impl Checker {
             violations: Vec::new(),
             tally: Tally::default(),
             oracle: Oracle::default(),
+            crdts: CrdtHistories::default(),
             losses: Losses::new(replication),
             sessions: watched.then(Box::default),
             replication,

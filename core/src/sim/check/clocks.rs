@@ -37,6 +37,14 @@ impl ClockHistory {
         changes.iter().map(|(_, ahead_ms)| *ahead_ms).zip(ends).filter(move |(_, until)| *until >= since)
     }
 
+    /// Returns true if no clock has ever been wrong.
+    pub(super) fn were_right(&self) -> bool {
+        self.offsets
+            .iter()
+            .flatten()
+            .all(|(_, ahead_ms)| Duration::from_millis(ahead_ms.unsigned_abs()) < RIGHT_WITHIN / 2)
+    }
+
     /// Returns an upper bound on a clock's readings since a time.
     pub(super) fn latest(&self, host: HostIndex, since: Time, now: Time) -> WallTime {
         let shown = |(ahead_ms, until)| WallTime(true_wall(until).0.saturating_add_signed(ahead_ms));

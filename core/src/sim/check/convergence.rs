@@ -7,10 +7,11 @@ use alloc::vec::Vec;
 
 use super::checker::Checker;
 use crate::causality::{Dot, SiblingSet};
+use crate::config::Strategy;
 use crate::id::{Key, NodeId};
 use crate::membership::State;
 use crate::node::Node;
-use crate::sim::world::Cluster;
+use crate::sim::world::{Cluster, true_wall};
 use crate::storage::Space;
 use crate::strong::Strong;
 
@@ -20,6 +21,8 @@ impl Checker {
         for key in &keys {
             if let Some(set) = cluster.held(key).into_iter().find_map(|(_, set)| set.ok()) {
                 self.report(self.oracle.check_end(cluster.now, key, &set));
+                let set = set.resolved(true_wall(cluster.now), cluster.setting.strategies.of(key) == Strategy::Lww);
+                self.check_crdt(cluster, key, &set, None, cluster.now);
             }
         }
     }

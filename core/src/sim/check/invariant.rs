@@ -88,11 +88,17 @@ pub enum Invariant {
     StrongCostsAreBounded,
     /// A program runs at most once, and atomically.
     StrongProgramsAreAtomic,
+    /// A counter includes each increment once.
+    CountersAreExact,
+    /// A member or field stays until a removal has seen it.
+    AddsWin,
+    /// A set or map allows removals at any size.
+    FullSetsShrink,
 }
 
 impl Invariant {
     /// All invariants.
-    pub const ALL: [Self; 41] = [
+    pub const ALL: [Self; 44] = [
         Self::AcknowledgedIsKept,
         Self::DotsAreUnique,
         Self::SiblingsFollowHistory,
@@ -134,6 +140,9 @@ impl Invariant {
         Self::StrongWatchesKeepUp,
         Self::StrongCostsAreBounded,
         Self::StrongProgramsAreAtomic,
+        Self::CountersAreExact,
+        Self::AddsWin,
+        Self::FullSetsShrink,
     ];
 
     /// Returns the invariant as a sentence.
@@ -230,6 +239,11 @@ impl Invariant {
                 "A program, such as a Redis command, runs at most once and as if alone. It does nothing if a key that it \
                  watches has changed."
             }
+            Self::CountersAreExact => {
+                "A counter includes every acknowledged increment once, and each one of unknown outcome at most once."
+            }
+            Self::AddsWin => "An acknowledged member, field or value stays until it expires, or a removal has seen it.",
+            Self::FullSetsShrink => "A set or map that has grown beyond its size limit still allows removals.",
         }
     }
 }

@@ -14,6 +14,7 @@ use crate::id::Key;
 use crate::listing::{ListPage, ListedKey};
 use crate::sim::clients::{ListingOptions, OpenListing};
 use crate::sim::world::Cluster;
+use crate::time::Time;
 
 impl Checker {
     /// Checks a page like a read: it must reflect every strict write acknowledged before it.
@@ -23,6 +24,9 @@ impl Checker {
             let slice = Position::of(key).slice();
             let forgotten = |dot| cluster.has_forgotten(slice, dot);
             self.report(self.oracle.check_read(cluster.now, ReadResult { key, set, strict, before }, forgotten));
+            if set.live().all(|(_, version)| version.value.value().is_none_or(|value| !value.bytes.is_empty())) {
+                self.check_crdt(cluster, key, set, Some(if strict { before } else { 0 }), Time::ZERO);
+            }
         }
     }
 

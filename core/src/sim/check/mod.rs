@@ -2,13 +2,15 @@
 //! advances time or influences a node. Checks that must send requests or wait are driven by `engine`.
 //!
 //! A new invariant gets a variant in `invariant`, and a check next to those of its kind: `cluster` for events and
-//! periodic inspection, `responses`, `listing` and `expiry` for eventual keys, `strong` for strong keys, and
-//! `convergence` for the state after all faults are healed.
+//! periodic inspection, `responses`, `listing` and `expiry` for eventual keys, `crdt` for those with changes, `strong`
+//! for strong keys, and `convergence` for the state after all faults are healed.
 
 mod checker;
 mod clocks;
 mod cluster;
 mod convergence;
+mod crdt;
+mod crdt_responses;
 mod durability;
 mod expiry;
 #[cfg(test)]
@@ -32,6 +34,7 @@ pub(super) use self::convergence::{
     corrupt_replica, corrupt_strong_replica, diverged_replicas, hints_left, layout_disagreement,
     membership_disagreement, not_ready,
 };
+pub(super) use self::crdt::CRDT_PREFIX;
 pub(super) use self::durability::{are_writes_kept, has_converged};
 pub(super) use self::liveness::{HealedCore, can_pull_among, can_settle_among, healed_core, unsettled_among};
 pub(super) use self::loss_budget::Scope;

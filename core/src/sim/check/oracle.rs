@@ -79,6 +79,8 @@ struct UnkeyedWrite {
 struct History {
     /// True if a replica rejected one of its dots.
     refused: bool,
+    /// True if the key has had a change, so that a response no longer shows its versions. `crdt` checks it instead.
+    is_exempt: bool,
     /// The writes. Clones of a simulation share them.
     minted: BTreeMap<Dot, Arc<Minted>>,
     acknowledged: Vec<Acknowledged>,
@@ -337,7 +339,7 @@ impl Oracle {
     /// Checks the dot of a write without an idempotency key. If it was sent only once, a second dot must not supersede
     /// anything newer than the first. If clients sent equal writes, the dots may belong to different requests.
     pub(super) fn check_effect(&mut self, now: Time, key: &Key, dot: Dot, value: Option<&Value>) -> Option<Violation> {
-        let history = self.keys.get(key)?;
+        let history = self.keys.get(key).filter(|history| !history.is_exempt)?;
         let write = self.unnamed.get_mut(key)?.get_mut(&value.map(hash_of))?;
         write.dots.push(dot);
         let (UnkeyedWrite { requests: 1, dots, .. }, true) = (&*write, write.dots.len() > 1) else { return None };
@@ -347,6 +349,15 @@ impl Oracle {
         let replaced = newer.find(|other| history.is_past(*other, dot))?;
         let detail = format!("its only request already got {}, and now it supersedes the newer {replaced}", dots[0]);
         Some(violation(Invariant::OneEffect, now, key, dot, &detail))
+    }
+
+    /// Stops checking the responses for a key.
+    pub(super) fn exempt(&mut self, key: &Key) {
+        self.keys.entry(key.clone()).or_default().is_exempt = true;
+    }
+
+    pub(super) fn has_refused_dots(&self, key: &Key) -> bool {
+        self.keys.get(key).is_some_and(|history| history.refused)
     }
 
     /// Records that a replica has rejected a dot of the key.
@@ -390,7 +401,7 @@ impl Oracle {
 
     /// Returns the expiry time with which a value was written.
     pub(crate) fn deadline(&self, key: &Key, dot: Dot) -> Option<WallTime> {
-        self.keys.get(key)?.minted.get(&dot)?.deadline
+        self.keys.get(key).filter(|history| !history.is_exempt)?.minted.get(&dot)?.deadline
     }
 
     /// Returns true if a value with an expiry time was ever written.
@@ -573,7 +584,7 @@ impl Oracle {
     }
 
     fn history(&self, key: &Key) -> Option<&History> {
-        self.keys.get(key).filter(|_| self.remembered < WRITES_MAX)
+        self.keys.get(key).filter(|history| !history.is_exempt && self.remembered < WRITES_MAX)
     }
 }
 

@@ -26,7 +26,7 @@ impl Checker {
         let removes = match open.asked.operation {
             ClientOperation::Delete { informed, .. } => !informed,
             ClientOperation::Put { informed, .. } => !informed && open.asked.options.ttl_s.is_some(),
-            ClientOperation::Get { .. } => false,
+            ClientOperation::Get { .. } | ClientOperation::Change { .. } => false,
         };
         let (key, strict) = (open.asked.key(), removes && self.overlapping());
         let shown = ReadResult { key, set: &success.set, strict, before: open.before };
@@ -43,6 +43,7 @@ impl Checker {
             Ok(success) => success,
             Err(error) => {
                 self.losses.give_up(token);
+                self.check_crdt_error(cluster.now, token, open, error);
                 return self.count(error.code());
             }
         };
@@ -56,6 +57,10 @@ impl Checker {
         if kind == OperationKind::Get {
             self.check_read(cluster, token, open, success);
             return self.check_expiry(cluster, open, success);
+        }
+        if success.changed.is_some_and(|changed| changed.dot.is_none()) {
+            self.crdts.cancel(open.asked.key(), token);
+            return self.losses.give_up(token);
         }
         self.check_removal(cluster, open, success);
         self.note_write(cluster, token, open, success);
@@ -72,10 +77,11 @@ impl Checker {
         let strict = self.overlapping() && has_quorum(success, self.replication.r.get());
         let read = ReadResult { key, set: &success.set, strict, before: open.before };
         self.report(self.oracle.check_read(now, read, forgotten));
+        self.check_crdt(cluster, key, &success.set, Some(if strict { open.before } else { 0 }), open.began);
         if cluster.setting.strategies.of(key) == Strategy::Lww {
             self.report(self.oracle.check_newest(now, read));
         }
-        if let Some(sessions) = &mut self.sessions {
+        if let Some(sessions) = self.sessions.as_mut().filter(|_| !self.crdts.has(key)) {
             let facts = Facts { key, oracle: &self.oracle, forgotten: &forgotten };
             sessions.read(now, token, open, &success.set, &facts);
         }
@@ -91,7 +97,7 @@ impl Checker {
         if open.tries > 0 && self.oracle.minted_at(key, dot).is_some_and(|at| at < open.began) {
             self.mark(Mark::RetryRecognised);
         }
-        if let Some(sessions) = &mut self.sessions {
+        if let Some(sessions) = self.sessions.as_mut().filter(|_| !self.crdts.has(key)) {
             let facts = Facts { key, oracle: &self.oracle, forgotten: &|dot| cluster.has_forgotten(slice, dot) };
             sessions.wrote(now, token, open, dot, &facts);
         }
@@ -105,6 +111,9 @@ impl Checker {
         written.into_iter().for_each(|(_, version)| self.oracle.know_version(key, dot, version));
         // Use the value that the client sent, not the one in the response: a retry may find the write superseded.
         self.oracle.acknowledge(now, key, dot, open.asked.value().as_ref(), strict);
+        if self.crdts.has(key) {
+            self.note_crdt_write(cluster, (token, open), success, (dot, strict));
+        }
         // After hinted handoff the write is on the target owner instead of the fallback.
         let targets = success.answers.stand_ins.iter().map(|pair| &pair.target);
         let stores = success.answers.successful.iter().chain(targets).filter_map(|node| cluster.index(node)).collect();
@@ -122,6 +131,9 @@ fn has_quorum(success: &Success, needed: u8) -> bool {
 /// Returns the dot of an acknowledged write: the version with the client's idempotency key, or else the only live
 /// version that the returned context covers. The client has not seen the others.
 fn dot_of(key: &Key, success: &Success, named: Option<RequestKey>, secret: &ContextSecret) -> Option<Dot> {
+    if let Some(changed) = success.changed {
+        return changed.dot;
+    }
     if let Some(dot) = named.and_then(|named| success.set.find_request(named)) {
         return Some(dot);
     }

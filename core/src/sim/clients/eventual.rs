@@ -56,16 +56,16 @@ impl ClientCall {
     pub(crate) const fn kind(&self) -> OperationKind {
         match &self.operation {
             ClientOperation::Get { .. } => OperationKind::Get,
-            ClientOperation::Put { .. } => OperationKind::Put,
+            ClientOperation::Put { .. } | ClientOperation::Change { .. } => OperationKind::Put,
             ClientOperation::Delete { .. } => OperationKind::Delete,
         }
     }
 
-    /// Returns the value to write; `None` for a delete or a read.
+    /// Returns the value to write; `None` unless it is a put.
     pub(crate) fn value(&self) -> Option<Value> {
         match &self.operation {
             ClientOperation::Put { value, .. } => Some(Value::json(alloc::format!("{value:?}"))),
-            ClientOperation::Get { .. } | ClientOperation::Delete { .. } => None,
+            ClientOperation::Get { .. } | ClientOperation::Delete { .. } | ClientOperation::Change { .. } => None,
         }
     }
 }
@@ -140,11 +140,14 @@ impl Clients {
                 (Request::write(key.clone(), asked.value(), context(*informed)), Some(value.clone()))
             }
             ClientOperation::Delete { key, informed } => (Request::write(key.clone(), None, context(*informed)), None),
+            ClientOperation::Change { key, change } => {
+                (Request::change_of(key.clone(), change.clone()), self.recording.then(|| change.to_string()))
+            }
         };
         request.ttl_s = asked.options.ttl_s.filter(|_| asked.kind() == OperationKind::Put);
         request.sloppy = !(asked.options.strict || self.strict);
         request.quorum = asked.options.quorum.map(Quorum::Count);
-        if let Operation::Write { request_key, .. } = &mut request.operation {
+        if let Operation::Write { request_key, .. } | Operation::Change { request_key, .. } = &mut request.operation {
             *request_key = asked.options.request_key;
         }
         if self.recording {

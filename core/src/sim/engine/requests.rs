@@ -48,7 +48,7 @@ impl World {
         let open = Attempt { asked: asked.clone(), host, tries, began: self.cluster.now, before, replied: false };
         let (token, request) = self.clients.begin(self.cluster.now, &self.cluster.hosts[host].node, open);
         if !matches!(asked.operation, ClientOperation::Get { .. }) {
-            self.checker.losses.begin(token, asked.key().clone());
+            self.checker.begin_write(token, &asked, self.cluster.now);
             if asked.options.request_key.is_none() {
                 // A client with retries may send the write once per attempt.
                 let sent = 1 + asked.options.retry.len();
@@ -139,13 +139,16 @@ impl World {
                 ClientOperation::Put { key, value: text(&value.bytes), informed: false }
             }
             Operation::Write { .. } => ClientOperation::Delete { key, informed: false },
+            Operation::Change { change, .. } => ClientOperation::Change { key, change: change.clone() },
         };
-        let asked = Arc::new(ClientCall { client: "stranger".into(), operation, options: RequestOptions::default() });
+        let ttl_s = request.ttl().filter(|_| request.change().is_some()).map(|ttl| ttl.as_secs());
+        let options = RequestOptions { ttl_s, ..RequestOptions::default() };
+        let asked = Arc::new(ClientCall { client: "stranger".into(), operation, options });
         let before = self.checker.oracle.acknowledgements();
         let open = Attempt { asked: asked.clone(), host, tries: 0, began: self.cluster.now, before, replied: false };
         let (token, _) = self.clients.begin(self.cluster.now, node, open);
         if request.operation != Operation::Get {
-            self.checker.losses.begin(token, request.key.clone());
+            self.checker.begin_write(token, &asked, self.cluster.now);
         }
         let sent_at = self.cluster.now;
         self.put(sent_at, Item::Request(Arc::new(ClientRequest { asked, host, token, request, sent_at })));

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::consistency::Asking;
 use super::strong_operation::StrongOperation;
 use super::workload::Workload;
+use crate::change::Change;
 use crate::config::{BUSY_FROM, Placement, Repair, Replication, Strategies, Strategy, Timing};
 use crate::event::EventId;
 use crate::hash::Slice;
@@ -215,11 +216,18 @@ pub enum ClientOperation {
         /// True to send the client's context, as for a put.
         informed: bool,
     },
+    /// Change a key's CRDT or its TTL.
+    Change {
+        /// The key.
+        key: Key,
+        /// The change.
+        change: Change,
+    },
 }
 
 impl ClientOperation {
     pub(crate) const fn key(&self) -> &Key {
-        let (Self::Get { key } | Self::Put { key, .. } | Self::Delete { key, .. }) = self;
+        let (Self::Get { key } | Self::Put { key, .. } | Self::Delete { key, .. } | Self::Change { key, .. }) = self;
         key
     }
 }
@@ -501,11 +509,12 @@ impl Asking {
     #[must_use]
     pub fn request(self, client: String, node: NodeId, operation: ClientOperation) -> Action {
         let Self { r, w, strict, informed, ttl_s } = self;
-        let ttl_s = ttl_s.filter(|_| matches!(operation, ClientOperation::Put { .. }));
+        let ttl_s = ttl_s.filter(|_| matches!(operation, ClientOperation::Put { .. } | ClientOperation::Change { .. }));
         let (operation, quorum) = match operation {
             ClientOperation::Get { key } => (ClientOperation::Get { key }, r),
             ClientOperation::Put { key, value, .. } => (ClientOperation::Put { key, value, informed }, w),
             ClientOperation::Delete { key, .. } => (ClientOperation::Delete { key, informed }, w),
+            change @ ClientOperation::Change { .. } => (change, w),
         };
         let options = RequestOptions { strict, quorum, ttl_s, ..RequestOptions::default() };
         Action::Client { client, node, operation, options }

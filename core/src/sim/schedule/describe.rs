@@ -194,6 +194,7 @@ pub(crate) fn of_action(action: &Action) -> Option<String> {
                 ClientOperation::Get { key } => format!("to get {key}"),
                 ClientOperation::Put { key, value, informed } => format!("to put {key} = {value:?}{}", seen(*informed)),
                 ClientOperation::Delete { key, informed } => format!("to delete {key}{}", seen(*informed)),
+                ClientOperation::Change { key, change } => format!("to change {key}: {change}"),
             };
             let strictly = if options.strict { ", with a strict quorum" } else { "" };
             let retry = match &options.retry[..] {

@@ -279,7 +279,7 @@ fn simplify(action: &mut Action) {
             *options = RequestOptions::default();
             match operation {
                 ClientOperation::Put { informed, .. } | ClientOperation::Delete { informed, .. } => *informed = false,
-                ClientOperation::Get { .. } => {}
+                ClientOperation::Get { .. } | ClientOperation::Change { .. } => {}
             }
         }
         Action::Link { cut: true, loss_per_million, latency, .. } => {

@@ -58,8 +58,11 @@ pub struct SimArguments {
     /// Test strong keys under faults and layout changes
     #[arg(long, conflicts_with_all = ["liveness", "reconfigure"])]
     strong: bool,
+    /// Test counters, sets, maps and changed TTLs under faults, layout changes and upgrades
+    #[arg(long, conflicts_with_all = ["liveness", "reconfigure", "strong"])]
+    crdt: bool,
     /// Run the schedule in this JSON file instead of seeds
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["seed", "seeds", "threads", "liveness", "reconfigure", "strong", "bench"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["seed", "seeds", "threads", "liveness", "reconfigure", "strong", "crdt", "bench"])]
     scenario: Option<PathBuf>,
     /// If an invariant is violated, minimise the schedule and write it to quorate-violation-SEED.json
     #[arg(long)]
@@ -68,10 +71,10 @@ pub struct SimArguments {
     #[arg(long, value_name = "FILE")]
     trace: Option<PathBuf>,
     /// Only measure the simulator's speed
-    #[arg(long, conflicts_with_all = ["seed", "seeds", "threads", "liveness", "reconfigure", "strong", "minimize", "trace"])]
+    #[arg(long, conflicts_with_all = ["seed", "seeds", "threads", "liveness", "reconfigure", "strong", "crdt", "minimize", "trace"])]
     bench: bool,
     /// Only measure the load balance and data movement of each placement strategy. Takes a few minutes
-    #[arg(long, conflicts_with_all = ["seed", "seeds", "threads", "liveness", "reconfigure", "strong", "minimize", "trace", "scenario", "bench"])]
+    #[arg(long, conflicts_with_all = ["seed", "seeds", "threads", "liveness", "reconfigure", "strong", "crdt", "minimize", "trace", "scenario", "bench"])]
     placement: bool,
     /// Only measure gossip convergence and failure detection, and print a table
     #[arg(long, conflicts_with_all = ["seed", "seeds", "liveness", "scenario", "minimize", "trace", "bench"])]
@@ -145,6 +148,7 @@ impl SimArguments {
             (true, ..) => Mode::Liveness,
             (false, true, _) => Mode::Reconfiguration,
             (false, false, true) => Mode::Strong,
+            (false, false, false) if self.crdt => Mode::Crdt,
             (false, false, false) => Mode::Safety,
         }
     }
@@ -171,6 +175,7 @@ impl SimArguments {
             Mode::Liveness => " --liveness",
             Mode::Reconfiguration => " --reconfigure",
             Mode::Strong => " --strong",
+            Mode::Crdt => " --crdt",
         };
         #[cfg(feature = "planted")]
         let bug = self.bug.map(|bug| format!(" --bug {}", summary::name(&bug))).unwrap_or_default();
@@ -206,6 +211,7 @@ fn seeds(arguments: &SimArguments, out: &mut impl Write) -> Result<ExitCode, Sim
         Mode::Liveness => "liveness",
         Mode::Reconfiguration => "reconfiguration",
         Mode::Strong => "strong keys",
+        Mode::Crdt => "CRDTs",
     };
     writeln!(out, "seeds {first} to {}, {mode}", first + (count - 1))?;
     out.flush()?;

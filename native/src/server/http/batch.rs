@@ -81,7 +81,7 @@ pub(crate) async fn execute(State(app): State<Arc<App>>, request: Request) -> Re
         check_key(&parts.extensions, &request.key).inspect_err(audit_denial)?;
         match &request.operation {
             Operation::Get => Ok(read.apply(request, data::name_of(&parts))),
-            Operation::Write { .. } => {
+            Operation::Write { .. } | Operation::Change { .. } => {
                 may_write.clone().inspect_err(audit_denial)?;
                 Ok(write.apply(request, data::name_of(&parts)))
             }

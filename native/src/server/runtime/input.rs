@@ -64,6 +64,8 @@ pub(super) enum ShardInput {
     Inspect(Inspection<Shard<Store>>),
     /// The sampling interval for step-by-step tracing of requests; `None` disables it.
     Follow(Option<Duration>),
+    /// A graceful shutdown. `notify` fires once the shard has recorded it.
+    Stop { notify: oneshot::Sender<()> },
 }
 
 /// An input of the strong keys' thread.

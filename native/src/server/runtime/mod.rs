@@ -31,6 +31,7 @@ use std::time::{Duration, SystemTime};
 use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
+use futures_util::future::{join, join_all};
 use hyper::Request as HttpRequest;
 use quorate_core::broadcast::{Answers, Asked, Stamp, UserEvent};
 use quorate_core::error::RequestError;
@@ -439,7 +440,8 @@ impl Runtime {
     pub async fn stop(&self) -> Result<(), StorageError> {
         // A hung control plane must not block the exit.
         let _ = timeout(SHUTDOWN_TIMEOUT, call(&self.control, |notify| ControlInput::Stop { notify })).await;
-        let _ = timeout(SHUTDOWN_TIMEOUT, self.peers.flushed()).await;
+        let shards = self.shards.iter().map(|shard| call(shard, |notify| ShardInput::Stop { notify }));
+        let _ = timeout(SHUTDOWN_TIMEOUT, join(self.peers.flushed(), join_all(shards))).await;
         self.store.sync()
     }
 

@@ -121,6 +121,11 @@ impl Machine for ShardMachine {
                 inspect(&self.shard);
                 Due::default()
             }
+            ShardInput::Stop { notify } => {
+                let due = self.step(now, Input::Stop);
+                respond(Some(notify), ());
+                due
+            }
             ShardInput::Follow(interval) => {
                 self.shard.follow_events(interval);
                 Due::default()

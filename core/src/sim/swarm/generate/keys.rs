@@ -51,7 +51,7 @@ impl Keys {
 }
 
 /// Returns the name with the first numeric suffix that puts it in one of the slices, or unchanged if there are none.
-fn named_in(name: &str, slices: Option<&[Slice]>) -> Key {
+pub(super) fn named_in(name: &str, slices: Option<&[Slice]>) -> Key {
     let Some(slices) = slices else { return key(name) };
     let mut names = (0_u32..).map(|number| key(&format!("{name}.{number}")));
     names.find(|key| slices.contains(&slice_of(key))).expect("one name in 64 lies in a slice")

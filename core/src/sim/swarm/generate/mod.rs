@@ -2,6 +2,7 @@
 //! no two test the same thing (Groce, Zhang, Eide, Chen and Regehr, "Swarm testing", 2012). A generated schedule is
 //! explicit, and runs without its seed. Generation never inspects a simulation.
 
+mod crdts;
 mod faults;
 mod keys;
 mod layout_changes;
@@ -45,6 +46,8 @@ pub enum Mode {
     Liveness,
     /// Clients use strong keys, either under constant faults and layout changes, or in a few scenarios of ordinary use.
     Strong,
+    /// Clients use counters, sets and maps and change TTLs, during faults, layout changes and upgrades.
+    Crdt,
 }
 
 /// The length and intensity of a run.
@@ -68,6 +71,9 @@ const RECONFIGURING: Scale =
 const STRONG: Scale =
     Scale { span: Duration::from_secs(120), operations: 100, disturbances: (16, 40), all_kinds: false };
 
+/// A minute and a half of changes to CRDTs, on fewer nodes.
+const CRDT: Scale = Scale { span: Duration::from_secs(90), operations: 0, disturbances: (4, 20), all_kinds: false };
+
 /// Runs with strong keys that have no eventual keys, per million.
 const STRONG_ONLY_PER_MILLION: u32 = 800_000;
 
@@ -87,7 +93,7 @@ const SETTLING: Duration = Duration::from_secs(3);
 
 impl Schedule {
     /// Generates a schedule of 2,000 operations and at least 30 faults in ten simulated minutes, on 5 to 7 nodes.
-    /// Schedules for strong keys are shorter, and most have fewer nodes.
+    /// Schedules for strong keys and CRDTs are shorter, and most have fewer nodes.
     #[must_use]
     pub fn swarm(seed: u64, mode: Mode) -> Self {
         let scale = match mode {
@@ -95,6 +101,7 @@ impl Schedule {
             Mode::Reconfiguration => RECONFIGURING,
             Mode::Strong if scenarios::is_focused(seed) => return Draw::new(seed, mode, STRONG).focused(),
             Mode::Strong => STRONG,
+            Mode::Crdt => CRDT,
         };
         Draw::new(seed, mode, scale).schedule()
     }
@@ -146,6 +153,9 @@ impl Draw {
             keys = Keys::in_one_slice(KEYS_ALONE);
             scale.operations = OPERATIONS_ALONE;
         }
+        if mode == Mode::Crdt {
+            setting.nodes = (setting.nodes - 2).max(setting.replication.n.get());
+        }
         let nodes = (0..setting.nodes).map(node_name).collect();
         let operations_end = Time::ZERO + scale.span;
         Self { rng, mode, scale, nodes, setting, keys, operations_end, steps: Vec::new(), broken: Vec::new() }
@@ -159,7 +169,11 @@ impl Draw {
         self.change_layouts();
         self.upgrade();
         self.operate();
-        self.set_ttls();
+        if self.mode == Mode::Crdt {
+            self.use_crdts();
+        } else {
+            self.set_ttls();
+        }
         self.list();
         if self.mode == Mode::Safety && !self.scale.all_kinds {
             self.meet();
@@ -227,7 +241,7 @@ impl Draw {
             let kind = if self.scale.all_kinds { nth(&kinds, number) } else { drawn };
             self.disturbance(kind, &mut rng);
         }
-        if self.mode == Mode::Safety && rng.chance(250_000) {
+        if matches!(self.mode, Mode::Safety | Mode::Crdt) && rng.chance(250_000) {
             let at = Time::ZERO + SETTLING + Duration::from_nanos(rng.below(ns(self.scale.span / 2)));
             self.at(at, Action::Add);
         }
@@ -236,7 +250,7 @@ impl Draw {
     /// Draws one fault, with its start and end.
     fn disturbance(&mut self, kind: Kind, rng: &mut Rng) {
         let last = match self.mode {
-            Mode::Safety | Mode::Reconfiguration | Mode::Strong => self.scale.span,
+            Mode::Safety | Mode::Reconfiguration | Mode::Strong | Mode::Crdt => self.scale.span,
             // Lost data must be pulled again before other nodes fail permanently.
             Mode::Liveness if kind.loses() => self.scale.span / 3,
             Mode::Liveness => self.scale.span / 2,

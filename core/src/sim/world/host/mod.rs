@@ -589,6 +589,9 @@ impl Host {
         if let Some(process) = self.process.as_mut().filter(|process| process.strong.is_some()) {
             process.inputs.push_back(ProcessInput::Strong(strong::Input::Stop));
         }
+        if let Some(process) = &mut self.process {
+            process.inputs.extend((0..SHARDS).map(|index| ProcessInput::Shard(index, shard::Input::Stop)));
+        }
         self.run(now, ProcessInput::Node(node::Input::Stop))
     }
 
