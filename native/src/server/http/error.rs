@@ -238,8 +238,13 @@ impl From<RequestError> for ApiError {
             RequestError::InvalidQuorum { .. }
             | RequestError::InvalidTimeout { .. }
             | RequestError::InvalidContext(_)
-            | RequestError::InvalidTtl { .. } => Failure::InvalidArgument,
-            RequestError::TooLarge { .. } => Failure::TooLarge,
+            | RequestError::InvalidTtl { .. }
+            | RequestError::InvalidChange(_)
+            | RequestError::WrongType { .. }
+            | RequestError::Overflow => Failure::InvalidArgument,
+            RequestError::TooLarge { .. } | RequestError::CrdtFull { .. } | RequestError::CounterFull => {
+                Failure::TooLarge
+            }
             RequestError::TooManySiblings { .. } => Failure::TooManySiblings,
             RequestError::Overloaded => Failure::Overloaded,
             RequestError::NotReady { .. } => Failure::NotReady,
