@@ -113,6 +113,7 @@ fn push_json_string(json: &mut String, text: &str) {
     for character in text.chars() {
         match character {
             '"' | '\\' => json.extend(['\\', character]),
+            '\n' => json.push_str("\\n"),
             '\0'..' ' => _ = write!(json, "\\u{:04x}", u32::from(character)),
             _ => json.push(character),
         }

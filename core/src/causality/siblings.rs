@@ -424,16 +424,22 @@ impl SiblingSet {
         use crate::id::{ActorId, RequestKey};
 
         let mut known = VersionVector::new();
-        known.cover(DotSpan { actor: ActorId(1), after: 0, upto: 6 });
+        known.cover(DotSpan { actor: ActorId(1), after: 0, upto: 10 });
         let name = |counter| RequestName::new(RequestKey(u128::from(counter)), &VersionVector::new());
         let stamp = Stamp { wall_ms: 1, logical: 1 };
         let version = |counter, value| (0, counter, Version { stamp, value, request: Some(name(counter)) });
         let (value, deadline) = (Value::json("1"), WallTime(1));
+        let mut counter = super::Counter::default();
+        counter.add(Dot { actor: ActorId(1), counter: 1 }, -1);
         let contents = [
             Content::Value(value.clone()),
             Content::Deleted,
             Content::Until(value, deadline),
             Content::Ended(deadline),
+            Content::Part(Part::Counter(counter)),
+            Content::Part(Part::Member("a".into())),
+            Content::Part(Part::Field("a".into(), "1".into())),
+            Content::Part(Part::Expiry(Some(deadline))),
         ];
         let live = (3..).zip(contents).map(|(counter, value)| version(counter, value)).collect();
         let past = [(1, Fate::Superseded), (2, Fate::Overwritten)].map(|(counter, fate)| {

@@ -2,8 +2,6 @@
 //! concerns, so concurrent changes merge. `plan` works out those versions; [`crate::causality::Part`] describes them.
 
 mod plan;
-#[cfg(test)]
-mod tests;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;

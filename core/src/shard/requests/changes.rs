@@ -21,6 +21,7 @@ use crate::id::RequestKey;
 use crate::limits;
 use crate::planted::PlantedBug;
 use crate::request::{Operation, Reply, Request, Success};
+use crate::shard::clocks;
 use crate::storage::Storage;
 
 /// The largest difference between the deadlines of combined changes, which all end with the first one.
@@ -90,7 +91,10 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Applies one change to the draft. An error leaves the draft unchanged.
     fn apply(&mut self, change: &Change, draft: &mut Draft) -> Result<Changed, MintError> {
-        let now = self.context.reading_time(self.at().slice(), [&draft.set]);
+        let now = self.context.changing_time(self.at().slice(), &draft.set);
+        if self.context.is_clock_unchecked() && draft.set.lifetimes().any(|(.., lifetime)| lifetime.has_expired(now)) {
+            return Err(RequestError::NotReady { reason: String::from(clocks::UNCHECKED) }.into());
+        }
         let last_writer_wins = self.picture.config.strategies.of(&self.operation.request.key) == Strategy::Lww;
         let Some(plan) = Plan::of(change, &draft.set, (now, last_writer_wins), self.context.bugs())? else {
             return Ok(Changed::default());
@@ -198,7 +202,7 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Returns a change's view of the key just after it.
     fn applied(&self, set: &SiblingSet, changed: Changed) -> AppliedChange {
-        let (key, now) = (&self.operation.request.key, self.context.reading_time(self.at().slice(), [set]));
+        let (key, now) = (&self.operation.request.key, self.context.changing_time(self.at().slice(), set));
         let (set, context) = self.context.resolve(key, set.clone(), now);
         AppliedChange { set, context, changed }
     }

@@ -125,7 +125,7 @@ impl<S: Storage> Coordinator<'_, S> {
     /// increments: without that record, a concurrent state would bring them back.
     fn replace_parts(&self, set: &SiblingSet, replaces: &mut VersionVector, is_blind: bool) -> Option<Content> {
         // Whatever has expired would reappear if the write replaced only its expiry time.
-        let now = self.context.reading_time(self.at().slice(), [set]);
+        let now = self.context.changing_time(self.at().slice(), set);
         set.lifetimes()
             .filter(|(.., lifetime)| lifetime.has_expired(now))
             .for_each(|(dot, ..)| _ = replaces.insert(dot));

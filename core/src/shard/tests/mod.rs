@@ -2,6 +2,7 @@
 //! [`keys`] are owned by `a`, `b` and `c`, in that preference order; `d` and `e` are their fallbacks.
 
 mod amnesia;
+mod changes;
 mod collection;
 mod conflicts;
 mod expiry;

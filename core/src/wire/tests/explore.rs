@@ -179,6 +179,11 @@ impl Source for Generator<'_> {
 /// A deserializer that treats a source as postcard input.
 pub(in crate::wire) struct Explorer<'a, S>(pub(in crate::wire) &'a mut S);
 
+/// Decodes postcard's form of a signed number.
+const fn unzigzag(number: u128) -> i128 {
+    (number >> 1).cast_signed() ^ -(number & 1).cast_signed()
+}
+
 macro_rules! numbers {
     ($($method:ident $visit:ident $type:ty,)*) => {
         $(fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
@@ -195,6 +200,14 @@ impl<'de, S: Source> Deserializer<'de> for Explorer<'_, S> {
         deserialize_u32 visit_u32 u32,
         deserialize_u64 visit_u64 u64,
         deserialize_u128 visit_u128 u128,
+    }
+
+    fn deserialize_i64<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        visitor.visit_i64(i64::try_from(unzigzag(self.0.number())).map_err(de::Error::custom)?)
+    }
+
+    fn deserialize_i128<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        visitor.visit_i128(unzigzag(self.0.number()))
     }
 
     fn is_human_readable(&self) -> bool {
@@ -289,7 +302,7 @@ impl<'de, S: Source> Deserializer<'de> for Explorer<'_, S> {
         visitor.visit_enum(Chosen { source: self.0, chosen: u32::try_from(chosen).expect("few variants") })
     }
 
-    serde::forward_to_deserialize_any! { i8 i16 i32 i64 f32 f64 char identifier ignored_any }
+    serde::forward_to_deserialize_any! { i8 i16 i32 f32 f64 char identifier ignored_any }
 
     fn deserialize_any<V: Visitor<'de>>(self, _: V) -> Result<V::Value, Error> {
         Err(de::Error::custom("no message or row uses this data type"))

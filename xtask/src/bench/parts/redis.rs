@@ -37,7 +37,10 @@ impl Run<'_> {
             let port = [SocketAddr::from((Ipv4Addr::LOCALHOST, first_port + number - 1))];
             let http = Servers { addresses: &nodes.addresses[usize::from(number - 1)..][..1], ..run.nodes_of(&nodes) };
             let own = Servers { client: Client::Other(program, "quorate"), addresses: &port, ids: http.ids.clone() };
-            run.compare_redis(&own, &redis.servers(program, "redis"), &http)
+            let mut lines = run.compare_redis(&own, &redis.servers(program, "redis"), &http)?;
+            let eventual = [SocketAddr::new(port[0].ip(), port[0].port() + SIZE)];
+            lines.extend(hot_counter(&Servers { addresses: &eventual, ..own })?);
+            Ok(lines)
         })?;
         self.remarks.push(format!("r-b: {REQUESTS} requests by redis-benchmark, which cannot send WAIT"));
         nodes.cluster.stop()
@@ -65,6 +68,12 @@ impl Run<'_> {
         ];
         Ok(lines.into_iter().map(|(what, figures, baseline)| (what.to_owned(), figures, baseline)).collect())
     }
+}
+
+/// Compares increments of one CRDT counter with plain writes of many keys, on the eventual port.
+fn hot_counter(eventual: &Servers<'_>) -> Result<[Line; 2]> {
+    let (incr, set) = (benchmark(eventual, "incr")?, benchmark(eventual, "set")?);
+    Ok([("r-b eventual INCR on one key".to_owned(), incr, Some(set)), ("r-b eventual SET".to_owned(), set, None)])
 }
 
 /// Runs one test of `redis-benchmark`, which fails at the first error response.

@@ -237,6 +237,9 @@ impl Draw {
 
     /// An owner stalls for longer than a forwarding node waits before it hedges a write.
     fn pause_a_coordinator(&mut self, at: Time, nodes: &[NodeId], mut requests: Requests, rng: &mut Rng) {
+        // It must hold a lease of dots, or it would see the other owner's write while it waits for one.
+        self.send(at, &nodes[0], requests.add(rng), RequestOptions::default());
+        let at = at + ms(1_000);
         self.at(at, Action::Pause { node: nodes[0].clone() });
         for node in &nodes[1..] {
             let options = RequestOptions { request_key: Some(RequestKey(rng.u128())), ..quorum(1) };

@@ -1,0 +1,343 @@
+//! Tests of counters, sets, maps and changed TTLs: on one client's requests, and across partitions, crashes and restarts.
+
+use alloc::collections::BTreeSet;
+
+use super::*;
+use crate::change::{Change, Changed, CrdtType, Edit, Expiry, Text};
+use crate::limits;
+use crate::rng::Rng;
+
+const THREE: [&str; 3] = ["a", "b", "c"];
+
+fn with_strategy(names: &[&str], strategy: Strategy) -> (Cluster, Key) {
+    let strategies = Strategies::new([(String::new(), strategy)]).expect("one prefix");
+    start_with(names, Config { cluster: ClusterConfig { strategies, ..ClusterConfig::default() }, ..Config::default() })
+}
+
+/// Parses a request, such as `add 3`, `insert milk eggs`, `set name 1`, `remove milk`, `put 5 ttl 9` or `expire 9`.
+fn parse(key: &Key, line: &str) -> Request {
+    let (line, ttl_s) = line.split_once(" ttl ").map_or((line, None), |(line, ttl)| (line, ttl.parse().ok()));
+    let (verb, rest) = line.split_once(' ').unwrap_or((line, ""));
+    let (names, remove) = (|| rest.split(' ').map(Text::from).collect(), BTreeSet::new());
+    let change = |change: Change| Request::change_of(key.clone(), change);
+    let request = match verb {
+        "get" => get(key),
+        "put" => put(key, rest),
+        "delete" => delete(key),
+        "expire" => return with_ttl(rest.parse().expect("seconds"), change(Change::default())),
+        "persist" => change(Change { expiry: Expiry::Never, ..Change::default() }),
+        "add" => change(Edit::Add(rest.parse().expect("a number")).into()),
+        "restore" => change(Change { replace: true, ..Edit::Add(rest.parse().expect("a number")).into() }),
+        "insert" => change(Edit::Set { insert: names(), remove }.into()),
+        "set" => {
+            let (name, value) = rest.split_once(' ').expect("a name and a value");
+            change(Edit::Map { set: [(name.into(), value.into())].into(), remove }.into())
+        }
+        "remove" => change(Edit::Remove(names()).into()),
+        _ => panic!("unknown request {line:?}"),
+    };
+    Request { ttl_s, ..request }
+}
+
+/// Returns the values of a reply, newest first, or its error code.
+fn shown(reply: &Reply) -> String {
+    reply.as_ref().map_or_else(|error| error.code().into(), |success| texts(&success.set).join(" | "))
+}
+
+/// Runs lines of the form `node: request`, `wait SECONDS`, `isolate NODE` and `heal`. An isolated node needs only its own
+/// response. Returns what a read of all replicas finds afterwards.
+fn run(cluster: &mut Cluster, key: &Key, script: &str) -> String {
+    for line in script.split("; ") {
+        match line.split_once(' ') {
+            Some(("wait", seconds)) => cluster.run(1_000 * seconds.parse::<u64>().expect("seconds")),
+            Some(("isolate", name)) => cluster.silent(&[name]),
+            None => {
+                cluster.run(1_000);
+                cluster.silent(&[]);
+            }
+            Some((name, request)) => {
+                let (name, request) = (name.trim_end_matches(':'), parse(key, request));
+                let request = if cluster.silent.contains(&node(name)) { of(1, request) } else { request };
+                cluster.ask(name, request).unwrap_or_else(|error| panic!("{line}: {error}"));
+                cluster.run(10);
+            }
+        }
+    }
+    shown(&cluster.ask("a", of(3, get(key))))
+}
+
+#[test]
+fn concurrent_changes_merge() {
+    for (script, expected) in [
+        ("a: add 5; isolate b; a: add 1; b: add -3; heal", "3"),
+        ("a: put 5; isolate b; a: add 1; b: add 1; heal", "7"),
+        ("a: add 40; isolate b; a: delete; b: add 1; heal", "1"),
+        ("b: add 40; isolate b; a: put 100; b: add 1; heal", "101"),
+        ("isolate b; a: restore 39; b: add 1; heal", "40"),
+        ("a: insert eggs milk; isolate b; a: remove milk; b: insert tea; heal", r#"["eggs","tea"]"#),
+        ("a: insert milk; isolate b; b: insert milk; a: remove milk; heal", r#"["milk"]"#),
+        ("a: insert milk; isolate b; b: insert tea; a: delete; heal", r#"["tea"]"#),
+        ("a: set x 1; isolate b; a: set x 2; b: set y 3; heal", r#"{"x":2,"y":3}"#),
+        ("isolate b; a: set x 1; b: set x 2; heal", r#"{"x":2}"#),
+        // A TTL neither brings back a deleted value, nor is lost to a concurrent increment.
+        ("a: put 1; isolate b; a: delete; b: expire 60; heal", ""),
+        ("a: add 1; isolate b; a: expire 5; b: add 1; heal; wait 5", ""),
+        ("a: put 1 ttl 5; isolate b; b: expire 60; heal; wait 10", "1"),
+        ("a: put 1; isolate b; b: expire 5; a: put 2; heal; wait 10", "2"),
+        // Only the increment that the new window has not seen moves into it.
+        ("b: add 40 ttl 5; isolate b; b: add 1; wait 6; a: add 100; heal", "101"),
+    ] {
+        for strategy in [Strategy::Siblings, Strategy::Lww] {
+            let (mut cluster, key) = with_strategy(&THREE, strategy);
+            assert_eq!(run(&mut cluster, &key, script), expected, "{script} under {strategy:?}");
+            assert_eq!(cluster.conflicts, [], "{script}");
+        }
+    }
+}
+
+#[test]
+fn concurrent_types_are_siblings_until_a_plain_write() {
+    let (mut cluster, key) = start(&THREE);
+    assert_eq!(run(&mut cluster, &key, "isolate b; a: add 1; b: insert x; heal"), r#"["x"] | 1"#);
+    assert_eq!(shown(&cluster.ask("a", parse(&key, "add 1"))), "wrong_type");
+    assert_eq!(run(&mut cluster, &key, "a: put true"), "true");
+}
+
+/// A key on a single server.
+#[derive(Clone, Debug, PartialEq)]
+enum Model {
+    Text,
+    Number(i64),
+    Set(BTreeSet<String>),
+    Map(BTreeMap<String, String>),
+}
+
+impl Model {
+    /// Returns the value after a request and its count, or `None` if the type is wrong.
+    fn after(value: Option<Self>, words: &[&str]) -> Option<(Option<Self>, bool)> {
+        Some(match (words, value) {
+            (["put", "true"], _) => (Some(Self::Text), false),
+            (["put" | "restore", number], _) | (["add", number], None) => {
+                (Some(Self::Number(number.parse().ok()?)), true)
+            }
+            (["add", number], Some(Self::Number(old))) => (Some(Self::Number(old + number.parse::<i64>().ok()?)), true),
+            (["delete"], _) | (["remove", _], None) => (None, false),
+            (["insert", _], None) => return Self::after(Some(Self::Set(BTreeSet::new())), words),
+            (["set", ..], None) => return Self::after(Some(Self::Map(BTreeMap::new())), words),
+            ([verb @ ("insert" | "remove"), name], Some(Self::Set(mut set))) => {
+                let changed = if *verb == "insert" { set.insert((*name).into()) } else { set.remove(*name) };
+                ((!set.is_empty()).then_some(Self::Set(set)), changed)
+            }
+            ([verb @ ("set" | "remove"), name, rest @ ..], Some(Self::Map(mut map))) => {
+                let changed = match *verb {
+                    "set" => map.insert((*name).into(), rest[0].into()).is_none(),
+                    _ => map.remove(*name).is_some(),
+                };
+                ((!map.is_empty()).then_some(Self::Map(map)), changed)
+            }
+            (["get" | "persist" | "expire", ..], value) => (value, false),
+            _ => return None,
+        })
+    }
+
+    fn json(&self) -> String {
+        let number = |text: &String| text.parse::<u64>().expect("a number");
+        match self {
+            Self::Text => "true".into(),
+            Self::Number(number) => number.to_string(),
+            Self::Set(set) => serde_json::json!(set).to_string(),
+            Self::Map(map) => {
+                serde_json::json!(map.iter().map(|(name, value)| (name, number(value))).collect::<BTreeMap<_, _>>())
+                    .to_string()
+            }
+        }
+    }
+}
+
+#[test]
+fn one_client_sees_what_a_single_server_would_show() {
+    const LINES: [&str; 15] = [
+        "get",
+        "put true",
+        "put 7",
+        "delete",
+        "add 2",
+        "add -9",
+        "restore 4",
+        "insert x",
+        "insert \"\\\n\u{1}",
+        "set x 1",
+        "set x 2",
+        "set y 3",
+        "remove x",
+        "expire 2",
+        "persist",
+    ];
+    for seed in 0..20 {
+        let (mut cluster, key) = with_strategy(&FIVE, if seed % 2 == 0 { Strategy::Siblings } else { Strategy::Lww });
+        let (mut rng, mut model, mut expires) = (Rng::labelled(seed, "changes"), None, false);
+        for _ in 0..150 {
+            if rng.chance(100_000) {
+                cluster.run(3_000);
+                model = model.filter(|_| !expires);
+            }
+            let line = *rng.pick(&LINES).expect("lines");
+            let words: Vec<&str> = line.split(' ').collect();
+            let reply = cluster.ask(rng.pick(&FIVE).expect("nodes"), parse(&key, line));
+            let Some((after, changed)) = Model::after(model.clone(), &words) else {
+                assert_eq!(shown(&reply), "wrong_type", "seed {seed}: {line} on {model:?}");
+                continue;
+            };
+            expires &= model.is_some();
+            let changed = changed || model.is_some() && words[0] == "expire" || expires && words[0] == "persist";
+            expires = words[0] == "expire" || expires && !matches!(words[0], "put" | "restore" | "persist");
+            model = after;
+            assert_eq!(shown(&reply), model.as_ref().map(Model::json).unwrap_or_default(), "seed {seed}: {line}");
+            let success = reply.expect("it succeeded");
+            assert!(success.changed.is_none_or(|own| own.count == u32::from(changed)), "seed {seed}: {line}");
+            assert!(model.is_none() || success.set.ends_at().is_some() == expires, "seed {seed}: {line}");
+        }
+    }
+}
+
+#[test]
+fn an_increment_that_its_coordinator_lost_in_a_crash_is_not_overwritten() {
+    let (mut cluster, key) = start(&THREE);
+    run(&mut cluster, &key, "a: add 1");
+    cluster.disk("a").stuck = true;
+    assert_eq!(shown(&cluster.ask("a", parse(&key, "add 10"))), "11");
+    cluster.run(1_000);
+    cluster.restart("a");
+    cluster.unstick("a");
+    assert_eq!(run(&mut cluster, &key, "isolate a; a: add 100; heal"), "111");
+}
+
+#[test]
+fn clean_restarts_do_not_grow_a_counter() {
+    let (mut cluster, key) = start(&THREE);
+    for name in THREE.into_iter().cycle().take(100) {
+        cluster.ask(name, parse(&key, "add 1000000")).expect("a quorum responds");
+        cluster.step(name, Input::Stop);
+        cluster.run(10);
+        cluster.restart(name);
+    }
+    assert_eq!(run(&mut cluster, &key, "wait 1"), "100000000");
+    let set = cluster.shards[&node("a")].peek(&key).expect("the disk can be read");
+    assert_eq!((set.counter().runs(), set.context().len()), (3, 3));
+    assert!(crate::wire::encode(&set).len() < 256);
+}
+
+#[test]
+fn a_write_after_the_shutdown_record_invalidates_it() {
+    let (mut cluster, key) = start(&THREE);
+    run(&mut cluster, &key, "a: add 1");
+    cluster.step("a", Input::Stop);
+    run(&mut cluster, &key, "a: add 1");
+    cluster.restart("a");
+    run(&mut cluster, &key, "a: add 1");
+    assert_eq!(cluster.shards[&node("a")].peek(&key).expect("the disk can be read").counter().runs(), 2);
+}
+
+#[test]
+fn waiting_increments_share_one_write_and_each_gets_its_own_number() {
+    let (mut cluster, key) = start(&FIVE);
+    run(&mut cluster, &key, &format!("a: add {}", i64::MAX - 90));
+    cluster.sent.clear();
+    let tokens: Vec<Token> = (0..100).map(|_| cluster.request("d", parse(&key, "add 1"))).collect();
+    cluster.run(100);
+    let replies: Vec<String> = tokens.iter().map(|token| shown(&cluster.replies[token])).collect();
+    let numbers = (i64::MAX - 89..=i64::MAX).map(|number| number.to_string());
+    assert_eq!(replies, numbers.chain(core::iter::repeat_n("invalid_argument".into(), 10)).collect::<Vec<_>>());
+    assert_eq!(cluster.count_sent(|message| matches!(message, ShardMessage::Write { .. })), 2 * 2);
+}
+
+#[test]
+fn a_retry_with_the_same_idempotency_key_counts_once() {
+    let (mut cluster, key) = start(&FIVE);
+    let operation = Operation::Change { change: Edit::Add(1).into(), request_key: Some(RequestKey(1)) };
+    let named = Request { operation, ..get(&key) };
+    for (name, request, expected) in
+        [("a", &named, "1"), ("b", &parse(&key, "add 1"), "2"), ("e", &named, "2"), ("c", &named, "2")]
+    {
+        assert_eq!(shown(&cluster.ask(name, request.clone())), expected);
+    }
+}
+
+#[test]
+fn a_coordinator_with_a_full_disk_sends_no_increment() {
+    let (mut cluster, key) = start(&THREE);
+    run(&mut cluster, &key, "a: add 1");
+    cluster.disk("a").full = true;
+    assert_eq!(shown(&cluster.ask("a", parse(&key, "add 1"))), "disk_full");
+    assert_eq!(run(&mut cluster, &key, "b: add 10"), "11");
+}
+
+#[test]
+fn one_clock_that_is_ahead_deletes_no_increment() {
+    let (mut cluster, key) = start(&THREE);
+    run(&mut cluster, &key, "a: add 1 ttl 600");
+    cluster.step("b", Input::Wall(WallTime(1_000_000_000)));
+    let early = cluster.request("b", of(1, parse(&key, "add 10")));
+    assert_eq!(run(&mut cluster, &key, "wait 1; b: add 100"), "101");
+    assert_eq!(shown(&cluster.replies[&early]), "not_ready");
+}
+
+#[test]
+fn a_full_set_rejects_additions_and_allows_removals() {
+    let (mut cluster, key) = start(&THREE);
+    let names = |prefix: &str| {
+        (0..limits::CRDT_ENTRIES_MAX).map(|number| format!("{prefix}{number}")).collect::<Vec<_>>().join(" ")
+    };
+    run(&mut cluster, &key, &format!("isolate b; a: insert {}; b: insert {}; heal", names("a"), names("b")));
+    let large = format!("insert {}", "x".repeat(limits::CRDT_BYTES_MAX + 1));
+    for (line, expected) in [
+        ("insert new", Err("too_large")),
+        ("insert a1", Ok(0)),
+        ("remove a1 a2 absent", Ok(2)),
+        (&format!("remove {}", names("b")), Ok(1_000)),
+        ("insert a1 a2 new", Err("too_large")),
+        ("insert a1 a2", Ok(2)),
+        (&large, Err("too_large")),
+    ] {
+        let reply = cluster.ask("c", parse(&key, line));
+        let count = reply.map(|success| success.changed.map_or(u32::MAX, |Changed { count, .. }| count));
+        assert_eq!(count.map_err(|error| error.code()), expected, "{line:.20}");
+    }
+}
+
+#[test]
+fn a_write_with_a_context_replaces_what_was_read() {
+    for (before, meanwhile, expected) in [
+        ("a: insert milk", "b: insert tea", r#"["tea"]"#),
+        // A counter has no real context.
+        ("a: add 40", "b: add 1", ""),
+        ("a: add 40; a: delete", "b: add 1", "1"),
+        // The delete replaces the TTL, and must not revive the member that has expired under it.
+        ("a: insert milk ttl 5", "b: insert tea; wait 6", ""),
+    ] {
+        let (mut cluster, key) = start(&THREE);
+        run(&mut cluster, &key, before);
+        let context = cluster.ask("c", get(&key)).expect("a quorum responds").context;
+        run(&mut cluster, &key, meanwhile);
+        cluster.ask("c", Request::write(key.clone(), None, Some(context))).expect("a quorum responds");
+        assert_eq!(run(&mut cluster, &key, "wait 1"), expected, "{before}");
+    }
+}
+
+#[test]
+fn invalid_changes_are_rejected() {
+    let (mut cluster, key) = start(&THREE);
+    let both = Edit::Set { insert: ["x".into()].into(), remove: ["x".into()].into() };
+    let forged = Value { content_type: CrdtType::Counter.content_type(), bytes: "1".into() };
+    for request in [
+        Request::change_of(key.clone(), both.into()),
+        Request::write(key.clone(), Some(forged), None),
+        parse(&key, "expire 0"),
+    ] {
+        assert_eq!(shown(&cluster.ask("a", request.clone())), "invalid_argument", "{request:?}");
+    }
+    for number in ["05", "+5", "5.0", "\"5\"", "-0", "9223372036854775808"] {
+        cluster.ask("a", put(&key, number)).expect("a quorum responds");
+        assert_eq!(shown(&cluster.ask("a", parse(&key, "add 1"))), "wrong_type", "{number}");
+    }
+}
