@@ -7,6 +7,7 @@ mod live;
 mod order;
 mod raft_activity;
 mod strong;
+mod version;
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -24,7 +25,8 @@ pub use self::raft_activity::{
     RaftMessageView, VoteDecision,
 };
 pub use self::strong::{ContentView, EntryView, SeatRole, SeatView, StepView, StrongView, WaitView};
-use crate::causality::{Part, SiblingSet, VersionVector};
+pub use self::version::{PartKind, VersionView};
+use crate::causality::{CrdtType, SiblingSet, VersionVector};
 use crate::event::{EventId, LossReason, MessageKind, OperationKind};
 use crate::hash::Position;
 use crate::id::{ActorId, Address, Key, NodeId, Zone};
@@ -402,52 +404,6 @@ pub struct HeldUpView {
     pub by: NodeId,
 }
 
-/// One version of a key.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct VersionView {
-    /// The node whose store issued its dot, as far as known.
-    pub issuer: Option<NodeId>,
-    /// The store that issued its dot.
-    pub actor: ActorId,
-    /// The counter of its dot.
-    pub counter: u64,
-    /// The value as text, truncated to 200 characters; `None` for a tombstone.
-    pub value: Option<String>,
-    /// The milliseconds of its hybrid logical timestamp.
-    pub wall_ms: u64,
-    /// The expiry time of its value, in milliseconds since the Unix epoch.
-    #[serde(default)]
-    pub deadline_ms: Option<u64>,
-}
-
-impl VersionView {
-    /// Builds the views of a set's live versions. `issuer` maps an actor to its node, where known.
-    #[must_use]
-    pub fn all_of(set: &SiblingSet, issuer: impl Fn(ActorId) -> Option<NodeId>) -> Vec<Self> {
-        let view = |(dot, version): (crate::causality::Dot, &crate::causality::Version)| Self {
-            issuer: issuer(dot.actor),
-            actor: dot.actor,
-            counter: dot.counter,
-            value: version.value.value().map(value_text).or_else(|| version.value.part().map(part_text)),
-            wall_ms: version.stamp.wall_ms,
-            deadline_ms: version.value.deadline().map(|deadline| deadline.0),
-        };
-        set.live().map(view).collect()
-    }
-}
-
-fn part_text(part: &Part) -> String {
-    let text = match part {
-        Part::Counter(counter) if counter.is_reset() => "counter reset".into(),
-        Part::Counter(counter) => alloc::format!("counter {:+}", counter.sum()),
-        Part::Member(name) => alloc::format!("+{name}"),
-        Part::Field(name, value) => alloc::format!("{name}: {value}"),
-        Part::Expiry(Some(_)) => "TTL".into(),
-        Part::Expiry(None) => "no TTL".into(),
-    };
-    text.chars().take(200).collect()
-}
-
 /// Formats a value for display: its text, without the quotes of a JSON string, truncated to 200 characters. Binary
 /// values show their content type and size.
 #[must_use]
@@ -501,6 +457,15 @@ pub struct OperationView {
     /// The causal context in the response (simulator only).
     #[serde(default)]
     pub context: Option<VersionVector>,
+    /// Set for a change to a CRDT or a TTL, which `value` then describes (simulator only).
+    #[serde(default)]
+    pub is_change: bool,
+    /// The type of the CRDT in the response (simulator only).
+    #[serde(default, rename = "type")]
+    pub crdt_type: Option<CrdtType>,
+    /// The merged value of that CRDT. It can be large, so it is not serialized.
+    #[serde(skip)]
+    pub merged: Option<Value>,
 }
 
 impl OperationView {
@@ -532,7 +497,17 @@ impl OperationView {
             is_strong: false,
             revision: None,
             context: None,
+            is_change: false,
+            crdt_type: None,
+            merged: None,
         }
+    }
+
+    /// Records the CRDT in a response, if its newest value is one.
+    pub fn note_crdt(&mut self, set: &SiblingSet) {
+        let newest = set.values().first().and_then(|(_, version)| version.value.value());
+        self.crdt_type = newest.and_then(|value| CrdtType::of(&value.content_type));
+        self.merged = self.crdt_type.and(newest).cloned();
     }
 
     /// Returns `true` if the operation is on this eventual key, rather than on the strong key of the same name.
