@@ -153,7 +153,7 @@ impl Clients {
         if self.recording {
             let operation = (asked.kind(), request.key.clone(), value);
             let view = OperationView::begun(now, token.0, &asked.client, node.clone(), operation);
-            self.show(OperationView { quorum: asked.options.quorum, ..view });
+            self.show(OperationView { quorum: asked.options.quorum, is_change: request.change().is_some(), ..view });
         }
         self.open.insert(token, open);
         (token, request)
@@ -237,6 +237,7 @@ impl Clients {
             operation.absence = (operation.operation == OperationKind::Get).then(|| absence(success)).flatten();
             operation.deadline = success.set.ends_at().map(|deadline| clock.deadline_view(deadline));
             operation.context = unproven(&success.context).ok();
+            operation.note_crdt(&success.set);
         }
         Some(open)
     }
