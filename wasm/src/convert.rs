@@ -31,6 +31,12 @@ pub(crate) fn plain(value: &impl Serialize) -> Result<JsValue, JsError> {
     value.serialize(&serializer).map_err(invalid)
 }
 
+/// Encodes a value with `JSON.stringify`.
+pub(crate) fn json_text(value: &JsValue) -> Result<String, JsError> {
+    let text = js_sys::JSON::stringify(value).ok().and_then(|text| text.as_string());
+    text.ok_or_else(|| invalid("a value must be JSON: no undefined, function, BigInt or cycle"))
+}
+
 pub(crate) fn object<'a>(fields: impl IntoIterator<Item = (&'a str, JsValue)>) -> JsValue {
     let object = js_sys::Object::new();
     for (name, value) in fields {

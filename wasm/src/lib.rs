@@ -4,6 +4,7 @@
 
 mod allocator;
 mod bench;
+mod changes;
 mod convert;
 mod faults;
 mod options;
@@ -146,7 +147,14 @@ impl Cluster {
     /// A number is too large for JavaScript.
     #[wasm_bindgen(unchecked_return_type = "ClusterView")]
     pub fn view(&self) -> Result<JsValue, JsError> {
-        plain(&self.world.view())
+        let view = self.world.view();
+        let converted = plain(&view)?;
+        let operations: js_sys::Array = js_sys::Reflect::get(&converted, &"operations".into()).unwrap_throw().into();
+        for (operation, object) in view.operations.iter().zip(operations.iter()) {
+            let merged = operation.merged.as_ref().map_or(JsValue::NULL, response::parsed);
+            js_sys::Reflect::set(&object, &"merged".into(), &merged).unwrap_throw();
+        }
+        Ok(converted)
     }
 
     /// Returns a key's placement and the versions that each node stores, or null if there is no ring yet.
@@ -249,7 +257,7 @@ impl Cluster {
     fn submit(&mut self, node: &str, request: RequestOptions, operation: ClientOperation) -> Result<f64, JsError> {
         let node = self.node(node)?;
         let RequestOptions { client, r, w, strict, informed, ttl_s } = request;
-        let is_write = matches!(operation, ClientOperation::Put { .. });
+        let is_write = matches!(operation, ClientOperation::Put { .. } | ClientOperation::Change { .. });
         let ttl_s = options::ttl(ttl_s, is_write).map_err(invalid)?;
         self.apply(sim::Asking { r, w, strict, informed, ttl_s }.request(client, node, operation));
         let operations = self.world.view().operations;

@@ -297,9 +297,14 @@ pub(crate) fn latency(ms: f64) -> Result<Duration, String> {
 pub(crate) fn ttl(ttl_s: Option<f64>, is_write: bool) -> Result<Option<u64>, String> {
     let Some(given) = ttl_s else { return Ok(None) };
     if !is_write {
-        return Err("ttl_s is for put: a get or delete writes no value that could expire".into());
+        return Err("ttl_s is for put and changes: a get or delete writes no value that could expire".into());
     }
     Ok(Some(whole("ttl_s", given, 1..=TTL_S_MAX.cast_signed())?.unsigned_abs()))
+}
+
+/// Validates the amount of an increment.
+pub(crate) fn amount(given: f64) -> Result<i64, String> {
+    whole("the amount", given, -SAFE_INTEGER_MAX..=SAFE_INTEGER_MAX)
 }
 
 /// Validates a revision.

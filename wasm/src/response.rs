@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_core::causality::SiblingSet;
+use quorate_core::causality::{CrdtType, SiblingSet};
 use quorate_core::id::Key;
 use quorate_core::sim::{Action, Response, StrongOperation};
 use quorate_core::transaction::{
@@ -124,7 +124,10 @@ fn listing(keys: &[(Key, SiblingSet)], with_values: bool) -> Result<JsValue, JsE
             return plain(key);
         }
         let values = set.values().into_iter().filter_map(|(_, version)| version.value.value());
-        Ok(object([("key", plain(key)?), ("values", array(values.map(|value| Ok(parsed(value))))?)]))
+        let values: Vec<_> = values.collect();
+        let kind = values.first().and_then(|value| CrdtType::of(&value.content_type));
+        let fields = [("key", plain(key)?), ("values", array(values.into_iter().map(|value| Ok(parsed(value))))?)];
+        Ok(object(fields.into_iter().chain(kind.map(|kind| ("type", kind.name().into())))))
     };
     Ok(object([("keys", array(keys.iter().map(entry))?)]))
 }
@@ -218,6 +221,6 @@ fn name(key: &StrongKey) -> (&'static str, JsValue) {
 }
 
 /// Parses a value as JSON. A run from the playground may also hold bare text.
-fn parsed(value: &Value) -> JsValue {
+pub(crate) fn parsed(value: &Value) -> JsValue {
     js_sys::JSON::parse(&String::from_utf8_lossy(&value.bytes)).unwrap_or_else(|_| value_text(value).into())
 }

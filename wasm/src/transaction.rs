@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_wasm_bindgen::preserve;
 use wasm_bindgen::prelude::*;
 
-use crate::convert::{invalid, read};
+use crate::convert::{invalid, json_text, read};
 use crate::options::{self, Options, SAFE_INTEGER_MAX};
 
 /// The lists stay JavaScript values, so that [`read`] checks the field names of each element.
@@ -145,6 +145,5 @@ fn ttl_ms(ttl_s: Option<f64>) -> Result<Option<u64>, JsError> {
 }
 
 fn json(value: &JsValue) -> Result<Value, JsError> {
-    let text = js_sys::JSON::stringify(value).ok().and_then(|text| text.as_string());
-    text.map(Value::json).ok_or_else(|| invalid("a value must be JSON: no undefined, function, BigInt or cycle"))
+    json_text(value).map(Value::json)
 }

@@ -171,7 +171,16 @@ export interface OperationView {
   revision: number | null;
   /** The causal context in the response, as ranges of dots: the actor, the counter before the range, and its length. */
   context: [string, number, number][] | null;
+  /** True for a change to a counter, set, map or TTL. `value` then describes the change. */
+  is_change: boolean;
+  /** The type of the CRDT that a read returned or a change left; null for a plain value or an absent key. */
+  type: CrdtType | null;
+  /** The merged value of that CRDT. A counter beyond 2^53 is rounded; `outcome.found` has its digits. */
+  merged: number | string[] | Record<string, Json> | null;
 }
+export type CrdtType = "counter" | "set" | "map";
+/** Options of a change. `ttl_s` also sets the key's TTL. */
+export type ChangeOptions = Pick<RequestOptions, "client" | "w" | "strict" | "ttl_s">;
 export interface VoteView { node: string; at: Time; count: number; decisive: boolean }
 export interface KeyView {
   key: string;
@@ -188,6 +197,8 @@ export interface VersionView {
   wall_ms: number;
   /** Expiry time, in wall-clock milliseconds. */
   deadline_ms: number | null;
+  /** Set for a part of a CRDT, or a changed TTL. Parts merge into one value, and are not siblings. */
+  part?: "counter" | "counter_reset" | "member" | "field" | "expiry";
 }
 /** A trace event. `kind` is a name, or an object with the name as its only field. */
 export interface TraceEvent {
@@ -217,7 +228,7 @@ export interface EventPage { next: number; events: TraceEvent[] }
 const REQUESTS: &str = r#"
 export interface Cluster {
   /** Starts a listing of the eventual keys with a prefix, in hash order. `values` has one element per sibling. */
-  list(node: string, options: ListOptions & { values: true }): Pending<{ keys: ListedKey[] }>;
+  list(node: string, options: ListOptions & { values: true }): Pending<{ keys: (ListedKey | ListedCrdt)[] }>;
   list(node: string, options?: ListOptions & { values?: false }): Pending<{ keys: string[] }>;
   list(node: string, options?: ListOptions): Pending<{ keys: string[] | ListedKey[] }>;
   /** Returns the response to a request, or null while it is in flight. */
@@ -239,7 +250,9 @@ export interface Failure {
   };
 }
 export interface ListOptions { prefix?: string; values?: boolean }
-export interface ListedKey { key: string; values: string[] }
+export interface ListedKey { key: string; values: string[]; type?: undefined }
+/** A listed counter, set or map. The first value is its merged value. */
+export interface ListedCrdt { key: string; values: Json[]; type: CrdtType }
 
 export type Json = null | boolean | number | string | readonly Json[] | { readonly [name: string]: Json };
 export interface ClientOptions { client?: string }

@@ -183,6 +183,9 @@ impl Fixture {
             is_strong: false,
             revision: None,
             context: None,
+            is_change: false,
+            crdt_type: None,
+            merged: None,
         });
         self
     }
@@ -222,6 +225,7 @@ pub(crate) fn cart() -> KeyView {
             value: Some(value.into()),
             wall_ms: 0,
             deadline_ms: None,
+            part: None,
         }],
     };
     KeyView {

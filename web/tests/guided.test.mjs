@@ -9,7 +9,7 @@ const PROJECTOR = { viewport: { width: 1280, height: 720 } };
 const LAPTOP = { viewport: { width: 1366, height: 650 } };
 const PHONE = { viewport: { width: 390, height: 844 }, hasTouch: true, isMobile: true };
 const RULES = { runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"] };
-const IDS = ["consistent-hashing", "quorums", "vector-clocks", "merkle-trees", "gossip", "hinted-handoff", "raft"];
+const IDS = ["consistent-hashing", "quorums", "vector-clocks", "merkle-trees", "gossip", "hinted-handoff", "raft", "crdts"];
 
 const read = (/** @type {string} */ path) => readFile(new URL(path, import.meta.url), "utf8");
 const axe = await read("node_modules/axe-core/axe.min.js");

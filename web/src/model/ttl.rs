@@ -7,7 +7,7 @@ use quorate_core::id::Key;
 use quorate_core::limits::TTL_S_MAX;
 use quorate_core::view::{KeyView, OutcomeView, VersionView};
 
-use crate::model::Model;
+use crate::model::{Model, parts};
 use crate::text::format;
 
 /// The state of a value's TTL at one time.
@@ -42,11 +42,18 @@ impl TtlState {
         version.deadline_ms.map(|deadline_ms| Self::new(version.wall_ms, deadline_ms, wall_ms))
     }
 
-    /// Returns the TTL of the newest version of a key on any replica.
+    /// Returns the TTL of the newest value of a key on any replica.
     #[must_use]
     pub fn of_key(key: &KeyView, wall_ms: u64) -> Option<Self> {
-        let versions = key.replicas.iter().flat_map(|replica| &replica.versions);
-        Self::of(versions.max_by_key(|version| (version.wall_ms, version.counter, version.actor))?, wall_ms)
+        let age = |version: &&VersionView| (version.wall_ms, version.counter, version.actor);
+        let held = key.replicas.iter().map(|replica| &replica.versions);
+        let held = held.max_by_key(|versions| versions.iter().map(|version| age(&version)).max())?;
+        // The tombstone of a member, or a changed TTL, is not the key's value.
+        let is_value = |version: &&VersionView| match version.part {
+            None => version.value.is_some() || !parts::has_parts(held),
+            part => parts::crdt_type(part).is_some(),
+        };
+        Self::of(held.iter().filter(is_value).max_by_key(age)?, wall_ms)
     }
 
     /// Returns the TTL of the last write to a key that is not being watched.

@@ -67,6 +67,8 @@ pub fn seed(text: &str) -> Option<Seed> {
         "safety" => Mode::Safety,
         "reconfiguration" => Mode::Reconfiguration,
         "liveness" => Mode::Liveness,
+        "strong" => Mode::Strong,
+        "crdt" => Mode::Crdt,
         _ => return None,
     };
     let moment = Duration::from_millis(field("at").unwrap_or("0").parse().ok()?).min(Schedule::SPAN_MAX);
@@ -308,6 +310,7 @@ mod tests {
         let at = |ms| Time::from_ms(ms);
         for (text, named) in [
             ("#seed=42&mode=liveness&at=12500", Some(Seed { seed: 42, mode: Mode::Liveness, moment: at(12_500) })),
+            ("seed=7&mode=crdt", Some(Seed { seed: 7, mode: Mode::Crdt, moment: at(0) })),
             ("seed=7", Some(Seed { seed: 7, mode: Mode::Safety, moment: at(0) })),
             ("seed=7&at=99999999999", Some(Seed { seed: 7, mode: Mode::Safety, moment: at(86_400_000) })),
             ("seed=-1", None),

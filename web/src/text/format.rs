@@ -201,6 +201,7 @@ pub const fn verb(operation: OperationKind) -> &'static str {
 #[must_use]
 pub const fn asked(operation: &OperationView) -> &'static str {
     match (operation.is_strong, operation.operation) {
+        (false, _) if operation.is_change => "change",
         (false, kind) => verb(kind),
         (true, OperationKind::Get) => "strong get",
         (true, OperationKind::Put) => "strong put",

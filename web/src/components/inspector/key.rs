@@ -10,7 +10,7 @@ use yew::prelude::*;
 use super::changes::last_change;
 use crate::components::node_disc::disc;
 use crate::model::ttl::TtlState;
-use crate::model::{Model, Selection, explain, outcome};
+use crate::model::{Model, Selection, explain, outcome, parts};
 use crate::text::format;
 use crate::views::common::msg::{Dispatch, select};
 
@@ -30,6 +30,9 @@ pub(super) fn panel(model: &Model, name: &Key, tell: &Dispatch) -> Html {
             <p class="eyebrow"><span>{"Key"}</span><span class="mono">{format!("{:08x}", key.hash)}</span></p>
             <p class="title">{format::short(name.as_str(), 40)}</p>
             <p class="sub">{summary(model, key)}</p>
+            if key.replicas.iter().any(|replica| parts::has_parts(&replica.versions)) {
+                <p class="quiet-text">{"It is stored as parts, each with its own dot. A read merges them into one value."}</p>
+            }
             {replicas(model, key)}
             if let Some(why) = explain::siblings(model, key) { {super::explanation::account(&why, tell)} }
             {behind(model, key, tell)}
@@ -81,7 +84,7 @@ fn agreement(key: &KeyView) -> String {
     let versions =
         |node: &NodeId| key.replicas.iter().find(|replica| replica.node == *node).map(dots).unwrap_or_default();
     let held: BTreeSet<_> = key.primaries.iter().map(versions).collect();
-    let siblings = key.replicas.iter().map(|replica| replica.versions.len()).max().unwrap_or(0);
+    let siblings = key.replicas.iter().map(|replica| parts::sibling_count(&replica.versions)).max().unwrap_or(0);
     match (held.len(), siblings) {
         (0 | 1, 0) => "No replica holds it.".into(),
         (0 | 1, 1) if key.primaries.len() < 2 => format!("{} holds it.", format::list(&key.primaries)),

@@ -24,7 +24,7 @@ pub(super) fn panel(model: &Model, operation: &OperationView, tell: &Dispatch) -
         return strong(model, operation, tell);
     }
     let select_key = select(tell, Selection::Key(operation.key.clone()));
-    let verb = format::verb(operation.operation);
+    let verb = format::asked(operation);
     let written = operation.value.as_deref().map(|value| format::short(value, 120));
     html! {
         <>

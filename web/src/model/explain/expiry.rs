@@ -106,6 +106,9 @@ fn steps(model: &Model, read: &OperationView) -> Vec<Step> {
     };
     let by = coordinator(read);
     let write = last_write(model, read).map(|write| match &write.value {
+        Some(change) if write.is_change => {
+            step(write, format!("{} changed it: {}.", write.client, format::short(change, 40)))
+        }
         Some(value) => step(write, format!("{} wrote {}.", write.client, format::short(value, 40))),
         None => step(write, format!("{} deleted it.", write.client)),
     });

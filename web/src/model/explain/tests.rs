@@ -55,6 +55,9 @@ fn put() -> OperationView {
         is_strong: false,
         revision: None,
         context: None,
+        is_change: false,
+        crdt_type: None,
+        merged: None,
     }
 }
 
@@ -288,6 +291,7 @@ fn siblings_are_explained_by_concurrent_writes() {
             value: None,
             wall_ms: 0,
             deadline_ms: None,
+            part: None,
         });
         view.replicas[0].versions = versions.collect();
         view

@@ -6,8 +6,8 @@ use quorate_core::event::{Event, EventKind, OperationKind};
 use quorate_core::view::{KeyView, OperationView};
 
 use super::{Explanation, Sign, Step, missed_write, no_response};
-use crate::model::Model;
 use crate::model::freshness::write_before;
+use crate::model::{Model, parts};
 use crate::text::format;
 
 /// Explains why a read was stale.
@@ -57,7 +57,7 @@ pub fn stale(model: &Model, read: &OperationView) -> Option<Explanation> {
 pub fn siblings(model: &Model, key: &KeyView) -> Option<Explanation> {
     let log = model.trace.log();
     let most = key.replicas.iter().max_by_key(|replica| replica.versions.len())?;
-    if most.versions.len() < 2 {
+    if most.versions.len() < 2 || parts::has_parts(&most.versions) {
         return None;
     }
     let live: BTreeSet<_> = most.versions.iter().map(|version| (version.actor, version.counter)).collect();
@@ -79,6 +79,7 @@ pub fn siblings(model: &Model, key: &KeyView) -> Option<Explanation> {
             || format!("{} accepted a write", event.node),
             |request| {
                 let what = match (&request.value, request.operation) {
+                    (Some(change), _) if request.is_change => format!("changed it ({change})"),
                     (Some(value), _) => format!("wrote {value}"),
                     (None, OperationKind::Put) => "wrote it".into(),
                     (None, _) => "deleted it".into(),

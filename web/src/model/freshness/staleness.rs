@@ -37,7 +37,7 @@ pub fn write_meanwhile<'a>(
     operations: &'a BTreeMap<u64, OperationView>,
 ) -> Option<(&'a OperationView, bool)> {
     let Some(OutcomeView::Found(found)) = &read.outcome else { return None };
-    let answered = read.ended_at.filter(|_| read.operation == OperationKind::Get)?;
+    let answered = read.ended_at.filter(|_| is_comparable(read, operations))?;
     let overlaps = |write: &&OperationView| {
         write.shares_key(read)
             && write.operation != OperationKind::Get
@@ -61,7 +61,7 @@ pub fn write_before<'a>(
     operations: &'a BTreeMap<u64, OperationView>,
 ) -> Option<(&'a OperationView, bool)> {
     let Some(OutcomeView::Found(found)) = &read.outcome else { return None };
-    if read.operation != OperationKind::Get {
+    if !is_comparable(read, operations) {
         return None;
     }
     let of_kind = |kind| operations.values().filter(move |other| other.shares_key(read) && other.operation == kind);
@@ -77,6 +77,13 @@ pub fn write_before<'a>(
     let is_deleted = of_kind(OperationKind::Delete).any(|delete| delete.started_at >= last.started_at);
     let has_expired = read.absence == Some(AbsenceView::Ended) || has_expired(last, read.ended_at?);
     (!is_deleted && !has_expired).then(|| (last, writes().filter(is_newer).any(is_shown)))
+}
+
+/// Returns true for a read whose values can be compared with those written. After a change they cannot, because it
+/// merges with other writes.
+fn is_comparable(read: &OperationView, operations: &BTreeMap<u64, OperationView>) -> bool {
+    let is_change = |other: &OperationView| other.is_change && other.shares_key(read);
+    read.operation == OperationKind::Get && read.crdt_type.is_none() && !operations.values().any(is_change)
 }
 
 /// Returns true if the written value had expired at `at`, by true time rather than a node's clock.

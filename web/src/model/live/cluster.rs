@@ -16,6 +16,7 @@ use quorate_core::view::{
 use super::requests::Requests;
 use super::sampling::Sampling;
 use crate::model::node_status::is_reporting;
+use crate::model::parts;
 
 /// Nanoseconds in a millisecond.
 const NS_PER_MS: u64 = 1_000_000;
@@ -140,7 +141,7 @@ impl Cluster {
     /// Marks a key as conflicting if an owner holds siblings, and clears the mark once no owner does.
     fn see_key(&mut self, view: &KeyView) {
         let owners = view.replicas.iter().filter(|replica| view.primaries.contains(&replica.node));
-        let most = owners.map(|replica| replica.versions.len()).max().unwrap_or(0);
+        let most = owners.map(|replica| parts::sibling_count(&replica.versions)).max().unwrap_or(0);
         match most {
             0 => {}
             1 => _ = self.conflicts.remove(&view.key),

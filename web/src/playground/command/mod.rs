@@ -1,6 +1,7 @@
 //! The parser of console commands. An error explains the mistake and the correct form. The parser never guesses a name
 //! and has no side effects.
 
+mod change;
 pub mod strong;
 mod syntax;
 
@@ -15,11 +16,17 @@ pub use syntax::{CommandError, Context};
 use syntax::{fail, known, last_ttl, split_node};
 
 /// The commands with an example each, for the help.
-pub const EXAMPLES: [(&str, &str); 14] = [
+pub const EXAMPLES: [(&str, &str); 20] = [
     ("put cart milk, eggs", "write a value; alice: put … uses another client, … @B sends it to node B"),
     ("put cart milk ttl=10", "write a value that expires after 10 seconds"),
     ("get cart", "read it"),
     ("del cart", "delete it"),
+    ("incr visits 5", "add to a counter; decr subtracts"),
+    ("insert tags red, blue", "insert members into a set"),
+    ("field user name Ada", "set a field of a map"),
+    ("remove tags red", "remove members of a set, or fields of a map"),
+    ("expire cart 10", "change the TTL of any eventual key"),
+    ("persist cart", "remove its TTL"),
     ("strong put lock alice", "write a strong key, which is linearizable; also strong get and strong del"),
     ("strong put lock bob if-unchanged", "compare-and-swap: write only if unchanged since this client saw it"),
     ("both put lock carol", "send the request to an eventual and a strong key; the Raft view compares the responses"),
@@ -40,6 +47,9 @@ pub fn parse(line: &str, context: &Context<'_>) -> Result<Vec<Action>, CommandEr
     let (client, line) = split_client(line.trim(), context)?;
     let (word, rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
     let rest = rest.trim();
+    if let Some(change) = change::request(client, &word.to_lowercase(), rest, context) {
+        return change.map(|action| vec![action]);
+    }
     match word.to_lowercase().as_str() {
         "" => fail("type a command, for example: put cart milk"),
         "put" | "set" | "get" | "del" | "delete" => Ok(vec![request(client, &word.to_lowercase(), rest, context)?]),
@@ -58,7 +68,8 @@ pub fn parse(line: &str, context: &Context<'_>) -> Result<Vec<Action>, CommandEr
         "add" if rest.is_empty() => Ok(vec![Action::Add]),
         "add" => fail("a new node gets the next free letter: type add without a name"),
         other => fail(format!(
-            "“{other}” is not a command; use put, get, del, strong, crash, stop, restart, cut, split, heal or add"
+            "“{other}” is not a command; use put, get, del, incr, decr, insert, field, remove, expire, persist, strong, \
+             crash, stop, restart, cut, split, heal or add"
         )),
     }
 }
@@ -288,7 +299,7 @@ mod tests {
 
         #[test]
         fn arbitrary_arguments_parse_or_give_an_error_message(
-            word in "put|get|del|crash|stop|restart|cut|split|heal|add",
+            word in "put|get|del|incr|insert|field|expire|crash|stop|restart|cut|split|heal|add",
             rest in "[A-Fa-f@>|, ]{0,12}",
         ) {
             if let Err(error) = typed(&format!("{word} {rest}")) {

@@ -3,7 +3,7 @@
 use super::file::Demo;
 
 /// The id and the file of each built-in demo, in the order of a course.
-pub const FILES: [(&str, &str); 7] = [
+pub const FILES: [(&str, &str); 8] = [
     ("consistent-hashing", include_str!("../../../demos/consistent-hashing.json")),
     ("quorums", include_str!("../../../demos/quorums.json")),
     ("vector-clocks", include_str!("../../../demos/vector-clocks.json")),
@@ -11,6 +11,7 @@ pub const FILES: [(&str, &str); 7] = [
     ("gossip", include_str!("../../../demos/gossip.json")),
     ("hinted-handoff", include_str!("../../../demos/hinted-handoff.json")),
     ("raft", include_str!("../../../demos/raft.json")),
+    ("crdts", include_str!("../../../demos/crdts.json")),
 ];
 
 /// Returns the file of a built-in demo.

@@ -3,8 +3,7 @@
 use quorate_core::id::NodeId;
 use quorate_core::view::{KeyView, VersionView};
 
-use crate::model::Model;
-use crate::text::format;
+use crate::model::{Model, parts};
 
 /// The most characters of one value.
 const VALUE_LETTERS_MAX: usize = 40;
@@ -16,6 +15,8 @@ pub(super) enum Freshness {
     Newest,
     /// It has some of several concurrent versions.
     LacksSibling,
+    /// It has some of the parts of a CRDT.
+    LacksPart,
     /// All its versions are superseded elsewhere.
     Stale,
     /// It has nothing, although the key has a value.
@@ -33,6 +34,7 @@ impl Freshness {
         match self {
             Self::Newest => "newest",
             Self::LacksSibling => "lacks a sibling",
+            Self::LacksPart => "lacks a change",
             Self::Stale => "stale",
             Self::Missing => "missing",
             Self::Differs => "differs",
@@ -43,7 +45,7 @@ impl Freshness {
 
     /// Returns true if it lacks a write that another node has.
     pub(super) const fn is_behind(self) -> bool {
-        matches!(self, Self::LacksSibling | Self::Stale | Self::Missing | Self::Differs)
+        matches!(self, Self::LacksSibling | Self::LacksPart | Self::Stale | Self::Missing | Self::Differs)
     }
 }
 
@@ -126,7 +128,7 @@ impl<'a> Holdings<'a> {
 
 /// Joins the values of siblings.
 pub(super) fn values(versions: &[VersionView]) -> String {
-    let values: Vec<_> = versions.iter().map(|version| format::value(version, VALUE_LETTERS_MAX)).collect();
+    let values = parts::siblings(versions, VALUE_LETTERS_MAX);
     if values.is_empty() { "–".into() } else { values.join(" | ") }
 }
 
@@ -138,6 +140,7 @@ fn compare(held: &[VersionView], newest: &[VersionView]) -> Freshness {
         0 if held.is_empty() && newest.iter().all(|version| version.value.is_none()) => Freshness::Empty,
         0 if held.is_empty() => Freshness::Missing,
         0 => Freshness::Stale,
+        count if count < newest.len() && parts::has_parts(newest) => Freshness::LacksPart,
         count if count < newest.len() => Freshness::LacksSibling,
         _ => Freshness::Newest,
     }

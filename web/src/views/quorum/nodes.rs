@@ -120,7 +120,7 @@ fn draw_card(list: &mut DrawList, scene: &Scene<'_>, layout: &Layout<'_>, holdin
         _ if holding.hint_for.is_some() => ["hint for", "for"].map(|text| format!("{text} {}", format::list(&owners))),
         _ if !scene.holdings.is_replica(holding.node) => ["left over", "extra"].map(String::from),
         Freshness::Newest if scene.repaired.contains(&holding.node) => ["just repaired", "repaired"].map(String::from),
-        Freshness::LacksSibling => [freshness.label(), "partial"].map(String::from),
+        Freshness::LacksSibling | Freshness::LacksPart => [freshness.label(), "partial"].map(String::from),
         _ => [freshness.label(); 2].map(String::from),
     };
     let width = layout.card_width - 0.3 * layout.unit;

@@ -82,6 +82,7 @@ pub(super) fn request(operation: &OperationView) -> String {
     match (operation.operation, &operation.value) {
         (OperationKind::Get, _) => format!("{client} reads"),
         (OperationKind::Delete, _) => format!("{client} deletes"),
+        (_, Some(change)) if operation.is_change => format!("{client}: {}", format::short(change, 40)),
         (OperationKind::Put, Some(value)) => format!("{client} writes {}", format::short(value, 40)),
         (OperationKind::Put, None) => format!("{client} writes"),
     }

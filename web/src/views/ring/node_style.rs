@@ -8,6 +8,7 @@ use quorate_core::view::{KeyView, NodeView, OperationView, ReplicaView, StrongVi
 use super::rebalancing;
 use crate::model::faults::HostFault;
 use crate::model::node_status::is_reporting;
+use crate::model::parts;
 use crate::model::ttl::TtlState;
 use crate::model::{Model, NodeStatus, Selection};
 use crate::text::format;
@@ -191,6 +192,12 @@ fn holds(model: &Model, replica: &ReplicaView) -> String {
     };
     match replica.versions.as_slice() {
         [] => "Has nothing".into(),
+        versions if parts::has_parts(versions) => match &parts::siblings(versions, 16)[..] {
+            [one] if versions.iter().any(has_expired) => format!("Expired: {one}"),
+            [one] if one == "deleted" => "Tombstone".into(),
+            [one] => format!("Has {one}"),
+            several => format!("Has {} siblings", several.len()),
+        },
         [one] if has_expired(one) => {
             format!("Expired: {}", format::short(one.value.as_deref().unwrap_or("dropped"), 16))
         }

@@ -26,6 +26,7 @@ const INDENT: f64 = 2.8;
 const RADIUS: f64 = 1.5;
 const VALUE_X: f64 = 20.6;
 const VALUE_HEIGHT: f64 = 2.0;
+pub(super) const PARTITION: Style = Style::stroke(Token::Lost, 2.5).dashed(&[9.0, 6.0]);
 
 /// The optional parts of the cluster.
 #[derive(Clone, Copy)]
@@ -76,13 +77,17 @@ pub(super) fn draw(
     }
 }
 
+pub(super) fn is_cut(model: &Model, one: &NodeId, other: &NodeId) -> bool {
+    model.view.links.iter().any(|link| link.cut && link.from == *one && link.to == *other)
+}
+
 impl Scene<'_> {
     fn position(&self, node: &NodeId) -> Option<Point> {
         self.nodes.iter().find(|(name, _)| *name == node).map(|(_, at)| *at)
     }
 
     fn is_cut(&self, one: &NodeId, other: &NodeId) -> bool {
-        self.model.view.links.iter().any(|link| link.cut && link.from == *one && link.to == *other)
+        is_cut(self.model, one, other)
     }
 
     /// Draws the working links, and a line between two rows if a partition separates them.
@@ -95,7 +100,7 @@ impl Scene<'_> {
             if !below.is_empty() && above.iter().all(|(one, _)| below.iter().all(|(other, _)| self.is_cut(one, other)))
             {
                 let at = |x: f64| Point::new(self.left + x * self.font, at.y + self.pitch / 2.0);
-                list.line(at(0.0), at(WIDTH - 5.6), Style::stroke(Token::Lost, 2.5).dashed(&[9.0, 6.0]));
+                list.line(at(0.0), at(WIDTH - 5.6), PARTITION);
                 list.label(at(WIDTH), "partition", self.font, 700, Align::End, Token::Lost);
             }
         }
@@ -200,7 +205,7 @@ impl Scene<'_> {
     /// Draws what a replica holds, below its wall clock if that is shown.
     fn draw_values(&self, list: &mut DrawList, node: &NodeId, y: f64) {
         let font = self.font;
-        let held: Vec<_> = self.history.versions.iter().filter(|version| version.holders.contains(node)).collect();
+        let held = self.history.values_on(node);
         let clock_lines = usize::from(self.layers.wall_clocks);
         let lines = (clock_lines + held.len()).min(((self.pitch / font - 1.4) / VALUE_HEIGHT).max(2.0) as usize);
         let width = (WIDTH - VALUE_X) * font;
@@ -213,10 +218,10 @@ impl Scene<'_> {
                     let time = description::wall_clock(wall_clock_ms(self.model, node, self.now));
                     (format!("clock {time}"), 400, if is_wrong { Token::Lost } else { Token::Ink2 })
                 }
-                Some([version, rest @ ..]) if rest.is_empty() || line + 1 < lines => {
+                Some([value, rest @ ..]) if rest.is_empty() || line + 1 < lines => {
                     let chip = Area::around(at, width, (VALUE_HEIGHT - 0.25) * font);
                     list.push(chip.rounded(0.4 * font), Style::fill(Token::Fainter));
-                    (version.label(), 600, Token::OnSegment)
+                    (value.clone(), 600, Token::OnSegment)
                 }
                 Some(rest) => (format!("+{}", rest.len()), 400, Token::Ink3),
             };

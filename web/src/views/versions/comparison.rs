@@ -72,8 +72,12 @@ pub(super) struct Comparison<'a> {
 }
 
 impl<'a> Comparison<'a> {
-    /// Returns the pair that the user chose, as long as both are known, and otherwise the newest pair.
+    /// Returns the pair that the user chose, as long as both are known, and otherwise the newest pair. The parts of a
+    /// CRDT are not compared.
     pub(super) fn chosen(model: &Model, history: &'a History<'a>) -> Option<Self> {
+        if history.has_parts() {
+            return None;
+        }
         let find = |dot: &Dot| history.versions.iter().find(|version| version.dot == *dot);
         let chosen = model.versions_chosen.as_ref().filter(|(key, _)| *key == history.key.key);
         let chosen =

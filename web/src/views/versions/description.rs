@@ -1,9 +1,13 @@
 //! The drawing in words: its text alternative, and the facts that a demo can quote.
 
+use quorate_core::causality::CrdtType;
+use quorate_core::view::PartKind;
+
 use super::comparison::{Comparison, Verdict};
 use super::history::{Content, History, Version};
-use crate::model::Model;
+use super::outcomes::Outcome;
 use crate::model::ttl::TtlState;
+use crate::model::{Model, parts};
 use crate::text::format;
 use crate::views::common::drawing::Facts;
 
@@ -15,6 +19,27 @@ pub(super) fn words(history: &History<'_>, comparison: Option<&Comparison<'_>>) 
     let contexts = history.contexts.iter();
     words.extend(contexts.map(|(client, context)| format!("Context of {client}: {}.", history.vector_text(context))));
     words
+}
+
+/// Names the way in which a key resolves concurrent writes.
+pub(super) const fn resolution(kind: Option<CrdtType>, is_last_writer_wins: bool) -> &'static str {
+    match kind {
+        Some(CrdtType::Counter) => "CRDT counter",
+        Some(CrdtType::Set) => "CRDT set",
+        Some(CrdtType::Map) => "CRDT map",
+        None if is_last_writer_wins => "Last-writer-wins",
+        None => "Siblings",
+    }
+}
+
+/// Returns the heading of the replicas' contents.
+pub(super) fn heading(history: &History<'_>) -> String {
+    let kind = history.versions.iter().rev().find_map(|version| parts::crdt_type(version.part));
+    let stored = format!("the stored versions of {}", history.key.key);
+    match kind {
+        None if history.has_parts() => format::sentence(&stored),
+        _ => format!("{}: {stored}", resolution(kind, history.is_last_writer_wins)),
+    }
 }
 
 fn summary(history: &History<'_>) -> String {
@@ -30,6 +55,8 @@ fn summary(history: &History<'_>) -> String {
             format!("{name}: its value has expired, but is still stored.")
         }
         [_] => format!("{name}: one version is live."),
+        _ if history.has_parts() => format!("{name}: a read merges {} live versions.", live.len()),
+        _ if history.is_last_writer_wins => format!("{name}: of {} versions, the last written wins.", live.len()),
         _ if live.iter().enumerate().all(are_concurrent) => {
             format!("{name}: {} concurrent versions are siblings.", live.len())
         }
@@ -50,6 +77,10 @@ fn compared(comparison: &Comparison<'_>) -> String {
 /// Describes a version.
 pub(super) fn version(history: &History<'_>, version: &Version) -> String {
     let content = match &version.content {
+        Content::Value(text) if version.part == Some(PartKind::Member) => {
+            format!("the member “{}”", format::short(parts::member_name(text), 40))
+        }
+        Content::Value(text) if version.part.is_some() => format!("the part “{}”", format::short(text, 40)),
         Content::Value(value) => format!("“{}”", format::short(value, 40)),
         Content::Tombstone => "a tombstone".into(),
         Content::Expired => "an expired value that was dropped".into(),
@@ -86,13 +117,20 @@ pub(super) fn wall_clock(ms: u64) -> String {
 
 pub(super) fn facts(model: &Model) -> Facts {
     let mut facts = Facts::default();
+    for outcome in Outcome::all(model) {
+        facts.set(format!("read.{}", outcome.read.key), outcome.values().join(" | "));
+    }
     let Some(key) = model.watched_key() else { return facts };
     let history = History::of(model, key);
     facts.set("live", history.live().count());
     facts.set("cut_links", model.view.links.iter().filter(|link| link.cut).count());
     for node in &key.primaries {
-        let held = history.versions.iter().filter(|version| version.holders.contains(node));
-        facts.set(format!("held.{node}"), held.map(Version::label).collect::<Vec<_>>().join(" | "));
+        let held = history.held_by(node).into_iter().map(Version::label);
+        facts.set(format!("held.{node}"), held.collect::<Vec<_>>().join(" | "));
+        facts.set(format!("value.{node}"), history.values_on(node).join(" | "));
+    }
+    for version in history.versions.iter().filter(|version| version.part == Some(PartKind::Member)) {
+        facts.set(format!("dot.{}", parts::member_name(&version.label())), version.name());
     }
     for (client, context) in &history.contexts {
         facts.set(format!("context.{client}"), history.vector_text(context));

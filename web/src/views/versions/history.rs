@@ -6,13 +6,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_core::causality::{Dot, VersionVector};
+use quorate_core::config::Strategy;
 use quorate_core::event::{Event, EventId, EventKind, OperationKind};
 use quorate_core::id::{ActorId, Key, NodeId, RequestKey};
 use quorate_core::time::Time;
-use quorate_core::view::{KeyView, OperationView};
+use quorate_core::view::{KeyView, OperationView, PartKind};
 
-use crate::model::Model;
 use crate::model::ttl::TtlState;
+use crate::model::{Model, parts};
 use crate::text::format;
 
 /// The number of recent writes that are shown besides those that a replica holds.
@@ -36,6 +37,8 @@ pub(super) enum Content {
 pub(super) struct Write {
     pub(super) at: Time,
     pub(super) client: Option<String>,
+    /// True if it changed a CRDT or a TTL.
+    pub(super) is_change: bool,
     pub(super) idempotency_key: Option<RequestKey>,
 }
 
@@ -49,6 +52,10 @@ pub(super) struct Version {
     pub(super) write: Option<Write>,
     pub(super) vector: VersionVector,
     pub(super) content: Content,
+    /// Its kind, if a replica holds it and it is a part of a CRDT or a changed TTL.
+    pub(super) part: Option<PartKind>,
+    /// Its timestamp, if a replica holds it, in milliseconds since the Unix epoch.
+    pub(super) stamp_ms: u64,
     pub(super) ttl: Option<TtlState>,
     pub(super) holders: Vec<NodeId>,
     /// The indices of the versions that it replaced directly.
@@ -67,6 +74,8 @@ impl Version {
             write: None,
             vector,
             content: Content::Unknown,
+            part: None,
+            stamp_ms: 0,
             ttl: None,
             holders,
             parents,
@@ -132,6 +141,7 @@ pub(super) struct History<'a> {
     pub(super) actors: Vec<Actor>,
     /// The context of each client's latest response, which its next write would send.
     pub(super) contexts: BTreeMap<&'a str, &'a VersionVector>,
+    pub(super) is_last_writer_wins: bool,
 }
 
 impl<'a> History<'a> {
@@ -151,6 +161,7 @@ impl<'a> History<'a> {
                 version.ttl = TtlState::of(held, model.wall_ms(model.playback.now));
                 let absent = if version.ttl.is_some() { Content::Expired } else { Content::Tombstone };
                 version.content = held.value.clone().map_or(absent, Content::Value);
+                (version.part, version.stamp_ms) = (held.part, held.wall_ms);
                 version.holders.push(replica.node.clone());
             }
         }
@@ -158,7 +169,35 @@ impl<'a> History<'a> {
         let mut responses: Vec<_> = model.operations.values().filter(|operation| operation.is_of(&key.key)).collect();
         responses.sort_by_key(|operation| operation.ended_at);
         let contexts = responses.iter().filter_map(|operation| Some((&*operation.client, operation.context.as_ref()?)));
-        Self { key, actors: actors(model, key, &versions), contexts: contexts.collect(), versions }
+        let is_last_writer_wins = model.setting.strategies.of(&key.key) == Strategy::Lww;
+        Self { key, actors: actors(model, key, &versions), contexts: contexts.collect(), versions, is_last_writer_wins }
+    }
+
+    /// Returns true if a replica holds a part, or the tombstone of one. Such versions merge, and are not siblings.
+    pub(super) fn has_parts(&self) -> bool {
+        let is_part =
+            |version: &Version| version.part.is_some() || version.write.as_ref().is_some_and(|write| write.is_change);
+        self.versions.iter().any(|version| !version.holders.is_empty() && is_part(version))
+    }
+
+    /// Returns the versions on a replica, oldest first.
+    pub(super) fn held_by(&self, node: &NodeId) -> Vec<&Version> {
+        self.versions.iter().filter(|version| version.holders.contains(node)).collect()
+    }
+
+    /// Returns the plain value that a replica returns under last-writer-wins.
+    pub(super) fn winner_on(&self, node: &NodeId) -> Option<&Version> {
+        let held = self.held_by(node).into_iter().filter(|_| self.is_last_writer_wins && !self.has_parts());
+        held.max_by_key(|version| version.stamp_ms)
+    }
+
+    /// Describes the siblings that a read of one replica returns.
+    pub(super) fn values_on(&self, node: &NodeId) -> Vec<String> {
+        match (self.winner_on(node), self.key.replicas.iter().find(|replica| replica.node == *node)) {
+            (Some(winner), _) => vec![winner.label()],
+            (None, Some(replica)) if parts::has_parts(&replica.versions) => parts::siblings(&replica.versions, 200),
+            (None, _) => self.held_by(node).into_iter().map(Version::label).collect(),
+        }
     }
 
     pub(super) fn live(&self) -> impl DoubleEndedIterator<Item = &Version> {
@@ -242,7 +281,8 @@ fn observed_writes(model: &Model, key: &KeyView) -> Vec<Version> {
             _ => Content::Unknown,
         };
         let client = operation.filter(|_| !model.is_real).map(|operation| operation.client.clone());
-        version.write = Some(Write { at: event.at, client, idempotency_key: *request });
+        let is_change = operation.is_some_and(|operation| operation.is_change);
+        version.write = Some(Write { at: event.at, client, is_change, idempotency_key: *request });
         versions.push(version);
     }
     versions.reverse();

@@ -5,11 +5,13 @@ mod area;
 mod cells;
 mod cluster;
 mod comparison;
+mod contents;
 mod controls;
 mod description;
 mod graph;
 mod history;
 mod key_choice;
+mod outcomes;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -30,18 +32,24 @@ const COMPARISON: Layer = Layer { name: "comparison", label: Some("Comparison"),
 const CONTEXTS: Layer = Layer { name: "contexts", label: Some("Causal contexts"), is_default: true };
 const CLUSTER: Layer = Layer { name: "cluster", label: None, is_default: false };
 const WALL_CLOCKS: Layer = Layer { name: "wall_clocks", label: None, is_default: false };
+const CONTENTS: Layer = Layer { name: "contents", label: None, is_default: false };
+const OUTCOMES: Layer = Layer { name: "outcomes", label: None, is_default: false };
 
 /// The drawing of vector clocks.
 pub const DRAWING: Drawing = Drawing {
     draw,
     is_animated: false,
-    layers: &[VECTORS, COMPARISON, CONTEXTS, CLUSTER, WALL_CLOCKS],
+    layers: &[VECTORS, COMPARISON, CONTEXTS, CLUSTER, WALL_CLOCKS, CONTENTS, OUTCOMES],
     facts: description::facts,
     controls: Some(controls::render),
 };
 
 fn draw(model: &Model, size: Size, now: Time) -> Sheet {
     let (font, canvas) = (size.font(), Area::of(size));
+    let is_stacked = size.is_narrow() || size.width < size.height;
+    if model.focus.shows(&OUTCOMES) {
+        return outcomes::draw(model, canvas, is_stacked, font);
+    }
     let Some(key) = model.watched_key() else {
         let is_loading = model.key_to_watch().is_some();
         return if is_loading {
@@ -54,7 +62,7 @@ fn draw(model: &Model, size: Size, now: Time) -> Sheet {
     let shows = |layer| model.focus.shows(layer);
     let comparison = Comparison::chosen(model, &history).filter(|_| shows(&COMPARISON) && !shows(&CLUSTER));
     let mut sheet = Sheet { words: description::words(&history, comparison.as_ref()), ..Sheet::default() };
-    let (main, side) = match (shows(&CLUSTER) || comparison.is_some(), size.is_narrow() || size.width < size.height) {
+    let (main, side) = match (shows(&CLUSTER) || comparison.is_some(), is_stacked) {
         (false, _) => (canvas, canvas),
         (true, true) => canvas.split_rows(0.47),
         (true, false) => {
@@ -69,7 +77,11 @@ fn draw(model: &Model, size: Size, now: Time) -> Sheet {
         contexts: shows(&CONTEXTS) && !shows(&CLUSTER),
         wall_clocks: shows(&WALL_CLOCKS),
     };
-    graph::draw(&mut sheet, model, &history, comparison.as_ref(), layers, (main, font));
+    if shows(&CONTENTS) || history.has_parts() {
+        contents::draw(&mut sheet, model, &history, (main, font));
+    } else {
+        graph::draw(&mut sheet, model, &history, comparison.as_ref(), layers, (main, font));
+    }
     if shows(&CLUSTER) {
         let layers = cluster::Layers { contexts: shows(&CONTEXTS), wall_clocks: shows(&WALL_CLOCKS) };
         cluster::draw(&mut sheet.list, model, &history, layers, (side, font), now);

@@ -42,6 +42,7 @@ fn held(replicas: &[&[(usize, u64)]], value: &str) -> KeyView {
         value: Some(value.into()),
         wall_ms: 0,
         deadline_ms: None,
+        part: None,
     };
     let replica = |(index, dots): (usize, &&[(usize, u64)])| ReplicaView {
         node: node(&name(index)),
