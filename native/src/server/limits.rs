@@ -39,6 +39,10 @@ pub const BATCH_OPERATIONS_MAX: usize = 1_000;
 pub const BATCH_OVERHEAD_BYTES: usize = MIB;
 /// Size of a batch response, in bytes, after which no more values are added.
 pub const BATCH_RESPONSE_BYTES_MAX: usize = 16 * MIB;
+/// Size of the sets and maps that the changes of a batch return, in bytes, after which their values are omitted.
+pub const BATCH_CHANGED_BYTES_MAX: usize = MIB;
+/// Largest body of a change to a CRDT, in bytes. JSON escapes can make it six times as large as the change.
+pub const CHANGE_BODY_BYTES_MAX: usize = MIB;
 /// Most keys in one response to a list request.
 pub const LIST_KEYS_MAX: usize = 10_000;
 /// Most eventual keys that one request deletes by prefix.

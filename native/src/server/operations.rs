@@ -7,6 +7,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
+use quorate_core::change::CrdtType;
 use quorate_core::event::OperationKind;
 use quorate_core::id::{Key, NodeId};
 use quorate_core::value::Value;
@@ -317,7 +318,8 @@ impl ValuePrefix {
     fn of(value: &Value) -> Self {
         let length = value.bytes.len().min(VALUE_BYTES_MAX);
         let bytes = Bytes::copy_from_slice(&value.bytes[..length]);
-        Self { bytes, is_json: value.content_type.is_json(), is_truncated: length < value.bytes.len() }
+        let is_json = value.content_type.is_json() || CrdtType::of(&value.content_type).is_some();
+        Self { bytes, is_json, is_truncated: length < value.bytes.len() }
     }
 
     /// Renders the value as JSON: JSON unchanged, text and other bytes as a JSON string.

@@ -4,6 +4,7 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
 
+use super::crdt::ChangeRequest;
 use super::error::ErrorResponse;
 use super::eventual::{ReadResponse, WriteResponse};
 use super::fields::{bounded, present, whole};
@@ -29,7 +30,7 @@ fn operations<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserializer: D) -
     }
 }
 
-/// An operation in a batch. Exactly one of `get`, `put` and `delete` holds its key.
+/// An operation in a batch. Exactly one of `get`, `put`, `post` and `delete` holds its key.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct BatchOperation<'a> {
@@ -39,12 +40,18 @@ pub struct BatchOperation<'a> {
     /// The key to write.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub put: Option<String>,
+    /// The key to change.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub post: Option<String>,
     /// The key to delete.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub delete: Option<String>,
     /// For `put`: the value, any JSON.
     #[serde(borrow, default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub value: Option<&'a RawValue>,
+    /// For `post`: the change to the key's counter, set, map or TTL.
+    #[serde(borrow, skip_serializing_if = "Option::is_none")]
+    pub change: Option<ChangeRequest<'a>>,
     /// A binary value in Base64, instead of `value`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub value_base64: Option<String>,
@@ -57,7 +64,7 @@ pub struct BatchOperation<'a> {
     /// For `put`: the TTL in seconds.
     #[serde(default, deserialize_with = "whole", skip_serializing_if = "Option::is_none")]
     pub ttl_s: Option<u64>,
-    /// For `put` and `delete`: makes retries of the operation safe.
+    /// For `put` and `delete`: makes retries of the operation safe. For `post`: lets nodes recognise most retries.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub idempotency_key: Option<String>,
 }
@@ -107,7 +114,7 @@ pub struct BatchResult<'a> {
 pub enum BatchResultBody<'a> {
     /// For `get` with status 200.
     Read(ReadResponse<'a>),
-    /// For `put` and `delete` with status 200.
+    /// For `put`, `post` and `delete` with status 200.
     Write(WriteResponse<'a>),
     /// For any other status.
     Error(Box<ErrorResponse>),

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::clock::VectorClock;
+use super::crdt::CrdtType;
 use super::fields::{present, whole};
 use super::summary::KeySummary;
 
@@ -69,7 +70,11 @@ pub struct KvDeleteRequest {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct StoredValue<'a> {
-    /// The value, if it is JSON.
+    /// `counter`, `set` or `map` if the value is a CRDT; absent for a plain value.
+    #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
+    pub crdt_type: Option<CrdtType>,
+    /// The value, if it is JSON or a CRDT.
     #[serde(borrow, default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub value: Option<&'a RawValue>,
     /// The value in Base64, if it is not JSON or has surrounding whitespace.
@@ -93,7 +98,11 @@ pub struct ReadResponse<'a> {
     /// The key.
     #[serde(borrow)]
     pub key: Cow<'a, str>,
-    /// The value, if it is JSON.
+    /// `counter`, `set` or `map` if the value is a CRDT; absent for a plain value.
+    #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
+    pub crdt_type: Option<CrdtType>,
+    /// The value, if it is JSON or a CRDT.
     #[serde(borrow, default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub value: Option<&'a RawValue>,
     /// The value in Base64, if it is not JSON or has surrounding whitespace.
@@ -131,9 +140,9 @@ impl<'a> ReadResponse<'a> {
     /// Returns all values, newest first.
     #[must_use]
     pub fn into_values(self) -> Vec<StoredValue<'a>> {
-        let Self { value, value_base64, content_type, ttl_s, deadline_ms, siblings, .. } = self;
+        let Self { crdt_type, value, value_base64, content_type, ttl_s, deadline_ms, siblings, .. } = self;
         if siblings.is_empty() {
-            return vec![StoredValue { value, value_base64, content_type, ttl_s, deadline_ms }];
+            return vec![StoredValue { crdt_type, value, value_base64, content_type, ttl_s, deadline_ms }];
         }
         siblings.into_iter().map(StoredValue::from).collect()
     }
@@ -143,7 +152,11 @@ impl<'a> ReadResponse<'a> {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Sibling<'a> {
-    /// The value, if it is JSON.
+    /// `counter`, `set` or `map` if the value is a CRDT; absent for a plain value.
+    #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
+    pub crdt_type: Option<CrdtType>,
+    /// The value, if it is JSON or a CRDT.
     #[serde(borrow, default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub value: Option<&'a RawValue>,
     /// The value in Base64, if it is not JSON or has surrounding whitespace.
@@ -165,21 +178,36 @@ pub struct Sibling<'a> {
 }
 
 impl<'a> From<Sibling<'a>> for StoredValue<'a> {
-    fn from(Sibling { value, value_base64, content_type, ttl_s, deadline_ms, .. }: Sibling<'a>) -> Self {
-        Self { value, value_base64, content_type, ttl_s, deadline_ms }
+    fn from(Sibling { crdt_type, value, value_base64, content_type, ttl_s, deadline_ms, .. }: Sibling<'a>) -> Self {
+        Self { crdt_type, value, value_base64, content_type, ttl_s, deadline_ms }
     }
 }
 
-/// The result of a write or a delete of an eventual key.
+/// The result of a write, a change or a delete of an eventual key.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct WriteResponse<'a> {
     /// The key.
     #[serde(borrow)]
     pub key: Cow<'a, str>,
-    /// The written value, if it is JSON; absent for a delete.
+    /// After a change: `counter`, `set` or `map`; absent if the key has a plain value or none.
+    #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
+    pub crdt_type: Option<CrdtType>,
+    /// The written value, if it is JSON; absent for a delete. After a change: the merged value of the CRDT, which a
+    /// batch omits once its changes have returned 1 MiB.
     #[serde(borrow, default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub value: Option<&'a RawValue>,
+    /// After a change: the number of members or fields that were created or removed; 1 for an increment, or if only
+    /// the TTL changed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub changed: Option<u32>,
+    /// After a change: the remaining TTL in seconds, rounded up; absent if the key does not expire.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ttl_s: Option<u64>,
+    /// After a change: the expiry time in milliseconds since the Unix epoch; absent if the key does not expire.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub deadline_ms: Option<u64>,
     /// The node that coordinated the write.
     pub responsible_node: &'a str,
     /// The nodes that own the key.

@@ -5,6 +5,7 @@
 
 mod batch;
 mod clock;
+mod crdt;
 mod error;
 mod events;
 mod eventual;
@@ -30,6 +31,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_e
 
 pub use self::batch::*;
 pub use self::clock::*;
+pub use self::crdt::*;
 pub use self::error::*;
 pub use self::events::*;
 pub use self::eventual::*;

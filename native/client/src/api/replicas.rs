@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::clock::VectorClock;
+use super::crdt::{CrdtType, MergedValue};
 
 /// The version of an eventual key that each of its owners holds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,12 +35,20 @@ pub struct Replica {
     /// The number of its values, including expired ones that are still stored; absent if it did not report.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub values: Option<usize>,
+    /// `counter`, `set` or `map` if it holds a CRDT; otherwise absent.
+    #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
+    pub crdt_type: Option<CrdtType>,
+    /// The merged value of that CRDT, even if it has expired.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<serde_json::Value>"))]
+    pub value: Option<MergedValue>,
     /// The number of hints for this owner, of any key, by the node that holds them. Only the key's owners and its first
     /// fallback nodes are queried.
     pub hints: BTreeMap<String, u64>,
 }
 
-/// What one node's store holds of an eventual key, without the values.
+/// What one node's store holds of an eventual key, without its plain values.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct LocalReplicaResponse {
@@ -53,6 +62,14 @@ pub struct LocalReplicaResponse {
     pub live: Vec<DotRange>,
     /// The number of its values, including expired ones that are still stored.
     pub values: usize,
+    /// `counter`, `set` or `map` if it holds a CRDT; otherwise absent.
+    #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
+    pub crdt_type: Option<CrdtType>,
+    /// The merged value of that CRDT, even if it has expired.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<serde_json::Value>"))]
+    pub value: Option<MergedValue>,
     /// The number of hints that it holds, of any key, by the owner that they are for.
     pub hints: BTreeMap<String, u64>,
 }

@@ -47,7 +47,7 @@ pub struct StrongEntry<'a> {
 
 impl<'a> From<StrongEntry<'a>> for StoredValue<'a> {
     fn from(StrongEntry { value, value_base64, content_type, ttl_s, .. }: StrongEntry<'a>) -> Self {
-        Self { value, value_base64, content_type, ttl_s, deadline_ms: None }
+        Self { crdt_type: None, value, value_base64, content_type, ttl_s, deadline_ms: None }
     }
 }
 

@@ -27,7 +27,7 @@ pub(crate) struct SavedValue {
 impl SavedValue {
     /// Copies a value from a response. Strong keys have only a TTL, which counts from `now_ms`.
     pub(super) fn of(stored: StoredValue<'_>, now_ms: u64) -> Self {
-        let StoredValue { value, value_base64, content_type, ttl_s, deadline_ms } = stored;
+        let StoredValue { value, value_base64, content_type, ttl_s, deadline_ms, .. } = stored;
         let deadline_ms = deadline_ms.or_else(|| Some(now_ms.saturating_add(ttl_s?.saturating_mul(1_000))));
         Self { value: value.map(RawValue::to_owned), value_base64, content_type, deadline_ms }
     }

@@ -10,6 +10,7 @@ use axum::extract::Request;
 use axum::response::Response;
 use quorate_core::event::OperationKind;
 use quorate_core::id::Key;
+use quorate_core::shard::Request as CoreRequest;
 use quorate_core::transaction::{Done, Found, Op, StrongAnswer, StrongQuery, StrongReply};
 use serde_json::{Map, Value};
 
@@ -103,6 +104,7 @@ impl Trail {
             (_, "/kv/set") => "put",
             (_, "/kv/delete") => "delete",
             ("delete", path) if path.ends_with("/keys") => "delete_prefix",
+            ("post", path) if path.ends_with("{*key}") => "change",
             (method, path) if path.ends_with("{*key}") => method,
             (_, path) => path.strip_prefix("/api/v1/").unwrap_or_else(|| path.trim_start_matches('/')),
         }
@@ -166,30 +168,29 @@ pub(super) fn deny(key: &Key) {
     with_trail(|trail| trail.key = Some(key.clone()));
 }
 
-const fn action_of(kind: OperationKind) -> Option<&'static str> {
-    match kind {
-        OperationKind::Get => None,
-        OperationKind::Put => Some("put"),
-        OperationKind::Delete => Some("delete"),
-    }
-}
-
 /// Records the start of an operation on an eventual key.
-pub(super) fn begin(kind: OperationKind, key: &Key) {
-    let Some(action) = action_of(kind) else { return };
+pub(super) fn begin(request: &CoreRequest) {
+    let action = match request.kind() {
+        OperationKind::Get => return,
+        OperationKind::Put if request.change().is_some_and(|change| !change.replace) => "change",
+        OperationKind::Put => "put",
+        OperationKind::Delete => "delete",
+    };
     with_trail(|trail| {
-        trail.pending.push_back(Change { action, key: key.as_str().into(), index: 0, is_alternative: false });
+        trail.pending.push_back(Change { action, key: request.key.as_str().into(), index: 0, is_alternative: false });
     });
 }
 
-/// Records the end of an operation on an eventual key, with the code of its error.
+/// Records the end of the oldest operation on an eventual key, with the code of its error.
 pub(super) fn end(kind: OperationKind, key: &Key, error: Option<&str>) {
-    let Some(action) = action_of(kind) else { return };
+    if kind == OperationKind::Get {
+        return;
+    }
     with_trail(|trail| {
-        if let Some(index) = trail.pending.iter().position(|change| change.key == key.as_str()) {
-            trail.pending.remove(index);
+        let index = trail.pending.iter().position(|change| change.key == key.as_str());
+        if let Some(Change { action, .. }) = index.and_then(|index| trail.pending.remove(index)) {
+            trail.write(action, Some(key.as_str()), error.unwrap_or(OK), None);
         }
-        trail.write(action, Some(key.as_str()), error.unwrap_or(OK), None);
     });
 }
 

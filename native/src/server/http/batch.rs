@@ -21,7 +21,7 @@ use super::form::{Form, parse};
 use super::query::Query;
 use super::response::{self, Document};
 use super::route::Access;
-use super::{App, audit, layout_version};
+use super::{App, audit, crdt, layout_version};
 use crate::server::limits::{BATCH_OPERATIONS_MAX, BATCH_OVERHEAD_BYTES, BATCH_RESPONSE_BYTES_MAX};
 use crate::server::memory::{Account, Exhausted};
 use crate::server::runtime::{ReplyBudget, TimedReply};
@@ -38,25 +38,40 @@ impl<'a> Form<'a> for BatchRequest<'a> {
 
 /// Converts an operation to a core request. `name` is the idempotency key for a write that has none of its own.
 fn core_request(operation: BatchOperation<'_>, name: Option<RequestKey>) -> Result<CoreRequest, ApiError> {
-    let BatchOperation { get, put, delete, value, value_base64, content_type, context, ttl_s, idempotency_key } =
-        operation;
+    let BatchOperation {
+        get,
+        put,
+        post,
+        delete,
+        value,
+        change,
+        value_base64,
+        content_type,
+        context,
+        ttl_s,
+        idempotency_key,
+    } = operation;
     let is_bare = value.is_none() && value_base64.is_none() && content_type.is_none() && ttl_s.is_none();
     let own_name = idempotency_key.map(|name| data::request_key(name.as_bytes())).transpose()?;
     let name = own_name.or(name);
-    match (&get, &put, &delete) {
-        (Some(key), None, None) if is_bare && context.is_none() && own_name.is_none() => {
+    match (&get, &put, &post, &delete, change) {
+        (Some(key), None, None, None, None) if is_bare && context.is_none() && own_name.is_none() => {
             Ok(CoreRequest::get(Key::new(key)?))
         }
-        (None, Some(key), None) => {
+        (None, Some(key), None, None, None) => {
             let key = Key::new(key)?;
             let value = data::value_in_fields(value, value_base64.as_deref(), content_type.as_deref())?;
             let value = value.ok_or_else(|| ApiError::invalid(format!("a put needs {}", data::VALUE_FIELDS)))?;
-            Ok(CoreRequest { ttl_s, ..data::write_request(key, Some(value), context, name) })
+            Ok(CoreRequest { ttl_s, ..data::write_request(key, Some(value), context, name)? })
         }
-        (None, None, Some(key)) if is_bare => Ok(data::write_request(Key::new(key)?, None, context, name)),
+        (None, None, Some(key), None, Some(change)) if is_bare && context.is_none() => {
+            crdt::change_request(Key::new(key)?, change, name)
+        }
+        (None, None, None, Some(key), None) if is_bare => data::write_request(Key::new(key)?, None, context, name),
         _ => Err(ApiError::invalid(
-            "an operation must be {\"get\": KEY}, {\"put\": KEY, \"value\": ANY JSON} or {\"delete\": KEY}; put \
-             and delete also accept \"context\" and \"idempotency_key\"",
+            "an operation must be {\"get\": KEY}, {\"put\": KEY, \"value\": ANY JSON}, {\"post\": KEY, \
+             \"change\": CHANGE} or {\"delete\": KEY}; put and delete also accept \"context\", and all writes \
+             \"idempotency_key\"",
         )),
     }
 }
@@ -77,7 +92,10 @@ pub(crate) async fn execute(State(app): State<Arc<App>>, request: Request) -> Re
     let may_write = app.may(Access::Write, &parts.headers).await;
     let plan = |(place, operation): (u128, BatchOperation<'_>)| {
         let request = core_request(operation, name.map(|name| RequestKey(name.0.wrapping_add(place))))?;
-        let audit_denial = |_: &ApiError| audit::end(request.kind(), &request.key, Some("forbidden"));
+        let audit_denial = |_: &ApiError| {
+            audit::begin(&request);
+            audit::end(request.kind(), &request.key, Some("forbidden"));
+        };
         check_key(&parts.extensions, &request.key).inspect_err(audit_denial)?;
         match &request.operation {
             Operation::Get => Ok(read.apply(request, data::name_of(&parts))),
@@ -87,7 +105,8 @@ pub(crate) async fn execute(State(app): State<Arc<App>>, request: Request) -> Re
             }
         }
     };
-    let planned = (1..).zip(operations).map(plan).collect();
+    let planned: Vec<Result<_, ApiError>> = (1..).zip(operations).map(plan).collect();
+    crdt::reserve_memory(planned.iter().flatten()).await?;
     Ok(app.execute_all(planned, &parts).await)
 }
 
@@ -96,11 +115,17 @@ struct Submitted {
     kind: OperationKind,
     key: Key,
     value: Option<Value>,
+    is_ttl_change: bool,
 }
 
 impl Submitted {
     fn of(request: &CoreRequest) -> Self {
-        Self { kind: request.kind(), key: request.key.clone(), value: request.value().cloned() }
+        Self {
+            kind: request.kind(),
+            key: request.key.clone(),
+            value: request.value().cloned(),
+            is_ttl_change: crdt::is_ttl_change(request),
+        }
     }
 }
 
@@ -148,9 +173,7 @@ impl App {
         let (places, reads): (Vec<usize>, Vec<CoreRequest>) =
             requests.iter().enumerate().filter(is_read).map(|(place, request)| (place, request.clone())).unzip();
         let (mark, mut budget) = (account.spent(), ReplyBudget::new(BATCH_RESPONSE_BYTES_MAX, account.clone()));
-        for request in &requests {
-            audit::begin(request.kind(), &request.key);
-        }
+        requests.iter().for_each(audit::begin);
         let mut replies = self.runtime.batch(requests, &budget).await;
         while account.is_refused() {
             for place in &places {
@@ -169,7 +192,7 @@ impl App {
 
     /// Adds the outcome of an operation that succeeded.
     fn add_success(&self, submitted: &Submitted, success: &Success, outcomes: &mut Outcomes) {
-        let Submitted { kind, key, value } = submitted;
+        let Submitted { kind, key, value, is_ttl_change } = submitted;
         match kind {
             OperationKind::Get if outcomes.is_full() => {
                 outcomes.add_error(&ApiError::batch_response_too_large(BATCH_RESPONSE_BYTES_MAX));
@@ -180,7 +203,10 @@ impl App {
             },
             OperationKind::Put | OperationKind::Delete => {
                 let given = value.as_ref().map(|value| Given { value: value.clone(), json: response::json_of(value) });
-                outcomes.add(&self.written(key, given.as_ref(), success));
+                match self.written(key, given.as_ref(), *is_ttl_change, success) {
+                    Ok(written) => outcomes.add(&written),
+                    Err(error) => outcomes.add_error(&error),
+                }
             }
         }
     }

@@ -11,11 +11,11 @@ use bytes::Bytes;
 use hyper::HeaderMap;
 use hyper::header::{ACCEPT, CONTENT_TYPE, HeaderName};
 use hyper::http::request::Parts;
-use quorate_client::api::{KvSetRequest, WriteResponse};
+use quorate_client::api::{CrdtType, KvSetRequest, WriteResponse};
 use quorate_core::causality::Version;
 use quorate_core::error::RequestError;
 use quorate_core::event::OperationKind;
-use quorate_core::id::{Key, NodeId, RequestKey};
+use quorate_core::id::{Key, RequestKey};
 use quorate_core::shard::{Operation, Quorum, Reply, Request as CoreRequest, Success};
 use quorate_core::value::{ContentType, Value};
 use serde_json::value::RawValue;
@@ -23,11 +23,12 @@ use sha2::{Digest as _, Sha256};
 
 use super::access::check_key;
 use super::error::ApiError;
+use super::failure::Failure;
 use super::form::{Form, parse};
 use super::headers::list_items;
 use super::query::{Query, key_in_path};
 use super::response::{self, Document};
-use super::{App, audit, layout_version, names};
+use super::{App, audit, crdt, layout_version, names};
 use crate::server::limits::IDEMPOTENCY_KEY_BYTES_MAX;
 use crate::server::memory::Account;
 use crate::server::observability::clocks::Clocks;
@@ -41,6 +42,8 @@ const DEFAULT_CONTENT_TYPE: &str = "application/octet-stream";
 
 /// The fields that hold a value in a batch or a transaction, for error messages.
 pub(super) const VALUE_FIELDS: &str = r#"either "value" (any JSON) or "value_base64" with its "content_type""#;
+
+pub(super) const TTL_CONFLICT: &str = "the query and the body have different values for ttl_s: send only one";
 
 /// The default content type of `curl -d`. No form data looks like `{"value": ..}`, so such a body is parsed as JSON.
 const CURL_CONTENT_TYPE: &str = "application/x-www-form-urlencoded";
@@ -67,12 +70,12 @@ pub(crate) struct BodyOptions {
 impl BodyOptions {
     /// Returns the TTL from the query or the body.
     pub(super) fn agreed_ttl(&self, in_query: Option<u64>) -> Result<Option<u64>, ApiError> {
-        agreed(in_query, self.ttl_s, "the query and the body have different values for ttl_s: send only one")
+        agreed(in_query, self.ttl_s, TTL_CONFLICT)
     }
 }
 
 /// Returns an option that a request can set in two places. If both have one, they must be equal.
-fn agreed<T: PartialEq>(one: Option<T>, other: Option<T>, conflict: &str) -> Result<Option<T>, ApiError> {
+pub(super) fn agreed<T: PartialEq>(one: Option<T>, other: Option<T>, conflict: &str) -> Result<Option<T>, ApiError> {
     match (one, other) {
         (Some(one), Some(other)) if one != other => Err(ApiError::invalid(conflict)),
         (one, other) => Ok(one.or(other)),
@@ -179,19 +182,30 @@ pub(super) fn write_request(
     value: Option<Value>,
     context: Option<String>,
     name: Option<RequestKey>,
-) -> CoreRequest {
+) -> Result<CoreRequest, ApiError> {
+    if let Some(value) = &value
+        && let Some(kind) = CrdtType::of(value.content_type.as_str())
+    {
+        if context.is_some() {
+            return Err(ApiError::invalid(format!(
+                "a put of a {} replaces the whole key, and takes no context: send it without one, or POST a change",
+                kind.name()
+            )));
+        }
+        return crdt::replacement(key, kind, value, name);
+    }
     let mut request = CoreRequest::write(key, value, context);
     if let Operation::Write { request_key, .. } = &mut request.operation {
         *request_key = name;
     }
-    request
+    Ok(request)
 }
 
 impl App {
     /// Executes a request, and records its result in the metrics and logs.
     pub(super) async fn execute(&self, request: CoreRequest, head: &Parts) -> Reply {
         let (kind, key, begun) = (request.kind(), request.key.clone(), Instant::now());
-        audit::begin(kind, &key);
+        audit::begin(&request);
         let reply = self.runtime.request_for(request, Some(Account::current())).await;
         self.count(head, kind, &key, &reply, begun.elapsed());
         reply
@@ -218,7 +232,8 @@ impl App {
     pub(super) fn count(&self, head: &Parts, kind: OperationKind, key: &Key, reply: &Reply, took: Duration) {
         let error = reply.as_ref().err().map(RequestError::code);
         self.metrics.requested(kind, error, took);
-        audit::end(kind, key, error);
+        let not_found = reply.as_ref().is_ok_and(crdt::found_nothing).then_some(Failure::NotFound.code());
+        audit::end(kind, key, error.or(not_found));
         trace::log_outcome(name_of(head), kind, key, reply, took);
     }
 
@@ -237,30 +252,43 @@ impl App {
         let conflict = "the header and the body have different contexts: send only one";
         let context = agreed(context_header(&head.headers)?, named.context, conflict)?;
         let value = given.as_ref().map(|given| given.value.clone());
-        let request = write_request(key.clone(), value, context, idempotency_key(&head.headers)?);
-        let success = self.execute(terms.apply(request, name_of(head)), head).await?;
-        let mut response = self.written(&key, given.as_ref(), &success).into_response();
+        let request = write_request(key, value, context, idempotency_key(&head.headers)?)?;
+        self.respond_to_write(terms.apply(request, name_of(head)), given.as_ref(), head).await
+    }
+
+    /// Executes a put, a change or a delete, and builds its response.
+    pub(super) async fn respond_to_write(
+        &self,
+        request: CoreRequest,
+        given: Option<&Given<'_>>,
+        head: &Parts,
+    ) -> Result<Response, ApiError> {
+        crdt::reserve_memory([&request]).await?;
+        let (key, is_ttl_change) = (request.key.clone(), crdt::is_ttl_change(&request));
+        let success = self.execute(request, head).await?;
+        let written = self.written(&key, given, is_ttl_change, &success);
+        let mut response = written.map_or_else(IntoResponse::into_response, Document::into_response);
         describe(&success, head, response.headers_mut());
         Ok(response)
     }
 
     /// Logs a successful write and formats its result.
-    pub(super) fn written<'a>(&self, key: &Key, given: Option<&Given<'_>>, success: &'a Success) -> Document<'a> {
+    pub(super) fn written<'a>(
+        &self,
+        key: &Key,
+        given: Option<&Given<'_>>,
+        is_ttl_change: bool,
+        success: &'a Success,
+    ) -> Result<Document<'a>, ApiError> {
+        if success.changed.is_some() {
+            return self.changed(key, is_ttl_change, success);
+        }
         let kind = if given.is_some() { OperationKind::Put } else { OperationKind::Delete };
         let (event_count, clocks) = self.note(kind, key, given.map(|given| &given.value), success);
         let value_bytes = given.map_or(0, |given| given.value.bytes.len());
-        let response = WriteResponse {
-            key: key.as_str().into(),
-            value: given.and_then(|given| given.json),
-            responsible_node: success.coordinator.as_str(),
-            replication_nodes: success.replicas.iter().map(NodeId::as_str).collect(),
-            replication_result: response::replication_result(&success.answers, true, |node| node.as_str().into()),
-            vector_clock: clocks.as_ref().into(),
-            context: &success.context,
-            event_count,
-            layout_version: success.layout_version,
-        };
-        Document::new(&response, &success.context, value_bytes)
+        let value = given.and_then(|given| given.json);
+        let response = WriteResponse { value, ..response::written(key, success, &clocks, event_count) };
+        Ok(Document::new(&response, &success.context, value_bytes))
     }
 
     /// Executes a read and builds its response.
@@ -311,7 +339,13 @@ impl App {
     }
 
     /// Logs an operation. Returns the number of logged operations and the key's vector clock.
-    fn note(&self, kind: OperationKind, key: &Key, value: Option<&Value>, success: &Success) -> (usize, Arc<Clocks>) {
+    pub(super) fn note(
+        &self,
+        kind: OperationKind,
+        key: &Key,
+        value: Option<&Value>,
+        success: &Success,
+    ) -> (usize, Arc<Clocks>) {
         let clocks = Arc::new(Clocks::of(success.set.context(), &success.issuers));
         let siblings = success.set.value_count();
         let logged = operations::LoggedOperation { kind, key, value, clocks: clocks.clone(), siblings };

@@ -238,8 +238,13 @@ impl From<RequestError> for ApiError {
             RequestError::InvalidQuorum { .. }
             | RequestError::InvalidTimeout { .. }
             | RequestError::InvalidContext(_)
-            | RequestError::InvalidTtl { .. } => Failure::InvalidArgument,
-            RequestError::TooLarge { .. } => Failure::TooLarge,
+            | RequestError::InvalidTtl { .. }
+            | RequestError::InvalidChange(_)
+            | RequestError::Overflow => Failure::InvalidArgument,
+            RequestError::TooLarge { .. } | RequestError::CrdtFull { .. } | RequestError::CounterFull => {
+                Failure::TooLarge
+            }
+            RequestError::WrongType { .. } => Failure::WrongType,
             RequestError::TooManySiblings { .. } => Failure::TooManySiblings,
             RequestError::Overloaded => Failure::Overloaded,
             RequestError::NotReady { .. } => Failure::NotReady,
@@ -453,6 +458,8 @@ mod tests {
             (RequestError::InvalidContext("no".into()), 400, "invalid_argument", false),
             (RequestError::TooLarge { bytes: 2, max: 1 }, 413, "too_large", false),
             (RequestError::TooManySiblings { siblings: 100 }, 422, "too_many_siblings", false),
+            (RequestError::WrongType { found: None, needed: None }, 409, "wrong_type", false),
+            (RequestError::CounterFull, 413, "too_large", false),
             (RequestError::Overloaded, 429, "overloaded", true),
             (RequestError::NotReady { reason: "soon".into() }, 503, "not_ready", true),
             (RequestError::Timeout { coordinator }, 504, "timeout", true),

@@ -16,6 +16,7 @@ pub(crate) enum Failure {
     SlowBody,
     Siblings,
     Conflict,
+    WrongType,
     Superseded,
     Compacted,
     PreconditionFailed,
@@ -39,6 +40,11 @@ type Described = (&'static str, StatusCode, &'static str);
 
 const FUTURE_REVISION: Described =
     ("future_revision", StatusCode::BAD_REQUEST, "the strong keys have not reached this revision yet");
+const WRONG_TYPE: Described = (
+    "wrong_type",
+    StatusCode::CONFLICT,
+    "the key has another type than the change needs: delete it, or use another key",
+);
 const SUPERSEDED: Described = (
     "superseded",
     StatusCode::CONFLICT,
@@ -64,7 +70,7 @@ const CLOCK_OFF: Described = (
 
 impl Failure {
     /// All kinds, ordered by status.
-    pub(crate) const ALL: [Self; 26] = [
+    pub(crate) const ALL: [Self; 27] = [
         Self::InvalidArgument,
         Self::FutureRevision,
         Self::Unauthenticated,
@@ -74,6 +80,7 @@ impl Failure {
         Self::SlowBody,
         Self::Siblings,
         Self::Conflict,
+        Self::WrongType,
         Self::Superseded,
         Self::Compacted,
         Self::PreconditionFailed,
@@ -121,6 +128,7 @@ impl Failure {
                 "raw bytes were requested, but the key has siblings: read it as JSON",
             ),
             Self::Conflict => ("conflict", StatusCode::CONFLICT, "the request conflicts with the cluster's state"),
+            Self::WrongType => WRONG_TYPE,
             Self::FutureRevision => FUTURE_REVISION,
             Self::Superseded => SUPERSEDED,
             Self::Compacted => COMPACTED,
@@ -128,7 +136,7 @@ impl Failure {
             Self::TooLarge => (
                 "too_large",
                 StatusCode::PAYLOAD_TOO_LARGE,
-                "the value exceeds `--max-value-size`, or the request is too large",
+                "the value exceeds `--max-value-size`, a CRDT is full, or the request is too large",
             ),
             Self::TooManySiblings => (
                 "too_many_siblings",

@@ -14,8 +14,8 @@ const USE_STRONG_KEYS: &str = "conditional requests need a strong key: use /api/
 const USE_TTL_S: &str = "set a TTL with ttl_s, in seconds, in the query or body of PUT /api/v1/data/{key} or PUT \
                          /api/v1/strong/data/{key}";
 const USE_WHOLE_VALUES: &str = "values cannot be written in part: send the whole value with PUT, without this header";
-const USE_CONTEXTS: &str = "a context belongs to a write of one key at /api/v1/data/{key}; each operation of a batch has its \
-                            own \"context\", and strong keys use If-Match";
+const USE_CONTEXTS: &str = "a context belongs to a PUT or DELETE of /api/v1/data/{key}; changes merge without one, each \
+                            operation of a batch has its own \"context\", and strong keys use If-Match";
 const USE_NUMBERS: &str = "only /api/v1/strong/data/{key} and /api/v1/strong/transaction support it: send a new \
                            Idempotency-Key with each write instead";
 const USE_METHOD: &str = "send the request with that method instead";

@@ -110,6 +110,7 @@ fn summary(found: &ListedKey) -> KeySummary {
         key: found.key.as_str().into(),
         value_count: versions.len(),
         bytes: values().map(|value| value.bytes.len() as u64).sum(),
+        crdt_type: values().next().and_then(response::merged_value).map(|(kind, _)| kind),
         content_type: values().next().map(|value| value.content_type.as_str().into()),
         ttl_s: versions.first().and_then(|(_, version)| version.value.deadline()).map(response::seconds_left),
     }

@@ -12,6 +12,7 @@ mod body;
 mod change;
 mod cluster;
 mod convert;
+mod crdt;
 mod data;
 mod encoding;
 mod error;

@@ -96,7 +96,10 @@ fn operation(route: &Route, requests: &mut SchemaGenerator, responses: &mut Sche
         text["requestBody"] = json!({ "content": { "application/json": { "schema": schema(requests) } } });
         if about.takes_bytes {
             text["requestBody"]["content"][BYTES] = json!({ "schema": { "type": "string", "format": "binary" } });
-            text["requestBody"]["description"] = json!("JSON, or the bytes of the value with any other content type.");
+            text["requestBody"]["description"] = json!(
+                "JSON, or the bytes of the value with any other content type. For an eventual key, the content types \
+                 application/vnd.quorate.counter+json, .set+json and .map+json replace the key by that CRDT."
+            );
         }
     }
     if let Some(role) = route.access.role() {

@@ -1,5 +1,5 @@
 //! The routes that show which version of an eventual key each owner holds. Unlike a read, they repair nothing and
-//! transfer no values.
+//! transfer no plain values.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,11 +7,12 @@ use std::sync::Arc;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use futures_util::future::join_all;
-use quorate_client::api::{DotRange, LocalReplicaResponse, Replica, ReplicasResponse, encoded};
+use quorate_client::api::{DotRange, LocalReplicaResponse, MergedValue, Replica, ReplicasResponse, encoded};
 use quorate_core::causality::DotSpan;
 use quorate_core::hash::Position;
 use quorate_core::id::{Key, NodeId};
 use quorate_core::node::Picture;
+use quorate_core::time::WallTime;
 
 use super::access::check_key;
 use super::error::ApiError;
@@ -56,6 +57,8 @@ pub(crate) async fn gathered(State(app): State<Arc<App>>, request: Request) -> R
             error: report.as_ref().err().cloned(),
             vector_clock: report.as_ref().ok().map(|report| report.vector_clock.clone()),
             values: report.as_ref().ok().map(|report| report.values),
+            crdt_type: report.as_ref().ok().and_then(|report| report.crdt_type),
+            value: report.as_ref().ok().and_then(|report| report.value.clone()),
             hints: hints.filter(|(_, count)| *count > 0).collect(),
         }
     };
@@ -103,12 +106,18 @@ impl App {
         }
         let set = stored.ok_or_else(|| ApiError::internal("no shard holds the key's slice"))?;
         let set = set.map_err(|error| ApiError::internal(format!("cannot read the replica: {error}")))?;
+        // As of time zero, so that expired values are included.
+        let resolved = set.clone().resolved(WallTime(0), false);
+        let crdt =
+            resolved.values().into_iter().find_map(|(_, version)| response::merged_value(version.value.value()?));
         Ok(LocalReplicaResponse {
             node_id: self.settings.node_id.to_string(),
             vector_clock: Clocks::of(set.context(), &routing.issuers).into(),
             seen: set.context().iter().map(dot_range).collect(),
             live: set.live().map(|(dot, _)| dot_range(DotSpan::of(dot))).collect(),
-            values: set.value_count(),
+            values: resolved.value_count(),
+            crdt_type: crdt.map(|(kind, _)| kind),
+            value: crdt.map(|(_, json)| MergedValue(json.to_owned())),
             hints,
         })
     }

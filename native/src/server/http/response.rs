@@ -8,7 +8,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hyper::header::{CONTENT_TYPE, HeaderName, HeaderValue};
 use hyper::{HeaderMap, StatusCode};
-use quorate_client::api::{FallbackNode, ReadResponse, ReplicationResult, Sibling, StoredValue};
+use quorate_client::api::{
+    CrdtType, FallbackNode, ReadResponse, ReplicationResult, Sibling, StoredValue, WriteResponse,
+};
 use quorate_core::causality::{Version, VersionVector};
 use quorate_core::error::{Answers, StandIn};
 use quorate_core::id::{Key, NodeId};
@@ -31,9 +33,28 @@ const USUAL_BYTES: usize = 640;
 
 /// Formats a version's value with its expiry.
 pub(super) fn version_value(version: &Version) -> StoredValue<'_> {
+    let (value, expiry) = (version.value.value(), expiry(version));
+    match value.and_then(merged_value) {
+        Some((kind, json)) => StoredValue { crdt_type: Some(kind), value: Some(json), ..expiry },
+        None => StoredValue {
+            ttl_s: expiry.ttl_s,
+            deadline_ms: expiry.deadline_ms,
+            ..value.map(stored_value).unwrap_or_default()
+        },
+    }
+}
+
+/// Formats only the expiry of a version.
+pub(super) fn expiry(version: &Version) -> StoredValue<'static> {
     let deadline = version.value.deadline();
-    let value = version.value.value().map(stored_value).unwrap_or_default();
-    StoredValue { ttl_s: deadline.map(seconds_left), deadline_ms: deadline.map(|at| at.0), ..value }
+    StoredValue { ttl_s: deadline.map(seconds_left), deadline_ms: deadline.map(|at| at.0), ..StoredValue::default() }
+}
+
+/// Returns the type and JSON of an eventual key's value, if it is a CRDT.
+pub(super) fn merged_value(value: &Value) -> Option<(CrdtType, &RawValue)> {
+    let content_type = value.content_type.as_str();
+    let kind = CrdtType::of(content_type).filter(|kind| kind.content_type() == content_type)?;
+    Some((kind, serde_json::from_slice(&value.bytes).ok()?))
 }
 
 /// Formats a value without an expiry time. JSON with surrounding whitespace appears in both forms, because `value`
@@ -87,9 +108,9 @@ pub(crate) fn siblings<'a>(success: &'a Success) -> Vec<Sibling<'a>> {
     let show = |(dot, version): (quorate_core::causality::Dot, &'a Version)| {
         let mut own = VersionVector::new();
         own.insert(dot);
-        let StoredValue { value, value_base64, content_type, ttl_s, deadline_ms } = version_value(version);
+        let StoredValue { crdt_type, value, value_base64, content_type, ttl_s, deadline_ms } = version_value(version);
         let (vector_clock, timestamp) = (Clocks::of(&own, &success.issuers).into(), seconds(version));
-        Sibling { value, value_base64, content_type, ttl_s, deadline_ms, vector_clock, timestamp }
+        Sibling { crdt_type, value, value_base64, content_type, ttl_s, deadline_ms, vector_clock, timestamp }
     };
     success.set.values().into_iter().map(show).collect()
 }
@@ -116,9 +137,10 @@ impl<'a> Document<'a> {
 
 /// Formats the response to a read of an existing key, whose newest value is `newest`.
 pub(crate) fn found<'a>(key: &Key, success: &'a Success, vector_clock: &Clocks, newest: &Version) -> Document<'a> {
-    let StoredValue { value, value_base64, content_type, ttl_s, deadline_ms } = version_value(newest);
+    let StoredValue { crdt_type, value, value_base64, content_type, ttl_s, deadline_ms } = version_value(newest);
     let response = ReadResponse {
         key: key.as_str().into(),
+        crdt_type,
         value,
         value_base64,
         content_type,
@@ -133,6 +155,30 @@ pub(crate) fn found<'a>(key: &Key, success: &'a Success, vector_clock: &Clocks, 
         siblings: if success.set.value_count() > 1 { siblings(success) } else { Vec::new() },
     };
     Document::new(&response, &success.context, newest.value.value().map_or(0, |value| value.bytes.len()))
+}
+
+/// Formats the fields that the responses to all writes have.
+pub(super) fn written<'a>(
+    key: &'a Key,
+    success: &'a Success,
+    clocks: &'a Clocks,
+    event_count: usize,
+) -> WriteResponse<'a> {
+    WriteResponse {
+        key: key.as_str().into(),
+        crdt_type: None,
+        value: None,
+        changed: None,
+        ttl_s: None,
+        deadline_ms: None,
+        responsible_node: success.coordinator.as_str(),
+        replication_nodes: success.replicas.iter().map(NodeId::as_str).collect(),
+        replication_result: replication_result(&success.answers, true, |node| node.as_str().into()),
+        vector_clock: clocks.into(),
+        context: &success.context,
+        event_count,
+        layout_version: success.layout_version,
+    }
 }
 
 fn seconds(version: &Version) -> u64 {

@@ -115,7 +115,8 @@ impl Route {
 
     /// Returns true if unknown parameters and fields are rejected.
     pub(crate) fn is_strict(&self) -> bool {
-        !LENIENT.contains(&self.path)
+        // Changes are newer than the other methods of their path.
+        !LENIENT.contains(&self.path) || (self.method, self.path) == ("post", "/api/v1/data/{*key}")
     }
 
     /// Returns true if a request may change state. A batch or a transaction needs the `write` role only if it does.

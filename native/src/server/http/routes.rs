@@ -17,8 +17,8 @@ use super::relay::NODE;
 use super::route::{Access, Kind, Parameter, Route, TIMEOUT, deletes, posts, puts, reads};
 use super::server::Answer;
 use super::{
-    App, batch, cluster, data, events, gossip, health, history, kv, layout, list, members, merkle, metrics, openapi,
-    page, profile, replicas, schema, strong, upgrade, watch, whoami,
+    App, batch, cluster, crdt, data, events, gossip, health, history, kv, layout, list, members, merkle, metrics,
+    openapi, page, profile, replicas, schema, strong, upgrade, watch, whoami,
 };
 use crate::server::peer;
 
@@ -45,6 +45,18 @@ const TTL: Parameter = Parameter("ttl_s", Kind::Whole, "TTL in seconds; by defau
 
 const READ: &[Parameter] = &[R, PR, SLOPPY, TIMEOUT];
 const PUT: &[Parameter] = &[W, PW, SLOPPY, TIMEOUT, TTL, CONTEXT, IDEMPOTENCY];
+const CHANGE: &[Parameter] = &[
+    W,
+    PW,
+    SLOPPY,
+    TIMEOUT,
+    Parameter("ttl_s", Kind::Whole, "the key's new TTL in seconds; by default the TTL is kept"),
+    Parameter(
+        "Idempotency-Key",
+        Kind::Text,
+        "a retry with the same key is not applied if its quorum saw the first attempt",
+    ),
+];
 const WRITE: &[Parameter] = &[W, PW, SLOPPY, TIMEOUT, CONTEXT, IDEMPOTENCY];
 const DELETE_BY_KEY: &[Parameter] =
     &[Parameter("key", Kind::Text, "the key, unless it is in the body"), W, PW, SLOPPY, TIMEOUT, CONTEXT, IDEMPOTENCY];
@@ -105,13 +117,15 @@ pub(crate) const ROUTES: &[Route] = &[
     puts(DATA, Access::Write, || put(data::put), "Write an eventual key.")
         .eventual_write::<api::PutRequest<'_>>(PUT)
         .or_bytes(),
+    posts(DATA, Access::Write, || post(crdt::post), "Change a counter, set or map, or the TTL of an eventual key.")
+        .eventual_write::<api::ChangeRequest<'_>>(CHANGE),
     deletes(DATA, Access::Write, || delete(data::delete), "Delete an eventual key, if it exists.")
         .eventual_write::<api::DeleteRequest>(WRITE),
     posts(
         "/api/v1/batch",
         Access::Read,
         || post(batch::execute),
-        "Read, write and delete up to 1,000 eventual keys in one batch; writes need the write role.",
+        "Read, write, change and delete up to 1,000 eventual keys in one batch; writes need the write role.",
     )
     .with(BATCH)
     .limited("only keys under the token's prefixes; operations on other keys fail individually")
@@ -510,6 +524,7 @@ impl Answer for Routes {
             }
             Method::GET => gate.admit(request, async |request| data::get(app, request).await.into_response()).await,
             Method::PUT => gate.admit(request, async |request| data::put(app, request).await.into_response()).await,
+            Method::POST => gate.admit(request, async |request| crdt::post(app, request).await.into_response()).await,
             Method::DELETE => {
                 gate.admit(request, async |request| data::delete(app, request).await.into_response()).await
             }

@@ -8,7 +8,7 @@ use quorate_core::value::{ContentType, Value};
 use super::change::ChangesBody;
 use super::form::parse;
 use super::query::{Query, key_in_path};
-use super::{data, request_id, response, strong};
+use super::{crdt, data, request_id, response, strong};
 
 /// The replication factor against which quorums are parsed.
 const COPIES: u8 = 3;
@@ -34,6 +34,7 @@ pub(crate) fn read_body(bytes: &[u8]) {
     let claimed = Value { content_type: ContentType::json(), bytes: body };
     let _ = response::json_of(&claimed);
     let _ = parse::<ChangesBody>(bytes);
+    let _ = crdt::parse_change(bytes);
     strong::read_body(bytes);
     if let Ok(value) = HeaderValue::from_bytes(bytes) {
         let names = ["x-quorate-context", "idempotency-key", "x-request-id", "traceparent"];

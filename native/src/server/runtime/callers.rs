@@ -7,12 +7,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use quorate_core::change::CrdtType;
 use quorate_core::error::RequestError;
 use quorate_core::id::{Key, Token};
 use quorate_core::shard::{Operation, Reply, Request, Success};
 use quorate_core::time::Time;
 use tokio::sync::oneshot;
 
+use crate::server::limits::BATCH_CHANGED_BYTES_MAX;
 use crate::server::memory::{Account, READ_COPIES, UNCHARGED_BYTES};
 use crate::server::number_map::NumberMap;
 
@@ -27,12 +29,18 @@ pub(crate) type TimedReply = (Box<Reply>, Duration);
 #[derive(Clone, Debug)]
 pub(crate) struct ReplyBudget {
     left: Arc<AtomicU64>,
+    /// The bytes of the sets and maps that changes have returned.
+    changed: Arc<AtomicU64>,
     account: Arc<Account>,
 }
 
 impl ReplyBudget {
     pub(crate) fn new(bytes: usize, account: Arc<Account>) -> Self {
-        Self { left: Arc::new(AtomicU64::new(u64::try_from(bytes).unwrap_or(u64::MAX))), account }
+        Self {
+            left: Arc::new(AtomicU64::new(u64::try_from(bytes).unwrap_or(u64::MAX))),
+            changed: Arc::default(),
+            account,
+        }
     }
 
     pub(crate) fn is_spent(&self) -> bool {
@@ -44,6 +52,11 @@ impl ReplyBudget {
     fn admit(&self, reply: &mut Reply, is_read: bool) {
         let Ok(success) = reply else { return };
         let bytes = success.set.value_bytes();
+        if matches!(returned_crdt(success), Some(CrdtType::Set | CrdtType::Map))
+            && self.changed.fetch_add(bytes, Ordering::Relaxed) >= BATCH_CHANGED_BYTES_MAX as u64
+        {
+            success.set = take(&mut success.set).without_bytes();
+        }
         let charge = |left: u64| (left > 0).then(|| left.saturating_sub(bytes));
         if is_read && bytes > 0 && self.left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, charge).is_err() {
             *reply = Err(RequestError::Overloaded);
@@ -58,9 +71,17 @@ fn admit(reply: &mut Reply, reader: Option<&Account>) {
     let bytes = charged_bytes(success);
     match reader {
         Some(account) if bytes > 0 && !account.try_spend(bytes) => *reply = Err(RequestError::Overloaded),
-        None if bytes > UNCHARGED_BYTES => success.set = take(&mut success.set).without_bytes(),
+        None if bytes > UNCHARGED_BYTES && returned_crdt(success).is_none() => {
+            success.set = take(&mut success.set).without_bytes()
+        }
         _ => {}
     }
+}
+
+/// Returns the type of the CRDT that the response to a change includes. Its caller has reserved the memory.
+fn returned_crdt(success: &Success) -> Option<CrdtType> {
+    success.changed?;
+    CrdtType::of(&success.set.values().first()?.1.value.value()?.content_type)
 }
 
 fn charged_bytes(success: &Success) -> usize {

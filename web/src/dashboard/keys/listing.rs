@@ -66,6 +66,7 @@ impl Listing {
                 key: key.into(),
                 value_count: snapshot.versions.len(),
                 bytes: snapshot.versions.iter().map(|version| version.value.bytes.len() as u64).sum(),
+                crdt_type: quorate_client::api::CrdtType::of(&newest.value.content_type),
                 content_type: Some(newest.value.content_type.clone()),
                 ttl_s: newest.ttl_s,
             };

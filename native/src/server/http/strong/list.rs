@@ -58,6 +58,7 @@ pub(crate) async fn summary(State(app): State<Arc<App>>, request: Request) -> Re
     check_prefix(request.extensions(), query.get("prefix").unwrap_or_default())?;
     let Listed { revision, clock_ms, keys, next } = app.list_strong(&query, query.limit()?).await?;
     let describe = |(key, stored): &(StrongKey, Stored)| KeySummary {
+        crdt_type: None,
         key: text_of(key).into_owned(),
         value_count: 1,
         bytes: stored.value.bytes.len() as u64,
