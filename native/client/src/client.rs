@@ -25,6 +25,8 @@ use crate::transport::{Access, Connection, ConnectionError, Endpoint, Response, 
 pub const TRY_MAX: Duration = Duration::from_secs(2);
 /// The minimum timeout of one attempt.
 pub(crate) const TRY_MIN: Duration = Duration::from_millis(100);
+/// The timeout of an increment. It exceeds the timeout of a connect, after which another node can safely be tried.
+const INCREMENT_TRY_MAX: Duration = Duration::from_secs(5);
 /// The initial backoff after a round in which every node failed. It doubles with each round.
 pub(crate) const PAUSE_MIN: Duration = Duration::from_millis(10);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
@@ -56,6 +58,7 @@ impl Default for ClientOptions {
 ///
 /// After a transient failure, a request is retried immediately on the next node, and with exponential backoff once all
 /// nodes have been tried, until its timeout expires. Each write carries an idempotency key, so retries are safe.
+/// An increment is retried only if it certainly was not applied.
 ///
 /// See the [crate documentation](crate) for examples.
 #[derive(Clone, Debug)]
@@ -145,10 +148,9 @@ impl Client {
                 if let (true, Some(failure)) = (left.is_zero(), &failure) {
                     return Err(failure.clone());
                 }
-                // An unresponsive node must leave time to try another one.
-                let limit = (left / 2).clamp(TRY_MIN, attempt_timeout);
+                let limit = attempt_limit(left, attempt_timeout, request.is_increment);
                 let tried = self.try_at(&endpoint, &request, limit).await;
-                match tried.map_err(|error| if request.is_read() { error.of_a_read() } else { error }) {
+                match tried.map_err(|error| request.failed(error)) {
                     Ok(response) => return Ok(response),
                     Err(error) if !error.is_retryable() => return Err(error.after(failure)),
                     Err(error) => failure = Some(error.after(failure)),
@@ -282,6 +284,12 @@ impl Shared {
         *self.layout.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(layout);
         Ok(())
     }
+}
+
+/// Returns the timeout of one attempt. An unresponsive node must leave time to try another one, unless a timeout ends
+/// the request anyway.
+pub(crate) fn attempt_limit(left: Duration, attempt_timeout: Duration, is_increment: bool) -> Duration {
+    if is_increment { left.clamp(TRY_MIN, INCREMENT_TRY_MAX) } else { (left / 2).clamp(TRY_MIN, attempt_timeout) }
 }
 
 async fn refresh_group(shared: Arc<Shared>) {

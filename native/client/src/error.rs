@@ -27,7 +27,7 @@ pub enum ErrorKind {
     Unauthenticated,
     /// The token's role does not allow the request.
     Forbidden,
-    /// The value is larger than the nodes accept.
+    /// The value is larger than the nodes accept, or a CRDT is full.
     TooLarge,
     /// The key has the maximum number of siblings: read them, and write one value with the context of that read.
     TooManySiblings,
@@ -45,6 +45,10 @@ pub enum ErrorKind {
     Compacted,
     /// The response is not from a Quorate node, or is from an incompatible version.
     NotUnderstood,
+    /// The key has another type than the change or the typed read needs.
+    WrongType,
+    /// The key whose TTL was to change does not exist.
+    NotFound,
 }
 
 impl Error {
@@ -96,6 +100,10 @@ impl Error {
         Self::new(ErrorKind::NotUnderstood, message.into())
     }
 
+    pub(crate) const fn wrong_type(message: String) -> Self {
+        Self::new(ErrorKind::WrongType, message)
+    }
+
     /// Creates a retryable error for a broken connection or stream.
     pub(crate) fn broken(message: impl Into<String>) -> Self {
         Self { is_retryable: true, ..Self::new(ErrorKind::Unreachable, message.into()) }
@@ -108,6 +116,18 @@ impl Error {
     /// Clears `may_appear`, for a request that writes nothing.
     pub(crate) fn of_a_read(self) -> Self {
         Self { may_appear: false, ..self }
+    }
+
+    /// Adapts the error to a change. An increment that may have been applied must not be retried.
+    pub(crate) fn of_a_change(mut self, is_increment: bool) -> Self {
+        if self.code() == Some("not_found") {
+            self.kind = ErrorKind::NotFound;
+        }
+        if is_increment && self.may_appear {
+            self.is_retryable = false;
+            self.message += "; the increment may have been applied, so it was not retried";
+        }
+        self
     }
 
     /// Returns true if a retry may succeed.
@@ -144,6 +164,7 @@ impl Error {
             ("forbidden", _) => ErrorKind::Forbidden,
             ("too_large", _) => ErrorKind::TooLarge,
             ("too_many_siblings", _) => ErrorKind::TooManySiblings,
+            ("wrong_type", _) => ErrorKind::WrongType,
             ("overloaded", _) => ErrorKind::Overloaded,
             ("quorum_not_met", _) => ErrorKind::QuorumNotMet,
             ("not_ready" | "shutting_down", _) => ErrorKind::NotReady,

@@ -28,6 +28,8 @@ impl Client {
     ///
     /// Returns the causal context for the next write.
     ///
+    /// It also replaces a counter, set or map, so use [`Self::change`] for those.
+    ///
     /// # Errors
     /// [`Error`]. If [`Error::may_appear`] is true, the write may have been applied.
     pub async fn put(&self, key: &str, value: impl Into<Value>) -> Result<Context, Error> {
@@ -46,7 +48,7 @@ impl Client {
     ///
     /// # Errors
     /// As [`Self::put`].
-    #[doc(alias("put_with_ttl", "expire"))]
+    #[doc(alias = "put_with_ttl")]
     pub async fn put_for(
         &self,
         key: &str,

@@ -1,6 +1,7 @@
 //! The Rust client of Quorate, a replicated key-value store. It needs a Tokio runtime, and no part of the server.
 //!
-//! [`Client`] reads and writes eventual keys, which stay writable while nodes fail. [`Client::strong`] gives access to
+//! [`Client`] reads and writes eventual keys, which stay writable while nodes fail. They hold plain values, or
+//! counters, sets and maps that merge by themselves ([`Change`]). [`Client::strong`] gives access to
 //! strong keys, which are linearizable and have transactions, locks and watches.
 //!
 //! On WebAssembly, the crate has only the types in [`api`].
@@ -36,7 +37,11 @@
 
 pub mod api;
 #[cfg(not(target_arch = "wasm32"))]
+mod change;
+#[cfg(not(target_arch = "wasm32"))]
 mod client;
+#[cfg(not(target_arch = "wasm32"))]
+mod crdt;
 #[doc(hidden)]
 #[cfg(not(target_arch = "wasm32"))]
 pub mod encoding;
@@ -70,6 +75,8 @@ pub mod transport;
 #[cfg(not(target_arch = "wasm32"))]
 mod value;
 
+#[cfg(not(target_arch = "wasm32"))]
+pub use self::change::{Change, Changed};
 #[cfg(not(target_arch = "wasm32"))]
 pub use self::client::{Client, ClientOptions};
 #[cfg(not(target_arch = "wasm32"))]

@@ -8,7 +8,8 @@ use hyper::header::CONTENT_TYPE;
 use hyper::{Method, StatusCode};
 
 use crate::api::{BATCH, BatchResponse, LAYOUT};
-use crate::client::{Client, PAUSE_MIN, TRY_MAX, TRY_MIN};
+use crate::change::{Change, Changed};
+use crate::client::{Client, PAUSE_MIN, TRY_MAX, attempt_limit};
 use crate::error::Error;
 use crate::request::{ReadOptions, Request, WriteOptions};
 use crate::response::{context_of, document, found, reply_of};
@@ -106,6 +107,27 @@ impl Client {
         self.write_many(keys.into_iter().map(|(key, context)| (key, None, context)), options).await
     }
 
+    /// Applies several changes concurrently. Returns the result of [`Self::change`] for each, in order. A key may appear
+    /// more than once.
+    pub async fn change_many(
+        &self,
+        changes: impl IntoIterator<Item = (impl AsRef<str>, Change)>,
+    ) -> Vec<Result<Changed, Error>> {
+        self.change_many_with(changes, WriteOptions::default()).await
+    }
+
+    /// As [`Self::change_many`], with a custom quorum or timeout. The timeout covers the whole call.
+    pub async fn change_many_with(
+        &self,
+        changes: impl IntoIterator<Item = (impl AsRef<str>, Change)>,
+        options: WriteOptions,
+    ) -> Vec<Result<Changed, Error>> {
+        let requests = changes.into_iter().map(|(key, change)| Request::change(key.as_ref(), change, options.clone()));
+        let responses = self.execute_all(requests.collect(), options.timeout).await;
+        let changed = |(Reply::Alone(response) | Reply::InBatch(response))| Changed::parse(&response.body);
+        responses.into_iter().map(|reply| reply.and_then(changed)).collect()
+    }
+
     async fn write_many(
         &self,
         entries: impl Iterator<Item = (impl AsRef<str>, Option<Value>, Option<Context>)>,
@@ -141,7 +163,7 @@ impl Client {
             let tried: Vec<Vec<_>> = tried.buffer_unordered(BATCHES_MAX).collect().await;
             waiting = Vec::new();
             for (item, outcome) in tried.into_iter().flatten() {
-                let outcome = outcome.map_err(|error| if item.request.is_read() { error.of_a_read() } else { error });
+                let outcome = outcome.map_err(|error| item.request.failed(error));
                 match outcome.map_err(|error| error.after(item.failure.clone())) {
                     Err(error) if error.is_retryable() && Instant::now() < deadline => {
                         waiting.push(Item { failure: Some(error), ..item });
@@ -195,7 +217,8 @@ impl Client {
         attempt_timeout: Duration,
     ) -> Vec<(Item, Result<Reply, Error>)> {
         let Batch { endpoint, mut items, .. } = batch;
-        let limit = (deadline.saturating_duration_since(Instant::now()) / 2).clamp(TRY_MIN, attempt_timeout);
+        let has_increment = items.iter().any(|item| item.request.is_increment);
+        let limit = attempt_limit(deadline.saturating_duration_since(Instant::now()), attempt_timeout, has_increment);
         if let [Item { request, operation: None, .. }] = &items[..] {
             let reply = self.try_at(&endpoint, request, limit).await.map(Reply::Alone);
             return items.pop().map(|item| (item, reply)).into_iter().collect();

@@ -11,6 +11,7 @@ use hyper::header::{ACCEPT, CONTENT_TYPE, HeaderValue};
 use serde::{Deserialize, Serialize};
 
 use crate::api::{BATCH, BatchOperation, CONTEXT, DATA, LAYOUT, encoded};
+use crate::change::{Change, whole_seconds};
 use crate::error::Error;
 use crate::names::check_key;
 use crate::transport::{Connection, ConnectionError, Response};
@@ -85,6 +86,10 @@ pub struct Request {
     pub(crate) is_strong: bool,
     /// The number of operations if it is a batch, else 0.
     pub(crate) batched: usize,
+    /// True if the body is a change. It has no idempotency key, which the CRDT would have to store.
+    is_change: bool,
+    /// True if executing it twice would count twice.
+    pub(crate) is_increment: bool,
 }
 
 impl Request {
@@ -116,9 +121,20 @@ impl Request {
         Ok(request)
     }
 
+    /// Builds a change to a CRDT or a TTL.
+    pub(crate) fn change(key: &str, change: Change, options: WriteOptions) -> Result<Self, Error> {
+        if options.context.is_some() {
+            return Err(Error::invalid("a change merges without a context: remove it from the options"));
+        }
+        let (is_increment, body) = (change.is_increment(), change.into_json()?.into());
+        let content_type = Some(HeaderValue::from_static("application/json"));
+        let request = Self::write(key, None, options)?.in_full();
+        Ok(Self { method: Method::POST, content_type, body, is_change: true, is_increment, ..request })
+    }
+
     /// Sets the TTL of the written value, rounded up to whole seconds.
     pub(crate) fn with_ttl(mut self, ttl: Duration) -> Self {
-        self.ttl_s = Some(ttl.as_secs() + u64::from(ttl.subsec_nanos() > 0));
+        self.ttl_s = Some(whole_seconds(ttl));
         self.set("ttl_s", self.ttl_s);
         self
     }
@@ -187,6 +203,15 @@ impl Request {
         self.method == Method::GET
     }
 
+    /// Adapts the error of an attempt to the kind of request.
+    pub(crate) fn failed(&self, error: Error) -> Error {
+        match (self.is_read(), self.is_change) {
+            (true, _) => error.of_a_read(),
+            (false, true) => error.of_a_change(self.is_increment),
+            (false, false) => error,
+        }
+    }
+
     /// Returns the query string, without the timeout.
     pub(crate) fn query(&self) -> &str {
         self.target.split_once('?').map_or("", |(_, query)| query)
@@ -197,6 +222,10 @@ impl Request {
     pub(crate) fn operation(&self) -> Option<String> {
         let (key, mut operation) = (Some(self.key.clone()?), BatchOperation::default());
         let text = |header: &HeaderValue| header.to_str().unwrap_or_default().to_owned();
+        if self.is_change {
+            (operation.post, operation.change) = (key, Some(serde_json::from_slice(&self.body).ok()?));
+            return serde_json::to_string(&operation).ok();
+        }
         match self.method {
             Method::GET => operation.get = key,
             Method::PUT => operation.put = key,
@@ -234,6 +263,8 @@ impl Request {
             session: None,
             is_strong: false,
             batched: 0,
+            is_change: false,
+            is_increment: false,
         }
     }
 
@@ -267,7 +298,7 @@ impl Request {
             .header("x-request-id", &self.name);
         head = match &self.session {
             Some((id, number)) => head.header("idempotency-key", id).header("idempotency-number", *number),
-            None if self.method != Method::GET => head.header("idempotency-key", &self.name),
+            None if self.method != Method::GET && !self.is_change => head.header("idempotency-key", &self.name),
             None => head,
         };
         for (name, value) in [(CONTENT_TYPE.as_str(), &self.content_type), (CONTEXT, &self.context)] {

@@ -59,7 +59,12 @@ pub(crate) fn found(response: &Response) -> Result<Found, Error> {
 }
 
 /// Decodes a value in a JSON response.
-pub(crate) fn decode(StoredValue { value, value_base64, content_type, .. }: StoredValue<'_>) -> Result<Value, Error> {
+pub(crate) fn decode(
+    StoredValue { crdt_type, value, value_base64, content_type, .. }: StoredValue<'_>,
+) -> Result<Value, Error> {
+    if let Some((kind, json)) = crdt_type.zip(value) {
+        return Ok(Value::of_crdt(kind, json.get()));
+    }
     let Some(text) = value_base64 else { return Ok(Value::of_json(value.map_or("null", RawValue::get).to_owned())) };
     let bytes = STANDARD.decode(text).map_err(|error| Error::not_understood(format!("malformed values: {error}")))?;
     Ok(Value { content_type: content_type.unwrap_or_default(), bytes: bytes.into() })

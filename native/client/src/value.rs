@@ -4,6 +4,8 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::api::CrdtType;
+
 const JSON: &str = "application/json";
 
 /// A value: JSON, or bytes of any other type.
@@ -29,6 +31,16 @@ impl Value {
     pub fn is_json(&self) -> bool {
         let essence = self.content_type.split(';').next().unwrap_or_default();
         essence.trim().eq_ignore_ascii_case(JSON)
+    }
+
+    /// Returns the type of a counter, set or map, whose bytes are its merged value as JSON; `None` for a plain value.
+    #[must_use]
+    pub fn crdt_type(&self) -> Option<CrdtType> {
+        CrdtType::of(&self.content_type)
+    }
+
+    pub(crate) fn of_crdt(kind: CrdtType, json: &str) -> Self {
+        Self { content_type: kind.content_type().into(), bytes: json.to_owned().into() }
     }
 
     /// Deserialises the value from JSON.
