@@ -1,6 +1,7 @@
 //! Backup and restore of a running cluster: the commands and their output. Each key is saved as of some point during
 //! the backup. Strong keys form a consistent snapshot; eventual keys do not.
 
+mod crdt;
 mod file;
 mod gap;
 mod requests;

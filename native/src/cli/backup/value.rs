@@ -2,7 +2,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use quorate_client::api::{StoredValue, present};
+use quorate_client::api::{CrdtType, StoredValue, present};
 use quorate_client::{Error, Value};
 use quorate_core::id::Key;
 use quorate_core::limits;
@@ -10,13 +10,17 @@ use quorate_core::value::ContentType;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-/// One value: JSON as it is, or bytes in Base64 with their content type. Lists of eventual keys have the same form.
+/// One value: JSON as it is, a CRDT, or bytes in Base64 with their content type.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct SavedValue {
     #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     value: Option<Box<RawValue>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     value_base64: Option<String>,
+    /// The merged value of a CRDT, whose type is in `content_type`. Earlier releases reject such a key, whereas they
+    /// would restore a `value` as plain JSON.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    crdt: Option<Box<RawValue>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     content_type: Option<String>,
     /// The expiry time, in milliseconds since the Unix epoch.
@@ -27,14 +31,23 @@ pub(crate) struct SavedValue {
 impl SavedValue {
     /// Copies a value from a response. Strong keys have only a TTL, which counts from `now_ms`.
     pub(super) fn of(stored: StoredValue<'_>, now_ms: u64) -> Self {
-        let StoredValue { value, value_base64, content_type, ttl_s, deadline_ms, .. } = stored;
+        let StoredValue { crdt_type, value, value_base64, content_type, ttl_s, deadline_ms } = stored;
         let deadline_ms = deadline_ms.or_else(|| Some(now_ms.saturating_add(ttl_s?.saturating_mul(1_000))));
-        Self { value: value.map(RawValue::to_owned), value_base64, content_type, deadline_ms }
+        let value = value.map(RawValue::to_owned);
+        match crdt_type {
+            Some(kind) => {
+                Self { crdt: value, content_type: Some(kind.content_type().into()), deadline_ms, ..Self::default() }
+            }
+            None => Self { value, value_base64, crdt: None, content_type, deadline_ms },
+        }
     }
 
     /// Converts the value to its saved form. Multi-line JSON is saved as bytes, since each key takes one line of the
     /// file.
     pub(super) fn in_one_line(self) -> Self {
+        if let Some(json) = self.crdt.as_ref().filter(|json| json.get().contains(['\n', '\r'])) {
+            return Self { crdt: None, value_base64: Some(STANDARD.encode(json.get())), ..self };
+        }
         match &self.value {
             Some(_) if self.value_base64.is_some() => Self { value: None, ..self },
             Some(json) if json.get().contains(['\n', '\r']) => Self {
@@ -49,6 +62,11 @@ impl SavedValue {
 
     /// Decodes the value for a write. Fails if no node would accept it.
     pub(super) fn into_value(self) -> Result<Value, Error> {
+        if let Some(json) = self.crdt {
+            let content_type = self.content_type.filter(|name| CrdtType::of(name).is_some());
+            let content_type = content_type.ok_or_else(|| Error::invalid("its CRDT has an unknown type"))?;
+            return Ok(Value { content_type, bytes: String::from(Box::<str>::from(json)).into() });
+        }
         let value = match (self.value, self.value_base64, self.content_type) {
             (_, Some(text), Some(content_type)) => {
                 ContentType::new(&content_type).map_err(|error| Error::invalid(error.to_string()))?;
@@ -96,6 +114,7 @@ mod tests {
             (r#"{"value_base64":"?","content_type":"a/b"}"#, None),
             (r#"{"value_base64":"","content_type":""}"#, None),
             (r#"{"content_type":"a/b"}"#, None),
+            (r#"{"crdt":1,"content_type":"a/b"}"#, None),
         ] {
             let listed: SavedValue = serde_json::from_str(saved).expect("JSON");
             let line = serde_json::to_string(&listed.in_one_line()).expect("JSON");

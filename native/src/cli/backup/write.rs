@@ -8,6 +8,7 @@ use quorate_client::raw::parse;
 use quorate_client::{Client, Error, ErrorKind, Value};
 use serde_json::value::RawValue;
 
+use super::crdt;
 use super::file::{Saved, SavedKey, SavedStrong};
 use super::requests::{self, Expiring, execute_step, get_step, put_step};
 use super::value::{SavedValue, ttl_s};
@@ -81,22 +82,31 @@ async fn restore_eventual(
 ) -> Result<Outcome, Error> {
     let wanted = Version::all_of(values)?;
     let Some(newest) = wanted.first() else { return Ok(Outcome::Expired) };
+    let values = || wanted.iter().map(Version::to_write).collect::<Vec<_>>();
+    let mut has_crdt = wanted.iter().any(|version| version.value.crdt_type().is_some());
     let (context, is_written) = match requests::get_strictly(cluster, &key).await {
         Ok((answer, context)) => {
             let found = (answer.status != StatusCode::NOT_FOUND).then(|| parse(&answer.body)).transpose()?;
-            if let Some(outcome) = compare(&wanted, found.map(ReadResponse::into_values), replaces)? {
+            let found = found.map(ReadResponse::into_values);
+            has_crdt |= found.iter().flatten().any(|stored| stored.crdt_type.is_some());
+            if let Some(outcome) = compare(&wanted, found, replaces)? {
                 return Ok(outcome);
             }
             (context, false)
         }
         // A key whose replicas are all corrupt cannot be read until a write without a context replaces it.
         Err(error) if replaces && error.is_unreadable() => {
+            if has_crdt {
+                return crdt::replace(cluster, &key, &values()).await.map(|()| Outcome::Written);
+            }
             requests::put_exactly(cluster, &key, &[newest.to_write()], None).await?;
             (requests::get_strictly(cluster, &key).await?.1, wanted.len() == 1)
         }
         Err(error) => return Err(error),
     };
-    if !is_written {
+    if has_crdt {
+        crdt::replace(cluster, &key, &values()).await?;
+    } else if !is_written {
         // All have the same context, so none replaces another. The newest comes last.
         let values: Vec<Expiring> = wanted.iter().rev().map(Version::to_write).collect();
         requests::put_exactly(cluster, &key, &values, Some(&context)).await?;

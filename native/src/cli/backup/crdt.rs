@@ -1,0 +1,40 @@
+//! Restores a key if it has a CRDT, in the backup or in the cluster. A context cannot say what such a write replaces.
+
+use quorate_client::api::CrdtType;
+use quorate_client::{Change, Client, Error, Value};
+use quorate_core::id::Key;
+
+use super::requests::{Expiring, get_strictly, put_exactly};
+
+/// Replaces a key by these values, which are ordered newest first.
+pub(super) async fn replace(cluster: &Client, key: &Key, values: &[Expiring]) -> Result<(), Error> {
+    if let [_] = values {
+        return put_exactly(cluster, key, values, None).await;
+    }
+    // The context of the deleted key covers nothing that follows, so those writes become siblings.
+    cluster.delete(key.as_str()).await?;
+    let (_, context) = get_strictly(cluster, key).await?;
+    let of_type = |kind: Option<CrdtType>| values.iter().filter(move |(value, _)| value.crdt_type() == kind);
+    let mut collections = values.iter().filter(|(value, _)| is_collection(value));
+    if let Some(newest) = collections.next() {
+        put_exactly(cluster, key, std::slice::from_ref(newest), None).await?;
+    }
+    let plain: Vec<Expiring> = of_type(None).rev().cloned().collect();
+    put_exactly(cluster, key, &plain, Some(&context)).await?;
+    if let Some((counter, ttl_s)) = of_type(Some(CrdtType::Counter)).next() {
+        // A put of a counter would replace its siblings. An increment turns the newest of them into a counter.
+        put_exactly(cluster, key, &[(Value::of_json(counter.bytes.clone()), *ttl_s)], Some(&context)).await?;
+        cluster.change(key.as_str(), Change::increment(0)).await?;
+    }
+    match collections.next().and_then(|(value, _)| value.crdt_type()) {
+        None => Ok(()),
+        Some(older) => Err(Error::invalid(format!(
+            "a set and a map cannot be written as siblings: its {} is only in the backup, and the rest was restored",
+            older.name()
+        ))),
+    }
+}
+
+fn is_collection(value: &Value) -> bool {
+    matches!(value.crdt_type(), Some(CrdtType::Set | CrdtType::Map))
+}
