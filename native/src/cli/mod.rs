@@ -25,6 +25,7 @@ use self::bench::BenchArguments;
 use self::commands::ClientCommand;
 use self::console::Stdout;
 use self::demo::DemoArguments;
+use self::remote::error::ClientError;
 use self::sim::{SimArguments, SimError};
 use crate::server::config::{self, Options, Running, Settings, Sources};
 use crate::server::observability::logging::Log;
@@ -36,6 +37,8 @@ use crate::server::storage::{self, OpenError};
 
 /// The exit code for a usage error.
 const USAGE: u8 = 2;
+/// The exit code for an increment whose outcome is unknown, which a script must not simply repeat.
+const UNKNOWN_INCREMENT: u8 = 3;
 /// The exit code for a corrupt store that needs an operator: `EX_DATAERR` in sysexits.h.
 const CORRUPT: u8 = 65;
 
@@ -308,6 +311,7 @@ fn run_client(command: ClientCommand) -> ExitCode {
     runtime.shutdown_background();
     match result {
         Ok(()) => ExitCode::SUCCESS,
+        Err(error @ ClientError::UnknownIncrement(_)) => fail(&error, UNKNOWN_INCREMENT),
         Err(error) => fail(&error, 1),
     }
 }

@@ -10,8 +10,10 @@ use quorate_client::transport::Call;
 use quorate_client::{Quorum, WriteOptions};
 use serde_json::json;
 
+use super::crdts::{self, CrdtCommand};
 use super::events::{self, EventsArguments};
 use super::health::{self, HealthArguments};
+use super::keys::parse_quorum;
 use super::ownership::{self, OwnershipCommand};
 use super::record::{self, RecordArguments};
 use super::strong_keys::{self, StrongCommand};
@@ -27,7 +29,7 @@ use crate::server::config::Span;
 /// The commands that send requests to a cluster.
 #[derive(Clone, Debug, Subcommand)]
 pub enum ClientCommand {
-    /// Read a key.
+    /// Read a key: a plain value, or a counter, set or map as JSON.
     Get {
         /// The key
         key: String,
@@ -85,6 +87,9 @@ pub enum ClientCommand {
         #[command(flatten)]
         client: ClientArguments,
     },
+    /// Change counters, sets, maps and TTLs.
+    #[command(flatten)]
+    Crdt(CrdtCommand),
     /// List keys, one per line, in no particular order.
     Keys {
         /// Only keys with this prefix
@@ -187,6 +192,7 @@ pub async fn run(command: ClientCommand, out: &mut impl io::Write) -> Result<(),
             let ttl = ttl.map(|Span(ttl)| ttl);
             keys::write(&client, &key, Some(keys::value_of(value, raw)?), ttl, options, out).await?;
         }
+        ClientCommand::Crdt(command) => crdts::run(command, out).await?,
         ClientCommand::Keys { prefix, client } => list::keys(&client, &prefix, out).await?,
         ClientCommand::Backup { file, verify: true, client, .. } => backup::verify(&file, client.json, out)?,
         ClientCommand::Backup { file, prefix, client, .. } => backup::save(&client, &prefix, &file, out).await?,
@@ -217,13 +223,6 @@ pub async fn run(command: ClientCommand, out: &mut impl io::Write) -> Result<(),
     }
     out.flush()?;
     Ok(())
-}
-
-fn parse_quorum(text: &str) -> Result<Quorum, String> {
-    match text {
-        "all" => Ok(Quorum::All),
-        _ => text.parse().map(Quorum::Count).map_err(|_| "expected a number of replicas, or all".into()),
-    }
 }
 
 fn members_text(members: &GossipMembersResponse) -> String {

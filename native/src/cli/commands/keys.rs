@@ -47,7 +47,7 @@ pub(super) async fn write(
     show_body(answer, client, out, written_text)
 }
 
-/// Parses a value from the command line; `-` is standard input. Warns on standard error if its type may be unintended.
+/// Parses a value from the command line; `-` is standard input.
 pub(super) fn value_of(value: String, raw: bool) -> Result<quorate_client::Value, ClientError> {
     let bytes = if value == "-" {
         let mut bytes = Vec::new();
@@ -56,14 +56,23 @@ pub(super) fn value_of(value: String, raw: bool) -> Result<quorate_client::Value
     } else {
         value.into_bytes()
     };
-    if raw {
-        return Ok(bytes.into());
-    }
+    Ok(if raw { bytes.into() } else { inferred_value(bytes) })
+}
+
+/// Infers the type of a value, and warns on standard error if it may be unintended.
+pub(super) fn inferred_value(bytes: Vec<u8>) -> quorate_client::Value {
     let (value, warning) = infer_value(bytes);
     if let Some(warning) = warning {
         console::note(warning);
     }
-    Ok(value)
+    value
+}
+
+pub(super) fn parse_quorum(text: &str) -> Result<Quorum, String> {
+    match text {
+        "all" => Ok(Quorum::All),
+        _ => text.parse().map(Quorum::Count).map_err(|_| "expected a number of replicas, or all".into()),
+    }
 }
 
 /// Interprets bytes as JSON, else as text, else as binary. Also returns a warning if the user may have meant another

@@ -2,6 +2,7 @@
 //! responses. All decisions are left to the nodes.
 
 mod command;
+mod crdts;
 mod events;
 mod health;
 mod keys;

@@ -29,6 +29,9 @@ pub enum ClientError {
     /// A failed request.
     #[error(transparent)]
     Failed(#[from] quorate_client::Error),
+    /// An increment that may have been applied.
+    #[error(transparent)]
+    UnknownIncrement(quorate_client::Error),
     /// No value, or several, where `--raw` needs exactly one.
     #[error("{}", no_single_value(key, *count))]
     NotOne {
