@@ -6,6 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use quorate_core::change::CrdtType;
 use quorate_core::limits::TRANSACTION_BYTES_MAX;
 use quorate_core::transaction::{Item, Snapshot, StrongKey, Write};
 use quorate_core::value::Value;
@@ -264,12 +265,12 @@ impl<'a> Database<'a> {
         let (Slot { entry: Some(entry), .. }, budget) = self.slot_and_budget(key)? else { return Ok(None) };
         if let Content::Stored(value) = &entry.content {
             // A malformed collection is decoded again by each command, so charge for it before it fails.
-            let is_collection = entry.type_name() != "string";
-            budget.charge(if is_collection {
-                (entry.bytes / 8).min(2 * MEMBERS_MAX) * MEMBER_CODING_WORK
-            } else {
-                0
-            })?;
+            let items = match entry.type_name() {
+                "string" => 0,
+                _ if CrdtType::of(&value.content_type).is_some() => entry.bytes / 8,
+                _ => (entry.bytes / 8).min(2 * MEMBERS_MAX),
+            };
+            budget.charge(items * MEMBER_CODING_WORK)?;
             let object = Object::decode(value)?;
             entry.members = object.size().map_or(0, |(members, _)| members);
             entry.content = Content::Decoded(value.clone(), Rc::new(object));

@@ -11,6 +11,8 @@ impl Error {
     pub const SYNTAX: Self = Self::fixed("ERR syntax error");
     /// The key has another type.
     pub const WRONG_TYPE: Self = Self::fixed("WRONGTYPE Operation against a key holding the wrong kind of value");
+    /// The result of an increment is not an integer of 64 bits.
+    pub const OVERFLOW: Self = Self::fixed("ERR increment or decrement would overflow");
 
     /// Creates an error from a text that starts with its code.
     #[must_use]

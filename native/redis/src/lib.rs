@@ -11,6 +11,7 @@
 //! database          the keys as a batch sees them, with its changes
 //! clock             the offset between the wall clock and the group's clock
 //! object  key       how values and keys are stored
+//! crdt              how the sets and maps of eventual keys store bytes
 //! reply  number     responses and their RESP encoding; Redis's number formats
 //! glob              the patterns of `KEYS` and `MATCH`
 //! error  limits  version
@@ -20,6 +21,7 @@ mod batch;
 mod clock;
 mod commands;
 mod cost;
+mod crdt;
 mod database;
 mod error;
 pub mod glob;
@@ -39,5 +41,5 @@ pub use self::batch::{Batch, Command, Step, evaluate};
 pub use self::cost::Cost;
 pub use self::error::Error;
 pub use self::reply::{Protocol, Reply};
-pub use self::spec::{Access, Eventual, Keys, Spec};
+pub use self::spec::{Access, Eventual, Keys, Spec, ToChange};
 pub use self::version::REDIS_VERSION;

@@ -1,15 +1,17 @@
 //! Redis values, and how they are stored. A string is stored as its bytes. A collection is one value with a content type of
-//! its own, encoded as a RESP array of bulk strings. These encodings never change.
+//! its own, encoded as a RESP array of bulk strings. These encodings never change. The merged value of a CRDT is
+//! decoded too: a counter is a string, and a map is a hash.
 
 use std::collections::{BTreeSet, VecDeque};
 
 use bytes::Bytes;
+use quorate_core::change::CrdtType;
 use quorate_core::value::{ContentType, Value};
 
 use crate::error::Error;
 use crate::limits::{COLLECTION_BYTES_MAX, MEMBERS_MAX};
-use crate::number;
 use crate::reply::{bulk, header};
+use crate::{crdt, number};
 
 const STRING: &str = "application/octet-stream";
 const HASH: &str = "application/x-redis-hash";
@@ -47,11 +49,11 @@ pub enum Object {
 /// Returns the Redis type of a stored value, as `TYPE` names it. Any other content type is a string.
 #[must_use]
 pub fn type_name(content_type: &ContentType) -> &'static str {
-    match content_type.as_str() {
-        HASH => "hash",
-        SET => "set",
-        LIST => "list",
-        SORTED_SET => "zset",
+    match (content_type.as_str(), CrdtType::of(content_type)) {
+        (HASH, _) | (_, Some(CrdtType::Map)) => "hash",
+        (SET, _) | (_, Some(CrdtType::Set)) => "set",
+        (LIST, _) => "list",
+        (SORTED_SET, _) => "zset",
         _ => "string",
     }
 }
@@ -109,14 +111,19 @@ impl Object {
     /// It is a malformed collection, which only an HTTP client can have written.
     pub fn decode(value: &Value) -> Result<Self, Error> {
         let items = || parse_array(&value.bytes);
-        let object = match value.content_type.as_str() {
-            HASH => items().and_then(pairs).filter(|hash| has_unique_names(hash)).map(Self::Hash),
-            SET => items().map(|items| Self::Set(items.into_iter().collect())),
-            LIST => items().map(|items| Self::List(items.into())),
-            SORTED_SET => items().and_then(pairs).and_then(sorted_set).map(Self::SortedSet),
+        let merged = CrdtType::of(&value.content_type);
+        let object = match (value.content_type.as_str(), merged) {
+            (HASH, _) => items().and_then(pairs).filter(|hash| has_unique_names(hash)).map(Self::Hash),
+            (SET, _) => items().map(|items| Self::Set(items.into_iter().collect())),
+            (LIST, _) => items().map(|items| Self::List(items.into())),
+            (SORTED_SET, _) => items().and_then(pairs).and_then(sorted_set).map(Self::SortedSet),
+            (_, Some(CrdtType::Map)) => crdt::hash(&value.bytes).map(Self::Hash),
+            (_, Some(CrdtType::Set)) => crdt::set(&value.bytes).map(Self::Set),
             _ => return Ok(Self::String(value.bytes.clone())),
         };
-        object.filter(|object| !object.is_empty_collection() && object.check_size(0).is_ok()).ok_or(MALFORMED)
+        // Concurrent additions can take a CRDT beyond the limits.
+        let has_valid_size = |object: &Self| merged.is_some() || object.check_size(0).is_ok();
+        object.filter(|object| !object.is_empty_collection() && has_valid_size(object)).ok_or(MALFORMED)
     }
 }
 
@@ -226,6 +233,13 @@ mod tests {
         for (content_type, bytes) in cases {
             assert_eq!(Object::decode(&stored(content_type, bytes.clone())), Err(MALFORMED), "{bytes:?}");
         }
+    }
+
+    #[test]
+    fn a_merged_set_may_exceed_the_limits() {
+        let members: Vec<_> = (0..=MEMBERS_MAX).map(|number| number.to_string()).collect();
+        let value = stored(CrdtType::Set.content_type().as_str(), serde_json::to_vec(&members).unwrap());
+        assert_eq!(Object::decode(&value), Ok(Object::Set(members.into_iter().map(Bytes::from).collect())));
     }
 
     fn syntax_byte() -> impl Strategy<Value = u8> {

@@ -1,6 +1,7 @@
 //! What a command declares about itself. `COMMAND`, access checks and the manual's table all come from this.
 
 use bytes::Bytes;
+use quorate_core::change::Change;
 
 use crate::database::Database;
 use crate::error::Error;
@@ -9,6 +10,9 @@ use crate::reply::Reply;
 
 /// Runs a command. The arguments include its name, and match its arity. An error must leave the keys unchanged.
 pub(crate) type Handler = fn(&mut Database<'_>, &[Bytes]) -> Result<Reply, Error>;
+
+/// Translates a command into a change of an eventual key, given its arguments and the Unix time in milliseconds.
+pub type ToChange = fn(&[Bytes], i64) -> Result<Change, Error>;
 
 /// The role that a command needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -86,6 +90,8 @@ pub struct Spec {
     pub keys: Keys,
     /// Its support on the eventual port.
     pub eventual: Eventual,
+    /// Its translation for the eventual port, if its write merges with concurrent ones.
+    pub change: Option<ToChange>,
     /// Returns a key that it uses in another database than the selected one.
     pub(crate) foreign_key: fn(&[Bytes]) -> Option<(u8, &Bytes)>,
     pub(crate) run: Handler,
@@ -100,6 +106,7 @@ impl Spec {
             access: Access::Read,
             keys: Keys::FIRST,
             eventual: Eventual::No,
+            change: None,
             foreign_key: |_| None,
             run,
         }
@@ -116,6 +123,11 @@ impl Spec {
 
     pub(crate) const fn eventual(self, eventual: Eventual) -> Self {
         Self { eventual, ..self }
+    }
+
+    /// Lets the eventual port serve it as a change.
+    pub(crate) const fn merges(self, change: ToChange) -> Self {
+        Self { eventual: Eventual::Yes, change: Some(change), ..self }
     }
 
     /// Returns every key that a call may use, with its database.

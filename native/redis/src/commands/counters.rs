@@ -10,13 +10,18 @@ use crate::reply::Reply;
 
 pub(super) fn add(db: &mut Database<'_>, key: &[u8], increment: i64) -> Result<Reply, Error> {
     let value = db.string(key)?.map_or(Ok(0), |text| integer(text))?;
-    let sum = value.checked_add(increment).ok_or(Error::fixed("ERR increment or decrement would overflow"))?;
+    let sum = value.checked_add(increment).ok_or(Error::OVERFLOW)?;
     db.put(key, Object::String(sum.to_string().into()), Expiry::Keep)?;
     Ok(Reply::Integer(sum))
 }
 
 pub(super) fn decrby(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
-    add(db, &args[1], integer(&args[2])?.checked_neg().ok_or(Error::fixed("ERR decrement would overflow"))?)
+    add(db, &args[1], negated(&args[2])?)
+}
+
+/// Parses the argument of `DECRBY` as an increment.
+pub(super) fn negated(decrement: &[u8]) -> Result<i64, Error> {
+    integer(decrement)?.checked_neg().ok_or(Error::fixed("ERR decrement would overflow"))
 }
 
 pub(super) fn incrbyfloat(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {

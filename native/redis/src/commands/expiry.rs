@@ -57,13 +57,17 @@ pub(super) fn invalid_time(command: &str) -> Error {
 /// Runs `EXPIRE`, `PEXPIRE`, `EXPIREAT` or `PEXPIREAT`.
 pub(super) fn expire(db: &mut Database<'_>, args: &[Bytes], unit: TimeUnit) -> Result<Reply, Error> {
     let [if_none, if_any, if_later, if_earlier] = conditions(&args[3..])?;
-    let at_ms = unit.to_unix_ms(integer(&args[2])?, db.now_ms());
-    let at_ms = at_ms.ok_or_else(|| invalid_time(&String::from_utf8_lossy(&args[0])))?;
+    let at_ms = expiry_time(args, unit, db.now_ms())?;
     let is_excluded = match db.expires_at(&args[1])? {
         None => if_any || if_later,
         Some(old_ms) => if_none || if_later && at_ms <= old_ms || if_earlier && at_ms >= old_ms,
     };
     Ok(Reply::Integer((!is_excluded && db.set_expiry(&args[1], Expiry::At(at_ms))?).into()))
+}
+
+/// Returns the time after the key as Unix time in milliseconds.
+pub(super) fn expiry_time(args: &[Bytes], unit: TimeUnit, now_ms: i64) -> Result<i64, Error> {
+    unit.to_unix_ms(integer(&args[2])?, now_ms).ok_or_else(|| invalid_time(&String::from_utf8_lossy(&args[0])))
 }
 
 /// Returns which of `NX`, `XX`, `GT` and `LT` are given.

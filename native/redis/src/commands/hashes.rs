@@ -4,31 +4,38 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
+use super::changes;
 use super::collection::{RandomChoice, bulks, look_up, remove_names, scan, value_of};
+use super::expiry::UNDER_LWW;
 use crate::database::{Database, Expiry};
 use crate::error::Error;
 use crate::number::{LongDouble, integer};
 use crate::object::Object;
 use crate::reply::Reply;
-use crate::spec::Spec;
+use crate::spec::{Eventual, Spec};
 
 pub(super) const COMMANDS: &[Spec] = &[
-    Spec::writes("hdel", -3, hdel),
-    Spec::reads("hexists", 3, |db, args| Ok(Reply::count(field(db, args)?.is_some().into()))),
-    Spec::reads("hget", 3, |db, args| Ok(field(db, args)?.into())),
-    Spec::reads("hgetall", 2, hgetall),
+    Spec::writes("hdel", -3, hdel).merges(changes::hdel),
+    Spec::reads("hexists", 3, |db, args| Ok(Reply::count(field(db, args)?.is_some().into()))).eventual(Eventual::Yes),
+    Spec::reads("hget", 3, |db, args| Ok(field(db, args)?.into())).eventual(Eventual::Yes),
+    Spec::reads("hgetall", 2, hgetall).eventual(Eventual::Yes),
     Spec::writes("hincrby", 4, hincrby),
     Spec::writes("hincrbyfloat", 4, hincrbyfloat),
-    Spec::reads("hkeys", 2, |db, args| Ok(Reply::Array(bulks(fields(db, args)?.map(|(field, _)| field))))),
-    Spec::reads("hlen", 2, |db, args| Ok(Reply::count(fields(db, args)?.len()))),
-    Spec::reads("hmget", -3, hmget),
-    Spec::writes("hmset", -4, |db, args| set_fields(db, &args[1], pairs("hmset", args)?).map(|_| Reply::OK)),
-    Spec::reads("hrandfield", -2, hrandfield),
-    Spec::reads("hscan", -3, hscan),
-    Spec::writes("hset", -4, |db, args| set_fields(db, &args[1], pairs("hset", args)?).map(Reply::count)),
-    Spec::writes("hsetnx", 4, hsetnx),
-    Spec::reads("hstrlen", 3, |db, args| Ok(Reply::count(field(db, args)?.map_or(0, |value| value.len())))),
-    Spec::reads("hvals", 2, |db, args| Ok(Reply::Array(bulks(fields(db, args)?.map(|(_, value)| value))))),
+    Spec::reads("hkeys", 2, |db, args| Ok(Reply::Array(bulks(fields(db, args)?.map(|(field, _)| field)))))
+        .eventual(Eventual::Yes),
+    Spec::reads("hlen", 2, |db, args| Ok(Reply::count(fields(db, args)?.len()))).eventual(Eventual::Yes),
+    Spec::reads("hmget", -3, hmget).eventual(Eventual::Yes),
+    Spec::writes("hmset", -4, |db, args| set_fields(db, &args[1], pairs("hmset", args)?).map(|_| Reply::OK))
+        .merges(changes::hset),
+    Spec::reads("hrandfield", -2, hrandfield).eventual(Eventual::Yes),
+    Spec::reads("hscan", -3, hscan).eventual(Eventual::Yes),
+    Spec::writes("hset", -4, |db, args| set_fields(db, &args[1], pairs("hset", args)?).map(Reply::count))
+        .merges(changes::hset),
+    Spec::writes("hsetnx", 4, hsetnx).merges(changes::hset).eventual(UNDER_LWW),
+    Spec::reads("hstrlen", 3, |db, args| Ok(Reply::count(field(db, args)?.map_or(0, |value| value.len()))))
+        .eventual(Eventual::Yes),
+    Spec::reads("hvals", 2, |db, args| Ok(Reply::Array(bulks(fields(db, args)?.map(|(_, value)| value)))))
+        .eventual(Eventual::Yes),
 ];
 
 /// Returns the value of the field that follows the key.
@@ -40,7 +47,7 @@ fn fields<'a>(db: &'a mut Database<'_>, args: &[Bytes]) -> Result<std::slice::It
     Ok(db.hash(&args[1])?.map(|hash| hash.iter()).unwrap_or_default())
 }
 
-fn pairs<'a>(command: &str, args: &'a [Bytes]) -> Result<&'a [[Bytes; 2]], Error> {
+pub(super) fn pairs<'a>(command: &str, args: &'a [Bytes]) -> Result<&'a [[Bytes; 2]], Error> {
     if let (pairs, []) = args[2..].as_chunks() { Ok(pairs) } else { Err(Error::arity(command)) }
 }
 
@@ -77,7 +84,7 @@ fn hincrby(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
     let increment = integer(&args[3])?;
     let value = field(db, args)?.map_or(Ok(0), |value| integer(&value));
     let value = value.map_err(|_| Error::fixed("ERR hash value is not an integer"))?;
-    let sum = value.checked_add(increment).ok_or(Error::fixed("ERR increment or decrement would overflow"))?;
+    let sum = value.checked_add(increment).ok_or(Error::OVERFLOW)?;
     set_fields(db, &args[1], &[[args[2].clone(), sum.to_string().into()]])?;
     Ok(Reply::Integer(sum))
 }

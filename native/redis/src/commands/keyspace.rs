@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 
-use super::expiry::{TimeUnit, UNDER_LWW, expire, persist, ttl};
+use super::changes;
+use super::expiry::{TimeUnit, expire, persist, ttl};
 use crate::database::Database;
 use crate::error::Error;
 use crate::key::database_number;
@@ -10,18 +11,28 @@ use crate::number::integer;
 use crate::reply::Reply;
 use crate::spec::{Eventual, Keys, Spec};
 
+const CONDITIONS_UNDER_LWW: Eventual = Eventual::Partly("`NX`, `XX`, `GT` and `LT` under `lww`");
+
 pub(super) const COMMANDS: &[Spec] = &[
     Spec { foreign_key: copy_destination, ..Spec::writes("copy", -3, copy).keys(Keys::TWO) },
     Spec::writes("del", -2, del).keys(Keys::ALL).eventual(Eventual::Yes),
     Spec::reads("exists", -2, exists).keys(Keys::ALL).eventual(Eventual::Yes),
-    Spec::writes("expire", -3, |db, args| expire(db, args, TimeUnit::Seconds)).eventual(UNDER_LWW),
-    Spec::writes("expireat", -3, |db, args| expire(db, args, TimeUnit::UnixSeconds)).eventual(UNDER_LWW),
+    Spec::writes("expire", -3, |db, args| expire(db, args, TimeUnit::Seconds))
+        .merges(|args, now_ms| changes::expire(args, TimeUnit::Seconds, now_ms))
+        .eventual(CONDITIONS_UNDER_LWW),
+    Spec::writes("expireat", -3, |db, args| expire(db, args, TimeUnit::UnixSeconds))
+        .merges(|args, now_ms| changes::expire(args, TimeUnit::UnixSeconds, now_ms))
+        .eventual(CONDITIONS_UNDER_LWW),
     Spec::reads("expiretime", 2, |db, args| ttl(db, args, TimeUnit::UnixSeconds)).eventual(Eventual::Yes),
     Spec::reads("memory", -2, memory_usage).keys(Keys::AfterSubcommand).eventual(Eventual::Yes),
     Spec { foreign_key: move_destination, ..Spec::writes("move", 3, move_key) },
-    Spec::writes("persist", 2, persist).eventual(UNDER_LWW),
-    Spec::writes("pexpire", -3, |db, args| expire(db, args, TimeUnit::Milliseconds)).eventual(UNDER_LWW),
-    Spec::writes("pexpireat", -3, |db, args| expire(db, args, TimeUnit::UnixMilliseconds)).eventual(UNDER_LWW),
+    Spec::writes("persist", 2, persist).merges(changes::persist),
+    Spec::writes("pexpire", -3, |db, args| expire(db, args, TimeUnit::Milliseconds))
+        .merges(|args, now_ms| changes::expire(args, TimeUnit::Milliseconds, now_ms))
+        .eventual(CONDITIONS_UNDER_LWW),
+    Spec::writes("pexpireat", -3, |db, args| expire(db, args, TimeUnit::UnixMilliseconds))
+        .merges(|args, now_ms| changes::expire(args, TimeUnit::UnixMilliseconds, now_ms))
+        .eventual(CONDITIONS_UNDER_LWW),
     Spec::reads("pexpiretime", 2, |db, args| ttl(db, args, TimeUnit::UnixMilliseconds)).eventual(Eventual::Yes),
     Spec::reads("pttl", 2, |db, args| ttl(db, args, TimeUnit::Milliseconds)).eventual(Eventual::Yes),
     Spec::writes("rename", 3, |db, args| rename(db, args, true).map(|_| Reply::OK)).keys(Keys::TWO),

@@ -1,6 +1,7 @@
 //! The commands on keys. Each file declares its commands in a table, and implements them on a `Database`.
 
 mod bits;
+mod changes;
 mod collection;
 mod counters;
 mod expiry;

@@ -4,31 +4,33 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 
+use super::changes;
 use super::collection::{RandomChoice, bulks, choose_distinct, counted_keys, is, limit, pop_count, scan};
 use crate::database::{Database, Expiry};
 use crate::error::Error;
 use crate::number::integer;
 use crate::object::{Object, Set};
 use crate::reply::Reply;
-use crate::spec::{Keys, Spec};
+use crate::spec::{Eventual, Keys, Spec};
 
 pub(super) const COMMANDS: &[Spec] = &[
-    Spec::writes("sadd", -3, |db, args| change(db, args, |set, member| set.insert(member.clone()))),
-    Spec::reads("scard", 2, |db, args| Ok(Reply::count(db.set(&args[1])?.map_or(0, Set::len)))),
-    Spec::reads("sdiff", -2, |db, args| list(db, args, subtract)).keys(Keys::ALL),
+    Spec::writes("sadd", -3, |db, args| change(db, args, |set, member| set.insert(member.clone())))
+        .merges(changes::sadd),
+    Spec::reads("scard", 2, |db, args| Ok(Reply::count(db.set(&args[1])?.map_or(0, Set::len)))).eventual(Eventual::Yes),
+    Spec::reads("sdiff", -2, |db, args| list(db, args, subtract)).keys(Keys::ALL).eventual(Eventual::Yes),
     Spec::writes("sdiffstore", -3, |db, args| store(db, args, subtract)).keys(Keys::ALL),
-    Spec::reads("sinter", -2, |db, args| list(db, args, intersect)).keys(Keys::ALL),
-    Spec::reads("sintercard", -3, sintercard).keys(Keys::Counted(1)),
+    Spec::reads("sinter", -2, |db, args| list(db, args, intersect)).keys(Keys::ALL).eventual(Eventual::Yes),
+    Spec::reads("sintercard", -3, sintercard).keys(Keys::Counted(1)).eventual(Eventual::Yes),
     Spec::writes("sinterstore", -3, |db, args| store(db, args, intersect)).keys(Keys::ALL),
-    Spec::reads("sismember", 3, |db, args| Ok(membership(db.set(&args[1])?, &args[2]))),
-    Spec::reads("smembers", 2, |db, args| list(db, args, unite)),
-    Spec::reads("smismember", -3, smismember),
+    Spec::reads("sismember", 3, |db, args| Ok(membership(db.set(&args[1])?, &args[2]))).eventual(Eventual::Yes),
+    Spec::reads("smembers", 2, |db, args| list(db, args, unite)).eventual(Eventual::Yes),
+    Spec::reads("smismember", -3, smismember).eventual(Eventual::Yes),
     Spec::writes("smove", 4, smove).keys(Keys::TWO),
     Spec::writes("spop", -2, spop),
-    Spec::reads("srandmember", -2, srandmember),
-    Spec::writes("srem", -3, |db, args| change(db, args, Set::remove::<Bytes>)),
-    Spec::reads("sscan", -3, sscan),
-    Spec::reads("sunion", -2, |db, args| list(db, args, unite)).keys(Keys::ALL),
+    Spec::reads("srandmember", -2, srandmember).eventual(Eventual::Yes),
+    Spec::writes("srem", -3, |db, args| change(db, args, Set::remove::<Bytes>)).merges(changes::srem),
+    Spec::reads("sscan", -3, sscan).eventual(Eventual::Yes),
+    Spec::reads("sunion", -2, |db, args| list(db, args, unite)).keys(Keys::ALL).eventual(Eventual::Yes),
     Spec::writes("sunionstore", -3, |db, args| store(db, args, unite)).keys(Keys::ALL),
 ];
 

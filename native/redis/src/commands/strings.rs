@@ -5,7 +5,7 @@ use std::ops::Range;
 use bytes::Bytes;
 
 use super::expiry::{TimeUnit, UNDER_LWW, invalid_time};
-use super::{counters, lcs};
+use super::{changes, counters, lcs};
 use crate::database::{Database, Expiry};
 use crate::error::Error;
 use crate::number::integer;
@@ -17,15 +17,15 @@ const KEY_VALUE_PAIRS: Keys = Keys::Range { last: -1, step: 2 };
 
 pub(super) const COMMANDS: &[Spec] = &[
     Spec::writes("append", 3, append),
-    Spec::writes("decr", 2, |db, args| counters::add(db, &args[1], -1)),
-    Spec::writes("decrby", 3, counters::decrby),
+    Spec::writes("decr", 2, |db, args| counters::add(db, &args[1], -1)).merges(changes::decr),
+    Spec::writes("decrby", 3, counters::decrby).merges(changes::decrby),
     Spec::reads("get", 2, |db, args| get(db, &args[1])).eventual(Eventual::Yes),
     Spec::writes("getdel", 2, getdel),
-    Spec::writes("getex", -2, getex).eventual(Eventual::Partly("options under `lww`")),
+    Spec::writes("getex", -2, getex).eventual(Eventual::Yes),
     Spec::reads("getrange", 4, getrange).eventual(Eventual::Yes),
     Spec::writes("getset", 3, getset),
-    Spec::writes("incr", 2, |db, args| counters::add(db, &args[1], 1)),
-    Spec::writes("incrby", 3, |db, args| counters::add(db, &args[1], integer(&args[2])?)),
+    Spec::writes("incr", 2, |db, args| counters::add(db, &args[1], 1)).merges(changes::incr),
+    Spec::writes("incrby", 3, |db, args| counters::add(db, &args[1], integer(&args[2])?)).merges(changes::incrby),
     Spec::writes("incrbyfloat", 3, counters::incrbyfloat),
     Spec::reads("lcs", -3, lcs::lcs).keys(Keys::TWO),
     Spec::reads("mget", -2, mget).keys(Keys::ALL).eventual(Eventual::Yes),

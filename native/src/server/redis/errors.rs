@@ -1,5 +1,6 @@
 //! Translates failures into error responses. Those that changed nothing and may pass get a code that clients retry.
 
+use quorate_core::change::CrdtType;
 use quorate_core::error::RequestError;
 use quorate_core::limits::{
     PROGRAM_KEYS_MAX, TRANSACTION_BYTES_MAX, TRANSACTION_READ_BYTES_MAX, TRANSACTION_RETURNED_BYTES_MAX,
@@ -7,6 +8,7 @@ use quorate_core::limits::{
 use quorate_core::listing::ListError;
 use quorate_core::transaction::{StrongError, TransactionError};
 use quorate_redis::Error;
+use quorate_redis::number::NOT_AN_INTEGER;
 
 use crate::server::memory::Exhausted;
 
@@ -50,6 +52,12 @@ pub(super) fn of_eventual(error: &RequestError) -> Error {
             "CLUSTERDOWN"
         }
         RequestError::Overloaded => "TRYAGAIN",
+        RequestError::WrongType { found: None, needed: Some(CrdtType::Counter) } => return NOT_AN_INTEGER,
+        RequestError::WrongType { .. } => return Error::WRONG_TYPE,
+        RequestError::Overflow => return Error::OVERFLOW,
+        RequestError::UpgradeUnfinished { .. } => {
+            return Error(format!("CLUSTERDOWN {error}: run `quorate upgrade finish`").into());
+        }
         _ => "ERR",
     };
     Error(format!("{code} {error}").into())

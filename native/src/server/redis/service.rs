@@ -42,6 +42,8 @@ pub(crate) struct Service {
     combiner: Combiner,
     /// True once the cluster version allows Redis commands.
     has_level: AtomicBool,
+    /// True once it allows CRDTs.
+    has_crdts: AtomicBool,
 }
 
 impl Service {
@@ -60,6 +62,7 @@ impl Service {
             scripts: ScriptCache::default(),
             combiner: Combiner::start(runtime.clone()),
             has_level: AtomicBool::new(false),
+            has_crdts: AtomicBool::new(false),
             settings,
             runtime,
             metrics,
@@ -84,8 +87,7 @@ impl Service {
         if self.has_level.load(Ordering::Relaxed) {
             return Ok(());
         }
-        let level = Box::pin(self.runtime.node(Node::level)).await;
-        let (level, needed) = (level.map_err(|error| Error(format!("TRYAGAIN {error}").into()))?, Level::PROGRAMS);
+        let (level, needed) = (self.level().await?, Level::PROGRAMS);
         if level < needed {
             let message = format!(
                 "CLUSTERDOWN Redis commands need cluster version {needed}, and this node is at {level}: wait until it has \
@@ -95,6 +97,18 @@ impl Service {
         }
         self.has_level.store(true, Ordering::Relaxed);
         Ok(())
+    }
+
+    /// Returns whether the cluster version allows CRDTs, and changes of a TTL that do not rewrite the value.
+    pub(super) async fn has_crdts(&self) -> Result<bool, Error> {
+        if !self.has_crdts.load(Ordering::Relaxed) && self.level().await? >= Level::CRDTS {
+            self.has_crdts.store(true, Ordering::Relaxed);
+        }
+        Ok(self.has_crdts.load(Ordering::Relaxed))
+    }
+
+    async fn level(&self) -> Result<Level, Error> {
+        Box::pin(self.runtime.node(Node::level)).await.map_err(|error| Error(format!("TRYAGAIN {error}").into()))
     }
 
     /// Executes a request for strong keys, records it in the metrics, and charges its result to the connection.
@@ -155,6 +169,8 @@ impl Service {
                     let (mut value, siblings) = (request.value(), success.set.value_count());
                     if kind == OperationKind::Get {
                         self.metrics.found(siblings);
+                    }
+                    if kind == OperationKind::Get || request.change().is_some() {
                         value = success.set.values().first().and_then(|(_, version)| version.value.value());
                     }
                     let clocks = Arc::new(Clocks::of(success.set.context(), &success.issuers));

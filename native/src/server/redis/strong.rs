@@ -14,13 +14,12 @@ use quorate_redis::object::Object;
 use quorate_redis::{Batch, Command, Step};
 
 use super::group::Group;
+use super::limits::INLINE_WORK_MAX;
 use super::service::{Port, Service};
 use super::session::Session;
 use crate::epoch;
 use crate::server::memory::UNCHARGED_BYTES;
 
-/// The largest product of the sizes of the commands and of their values that is evaluated on the connection's thread.
-const INLINE_WORK_MAX: usize = 16 * 1_024 * 1_024;
 /// The attempts of `WATCH` to find its keys without one that has just expired.
 const WATCH_ATTEMPTS: usize = 3;
 

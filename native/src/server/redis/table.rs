@@ -135,10 +135,22 @@ impl Known {
             session.check_role(role, name)?;
         }
         if session.port == Port::Eventual && eventual == Eventual::No {
-            return Err(Error::new(format_args!(
-                "the '{name}' command cannot keep its meaning on eventual keys: use the strong port (--redis-port)"
-            )));
+            return Err(not_eventual(name));
         }
         Ok(())
     }
+}
+
+/// Returns the error for a command that the eventual port refuses.
+fn not_eventual(name: &str) -> Error {
+    let alternative = match name {
+        "incrbyfloat" => "INCRBY with a smaller unit, or ",
+        "hincrby" | "hincrbyfloat" => "INCRBY with a key for each field, or ",
+        "spop" => "SRANDMEMBER and SREM if two clients may get the same member, or ",
+        "smove" => "SADD and SREM if the move need not be atomic, or ",
+        _ => "",
+    };
+    Error::new(format_args!(
+        "the '{name}' command cannot keep its meaning on eventual keys: use {alternative}the strong port (--redis-port)"
+    ))
 }

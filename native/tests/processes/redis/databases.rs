@@ -7,7 +7,7 @@ use super::{eventual, open_ports, start, strong};
 use crate::support::{Node, wait_until, write_file};
 
 /// Iterates with `SCAN`, on a new connection for each call, and returns the keys in sorted order.
-fn scan(connect: impl Fn() -> Client, options: &[&str]) -> Vec<String> {
+pub(super) fn scan(connect: impl Fn() -> Client, options: &[&str]) -> Vec<String> {
     let text = |value: &Value| value.to_string().trim_matches('"').to_owned();
     let (mut cursor, mut keys) = ("0".to_owned(), Vec::new());
     loop {

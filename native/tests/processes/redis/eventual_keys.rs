@@ -40,13 +40,13 @@ fn a_pipeline_keeps_the_order_of_each_key() {
 fn commands_that_can_lose_a_write_need_last_writer_wins() {
     let cluster = start(1, &[]);
     let (node, mut client) = (&cluster.nodes[0], eventual(&cluster.nodes[0]));
-    for line in ["SET k v NX", "SET k v KEEPTTL", "SETNX k v", "EXPIRE k 5", "PERSIST k", "GETEX k EX 5"] {
+    for line in ["SET k v NX", "SET k v KEEPTTL", "SETNX k v", "EXPIRE k 5 NX", "HSETNX h f v"] {
         assert!(client.run(line).ends_with(NOT_ATOMIC), "{line}");
     }
     let advice: Vec<_> = NOT_ATOMIC.split('`').nth(1).expect("a command").split(' ').skip(1).chain(["--yes"]).collect();
     node.cli(&advice).expect("the advice works");
     wait_until("the strategy applies", || client.run("SET k 1 NX") == "+OK");
-    for line in ["INCR n", "SET k v GET", "HSET h f v", "WATCH k", "EVAL return 0", "GETDEL k"] {
+    for line in ["HINCRBY h f 1", "SET k v GET", "SPOP s", "APPEND k v", "WATCH k", "EVAL return 0", "GETDEL k"] {
         assert!(client.run(line).contains("--redis-port"), "{line}");
     }
     client.expect(&[

@@ -2,6 +2,7 @@
 
 mod access;
 mod client;
+mod crdts;
 mod databases;
 mod differential;
 mod discovery;

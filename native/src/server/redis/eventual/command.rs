@@ -1,44 +1,34 @@
-//! One command on eventual keys: what it must read, its evaluation, and the requests for its writes.
+//! One command on eventual keys: what it must read, the input of its evaluation, and the requests for its writes.
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher as _, RandomState};
 
-use bytes::Bytes;
+use quorate_core::change::{Change, CrdtType, Edit, Expiry};
 use quorate_core::config::{Strategies, Strategy};
 use quorate_core::id::Key;
-use quorate_core::limits::TTL_S_MAX;
+use quorate_core::level::Level;
 use quorate_core::shard::{Request, Success};
 use quorate_core::time::WallTime;
-use quorate_core::transaction::{Execution, Item, Snapshot, StrongKey, Write};
+use quorate_core::transaction::{Item, Snapshot, StrongKey, Write};
 use quorate_redis::key::{self, stored_name};
-use quorate_redis::{Access, Batch, Command, Error, Eventual, Protocol, Spec, Step, table};
+use quorate_redis::object::type_name;
+use quorate_redis::{Batch, Command, Error, Protocol, Spec, Step, table};
 
+use super::kind::{self, Kind};
+use super::requests::{self, Response};
 use crate::epoch;
-
-const SET_GET: Error = Error::fixed(
-    "ERR SET with GET is not available on the eventual port, where two clients could get the same old value: use \
-     --redis-port",
-);
-
-/// How a command uses its keys.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
-    /// It only reads them.
-    Read,
-    /// It replaces them, whatever they hold.
-    Overwrite,
-    /// It reads them for its response, and deletes the versions that it read.
-    Delete,
-    /// Its write depends on its read, so it can lose a concurrent write. It needs the strategy `lww`.
-    ReadModifyWrite,
-}
+use crate::server::redis::limits::INLINE_WORK_MAX;
+use crate::server::redis::parser::memory_of;
 
 /// A command that the eventual port supports.
 pub(super) struct KeyCommand {
     command: Command,
-    name: &'static str,
+    spec: &'static Spec,
     pub(super) kind: Kind,
     /// Its keys, each once.
     pub(super) keys: Vec<Key>,
+    /// True if the cluster version cannot change a TTL without rewriting the value.
+    rewrites_for_ttl: bool,
 }
 
 impl KeyCommand {
@@ -49,12 +39,23 @@ impl KeyCommand {
         let mut keys: Vec<Key> = keys.collect::<Result<_, _>>()?;
         keys.sort_unstable();
         keys.dedup();
-        Ok(Self { name: spec.name, kind: kind(spec, &command.args)?, command, keys })
+        Ok(Self { spec, kind: Kind::of(spec, &command.args, epoch::now_ms())?, command, keys, rewrites_for_ttl: false })
+    }
+
+    pub(super) fn changes_ttl(&self) -> bool {
+        self.kind != Kind::Read && (kind::is_expire(self.spec) || matches!(self.spec.name, "persist" | "getex"))
+    }
+
+    /// Makes a change of the TTL a read-modify-write, for a cluster version without CRDTs.
+    pub(super) fn rewrite_for_ttl(&mut self) {
+        if self.changes_ttl() {
+            (self.kind, self.rewrites_for_ttl) = (Kind::ReadModifyWrite, true);
+        }
     }
 
     /// Returns the keys that must be read before it runs.
     pub(super) fn read_keys(&self) -> &[Key] {
-        if self.kind == Kind::Overwrite { &[] } else { &self.keys }
+        if matches!(self.kind, Kind::Overwrite | Kind::Change) { &[] } else { &self.keys }
     }
 
     /// Refuses a read-modify-write unless the operator has accepted lost writes for its keys.
@@ -65,59 +66,90 @@ impl KeyCommand {
         let database = stored_name(self.command.database, b"");
         let prefixes = strategies.iter().map(|(prefix, _)| prefix).filter(|prefix| key.as_str().starts_with(prefix));
         let prefix = prefixes.chain([database.as_str()]).max_by_key(|prefix| prefix.len()).unwrap_or_default();
-        let name = if self.name == "set" { "SET with NX, XX or KEEPTTL".into() } else { self.name.to_uppercase() };
+        let (name, mut alternative) = (self.spec.name.to_uppercase(), "use --redis-port");
+        let subject = match self.spec.name {
+            "set" => "SET with NX, XX or KEEPTTL".into(),
+            _ if kind::is_expire(self.spec) && self.command.args.len() > 3 => format!("{name} with NX, XX, GT or LT"),
+            _ if self.rewrites_for_ttl => {
+                alternative = "run `quorate upgrade finish`";
+                format!("{name} below cluster version {}", Level::CRDTS)
+            }
+            _ => name,
+        };
         Err(Error::new(format_args!(
-            "{name} is not atomic on the eventual port, and can lose a concurrent write: use --redis-port, or accept lost \
+            "{subject} is not atomic on the eventual port, and can lose a concurrent write: {alternative}, or accept lost \
              writes with `quorate layout apply --strategy {prefix}=lww`"
         )))
     }
 
-    /// Runs the command on the results of reading [`Self::read_keys`]. Returns its response, which holds once the
-    /// returned writes have succeeded.
-    pub(super) fn run(
-        &self,
-        reads: &[Success],
-        protocol: Protocol,
-        string_bytes_max: usize,
-    ) -> Result<(Bytes, Vec<Request>), Error> {
-        let now_ms = epoch::now_ms();
-        let item = |(key, read): (&Key, &Success)| Some((strong_key(key)?, newest(read, now_ms)?));
+    /// Translates the command into a change of its key.
+    pub(super) fn change(&self, now_ms: u64) -> Result<(Response, Request), Error> {
+        let (Some(translate), [key]) = (self.spec.change, &self.keys[..]) else { return Err(Error::SYNTAX) };
+        let change = translate(&self.command.args, now_ms.cast_signed())?;
+        let response = match change.edit {
+            Edit::Add(_) => Response::Counter,
+            _ if self.spec.name == "hmset" => Response::Encoded("+OK\r\n".into()),
+            _ => Response::Count,
+        };
+        Ok((response, requests::change(key, change, now_ms)?))
+    }
+
+    pub(super) fn batch(&self, protocol: Protocol, string_bytes_max: usize) -> Batch {
+        let (seed, steps) = (RandomState::new().hash_one(0), vec![Step::Command(self.command.clone())]);
+        Batch { protocol, string_bytes_max, seed, steps }
+    }
+
+    /// Returns the state of its keys, from the results of reading [`Self::read_keys`].
+    pub(super) fn snapshot(&self, reads: &[Success], now_ms: u64) -> Snapshot {
+        let item = |(key, read): (&Key, &Success)| Some((strong_key(key)?, requests::newest(read, now_ms)?));
         let items = self.keys.iter().zip(reads).filter_map(item).collect();
-        let snapshot = Snapshot { clock_ms: now_ms, wall: WallTime(now_ms), items, has_watched_change: false };
-        let batch = Batch { protocol, string_bytes_max, seed: 0, steps: vec![Step::Command(self.command.clone())] };
-        let Execution { writes, reply } = batch.run(&snapshot);
-        if self.kind == Kind::Read || reply.starts_with(b"-") {
-            return Ok((reply, Vec::new()));
+        Snapshot { clock_ms: now_ms, wall: WallTime(now_ms), items, has_watched_change: false }
+    }
+
+    /// Returns true if it reads collections that are too large to evaluate it on the connection's thread.
+    pub(super) fn is_slow(&self, snapshot: &Snapshot) -> bool {
+        let collections = snapshot.items.values().filter(|item| type_name(&item.value.content_type) != "string");
+        let bytes: usize = collections.map(|item| item.value.bytes.len()).sum();
+        self.kind == Kind::Read && bytes.saturating_mul(memory_of(&self.command.args)) > INLINE_WORK_MAX
+    }
+
+    /// Returns the requests for the writes of its evaluation on `snapshot`.
+    pub(super) fn requests(
+        &self,
+        writes: Vec<(StrongKey, Write)>,
+        snapshot: &Snapshot,
+        reads: &[Success],
+    ) -> Result<Vec<Request>, Error> {
+        if self.kind == Kind::Read {
+            return Ok(Vec::new());
         }
         // The last write of a key decides.
         let mut writes: BTreeMap<StrongKey, Write> = writes.into_iter().collect();
-        let mut requests = Vec::new();
+        let (mut requests, now_ms) = (Vec::new(), snapshot.clock_ms);
         for (index, key) in self.keys.iter().enumerate() {
             let name = strong_key(key).ok_or_else(key::too_long)?;
-            let item = match (writes.remove(&name), snapshot.items.get(&name)) {
-                (Some(Write::Put(item)), _) => Some(item),
-                (Some(Write::Expire(deadline_ms)), Some(item)) => Some(Item { deadline_ms, ..item.clone() }),
-                (None, _) if self.kind == Kind::ReadModifyWrite => continue,
+            let write = |item| requests::write(key, item, reads.get(index), now_ms);
+            requests.push(match (writes.remove(&name), snapshot.items.get(&name)) {
+                // `HSETNX` has checked its condition, and must write only its own field.
+                (Some(Write::Put(_)), _) if self.spec.change.is_some() => self.change(now_ms)?.1,
+                (Some(Write::Put(item)), _) => write(Some(item))?,
+                // Other nodes may have finished the upgrade already, and created a CRDT.
+                (Some(Write::Expire(deadline_ms)), Some(item))
+                    if self.rewrites_for_ttl && CrdtType::of(&item.value.content_type).is_none() =>
+                {
+                    write(Some(Item { deadline_ms, ..item.clone() }))?
+                }
+                (Some(Write::Expire(deadline_ms)), _) => {
+                    let expiry = deadline_ms.map_or(Expiry::Never, |at| Expiry::At(WallTime(at)));
+                    requests::change(key, Change { expiry, ..Change::default() }, now_ms)?
+                }
+                (None, _) if matches!(self.kind, Kind::Expire | Kind::ReadModifyWrite) => continue,
                 // A key that looks absent is deleted too: under `lww`, that overrides a write which the read missed.
-                _ => None,
-            };
-            requests.push(request(key, item, reads.get(index), now_ms)?);
+                (Some(Write::Delete) | None, _) => write(None)?,
+            });
         }
-        Ok((reply, requests))
+        Ok(requests)
     }
-}
-
-fn kind(spec: &Spec, args: &[Bytes]) -> Result<Kind, Error> {
-    let has_option = |name: &str| args.iter().skip(3).any(|option| option.eq_ignore_ascii_case(name.as_bytes()));
-    Ok(match (spec.name, spec.access, spec.eventual) {
-        ("set", ..) if has_option("get") => return Err(SET_GET),
-        ("set", ..) if !["nx", "xx", "keepttl"].into_iter().any(has_option) => Kind::Overwrite,
-        ("getex", ..) if args.len() == 2 => Kind::Read,
-        ("del" | "unlink", ..) => Kind::Delete,
-        (_, Access::Read, _) => Kind::Read,
-        (_, Access::Write, Eventual::Yes) => Kind::Overwrite,
-        (_, Access::Write, _) => Kind::ReadModifyWrite,
-    })
 }
 
 /// Returns the name of a key in a snapshot.
@@ -125,27 +157,11 @@ fn strong_key(key: &Key) -> Option<StrongKey> {
     StrongKey::new(key.as_str().to_owned()).ok()
 }
 
-/// Returns the newest sibling.
-fn newest(read: &Success, now_ms: u64) -> Option<Item> {
-    read.set.values().into_iter().find_map(|(_, version)| {
-        let item = Item { value: version.value.value()?.clone(), deadline_ms: version.value.deadline().map(|at| at.0) };
-        item.deadline_ms.is_none_or(|at| at > now_ms).then_some(item)
-    })
-}
-
-/// Returns the request that writes a key, or deletes it. It replaces the versions of `read`, if there was one.
-fn request(key: &Key, item: Option<Item>, read: Option<&Success>, now_ms: u64) -> Result<Request, Error> {
-    let ttl_ms = item.as_ref().and_then(|item| item.deadline_ms).map(|at| at.saturating_sub(now_ms).max(1));
-    if ttl_ms > Some(TTL_S_MAX * 1_000) {
-        return Err(Error::new(format_args!("invalid expire time: a TTL may have at most {TTL_S_MAX} seconds")));
-    }
-    let write = Request::write(key.clone(), item.map(|item| item.value), read.map(|read| read.context.clone()));
-    Ok(Request { ttl_ms, ..write })
-}
-
 #[cfg(test)]
 mod tests {
+    use bytes::Bytes;
     use quorate_core::event::OperationKind::{Delete, Put};
+    use quorate_core::value::Value;
 
     use super::*;
 
@@ -153,26 +169,13 @@ mod tests {
         KeyCommand::new(Command { database: 0, args: text.split(' ').map(Bytes::from).collect() })
     }
 
-    #[test]
-    fn only_commands_that_ignore_the_old_value_skip_the_read() {
-        for (text, kind) in [
-            ("GET k", Some(Kind::Read)),
-            ("GETEX k", Some(Kind::Read)),
-            ("GETEX k PERSIST", Some(Kind::ReadModifyWrite)),
-            ("SET nx get EX 5", Some(Kind::Overwrite)),
-            ("SET k v EX 5 nx", Some(Kind::ReadModifyWrite)),
-            ("SET k v KEEPTTL", Some(Kind::ReadModifyWrite)),
-            ("SET k v GET", None),
-            ("EXPIRE k 5", Some(Kind::ReadModifyWrite)),
-            ("UNLINK k", Some(Kind::Delete)),
-        ] {
-            assert_eq!(command(text).ok().map(|command| command.kind), kind, "{text}");
-        }
-        let specs = table::groups().flat_map(|(_, specs)| specs).filter(|spec| spec.eventual != Eventual::No);
-        let mut blind: Vec<_> =
-            specs.filter(|spec| kind(spec, &[]) == Ok(Kind::Overwrite)).map(|spec| spec.name).collect();
-        blind.sort_unstable();
-        assert_eq!(blind, ["mset", "psetex", "set", "setex"]);
+    /// Returns the requests of a command whose keys hold `value`.
+    fn requests(command: &KeyCommand, value: Option<Value>) -> Vec<Request> {
+        let mut snapshot = command.snapshot(&[], epoch::now_ms());
+        let item = value.map(|value| Item { value, deadline_ms: None });
+        snapshot.items.extend(strong_key(&command.keys[0]).zip(item));
+        let writes = command.batch(Protocol::Resp2, 9).run(&snapshot).writes;
+        command.requests(writes, &snapshot, &[]).expect("valid requests")
     }
 
     #[test]
@@ -180,11 +183,31 @@ mod tests {
         for (text, expected) in [
             ("SET k v PX 1500", vec![(Put, Some(1_500))]),
             ("SET k v EXAT 1", vec![(Delete, None)]),
-            ("SET k v EX 0", vec![]),
             ("MSET a 1 b 2 a 3", vec![(Put, None); 2]),
         ] {
-            let (_, requests) = command(text).and_then(|command| command.run(&[], Protocol::Resp2, 9)).expect(text);
+            let requests = requests(&command(text).expect(text), None);
             assert_eq!(requests.iter().map(|one| (one.kind(), one.ttl_ms)).collect::<Vec<_>>(), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_new_ttl_rewrites_only_a_plain_value_and_only_before_the_upgrade() {
+        let counter = Value { content_type: CrdtType::Counter.content_type(), bytes: "1".into() };
+        for (text, is_upgraded, value, is_change) in [
+            ("GETEX k EX 5", true, Value::json("1"), true),
+            ("EXPIRE k 5 NX", true, Value::json("1"), true),
+            ("GETEX k EX 5", false, Value::json("1"), false),
+            ("EXPIRE k 5", false, Value::json("1"), false),
+            ("EXPIRE k 5", false, counter, true),
+        ] {
+            let mut command = command(text).expect(text);
+            if !is_upgraded {
+                command.rewrite_for_ttl();
+                let error = command.check_strategy(&Strategies::default()).expect_err(text);
+                assert!(error.0.contains("run `quorate upgrade finish`"), "{error:?}");
+            }
+            let [request] = &requests(&command, Some(value))[..] else { panic!("{text}") };
+            assert_eq!((request.change().is_some(), request.ttl_ms), (is_change, Some(5_000)), "{text}");
         }
     }
 

@@ -1,12 +1,17 @@
-//! The eventual port. A command reads its keys if it needs them, runs on what it read, and writes its changes. Nothing is
-//! atomic: a pipeline runs concurrently across keys, and in order for each key.
+//! The eventual port. A command reads its keys if it needs them, runs on what it read, and writes the result. One that
+//! changes a CRDT or a TTL is passed to the core instead. Nothing is atomic: a pipeline runs concurrently across keys, and
+//! in order for each key.
 //!
 //! ```text
 //! wave      executes commands that share no key
 //! command   what a command must read, and the requests for its writes
+//! kind      how a command uses its keys
+//! requests  builds the requests, and reads their results
 //! ```
 
 mod command;
+mod kind;
+mod requests;
 mod wave;
 
 use std::collections::{HashSet, VecDeque};
@@ -38,6 +43,9 @@ pub(super) async fn execute(service: &Service, session: &mut Session, steps: Vec
     let mut group =
         Group { protocol: session.protocol, responses: Vec::new(), response_bytes: 0, pending: VecDeque::new() };
     group.add(steps);
+    if let Err(error) = group.adapt_to_level(service).await {
+        group.fail_pending(&error);
+    }
     let (mark, mut width) = (session.account.spent(), WAVE_COMMANDS_MAX);
     while !group.pending.is_empty() {
         if let Err(error) = group.check(session, mark).await {
@@ -82,6 +90,14 @@ impl Group {
                 }
             }
         }
+    }
+
+    /// Keeps the commands that change a TTL working until the upgrade is finished.
+    async fn adapt_to_level(&mut self, service: &Service) -> Result<(), Error> {
+        if self.pending.iter().any(|(_, command)| command.changes_ttl()) && !service.has_crdts().await? {
+            self.pending.iter_mut().for_each(|(_, command)| command.rewrite_for_ttl());
+        }
+        Ok(())
     }
 
     /// Checks that more commands may run. The values of the last wave are dropped, so only the responses stay charged.

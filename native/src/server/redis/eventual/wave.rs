@@ -1,14 +1,19 @@
 //! Executes commands that share no key: all their reads at once, and then all their writes.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_core::config::Strategies;
 use quorate_core::error::RequestError;
 use quorate_core::shard::{Reply, Request, Success};
+use quorate_core::transaction::Execution;
 use quorate_redis::Error;
 
-use super::command::{KeyCommand, Kind};
+use super::command::KeyCommand;
+use super::kind::Kind;
+use super::requests::Response;
+use crate::epoch;
 use crate::server::memory::Account;
 use crate::server::redis::errors;
 use crate::server::redis::limits::EVENTUAL_READ_BYTES_MAX;
@@ -49,17 +54,20 @@ impl<'a> Wave<'a> {
         let (mut reads, mut writes, mut evaluated) = (reads.into_iter(), Vec::new(), Vec::new());
         for command in commands {
             let reads: Vec<Reply> = reads.by_ref().take(command.read_keys().len()).collect();
-            let (outcome, requests) = match command.check_strategy(&strategies) {
-                Ok(()) => self.evaluate(command, reads.into_iter().collect(), commands.len() == 1),
-                Err(error) => (Outcome::Failed(error), Vec::new()),
+            let result = match command.check_strategy(&strategies) {
+                Ok(()) => self.evaluate(command, reads.into_iter().collect(), commands.len() == 1).await,
+                Err(error) => Err(Outcome::Failed(error)),
             };
-            evaluated.push((outcome, requests.len()));
-            writes.extend(requests);
+            evaluated.push(result.map(|(response, requests)| {
+                let first = writes.len();
+                writes.extend(requests);
+                (response, first..writes.len())
+            }));
         }
-        let mut written = self.service.eventual(writes, &self.budget).await.into_iter();
-        let conclude = |(outcome, count)| {
-            let errors: Vec<_> = written.by_ref().take(count).filter_map(Result::err).collect();
-            failed_writes(&errors, count).unwrap_or(outcome)
+        let written = self.service.eventual(writes, &self.budget).await;
+        let conclude = |result: Result<(Response, Range<usize>), Outcome>| match result {
+            Ok((response, range)) => self.conclude(response, &written[range]),
+            Err(outcome) => outcome,
         };
         evaluated.into_iter().map(conclude).collect()
     }
@@ -88,26 +96,46 @@ impl<'a> Wave<'a> {
         }
     }
 
-    /// Returns the outcome of a command, provided that the returned writes succeed.
-    fn evaluate(
+    /// Returns the response of a command and the writes on which it depends, or its outcome if it cannot run.
+    async fn evaluate(
         &self,
         command: &KeyCommand,
         reads: Result<Vec<Success>, RequestError>,
         is_alone: bool,
-    ) -> (Outcome, Vec<Request>) {
+    ) -> Result<(Response, Vec<Request>), Outcome> {
         let lacks_memory = self.budget.is_spent() || self.session.account.is_refused();
         let result = match reads {
-            Ok(reads) => command.run(&reads, self.session.protocol, self.service.string_bytes_max(Port::Eventual)),
-            Err(RequestError::Overloaded) if lacks_memory && !is_alone => return (Outcome::Deferred, Vec::new()),
+            Ok(reads) => self.run(command, &reads).await,
+            Err(RequestError::Overloaded) if lacks_memory && !is_alone => return Err(Outcome::Deferred),
             Err(RequestError::Overloaded) if lacks_memory => Err(Error::new(format_args!(
                 "the values of these keys exceed {EVENTUAL_READ_BYTES_MAX} bytes: name fewer keys at once"
             ))),
             Err(error) => Err(errors::of_eventual(&error)),
         };
-        result.map_or_else(
-            |error| (Outcome::Failed(error), Vec::new()),
-            |(response, writes)| (Outcome::Done(response), writes),
-        )
+        result.map_err(Outcome::Failed)
+    }
+
+    async fn run(&self, command: &KeyCommand, reads: &[Success]) -> Result<(Response, Vec<Request>), Error> {
+        if command.kind == Kind::Change {
+            return command.change(epoch::now_ms()).map(|(response, request)| (response, vec![request]));
+        }
+        let batch = command.batch(self.session.protocol, self.service.string_bytes_max(Port::Eventual));
+        let snapshot = command.snapshot(reads, epoch::now_ms());
+        if command.is_slow(&snapshot) {
+            let execution = self.service.runtime.evaluate(batch, snapshot).await;
+            let execution = execution.ok_or_else(|| errors::of_eventual(&RequestError::Overloaded))?;
+            return Ok((Response::Encoded(execution.reply), Vec::new()));
+        }
+        let Execution { writes, reply } = batch.run(&snapshot);
+        let requests = if reply.starts_with(b"-") { Vec::new() } else { command.requests(writes, &snapshot, reads)? };
+        Ok((Response::Encoded(reply), requests))
+    }
+
+    /// Returns the outcome of a command from the results of its writes.
+    fn conclude(&self, response: Response, written: &[Reply]) -> Outcome {
+        let errors: Vec<_> = written.iter().filter_map(|reply| reply.as_ref().err()).collect();
+        failed_writes(&errors, written.len())
+            .unwrap_or_else(|| Outcome::Done(response.encode(written.iter().flatten().next(), self.session.protocol)))
     }
 }
 
@@ -116,11 +144,11 @@ fn budget(account: &Arc<Account>) -> ReplyBudget {
 }
 
 /// Returns the outcome of a command with `count` writes, if any of them failed.
-fn failed_writes(errors: &[RequestError], count: usize) -> Option<Outcome> {
+fn failed_writes(errors: &[&RequestError], count: usize) -> Option<Outcome> {
     let may_take_effect = |error: &&RequestError| {
         matches!(error, RequestError::QuorumNotMet { .. } | RequestError::Timeout { .. } | RequestError::Storage(_))
     };
-    if let Some(error) = errors.iter().find(may_take_effect) {
+    if let Some(error) = errors.iter().copied().find(may_take_effect) {
         // Cluster clients would retry after the codes for errors that changed nothing.
         return Some(Outcome::Unknown(Error::new(format_args!(
             "the outcome is unknown: {error}. Closing the connection"

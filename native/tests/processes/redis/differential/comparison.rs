@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use super::super::client::{Client, Value};
 use super::equivalence::{are_equivalent, name};
-use super::generator::{Args, Generator};
+use super::generator::{Args, Generator, Target};
 use super::grammar::DATABASES;
 
 /// The number of commands after which all keys are compared and deleted.
@@ -24,6 +24,7 @@ struct Connection {
 }
 
 struct Comparison {
+    target: Target,
     /// One in RESP2, and one in RESP3.
     connections: [Connection; 2],
     /// The commands of this epoch, each with the index of its connection.
@@ -33,17 +34,19 @@ struct Comparison {
 }
 
 /// Compares the responses to `count` commands. `ports` are those of Redis and of Quorate.
-pub(super) fn run(ports: [u16; 2], seed: u64, count: u64) {
-    let (mut generator, mut succeeded, mut differences, mut sent) = (Generator::new(seed), BTreeSet::new(), vec![], 0);
+pub(super) fn run(ports: [u16; 2], target: Target, seed: u64, count: u64) {
+    let (mut generator, mut succeeded, mut differences, mut sent) =
+        (Generator::new(target, seed), BTreeSet::new(), vec![], 0);
     while sent < count && differences.len() < DIFFERENCES_MAX {
-        let mut comparison = Comparison::new(ports);
+        let mut comparison = Comparison::new(ports, target);
         // A difference may leave the keys different, so it ends its epoch.
         differences.extend(comparison.epoch(&mut generator, EPOCH_COMMANDS.min(count - sent)).err());
         sent += comparison.history.len() as u64;
         succeeded.append(&mut comparison.succeeded);
     }
-    assert!(differences.is_empty(), "seed {seed}, {sent} commands:\n\n{}", differences.join("\n"));
+    assert!(differences.is_empty(), "{target:?}, seed {seed}, {sent} commands:\n\n{}", differences.join("\n"));
     let names = quorate_redis::table::groups().flat_map(|(_, specs)| specs).map(|spec| spec.name);
+    let names = names.filter(|name| target.supports(&words(name)));
     // `MEMORY USAGE` depends on each server's encodings.
     let untested: Vec<_> = names.filter(|name| *name != "memory" && !succeeded.contains(*name)).collect();
     assert!(untested.is_empty(), "{untested:?} never succeeded: add templates to grammar.rs, or run more commands");
@@ -55,7 +58,7 @@ fn words(line: &str) -> Args {
 
 impl Comparison {
     /// Connects, and deletes all keys.
-    fn new(ports: [u16; 2]) -> Self {
+    fn new(ports: [u16; 2], target: Target) -> Self {
         let connections = ["HELLO 2", "HELLO 3"].map(|hello| {
             let [redis, quorate] = ports.map(|port| {
                 let mut client = Client::connect(port);
@@ -65,14 +68,14 @@ impl Comparison {
             });
             Connection { redis, quorate, queued: Vec::new() }
         });
-        Self { connections, history: Vec::new(), succeeded: BTreeSet::new() }
+        Self { target, connections, history: Vec::new(), succeeded: BTreeSet::new() }
     }
 
     /// Sends at least `count` commands, and then compares all keys. Stops at the first difference.
     fn epoch(&mut self, generator: &mut Generator, count: u64) -> Result<(), String> {
         while (self.history.len() as u64) < count {
             let on = generator.below(2) as usize;
-            let commands = match generator.below(10) {
+            let commands = match generator.below(if self.target == Target::Strong { 10 } else { 7 }) {
                 0..3 => generator.commands(1, false),
                 3..6 => generator.commands(25, false),
                 6 => generator.transaction(),
@@ -101,7 +104,8 @@ impl Comparison {
             let Value::Array(keys) = self.connections[0].redis.call(&["keys", "*"]) else { panic!("not an array") };
             for key in keys {
                 let Value::Bulk(key) = key else { panic!("not a key") };
-                let mut reads = READS.map(words);
+                let mut reads = Vec::from(READS.map(words));
+                reads.retain(|read| self.target.supports(read));
                 reads.iter_mut().for_each(|read| read.insert(1, key.clone()));
                 self.send(0, &reads)?;
             }
@@ -135,7 +139,7 @@ impl Comparison {
     }
 
     fn compare(&mut self, on: usize, args: &Args, redis: &Value, quorate: &Value) -> Result<(), String> {
-        if are_equivalent(args, redis, quorate) {
+        if are_equivalent(self.target, args, redis, quorate) {
             if !matches!(redis, Value::Error(_)) && *redis != Value::Status("QUEUED".into()) {
                 self.succeeded.insert(name(args));
             }

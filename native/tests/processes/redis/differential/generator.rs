@@ -2,6 +2,7 @@
 
 use xxhash_rust::xxh64::xxh64;
 
+use super::eventual;
 use super::grammar::{CALLERS, FILLING, ON_KEYS, OUTSIDE_SCRIPTS, OUTSIDE_TRANSACTIONS, pool};
 
 /// A command's name and arguments.
@@ -14,14 +15,31 @@ const KEY_WORDS: &[&str] = &["STRING", "HASH", "SET", "LIST", "ZSET"];
 /// The least TTL, in seconds or milliseconds. No key expires during a run, except at once.
 const TIME_MIN: u64 = 10_000_000_000;
 
+/// The keys on which the commands run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Target {
+    Strong,
+    /// Eventual keys with the default strategy.
+    Siblings,
+    /// Eventual keys with last-writer-wins.
+    Lww,
+}
+
+impl Target {
+    pub(super) fn supports(self, args: &[Vec<u8>]) -> bool {
+        self == Self::Strong || eventual::supports(args, self == Self::Lww)
+    }
+}
+
 pub(super) struct Generator {
+    target: Target,
     seed: u64,
     draws: u64,
 }
 
 impl Generator {
-    pub(super) const fn new(seed: u64) -> Self {
-        Self { seed, draws: 0 }
+    pub(super) const fn new(target: Target, seed: u64) -> Self {
+        Self { target, seed, draws: 0 }
     }
 
     pub(super) fn below(&mut self, bound: u64) -> u64 {
@@ -48,8 +66,11 @@ impl Generator {
             while self.below(8) == 0 {
                 self.mutate(&mut args);
             }
-            if !is_comparable(&args) {
+            if !is_comparable(&args) || !self.target.supports(&args) {
                 continue;
+            }
+            if self.target != Target::Strong {
+                eventual::shorten_ttls(&mut args, TIME_MIN, |bound| self.below(bound));
             }
             // The servers pop different members. Both must be left with the same number, and then start afresh.
             let popped = args.get(1).filter(|_| args[0] == b"spop").cloned();
@@ -57,7 +78,7 @@ impl Generator {
                 let is_keyword = |arg: &&mut Vec<u8>| template.split(SYNTAX).any(|word| word.as_bytes() == &arg[..]);
                 args.iter_mut().filter(is_keyword).for_each(|arg| arg.make_ascii_uppercase());
             }
-            if templates == ON_KEYS && self.below(12) == 0 {
+            if self.target == Target::Strong && templates == ON_KEYS && self.below(12) == 0 {
                 let call = ["eval", self.choose(CALLERS), &args.len().to_string()].map(Vec::from);
                 args.splice(..0, call);
             }
@@ -75,7 +96,7 @@ impl Generator {
     pub(super) fn transaction(&mut self) -> Vec<Args> {
         let count = self.below(6);
         let mut commands = [vec![self.expand("multi")], self.commands(count, true)].concat();
-        if self.below(20) == 0 {
+        if self.target == Target::Strong && self.below(20) == 0 {
             commands.push(self.expand("watch,KEY"));
         }
         commands.push(self.expand("exec|exec|exec|exec|exec|exec|exec|discard"));

@@ -1,8 +1,9 @@
-//! Sends the same seeded random commands to `redis-server` 7.0 and to the strong port, and compares their responses.
+//! Sends the same seeded random commands to `redis-server` 7.0 and to each port, and compares their responses.
 //! `QUORATE_SEED` chooses other commands, and `QUORATE_REDIS_COMMANDS` more of them.
 
 mod comparison;
 mod equivalence;
+mod eventual;
 mod generator;
 mod grammar;
 
@@ -11,7 +12,8 @@ use std::process::{Command, Stdio};
 
 use quorate_local::Process;
 
-use super::{start, strong_port};
+use self::generator::Target;
+use super::{eventual_port, start, strong_port};
 use crate::support::{free_port, skip, wait_until};
 
 fn setting(name: &str, default: u64) -> u64 {
@@ -34,5 +36,10 @@ fn random_commands_get_the_responses_of_redis() {
     wait_until("redis-server listens", || TcpStream::connect(("127.0.0.1", port)).is_ok());
 
     let (seed, count) = (setting("QUORATE_SEED", 1), setting("QUORATE_REDIS_COMMANDS", 6_000));
-    comparison::run([port, strong_port(&cluster.nodes[0])], seed, count);
+    let node = &cluster.nodes[0];
+    comparison::run([port, strong_port(node)], Target::Strong, seed, count);
+    comparison::run([port, eventual_port(node)], Target::Siblings, seed, count / 2);
+    node.cli(&["layout", "apply", "--strategy", "redis/=lww", "--yes"]).expect("a valid strategy");
+    wait_until("the strategy applies", || super::eventual(node).run("SET k v XX") == "nil");
+    comparison::run([port, eventual_port(node)], Target::Lww, seed.wrapping_add(1), count / 2);
 }
