@@ -119,6 +119,22 @@ impl Write {
         matches!(self.call.operation, ClientOperation::Put { .. })
     }
 
+    fn has_context(&self) -> bool {
+        matches!(
+            self.call.operation,
+            ClientOperation::Put { informed: true, .. } | ClientOperation::Delete { informed: true, .. }
+        )
+    }
+
+    /// Returns the number of members or fields that it writes.
+    fn entries(&self) -> u64 {
+        match self.change().map(|change| &change.edit) {
+            Some(Edit::Set { insert, .. }) => insert.len() as u64,
+            Some(Edit::Map { set, .. }) => set.len() as u64,
+            _ => 0,
+        }
+    }
+
     fn changes_expiry(&self) -> bool {
         self.call.options.ttl_s.is_some() || self.change().is_some_and(|change| change.expiry != Expiry::Keep)
     }
@@ -175,12 +191,17 @@ impl<'a> History<'a> {
     }
 
     fn is_removed(&self, write: &'a Write, item: &Item) -> bool {
-        let mut removers = self.others(write).filter(|other| other.removes(item));
-        // Combined changes that got new dots all report the same one.
-        let has_seen = |theirs: &Acknowledgement| {
-            write.acknowledgement.as_ref().is_some_and(|own| own.dot != theirs.dot && theirs.replaced.covers(own.dot))
-        };
-        removers.any(|other| other.reflected(self.reading).is_some_and(has_seen))
+        let Some(own) = &write.acknowledgement else { return false };
+        let dots = (0..write.entries().max(1)).map(|index| Dot { counter: own.dot.counter + index, ..own.dot });
+        self.others(write).filter(|other| other.removes(item)).any(|other| match other.reflected(self.reading) {
+            // A context can cover some versions of a write and not the others.
+            Some(theirs) if other.has_context() => {
+                !self.reading.has_refused_dots && dots.clone().all(|dot| theirs.replaced.covers(dot))
+            }
+            // Combined changes that got new dots all report the same one.
+            Some(theirs) => own.dot != theirs.dot && theirs.replaced.covers(own.dot),
+            None => false,
+        })
     }
 
     /// Returns true if a TTL may have ended before a later request changed it.
@@ -215,6 +236,7 @@ impl<'a> History<'a> {
                         .is_some_and(|change| !change.replace && matches!(change.edit, Edit::Keep | Edit::Add(_)))
             };
             has_ended
+                && (!last.is_put() || core::ptr::eq(*last, write))
                 && rivals.all(|other| other.is_among(&own.replaced))
                 && (write.is_among(&own.replaced) || self.writes.iter().all(only_adds))
         })

@@ -47,11 +47,18 @@ pub(crate) const COMMANDS: &[Spec] = &[
     Spec::reads("evalsha_ro", -3, |_, _| Err(NO_SCRIPT)).keys(Keys::Counted(2)),
 ];
 
+/// Splits the arguments of `EVAL` or `EVALSHA` into the script's keys and its other arguments.
+///
+/// # Errors
+/// If the number of keys is invalid.
+pub fn split_keys(args: &[Bytes]) -> Result<(&[Bytes], &[Bytes]), Error> {
+    let count = usize::try_from(integer(&args[2])?).map_err(|_| Error::new("Number of keys can't be negative"))?;
+    args[3..].split_at_checked(count).ok_or(Error::fixed("ERR Number of keys can't be greater than number of args"))
+}
+
 /// Unlike other commands, a script that raises an error keeps the writes that it has made.
 fn eval(db: &mut Database<'_>, args: &[Bytes], is_read_only: bool) -> Result<Reply, Error> {
-    let count = usize::try_from(integer(&args[2])?).map_err(|_| Error::new("Number of keys can't be negative"))?;
-    let split = args[3..].split_at_checked(count);
-    let (keys, arguments) = split.ok_or(Error::fixed("ERR Number of keys can't be greater than number of args"))?;
+    let (keys, arguments) = split_keys(args)?;
     let (savepoint, protocol) = (db.savepoint(), db.protocol);
     let result = interpreter::run(db, &Invocation { source: &args[1], keys, arguments, is_read_only });
     db.protocol = protocol;

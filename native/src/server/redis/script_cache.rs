@@ -55,6 +55,10 @@ impl ScriptCache {
             }
             _ => return Ok(()),
         };
+        // Redis rejects a digest of the wrong length first, and an unknown one last.
+        if Digest::try_from(&args[1][..]).is_ok() {
+            script::split_keys(args)?;
+        }
         (args[1], args[0]) = (self.get(&args[1]).ok_or(script::NO_SCRIPT)?, Bytes::from_static(name.as_bytes()));
         Ok(())
     }

@@ -133,6 +133,7 @@ pub struct Runtime {
     stays_when_left: bool,
     watch: Watch,
     instance: u64,
+    node_id: NodeId,
     /// The background fsync thread.
     _interval: Option<Interval>,
 }
@@ -209,6 +210,7 @@ impl Runtime {
             stays_when_left: settings.stay_when_left,
             watch,
             instance,
+            node_id: settings.node_id.clone(),
             _interval: interval,
         }))
     }
@@ -226,7 +228,7 @@ impl Runtime {
         let caller =
             Caller { reply, account, read: (request.kind() == OperationKind::Get).then(|| request.key.clone()) };
         shard.try_send(ShardInput::Request { request, caller }).map_err(|_| RequestError::Overloaded)?;
-        receiver.await.map_or_else(|_| Err(stopping()), |reply| *reply)
+        receiver.await.map_or_else(|_| Err(self.unknown_outcome()), |reply| *reply)
     }
 
     /// Executes one client's requests concurrently. Returns the replies in request order, each with its latency. Reads
@@ -251,11 +253,16 @@ impl Runtime {
             let replies = if places.is_empty() { Vec::new() } else { receiver.await.unwrap_or_default() };
             let mut replies = replies.into_iter();
             for place in places {
-                let missing = || if sent { stopping() } else { RequestError::Overloaded };
+                let missing = || if sent { self.unknown_outcome() } else { RequestError::Overloaded };
                 all[place] = Some(replies.next().unwrap_or_else(|| (Box::new(Err(missing())), Duration::ZERO)));
             }
         }
         all.into_iter().flatten().collect()
+    }
+
+    /// Returns the error for a request that a shard took, and stopped before it replied. A write may have been stored.
+    fn unknown_outcome(&self) -> RequestError {
+        RequestError::Timeout { coordinator: self.node_id.clone() }
     }
 
     /// Reads a page of keys.
@@ -524,10 +531,6 @@ fn shard_start(settings: &Settings, node: &Node<Store>, index: u32) -> core_shar
 fn strong_start(settings: &Settings, node: &Node<Store>) -> core_strong::Start {
     let (actor, boot, config) = (node.actor(), node.boot(), settings.core.clone());
     core_strong::Start { node: settings.node_id.clone(), actor, boot, config }
-}
-
-fn stopping() -> RequestError {
-    RequestError::NotReady { reason: "it is stopping".into() }
 }
 
 fn waiting<T>(queue: &mpsc::Sender<T>) -> usize {
