@@ -26,6 +26,11 @@ operations = [models.BatchOperation(get=KEY), models.BatchOperation(get="absent"
 batch = call("post_api_v1_batch", body=models.BatchRequest(operations))
 assert [type(result.body) for result in batch.results] == [models.ReadResponse, models.ErrorResponse]
 
+assert call("post_api_v1_data_key", "py-hits", body=models.ChangeRequest(add=2**60 + 1, ttl_s=600)).value == 2**60 + 1
+operations = [models.BatchOperation(post="py-set", change=models.ChangeRequest(insert=["a"]))]
+assert call("post_api_v1_batch", body=models.BatchRequest(operations)).results[0].body.changed == 1
+assert call("get_api_v1_data_key", "py-set").type_ == "set"
+
 first = call("put_api_v1_strong_data_key", KEY, body=models.StrongPutRequest(value=1), if_none_match="*")
 assert first.revision > 2**32
 swap = {"body": models.StrongPutRequest(value=2), "if_match": f'"{first.revision}"'}

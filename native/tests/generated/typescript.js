@@ -25,6 +25,9 @@ export async function run(basePath) {
   const found = batch.results.map(({ body }) => ("error" in body ? body.error.code : body.value));
   equal(found, [{ items: 2 }, "not_found"]);
 
+  const changed = await api.postApiV1DataKey({ key: "ts-map", changeRequest: { set: { name: "Ada" } } });
+  equal([changed.type, changed.value, changed.changed], ["map", { name: "Ada" }, 1]);
+
   const first = await api.putApiV1StrongDataKey({ key, strongPutRequest: { value: 1 }, ifNoneMatch: "*" });
   equal(first.revision > 2 ** 32, true);
   const swap = { key, strongPutRequest: { value: 2 }, ifMatch: `"${first.revision}"` };

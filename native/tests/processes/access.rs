@@ -170,6 +170,7 @@ fn a_token_with_prefixes_reaches_its_keys_and_no_others() {
     };
     for (method, path, body) in [
         ("PUT", "/api/v1/data/KEY", r#"{"value": 1}"#),
+        ("POST", "/api/v1/data/KEY", r#"{"add": 1}"#),
         ("GET", "/api/v1/data/KEY", ""),
         ("POST", "/kv/set", r#"{"key": "KEY", "value": 1}"#),
         ("GET", "/kv/get?key=KEY", ""),

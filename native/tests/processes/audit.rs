@@ -27,6 +27,15 @@ shop POST /kv/set {"key": "s\"\n2", "value": "secret"}
 shop POST /api/v1/batch {"operations": [{"get": "s1"}, {"put": "s3", "value": "secret"}, {"delete": "s1"}]}
   shop put eventual s3 ok
   shop delete eventual s1 ok
+shop POST /api/v1/data/s7 {"insert": ["secret"]}
+  shop change eventual s7 ok
+shop POST /api/v1/data/s8 {"ttl_s": 5}
+  shop change eventual s8 not_found
+reader POST /api/v1/data/s7 {"add": 1}
+  token on line 3 change eventual s7 forbidden
+shop POST /api/v1/batch {"operations": [{"post": "x", "change": {"add": 1}}, {"post": "s7", "change": {"add": 1}}]}
+  shop change eventual x forbidden
+  shop change eventual s7 wrong_type
 reader POST /api/v1/batch {"operations": [{"get": "s1"}]}
 reader POST /api/v1/batch {"operations": [{"delete": "s1"}]}
   token on line 3 delete eventual s1 forbidden

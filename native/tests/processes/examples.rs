@@ -16,6 +16,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
+use quorate_client::Change;
 use quorate_client::strong::Expected;
 
 use crate::support::Cluster;
@@ -47,6 +48,12 @@ async fn examples(clean: impl AsyncFn(u64) -> Result<(), Box<dyn Error>>) -> Res
     let written = client.put_many([("apple", "red"), ("pear", "green")]).await;
     let found = client.get_many(["apple", "pear"]).await;
     client.delete_many(["pear"]).await;
+    let visits = client.increment("visits", 1).await?;
+    client.insert("cart", ["milk", "eggs"]).await?;
+    client.set_fields("user:1", [("name", "Ada")]).await?;
+    client.change("cart", Change::remove(["eggs"]).and_expire(Duration::from_secs(3600))).await?;
+    let cart = client.get_set("cart").await?;
+    let results = client.change_many([("apple", Change::increment(1)), ("pear", Change::increment(2))]).await;
     let strong = client.strong();
     strong.put_if("color", "green", Expected::Revision(1)).await?;
     let lock = strong.lock("jobs/cleaner", Duration::from_secs(10)).await?;

@@ -83,10 +83,19 @@ fn request_rows() -> Vec<Row> {
 
 fn eventual_key_rows() -> Vec<Row> {
     let siblings = format!("{}, or {}", core::SIBLINGS_MAX, size(core::SIBLING_BYTES_MAX));
+    let entries = format!("{}, or {}", core::CRDT_ENTRIES_MAX, size(core::CRDT_BYTES_MAX));
     let in_flight = format!("{}, or {} of values", core::REQUESTS_MAX, size(core::VALUE_BYTES_UNDER_WAY_MAX));
     let listed = format!("{} rows, or {}", core::LIST_ROWS_MAX, size(core::LIST_BYTES_MAX));
     vec![
         ("Siblings of a key", siblings, "`422 too_many_siblings`"),
+        ("Members of a set, or fields of a map", entries, "additions get `413 too_large`"),
+        ("Crashes and replaced nodes that a counter outlives", core::COUNTER_RUNS_MAX.to_string(), TOO_LARGE),
+        ("Body of a change", size(server::CHANGE_BODY_BYTES_MAX), TOO_LARGE),
+        (
+            "Sets and maps that the changes of a batch return",
+            size(server::BATCH_CHANGED_BYTES_MAX),
+            "`value` is omitted",
+        ),
         ("Requests in flight per shard", in_flight, OVERLOADED),
         ("Writes without a context that wait for one key", core::KEY_WAITERS_MAX.to_string(), OVERLOADED),
         ("Operations of a batch", server::BATCH_OPERATIONS_MAX.to_string(), INVALID),

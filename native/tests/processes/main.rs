@@ -10,6 +10,7 @@ mod bench;
 mod client;
 mod cluster;
 mod corruption;
+mod crdt;
 mod credentials;
 mod demo;
 mod deploy;

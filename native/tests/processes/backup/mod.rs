@@ -1,5 +1,6 @@
 //! Backup and restore of real clusters while clients write.
 
+mod crdts;
 mod files;
 mod gaps;
 mod revisions;
