@@ -1,5 +1,6 @@
 //! The command line: its arguments, each command with its output, and the exit codes, which are 0 for success, 1 for a
-//! failed command and 2 for a usage error. Commands may use [`crate::server`], which never uses them.
+//! failed command, 2 for a usage error and 3 for an increment of unknown outcome.
+//! Commands may use [`crate::server`], which never uses them.
 
 mod backup;
 pub mod bench;

@@ -1,13 +1,9 @@
-//! The route that changes a counter, a set, a map or a TTL, and the conversion of changes to the core's requests.
+//! Converts changes to a counter, a set, a map or a TTL to the core's requests, and reserves memory for their results.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
-use axum::extract::{Request, State};
-use axum::response::Response;
-use quorate_client::api::{ChangeRequest, CrdtType, StoredValue, WriteResponse};
+use quorate_client::api::{ChangeRequest, CrdtType};
 use quorate_core::change::{Change, Edit, Expiry, Text};
-use quorate_core::event::OperationKind;
 use quorate_core::id::{Key, RequestKey};
 use quorate_core::limits::CRDT_BYTES_MAX;
 use quorate_core::shard::{Operation, Request as CoreRequest, Success};
@@ -15,31 +11,14 @@ use quorate_core::value::Value;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
-use super::App;
-use super::access::check_key;
-use super::data::{self, PREFIX, RequestOptions};
 use super::error::ApiError;
 use super::form::{Form, parse};
-use super::query::{Query, key_in_path};
-use super::response::{self, Document};
 use crate::server::limits::{BATCH_CHANGED_BYTES_MAX, CHANGE_BODY_BYTES_MAX};
 use crate::server::memory::{Account, Exhausted, READ_COPIES};
 use crate::text;
 
 impl<'a> Form<'a> for ChangeRequest<'a> {
     const FORMAT: &'static str = r#"{"add": INTEGER}, {"insert": [STRING]}, {"set": {NAME: ANY JSON}}, {"remove": [STRING]} or {"ttl_s": SECONDS}"#;
-}
-
-pub(crate) async fn post(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
-    let (head, body) = request.into_parts();
-    let key = key_in_path(&head.uri, PREFIX)?;
-    check_key(&head.extensions, &key)?;
-    let options = RequestOptions::of_write(&Query::of(&head.uri)?, app.replication_factor())?;
-    let body = app.read_whole_body(&head, body, CHANGE_BODY_BYTES_MAX).await?;
-    let mut change = parse_change(&body)?;
-    change.ttl_s = data::agreed(options.ttl_s.map(Some), change.ttl_s, data::TTL_CONFLICT)?;
-    let request = change_request(key, change, data::idempotency_key(&head.headers)?)?;
-    app.respond_to_write(options.apply(request, data::name_of(&head)), None, &head).await
 }
 
 /// Parses the body of a change. It may be empty if the TTL is in the query.
@@ -135,36 +114,6 @@ pub(super) fn is_ttl_change(request: &CoreRequest) -> bool {
 /// Returns true if a change found its key absent, and wrote nothing.
 pub(super) fn found_nothing(success: &Success) -> bool {
     success.changed.is_some_and(|changed| changed.dot.is_none()) && success.set.value_count() == 0
-}
-
-impl App {
-    /// Logs a successful change and formats its result.
-    pub(super) fn changed<'a>(
-        &self,
-        key: &Key,
-        is_ttl_change: bool,
-        success: &'a Success,
-    ) -> Result<Document<'a>, ApiError> {
-        if is_ttl_change && found_nothing(success) {
-            return Err(ApiError::not_found(format!("key {key:?} not found, so its TTL was not changed")));
-        }
-        let newest = success.set.values().first().map(|(_, version)| *version);
-        let stored = newest.and_then(|version| version.value.value());
-        // A plain value is not returned, and a batch drops the bytes of CRDTs beyond its limit.
-        let crdt_type = stored.and_then(|value| CrdtType::of(value.content_type.as_str()));
-        let stored = stored.filter(|value| crdt_type.is_some() && !value.bytes.is_empty());
-        let (event_count, clocks) = self.note(OperationKind::Put, key, stored, success);
-        let StoredValue { ttl_s, deadline_ms, .. } = newest.map(response::expiry).unwrap_or_default();
-        let response = WriteResponse {
-            crdt_type,
-            value: stored.and_then(response::merged_value).map(|(_, json)| json),
-            changed: success.changed.map(|changed| changed.count),
-            ttl_s,
-            deadline_ms,
-            ..response::written(key, success, &clocks, event_count)
-        };
-        Ok(Document::new(&response, &success.context, stored.map_or(0, |value| value.bytes.len())))
-    }
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The routes that put, get and delete one eventual key. They only translate between HTTP and the core's requests.
+//! The routes that put, change, get and delete one eventual key. They only translate between HTTP and the core's requests.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -11,7 +11,7 @@ use bytes::Bytes;
 use hyper::HeaderMap;
 use hyper::header::{ACCEPT, CONTENT_TYPE, HeaderName};
 use hyper::http::request::Parts;
-use quorate_client::api::{CrdtType, KvSetRequest, WriteResponse};
+use quorate_client::api::{CrdtType, KvSetRequest, StoredValue, WriteResponse};
 use quorate_core::causality::Version;
 use quorate_core::error::RequestError;
 use quorate_core::event::OperationKind;
@@ -29,7 +29,7 @@ use super::headers::list_items;
 use super::query::{Query, key_in_path};
 use super::response::{self, Document};
 use super::{App, audit, crdt, layout_version, names};
-use crate::server::limits::IDEMPOTENCY_KEY_BYTES_MAX;
+use crate::server::limits::{CHANGE_BODY_BYTES_MAX, IDEMPOTENCY_KEY_BYTES_MAX};
 use crate::server::memory::Account;
 use crate::server::observability::clocks::Clocks;
 use crate::server::observability::trace::{self, RequestName};
@@ -43,7 +43,7 @@ const DEFAULT_CONTENT_TYPE: &str = "application/octet-stream";
 /// The fields that hold a value in a batch or a transaction, for error messages.
 pub(super) const VALUE_FIELDS: &str = r#"either "value" (any JSON) or "value_base64" with its "content_type""#;
 
-pub(super) const TTL_CONFLICT: &str = "the query and the body have different values for ttl_s: send only one";
+const TTL_CONFLICT: &str = "the query and the body have different values for ttl_s: send only one";
 
 /// The default content type of `curl -d`. No form data looks like `{"value": ..}`, so such a body is parsed as JSON.
 const CURL_CONTENT_TYPE: &str = "application/x-www-form-urlencoded";
@@ -75,7 +75,7 @@ impl BodyOptions {
 }
 
 /// Returns an option that a request can set in two places. If both have one, they must be equal.
-pub(super) fn agreed<T: PartialEq>(one: Option<T>, other: Option<T>, conflict: &str) -> Result<Option<T>, ApiError> {
+fn agreed<T: PartialEq>(one: Option<T>, other: Option<T>, conflict: &str) -> Result<Option<T>, ApiError> {
     match (one, other) {
         (Some(one), Some(other)) if one != other => Err(ApiError::invalid(conflict)),
         (one, other) => Ok(one.or(other)),
@@ -126,6 +126,18 @@ pub(super) fn written_value<'a>(head: &Parts, body: &'a Bytes) -> Result<(Given<
             Ok((Given { value, json: None }, BodyOptions::default()))
         }
     }
+}
+
+pub(crate) async fn post(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
+    let (head, body) = request.into_parts();
+    let key = key_in_path(&head.uri, PREFIX)?;
+    check_key(&head.extensions, &key)?;
+    let options = RequestOptions::of_write(&Query::of(&head.uri)?, app.replication_factor())?;
+    let body = app.read_whole_body(&head, body, CHANGE_BODY_BYTES_MAX).await?;
+    let mut change = crdt::parse_change(&body)?;
+    change.ttl_s = agreed(options.ttl_s.map(Some), change.ttl_s, TTL_CONFLICT)?;
+    let request = crdt::change_request(key, change, idempotency_key(&head.headers)?)?;
+    app.respond_to_write(options.apply(request, name_of(&head)), None, &head).await
 }
 
 pub(crate) async fn delete(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
@@ -257,7 +269,7 @@ impl App {
     }
 
     /// Executes a put, a change or a delete, and builds its response.
-    pub(super) async fn respond_to_write(
+    async fn respond_to_write(
         &self,
         request: CoreRequest,
         given: Option<&Given<'_>>,
@@ -289,6 +301,29 @@ impl App {
         let value = given.and_then(|given| given.json);
         let response = WriteResponse { value, ..response::written(key, success, &clocks, event_count) };
         Ok(Document::new(&response, &success.context, value_bytes))
+    }
+
+    /// Logs a successful change and formats its result.
+    fn changed<'a>(&self, key: &Key, is_ttl_change: bool, success: &'a Success) -> Result<Document<'a>, ApiError> {
+        if is_ttl_change && crdt::found_nothing(success) {
+            return Err(ApiError::not_found(format!("key {key:?} not found, so its TTL was not changed")));
+        }
+        let newest = success.set.values().first().map(|(_, version)| *version);
+        let stored = newest.and_then(|version| version.value.value());
+        // A plain value is not returned, and a batch drops the bytes of CRDTs beyond its limit.
+        let crdt_type = stored.and_then(|value| CrdtType::of(value.content_type.as_str()));
+        let stored = stored.filter(|value| crdt_type.is_some() && !value.bytes.is_empty());
+        let (event_count, clocks) = self.note(OperationKind::Put, key, stored, success);
+        let StoredValue { ttl_s, deadline_ms, .. } = newest.map(response::expiry).unwrap_or_default();
+        let response = WriteResponse {
+            crdt_type,
+            value: stored.and_then(response::merged_value).map(|(_, json)| json),
+            changed: success.changed.map(|changed| changed.count),
+            ttl_s,
+            deadline_ms,
+            ..response::written(key, success, &clocks, event_count)
+        };
+        Ok(Document::new(&response, &success.context, stored.map_or(0, |value| value.bytes.len())))
     }
 
     /// Executes a read and builds its response.
@@ -339,13 +374,7 @@ impl App {
     }
 
     /// Logs an operation. Returns the number of logged operations and the key's vector clock.
-    pub(super) fn note(
-        &self,
-        kind: OperationKind,
-        key: &Key,
-        value: Option<&Value>,
-        success: &Success,
-    ) -> (usize, Arc<Clocks>) {
+    fn note(&self, kind: OperationKind, key: &Key, value: Option<&Value>, success: &Success) -> (usize, Arc<Clocks>) {
         let clocks = Arc::new(Clocks::of(success.set.context(), &success.issuers));
         let siblings = success.set.value_count();
         let logged = operations::LoggedOperation { kind, key, value, clocks: clocks.clone(), siblings };

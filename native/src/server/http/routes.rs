@@ -17,8 +17,8 @@ use super::relay::NODE;
 use super::route::{Access, Kind, Parameter, Route, TIMEOUT, deletes, posts, puts, reads};
 use super::server::Answer;
 use super::{
-    App, batch, cluster, crdt, data, events, gossip, health, history, kv, layout, list, members, merkle, metrics,
-    openapi, page, profile, replicas, schema, strong, upgrade, watch, whoami,
+    App, batch, cluster, data, events, gossip, health, history, kv, layout, list, members, merkle, metrics, openapi,
+    page, profile, replicas, schema, strong, upgrade, watch, whoami,
 };
 use crate::server::peer;
 
@@ -117,7 +117,7 @@ pub(crate) const ROUTES: &[Route] = &[
     puts(DATA, Access::Write, || put(data::put), "Write an eventual key.")
         .eventual_write::<api::PutRequest<'_>>(PUT)
         .or_bytes(),
-    posts(DATA, Access::Write, || post(crdt::post), "Change a counter, set or map, or the TTL of an eventual key.")
+    posts(DATA, Access::Write, || post(data::post), "Change a counter, set or map, or the TTL of an eventual key.")
         .eventual_write::<api::ChangeRequest<'_>>(CHANGE),
     deletes(DATA, Access::Write, || delete(data::delete), "Delete an eventual key, if it exists.")
         .eventual_write::<api::DeleteRequest>(WRITE),
@@ -524,7 +524,7 @@ impl Answer for Routes {
             }
             Method::GET => gate.admit(request, async |request| data::get(app, request).await.into_response()).await,
             Method::PUT => gate.admit(request, async |request| data::put(app, request).await.into_response()).await,
-            Method::POST => gate.admit(request, async |request| crdt::post(app, request).await.into_response()).await,
+            Method::POST => gate.admit(request, async |request| data::post(app, request).await.into_response()).await,
             Method::DELETE => {
                 gate.admit(request, async |request| data::delete(app, request).await.into_response()).await
             }
