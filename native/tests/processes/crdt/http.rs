@@ -87,6 +87,18 @@ fn changes_are_applied_or_rejected_and_every_read_returns_the_merged_value() {
     wait_until("the set expires", || nodes.iter().all(|node| node.read("s").status == 404));
 }
 
+/// Returns the entry of a key in a listing. On a busy machine, pages may be empty.
+fn listed(node: &Node, key: &str, detail: &str) -> Value {
+    let mut after = String::new();
+    loop {
+        let page = node.get(&format!("/api/v1/keys?prefix={key}&{detail}=true{after}")).json();
+        match page["keys"].get(0) {
+            Some(entry) => return entry.clone(),
+            None => after = format!("&after={}", page["after"].as_str().expect("the key is listed")),
+        }
+    }
+}
+
 fn check_reads(node: &Node) {
     let map = r#"{"id":12345678901234567890123,"name":[1.50]}"#;
     for (key, kind, text) in [("big", "counter", "9223372036854775807"), ("s", "set", r#"["eggs"]"#), ("m", "map", map)]
@@ -99,11 +111,8 @@ fn check_reads(node: &Node) {
         let content_type = format!("application/vnd.quorate.{kind}+json");
         assert_eq!((raw.header("content-type"), &raw.body[..]), (Some(&*content_type), text.as_bytes()));
         let expected = json!({ "type": kind, "value": raw.json() });
-        assert_eq!(
-            node.get(&format!("/api/v1/keys?prefix={key}&values=true")).json()["keys"][0]["values"],
-            json!([expected])
-        );
-        assert_eq!(node.get(&format!("/api/v1/keys?prefix={key}&summary=true")).json()["keys"][0]["type"], kind);
+        assert_eq!(listed(node, key, "values")["values"], json!([expected]));
+        assert_eq!(listed(node, key, "summary")["type"], kind);
         wait_until("every replica has the merged value", || {
             let replicas = node.get(&format!("/api/v1/replicas?key={key}")).json();
             let has_it = |one: &Value| one["type"] == kind && one["value"] == raw.json() && one["values"] == 1;
