@@ -195,6 +195,8 @@ pub enum PlantedBug {
     FullSetRejectsRemoval,
     /// Changes are accepted while nodes of an earlier release may be members.
     ChangeBeforeUpgrade,
+    /// A store that is not synced applies changes to its own versions.
+    ChangeFromUnsyncedStore,
 }
 
 /// The planted bug of a state machine, for components that do not have the whole configuration.
@@ -218,7 +220,7 @@ impl Planted {
 
 impl PlantedBug {
     /// All bugs.
-    pub const ALL: [Self; 92] = [
+    pub const ALL: [Self; 93] = [
         Self::ForgetHint,
         Self::ReuseDot,
         Self::AcknowledgeCovered,
@@ -311,5 +313,6 @@ impl PlantedBug {
         Self::SendOnlyChangedParts,
         Self::FullSetRejectsRemoval,
         Self::ChangeBeforeUpgrade,
+        Self::ChangeFromUnsyncedStore,
     ];
 }

@@ -82,7 +82,7 @@ const STRONG_KEY_BUGS: [&str; 42] = [
     "evaluate_before_writes",
 ];
 /// Bugs in counters, sets, maps and changed TTLs.
-const CRDT_BUGS: [&str; 11] = [
+const CRDT_BUGS: [&str; 12] = [
     "hedge_change",
     "repeat_sealed_change",
     "continue_run_after_crash",
@@ -94,6 +94,7 @@ const CRDT_BUGS: [&str; 11] = [
     "send_only_changed_parts",
     "full_set_rejects_removal",
     "change_before_upgrade",
+    "change_from_unsynced_store",
 ];
 
 /// The result of one successful search.

@@ -20,6 +20,11 @@ impl FreshDot {
         self.dot
     }
 
+    /// Returns the same dot, for a set that may lack the actor's dots up to a counter.
+    pub(crate) fn forgetting(self, upto: u64) -> Self {
+        Self { remembered_after: self.remembered_after.max(upto), ..self }
+    }
+
     /// Returns the counter above which the actor's store holds, for each key, every dot that the actor has issued.
     pub(super) const fn remembered_after(&self) -> u64 {
         self.remembered_after

@@ -32,6 +32,8 @@ struct Draft {
     set: SiblingSet,
     /// The new dots, each with the versions that it replaces.
     minted: Vec<(Dot, VersionVector)>,
+    /// The counter up to which the set may lack dots of this store, or 0 if it has all that the store has.
+    incomplete_upto: u64,
 }
 
 impl Coordination {
@@ -58,9 +60,8 @@ impl<S: Storage> Coordinator<'_, S> {
             let reason = String::from("it no longer owns the key");
             return Err(if is_rewrite { self.unknown_outcome() } else { RequestError::NotReady { reason } }.into());
         }
-        let (set, _) = self.prepare_to_mint(seen)?;
-        self.observe_stamps(&set);
-        let mut draft = Draft { set, minted: Vec::new() };
+        let mut draft = self.draft(seen)?;
+        self.observe_stamps(&draft.set);
         let request_key = self.operation.request.request_key();
         if is_rewrite && !self.context.has_bug(PlantedBug::RepeatSealedChange) {
             self.rewrite(&mut draft)?;
@@ -71,6 +72,29 @@ impl<S: Storage> Coordinator<'_, S> {
             self.apply_all(&mut draft)?;
         }
         self.store_draft(draft, request_key)
+    }
+
+    /// Returns true if the local store may hold versions that the synced owners have deleted and collected. A change must
+    /// not build on them: a counter would carry their increments to a new dot, and an expiry time would delete the key.
+    pub(super) fn may_hold_dead_versions(&self) -> bool {
+        !self.context.has_seen_all(self.at()) && !self.context.has_bug(PlantedBug::ChangeFromUnsyncedStore)
+    }
+
+    fn draft(&mut self, seen: Option<&SiblingSet>) -> Result<Draft, RequestError> {
+        let (set, seen) = self.prepare_to_mint(seen)?;
+        let Some(seen) = seen.filter(|_| self.may_hold_dead_versions()) else {
+            return Ok(Draft { set, minted: Vec::new(), incomplete_upto: 0 });
+        };
+        let issuer = self.context.issuer(self.at().slice());
+        let is_complete = seen.context().descends_for(issuer.actor(), set.context());
+        let incomplete_upto = if is_complete { 0 } else { issuer.issued() };
+        let mut set = seen.into_owned();
+        self.context.forget_requests(&mut set);
+        Ok(Draft { set, minted: Vec::new(), incomplete_upto })
+    }
+
+    fn next_dot_of(&mut self, draft: &Draft) -> Result<FreshDot, MintError> {
+        Ok(self.next_dot(&draft.set, &VersionVector::new())?.forgetting(draft.incomplete_upto))
     }
 
     fn apply_all(&mut self, draft: &mut Draft) -> Result<(), MintError> {
@@ -101,7 +125,7 @@ impl<S: Storage> Coordinator<'_, S> {
         };
         let mut versions = Vec::with_capacity(plan.contents.len() + 1);
         if let Some((counter, amount)) = plan.increment {
-            let fresh = self.next_dot(&draft.set, &VersionVector::new())?;
+            let fresh = self.next_dot_of(draft)?;
             let value = Content::Part(Part::Counter(self.incremented(counter, amount, fresh)?));
             versions.push((fresh, Version { stamp: self.stamp(&value), value, request: None }));
         }
@@ -112,7 +136,7 @@ impl<S: Storage> Coordinator<'_, S> {
                 let newest = draft.set.live().map(|(_, version)| version.stamp).max();
                 stamp = stamp.max(newest.map(Stamp::next).unwrap_or_default());
             }
-            versions.push((self.next_dot(&draft.set, &VersionVector::new())?, Version { stamp, value, request: None }));
+            versions.push((self.next_dot_of(draft)?, Version { stamp, value, request: None }));
         }
         let dot = versions.first().map(|(fresh, _)| fresh.dot());
         self.insert(draft, plan.replaced, versions)?;
@@ -142,7 +166,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let (replaced, old): (Vec<Dot>, Vec<Version>) = live.map(|(dot, version)| (dot, version.clone())).unzip();
         let mut versions = Vec::with_capacity(old.len());
         for version in old {
-            versions.push((self.next_dot(&draft.set, &VersionVector::new())?, version));
+            versions.push((self.next_dot_of(draft)?, version));
         }
         if let Some((fresh, _)) = versions.first() {
             let changes = self.operation.applied.iter_mut().flatten().map(|applied| &mut applied.changed);
@@ -174,7 +198,7 @@ impl<S: Storage> Coordinator<'_, S> {
 
     fn store_draft(
         &mut self,
-        Draft { set, minted }: Draft,
+        Draft { set, minted, .. }: Draft,
         request_key: Option<RequestKey>,
     ) -> Result<Minted, MintError> {
         let (slice, again) = (self.at().slice(), minted.is_empty());

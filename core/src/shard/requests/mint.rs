@@ -22,6 +22,7 @@ use crate::planted::PlantedBug;
 use crate::request::Operation;
 use crate::shard::store::rows;
 use crate::storage::{Storage, StorageError};
+use crate::time::WallTime;
 
 /// The outcome of minting a dot.
 pub(super) enum Minted {
@@ -125,7 +126,8 @@ impl<S: Storage> Coordinator<'_, S> {
     /// increments: without that record, a concurrent state would bring them back.
     fn replace_parts(&self, set: &SiblingSet, replaces: &mut VersionVector, is_blind: bool) -> Option<Content> {
         // Whatever has expired would reappear if the write replaced only its expiry time.
-        let now = self.context.changing_time(self.at().slice(), set);
+        let is_trusted = !self.may_hold_dead_versions();
+        let now = if is_trusted { self.context.changing_time(self.at().slice(), set) } else { WallTime::default() };
         set.lifetimes()
             .filter(|(.., lifetime)| lifetime.has_expired(now))
             .for_each(|(dot, ..)| _ = replaces.insert(dot));

@@ -564,6 +564,12 @@ impl Round {
         let voters = self.members.iter().filter(|member| member.has_voted());
         SiblingSet::merged(voters.filter_map(|member| member.set.as_ref()))
     }
+
+    /// Like [`Self::merged`], without the fallbacks.
+    pub(super) fn merged_by_owners(&self) -> SiblingSet {
+        let voters = self.owners().iter().filter(|member| member.has_voted());
+        SiblingSet::merged(voters.filter_map(|member| member.set.as_ref()))
+    }
 }
 
 /// Returns the owners under all layouts that are still read, newest layout first.

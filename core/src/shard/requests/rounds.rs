@@ -325,6 +325,8 @@ impl<S: Storage> Coordinator<'_, S> {
         if state == QuorumState::Met && !self.confirm_expiry() {
             return;
         }
+        // Without a GC watermark, this node cannot tell whether a fallback's hints are dead.
+        let needs_owners = self.operation.request.change().is_some() && self.may_hold_dead_versions();
         let Some(round) = self.operation.round() else { return };
         match state {
             QuorumState::Open | QuorumState::Missed if reading_for_write && round.finds_only_corruption(view) => {
@@ -338,8 +340,8 @@ impl<S: Storage> Coordinator<'_, S> {
             QuorumState::Open => {}
             QuorumState::Missed => self.miss(),
             QuorumState::Met if reading_for_write => {
-                let (seen, stand_ins) = (round.merged(), round.voting_fallbacks());
-                self.operation.read_fallbacks = stand_ins;
+                let seen = if needs_owners { round.merged_by_owners() } else { round.merged() };
+                self.operation.read_fallbacks = round.voting_fallbacks();
                 self.begin_writing(Some(seen));
             }
             QuorumState::Met if round.is_write() && !complete && !linger.is_zero() => {

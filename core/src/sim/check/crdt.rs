@@ -72,6 +72,7 @@ pub(super) struct Reading {
     pub(super) began: Time,
     pub(super) now: Time,
     pub(super) are_clocks_right: bool,
+    pub(super) last_writer_wins: bool,
     /// True if a write may have had two dots, so that a response may have seen it under the other one.
     pub(super) has_refused_dots: bool,
 }
@@ -178,9 +179,10 @@ impl<'a> History<'a> {
 
     fn may_be_removed(&self, write: &'a Write, item: &Item) -> bool {
         let own = write.acknowledgement.as_ref();
-        self.others(write).filter(|other| other.removes(item)).any(|other| {
-            // Under last-writer-wins, a concurrent plain write hides what it has not seen.
-            let may_hide = other.is_put() || write.is_put();
+        // Under last-writer-wins, a plain value and any concurrent write may hide each other.
+        let may_hide = |other: &Write| self.reading.last_writer_wins && (other.is_put() || write.is_put());
+        self.others(write).filter(|other| other.removes(item) || may_hide(other)).any(|other| {
+            let may_hide = may_hide(other);
             match &other.acknowledgement {
                 _ if own.is_some_and(|own| other.is_among(&own.replaced)) && !self.reading.has_refused_dots => false,
                 Some(theirs) if !may_hide && theirs.at < write.began => false,

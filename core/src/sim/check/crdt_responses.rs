@@ -8,6 +8,7 @@ use super::crdt::{Acknowledgement, Reading};
 use super::invariant::Invariant;
 use crate::causality::{self, Dot, SiblingSet, VersionVector};
 use crate::change::Edit;
+use crate::config::Strategy;
 use crate::error::RequestError;
 use crate::hash::Position;
 use crate::id::{Key, Token};
@@ -76,7 +77,9 @@ impl Checker {
     ) {
         if self.crdts.has(key) {
             let (are_clocks_right, has_refused_dots) = (self.clocks.were_right(), self.oracle.has_refused_dots(key));
-            let reading = Reading { after, began, now: cluster.now, are_clocks_right, has_refused_dots };
+            let last_writer_wins = cluster.setting.strategies.of(key) == Strategy::Lww;
+            let reading =
+                Reading { after, began, now: cluster.now, are_clocks_right, last_writer_wins, has_refused_dots };
             self.report(self.crdts.check(key, set, reading));
         }
     }

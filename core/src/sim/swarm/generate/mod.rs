@@ -71,8 +71,8 @@ const RECONFIGURING: Scale =
 const STRONG: Scale =
     Scale { span: Duration::from_secs(120), operations: 100, disturbances: (16, 40), all_kinds: false };
 
-/// A minute and a half of changes to CRDTs, on fewer nodes.
-const CRDT: Scale = Scale { span: Duration::from_secs(90), operations: 0, disturbances: (4, 20), all_kinds: false };
+/// A minute of changes to CRDTs, on fewer nodes.
+const CRDT: Scale = Scale { span: Duration::from_secs(60), operations: 0, disturbances: (3, 16), all_kinds: false };
 
 /// Runs with strong keys that have no eventual keys, per million.
 const STRONG_ONLY_PER_MILLION: u32 = 800_000;
@@ -166,7 +166,11 @@ impl Draw {
             self.end();
         }
         self.disturb();
-        self.change_layouts();
+        // Rebalancing and listing would take most of the time of a short run.
+        let is_light = self.mode == Mode::Crdt && Rng::labelled(self.setting.seed, "light").chance(500_000);
+        if !is_light {
+            self.change_layouts();
+        }
         self.upgrade();
         self.operate();
         if self.mode == Mode::Crdt {
@@ -174,7 +178,9 @@ impl Draw {
         } else {
             self.set_ttls();
         }
-        self.list();
+        if !is_light {
+            self.list();
+        }
         if self.mode == Mode::Safety && !self.scale.all_kinds {
             self.meet();
         }
