@@ -63,7 +63,7 @@ async function openKey(keyspace, key) {
   await visit(`#/keys/${keyspace}`);
   await page.locator(".key-detail").waitFor({ state: "detached" });
   await visit(`#/keys/${keyspace}/${encodeURIComponent(key)}`);
-  await page.locator(".key-editor, .key-siblings, .key-absent").first().waitFor();
+  await page.locator(".key-editor, .key-crdt, .key-siblings, .key-absent").first().waitFor();
 }
 
 async function save(name = "Save") {
@@ -224,6 +224,101 @@ for (const keyspace of KEYSPACES) {
     });
   });
 }
+
+describe("counters, sets and maps", () => {
+  const change = (key, change) => execute("eventual", { post: key, change });
+
+  /** Fills in fields by their labels, presses a button, and waits for the page's response. */
+  async function send(fields, name, response) {
+    for (const [label, text] of Object.entries(fields)) await page.getByLabel(label, { exact: true }).fill(text);
+    await button(name).click();
+    await shows(response);
+  }
+
+  test("each type is created and edited by changes, which keep those of other clients", async () => {
+    for (const [type, other, edits, expected] of [
+      ["counter", { add: 100 }, [[{ Amount: "7" }, "Add", "Added 7."], [{ Amount: "2" }, "Subtract", "Subtracted 2."]], 105],
+      ["set", { insert: ["eggs"] }, [[{ Member: "milk" }, "Insert", "Inserted."], [{}, "Remove milk", "Removed."]], ["eggs"]],
+      ["map", { set: { age: 36 } }, [[{ Field: "id", "JSON value": "[1]" }, "Set field", "Field set."], [{}, "Remove id", "Removed."]], { age: 36 }],
+    ]) {
+      const key = `typed:${type}`;
+      await openKey("eventual", key);
+      await button(`New ${type}`).click();
+      await send(...edits[0]);
+      await change(key, other);
+      await send(...edits[1]);
+      await send({ "TTL in seconds": "5000" }, "Set TTL", "TTL set.");
+      const found = await read("eventual", key);
+      assert.deepEqual([found.type, found.value, found.ttl_s > 4000], [type, expected, true]);
+      await send({}, "Remove TTL", "TTL removed.");
+      await shows(new RegExp(`${type} · .* · no TTL`), ".key-heading");
+      await shows(`${type} ${JSON.stringify(expected)}`, ".key-replicas");
+      assert.equal(await page.locator("#key-value, .key-siblings").count(), 0);
+      assert.doesNotMatch(await page.locator(".key-replicas").textContent(), /concurrent/);
+      await assertAccessible();
+    }
+    await visit("#/keys/eventual?prefix=typed:");
+    for (const text of ["counter 105", 'set ["eggs"]', 'map {"age":36}']) await shows(text, ".key-rows");
+  });
+
+  test("input is checked, and numbers keep their digits", async () => {
+    await change("exact:map", { set: { a: 1 } });
+    await openKey("eventual", "exact:map");
+    await send({ Field: "id", "JSON value": "Ada" }, "Set field", "Not changed: the value must be JSON");
+    await send({ "JSON value": "12345678901234567890123" }, "Set field", "Field set.");
+    await shows("12345678901234567890123", ".key-entries");
+    await button("Delete…").click();
+    await confirm("Delete");
+    await shows("Deleted.", ".key-status");
+    await button("New counter").click();
+    await send({ Amount: "1.5" }, "Add", "Not changed: the amount must be");
+    await send({ Amount: "9223372036854775807" }, "Add", "Added");
+    await shows("9223372036854775807", ".key-counter");
+    await send({ Amount: "1" }, "Add", "Not changed");
+  });
+
+  test("an increment whose response is lost is not retried", async () => {
+    await change("lost:counter", { add: 1 });
+    await openKey("eventual", "lost:counter");
+    let sent = 0;
+    await page.route(/\/batch$/, (route) => {
+      if (!route.request().postDataJSON().operations[0].post) return route.continue();
+      sent += 1;
+      return route.fetch().then(() => route.abort());
+    });
+    await send({}, "Add", "Outcome unknown");
+    await shows("2", ".key-counter");
+    await shows("Outcome unknown");
+    assert.deepEqual([sent, await button("Retry").count()], [1, 0]);
+  });
+
+  test("a CRDT among siblings cannot be saved as a plain value", async () => {
+    const { context } = await (await fetch(`${api.address}/kv/get?key=mixed`)).json();
+    await change("mixed", { insert: ["milk"] });
+    await store("eventual", "mixed", '["tea"]', { context });
+    await openKey("eventual", "mixed");
+    await shows("2 siblings from concurrent writes of different types");
+    assert.deepEqual([await button("Keep this…").count(), await button("Edit a merge").count()], [1, 0]);
+  });
+
+  test("a plain value's TTL is a change, or a write while the upgrade is unfinished", async () => {
+    for (const [isUpgraded, expected] of [[true, ["post"]], [false, ["post", "put"]]]) {
+      await store("eventual", "session", '"token"');
+      await openKey("eventual", "session");
+      const sent = [];
+      await page.route(/\/batch$/, (route) => {
+        const [{ post, put }] = route.request().postDataJSON().operations;
+        if (post ?? put) sent.push(post ? "post" : "put");
+        if (isUpgraded || !post) return route.continue();
+        return route.fulfill({ json: { results: [{ status: 503, body: { error: { code: "upgrade_unfinished", message: "not yet" } } }] } });
+      });
+      await page.locator("#key-ttl").selectOption("set");
+      await save();
+      await page.unrouteAll();
+      assert.deepEqual([sent, (await read("eventual", "session")).ttl_s > 3000], [expected, true]);
+    }
+  });
+});
 
 test("a retry does not create a strong key twice", async () => {
   await openKey("strong", "once");

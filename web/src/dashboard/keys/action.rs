@@ -1,5 +1,8 @@
 //! What the user can do with an open key.
 
+use quorate_client::api::CrdtType;
+
+use super::change::Edit;
 use super::draft::{Draft, Ttl};
 use super::write::Change;
 
@@ -17,6 +20,10 @@ pub(super) enum Action {
     Upload(web_sys::File),
     /// Start this edit.
     Edit(Draft),
+    /// Show the editor of a new counter, set or map.
+    NewCrdt(CrdtType),
+    /// Send a change, or report why the input is not one.
+    Change(Result<Edit, String>),
     /// Save the edit.
     Save,
     /// Save the edit over the newer version that the page shows.

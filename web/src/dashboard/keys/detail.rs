@@ -10,6 +10,7 @@ use yew::platform::time::sleep;
 use yew::prelude::*;
 
 use super::action::{Action, Prompt};
+use super::change::Edit;
 use super::clock::now_ms;
 use super::draft::Draft;
 use super::history::History;
@@ -63,6 +64,8 @@ pub(super) enum Msg {
     Replicas(Rc<ReplicasResponse>),
     /// A write completed.
     Written(Write, Outcome),
+    /// A change completed.
+    Changed(Edit, Outcome),
     /// An uploaded file was read.
     Uploaded(Result<Value, String>),
     /// Time has passed.
@@ -125,15 +128,12 @@ impl Component for Detail {
             Msg::Elsewhere(exists) => self.state.exists_elsewhere = Some(exists),
             Msg::Replicas(report) => self.on_replicas(context, &report),
             Msg::Written(write, outcome) => {
-                // A read in flight may predate the write.
-                if self.reading.is_some() {
-                    self.read(context, Duration::ZERO);
-                }
-                if !matches!(outcome, Outcome::Applied(_)) {
-                    // Below a long value, the notice would be out of sight.
-                    focus_on(".key-outcome:has([role=alert])");
-                }
+                self.after_write(context, &outcome);
                 self.state.on_outcome(write, outcome);
+            }
+            Msg::Changed(edit, outcome) => {
+                self.after_write(context, &outcome);
+                self.state.on_change(&edit, outcome);
             }
             Msg::Uploaded(result) => self.on_upload(result),
             Msg::Tick => return !is_hidden() && self.on_tick(context),
@@ -187,6 +187,13 @@ impl Detail {
                 self.state.set_draft(Some(draft));
                 focus_on("#key-value");
             }
+            Action::NewCrdt(kind) => {
+                self.state.set_draft(None);
+                self.state.new_type = Some(kind);
+                focus_on(".key-crdt input");
+            }
+            Action::Change(Ok(edit)) => self.change(context, edit),
+            Action::Change(Err(reason)) => self.state.status = Some(Status::Warning(format!("Not changed: {reason}."))),
             Action::Save => self.save(context),
             Action::Overwrite => {
                 if let Some(current) = self.state.current.clone() {
@@ -245,6 +252,30 @@ impl Detail {
             }
             Msg::Written(write, outcome)
         });
+    }
+
+    /// Starts a change, which also continues if the user leaves the page.
+    fn change(&mut self, context: &Context<Self>, edit: Edit) {
+        if std::mem::replace(&mut self.state.is_writing, true) {
+            return;
+        }
+        self.state.status = None;
+        let (session, name) = (context.props().session.clone(), self.state.name.clone());
+        context.link().send_future(async move {
+            let outcome = edit.execute(&session, &name).await;
+            Msg::Changed(edit, outcome)
+        });
+    }
+
+    fn after_write(&mut self, context: &Context<Self>, outcome: &Outcome) {
+        // A read in flight may predate the write.
+        if self.reading.is_some() {
+            self.read(context, Duration::ZERO);
+        }
+        if !matches!(outcome, Outcome::Applied(_)) {
+            // Below a long value, the notice would be out of sight.
+            focus_on(".key-outcome:has([role=alert])");
+        }
     }
 
     fn refresh(&mut self, context: &Context<Self>) {

@@ -46,7 +46,8 @@ impl Draft {
     /// Starts from a proposed merge of all siblings, with the longest of their TTLs. Returns `None` if there is none.
     pub(super) fn merged(base: Rc<Snapshot>) -> Option<Self> {
         let values = base.versions.iter().map(|version| &version.value);
-        let texts: Option<Vec<&str>> = values.map(|value| value.text().filter(|_| value.is_json())).collect();
+        let texts: Option<Vec<&str>> =
+            values.map(|value| value.text().filter(|_| value.is_json() && value.crdt_type().is_none())).collect();
         let merged = json::merged(&texts?)?;
         let (source, _) =
             base.versions.iter().enumerate().max_by_key(|(_, version)| version.ttl_s.unwrap_or(u64::MAX))?;
@@ -61,7 +62,12 @@ impl Draft {
 
     /// Returns true if saving would write exactly what was read.
     pub(super) fn is_unchanged(&self) -> bool {
-        self.base.versions.len() == 1 && self.original() == Some(&self.value) && self.ttl == Ttl::Keep
+        self.keeps_value() && self.ttl == Ttl::Keep
+    }
+
+    /// Returns true if the edit changes at most the TTL.
+    pub(super) fn keeps_value(&self) -> bool {
+        self.base.versions.len() == 1 && self.original() == Some(&self.value)
     }
 
     /// Returns the value as text, if it is edited as text.

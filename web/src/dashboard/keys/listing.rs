@@ -1,18 +1,24 @@
 //! One page of the key list, which grows as the responses of a scan arrive.
 
-use quorate_client::api::{KeySummary, ListResponse, StrongEntry, StrongListResponse, encoded};
+use quorate_client::api::{
+    BATCH, BatchResponse, KeySummary, ListResponse, ReadResponse, StrongEntry, StrongListResponse, encoded,
+};
 use quorate_core::listing::parse_cursor;
+use serde_json::json;
 
 use super::clock::now_ms;
 use super::snapshot::Snapshot;
 use crate::dashboard::http::{Error, Request};
 use crate::dashboard::route::Keyspace;
 use crate::dashboard::session::Session;
+use crate::text::format;
 
 /// The number of keys on a page, which bounds both memory and the DOM.
 pub(super) const PAGE_KEYS: usize = 200;
 /// The number of strong keys to request from a release that lists them only with their values.
 const KEYS_WITH_VALUES: usize = 20;
+/// The size of the largest CRDT whose value is read for the list.
+const MERGED_BYTES_MAX: u64 = 1_024;
 
 /// A listed key.
 #[derive(Clone, Debug, PartialEq)]
@@ -21,6 +27,8 @@ pub(super) struct Row {
     pub(super) key: String,
     /// Its type, size and TTL; `None` if the node's release does not list them.
     pub(super) summary: Option<KeySummary>,
+    /// The beginning of a CRDT's merged value, if it was read.
+    pub(super) merged: Option<String>,
     /// The browser's time at which it was listed.
     pub(super) at_ms: f64,
 }
@@ -70,7 +78,8 @@ impl Listing {
                 content_type: Some(newest.value.content_type.clone()),
                 ttl_s: newest.ttl_s,
             };
-            Row { key: key.into(), summary: Some(summary), at_ms: snapshot.read_at_ms }
+            let merged = snapshot.crdt_type().map(|_| newest.value.preview());
+            Row { key: key.into(), summary: Some(summary), merged, at_ms: snapshot.read_at_ms }
         });
         match (self.rows.binary_search_by(|row| row.key.as_str().cmp(key)), row) {
             (Ok(index), Some(row)) => self.rows[index] = row,
@@ -94,8 +103,9 @@ pub(super) async fn fetch(
         let cursor = cursor.map_or_else(String::new, |cursor| format!("&{cursor_name}={}", encoded(cursor)));
         format!("prefix={}&limit={limit}{cursor}", encoded(prefix))
     };
-    let described = |summary: KeySummary| Row { key: summary.key.clone(), summary: Some(summary), at_ms: now_ms() };
-    let named = |key: String| Row { key, summary: None, at_ms: now_ms() };
+    let described =
+        |summary: KeySummary| Row { key: summary.key.clone(), summary: Some(summary), merged: None, at_ms: now_ms() };
+    let named = |key: String| Row { key, summary: None, merged: None, at_ms: now_ms() };
     if keyspace == Keyspace::Eventual {
         let path = format!("/api/v1/keys?{}", query("after", limit));
         return match session.get::<ListResponse<KeySummary>>(&format!("{path}&summary=true")).await {
@@ -103,7 +113,12 @@ pub(super) async fn fetch(
                 let page: ListResponse<String> = session.get(&path).await?;
                 Ok((page.keys.into_iter().map(named).collect(), page.after))
             }
-            result => result.map(|page| (page.keys.into_iter().map(described).collect(), page.after)),
+            result => {
+                let page = result?;
+                let mut rows: Vec<Row> = page.keys.into_iter().map(described).collect();
+                read_merged(session, &mut rows).await;
+                Ok((rows, page.after))
+            }
         };
     }
     match session.get::<StrongListResponse<KeySummary>>(&format!("/api/v1/strong/keys?{}", query("from", limit))).await
@@ -117,4 +132,19 @@ pub(super) async fn fetch(
         }
         result => result.map(|page| (page.keys.into_iter().map(described).collect(), page.next)),
     }
+}
+
+/// Reads the values of the small CRDTs among some rows, in one batch. If that fails, the rows show only their types.
+async fn read_merged(session: &Session, rows: &mut [Row]) -> Option<()> {
+    let is_small = |summary: &KeySummary| summary.crdt_type.is_some() && summary.bytes <= MERGED_BYTES_MAX;
+    let rows: Vec<_> = rows.iter_mut().filter(|row| row.summary.as_ref().is_some_and(is_small)).collect();
+    let operations: Vec<_> = rows.iter().map(|row| json!({ "get": row.key })).collect();
+    let request = (!rows.is_empty()).then(|| Request::post(BATCH).json(&json!({ "operations": operations })))?;
+    let response = session.send(request).await.ok()?;
+    let results = BatchResponse::parse(&response.body, rows.len()).ok()?.results;
+    for (row, result) in rows.into_iter().zip(results) {
+        let found = serde_json::from_str::<ReadResponse<'_>>(result.body.get()).ok();
+        row.merged = found.and_then(|found| found.crdt_type.and(found.value)).map(|json| format::short(json.get(), 80));
+    }
+    Some(())
 }

@@ -4,15 +4,17 @@
 //! page                          the layout, and the dialog for a new key
 //! search, list, listing, rows   the prefix field, and the paged list with its scan
 //! detail, state, action         the open key: its requests, what is known of it, and what the user can do
-//! pane, editor, siblings, prompts, compare, replicas, history   its views
-//! read, write, watch            the requests for one key
+//! pane, editor, crdt, siblings, prompts, compare, replicas, history   its views
+//! read, write, change, watch    the requests for one key
 //! draft, unsaved                an edit, and the edits of all keys in this tab
 //! value, snapshot, json, line_endings, curl   pure logic on exact bytes
 //! ```
 
 mod action;
+mod change;
 mod clock;
 mod compare;
+mod crdt;
 mod curl;
 mod detail;
 mod dialog;

@@ -1,10 +1,12 @@
 //! Renders the open key: its heading, notices, value and buttons.
 
+use quorate_client::api::CrdtType;
 use yew::prelude::*;
 
 use super::action::{Action, Prompt};
 use super::clock::{now_ms, time_text};
 use super::compare::{Compare, Side};
+use super::crdt::CrdtEditor;
 use super::draft::Draft;
 use super::editor::Editor;
 use super::siblings::{Siblings, facts};
@@ -36,6 +38,7 @@ impl Pane<'_> {
         let state = self.state;
         let list = Route::Keys(KeysRoute { keyspace: state.name.keyspace, key: None, prefix: self.prefix.into() });
         let draft = state.draft().filter(|_| !self.is_denied());
+        let is_crdt = state.current.as_ref().is_some_and(|current| current.crdt_type().is_some());
         html! {<>
             <a class="key-back" href={list.href()}>{"← All keys"}</a>
             <div class="key-heading">
@@ -45,14 +48,14 @@ impl Pane<'_> {
             {self.read_notice()}
             if !self.is_denied() {
                 {self.stored(draft.is_some())}
-                {draft.as_ref().map(|draft| self.editor(draft))}
+                {draft.as_ref().map_or_else(|| self.crdt_editor(), |draft| Some(self.editor(draft)))}
                 {self.buttons(draft.as_ref())}
                 <div class="key-outcome" tabindex="-1">
                     {self.write_notice()}
                     {draft.as_ref().map(|draft| self.comparison(draft))}
                 </div>
                 {notice::read_only(&self.session.rights, Role::Write)}
-                if state.is_lww == Some(true) && self.session.rights.can_write() {
+                if state.is_lww == Some(true) && !is_crdt && self.session.rights.can_write() {
                     <p class="key-note">
                         {"This key uses last-writer-wins. Save and Delete check for a newer version first, but a \
                           write in the moment after that check can be lost without leaving a sibling."}
@@ -165,7 +168,34 @@ impl Pane<'_> {
                 }
             </div>
             {elsewhere}
+            if self.state.name.keyspace == Keyspace::Eventual { {self.crdt_choice()} }
         </>}
+    }
+
+    /// Offers to create a CRDT, unless that would discard a typed value.
+    fn crdt_choice(&self) -> Html {
+        let is_free =
+            !self.is_locked() && unsaved::get(&self.state.name).is_none_or(|draft| draft.value.bytes.is_empty());
+        let types = [(CrdtType::Counter, "New counter"), (CrdtType::Set, "New set"), (CrdtType::Map, "New map")];
+        let choice = |(kind, label)| self.button(label, "quiet", is_free, move || Action::NewCrdt(kind));
+        html! {
+            <div class="key-buttons">
+                {for types.into_iter().map(choice)}
+                <span class="key-note">{"These CRDTs merge concurrent changes. The first change creates the key."}</span>
+            </div>
+        }
+    }
+
+    /// Renders the editor of a CRDT, or of the TTL of siblings.
+    fn crdt_editor(&self) -> Option<Html> {
+        let current = self.state.current.as_ref()?;
+        let value = current.versions.first().map(|newest| newest.value.clone());
+        let kind = if value.is_some() { current.crdt_type() } else { Some(self.state.new_type?) };
+        let has_ttl = current.versions.iter().any(|version| version.ttl_s.is_some());
+        let (is_read_only, is_writing) = (!self.session.rights.can_write(), self.state.is_writing);
+        Some(
+            html! { <CrdtEditor {kind} {value} {has_ttl} {is_read_only} {is_writing} dispatch={self.dispatch.clone()} /> },
+        )
     }
 
     fn editor(&self, draft: &Draft) -> Html {
@@ -225,6 +255,13 @@ impl Pane<'_> {
                 <p class="callout warning" role="alert">{"Not deleted: the key changed after you read it."}</p>
                 <Compare old={side("What you read", base, 0)} new={self.stored_side(0)} />
             </>},
+            Some(Status::UnknownChange(reason)) => html! {
+                <p class="callout warning" role="alert">
+                    <b>{"Outcome unknown. "}</b>
+                    {format!("The change may still take effect: {reason}. It is not retried, because an increment \
+                              could count twice.")}
+                </p>
+            },
             Some(Status::Info(_) | Status::SaveConflict) | None => Html::default(),
         };
         let unknown = self.state.unknown.as_ref().map(|(write, reason)| {

@@ -88,6 +88,9 @@ fn row(replica: &Replica, report: &ReplicasResponse) -> Html {
             <td><a href={Route::node(&replica.node_id).href()}>{&replica.node_id}</a></td>
             <td>
                 <span class={classes!(is_behind.then_some("warn"))}>{state}</span>
+                if let (Some(kind), Some(value)) = (replica.crdt_type, &replica.value) {
+                    <span class="key-facts">{format!("{} {}", kind.name(), format::short(value.0.get(), 80))}</span>
+                }
                 if let Some(error) = &replica.error { <span class="key-facts">{error}</span> }
                 {for replica.hints.iter().filter(|_| is_behind).map(hint)}
             </td>

@@ -43,9 +43,12 @@ fn facts(row: &Row) -> Html {
         Some(0) => " · TTL elapsed".into(),
         Some(left) => format!(" · TTL {}", format::roughly(Duration::from_secs(left))),
     };
+    let plain = type_label(summary.content_type.as_deref().unwrap_or_default());
+    let label = summary.crdt_type.map_or(plain, |kind| kind.name());
+    let merged = row.merged.as_ref().map(|merged| format!(" {merged}")).unwrap_or_default();
     let (kind, is_unusual) = match summary.value_count {
         0 => return html! { <span class="key-type warn">{"no readable replica"}</span> },
-        1 => (format!("{}{ttl}", type_label(summary.content_type.as_deref().unwrap_or_default())), false),
+        1 => (format!("{label}{merged}{ttl}"), false),
         count => (format!("{count} siblings"), true),
     };
     html! {<>

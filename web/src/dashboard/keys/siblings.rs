@@ -50,11 +50,14 @@ pub(super) fn Siblings(props: &Props) -> Html {
         let onclick = dispatch.reform(move |_| Action::Edit(draft.clone()));
         html! { <button class="button" {onclick}>{"Edit a merge"}</button> }
     });
+    let has_crdt = snapshot.versions.iter().any(|version| version.value.crdt_type().is_some());
+    let cause = has_crdt.then_some(" of different types, which do not merge");
     html! {
         <section class="key-siblings">
             <div class="callout warning key-banner">
                 <p>
-                    <b>{format!("{count} siblings")}</b>{" from concurrent writes. Saving one value replaces them all."}
+                    <b>{format!("{count} siblings")}</b>{" from concurrent writes"}{cause}
+                    {". Saving one value replaces them all."}
                 </p>
                 {merge}
             </div>
@@ -78,11 +81,17 @@ fn sibling(Props { name, snapshot, is_locked, dispatch, .. }: &Props, index: usi
             <p class="key-facts">{facts(snapshot, index)}</p>
             {preview(&draft.value)}
             <div class="key-buttons">
-                <button class="button quiet" disabled={*is_locked} onclick={keep}>{"Keep this…"}</button>
-                <button class="button quiet" disabled={*is_locked}
-                    onclick={dispatch.reform(move |_| Action::Edit(edited.clone()))}>
-                    {"Edit"}
-                </button>
+                if let Some(kind) = draft.value.crdt_type() {
+                    <p class="key-note">
+                        {format!("To keep only this {}, delete the key and create it again.", kind.name())}
+                    </p>
+                } else {
+                    <button class="button quiet" disabled={*is_locked} onclick={keep}>{"Keep this…"}</button>
+                    <button class="button quiet" disabled={*is_locked}
+                        onclick={dispatch.reform(move |_| Action::Edit(edited.clone()))}>
+                        {"Edit"}
+                    </button>
+                }
                 <button class="button quiet" onclick={move |_: MouseEvent| download(&name, &value)}>
                     {"Download"}
                 </button>
@@ -97,5 +106,6 @@ pub(super) fn facts(snapshot: &Snapshot, index: usize) -> String {
     let version = &snapshot.versions[index];
     let written = version.written_s.map_or_else(String::new, |at_s| format!(" · written {}", timestamp_text(at_s)));
     let ttl = ttl_text(snapshot.ttl_s(index, now_ms()));
-    format!("{} · {} · {ttl}{written}", version.value.content_type, version.value.size())
+    let kind = version.value.crdt_type().map_or(version.value.content_type.as_str(), |kind| kind.name());
+    format!("{kind} · {} · {ttl}{written}", version.value.size())
 }

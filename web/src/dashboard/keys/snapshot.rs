@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use quorate_client::api::CrdtType;
+
 use super::value::Value;
 use crate::text::format;
 
@@ -51,6 +53,11 @@ impl Snapshot {
             (Precondition::Revision(one), Precondition::Revision(other)) => one == other,
             _ => self.versions.len() == other.versions.len() && self.versions.iter().zip(&other.versions).all(is_same),
         }
+    }
+
+    /// Returns the type of the newest value, if it is a CRDT.
+    pub(super) fn crdt_type(&self) -> Option<CrdtType> {
+        self.versions.first()?.value.crdt_type()
     }
 
     /// Returns the remaining TTL of one of the values; `None` if it does not expire.

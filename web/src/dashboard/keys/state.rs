@@ -2,7 +2,10 @@
 
 use std::rc::Rc;
 
+use quorate_client::api::CrdtType;
+
 use super::action::Prompt;
+use super::change::Edit;
 use super::clock::time_text;
 use super::draft::Draft;
 use super::name::Name;
@@ -18,6 +21,8 @@ pub(super) enum Status {
     Info(String),
     /// Something needs attention.
     Warning(String),
+    /// A change may have been applied, or may still be, for this reason.
+    UnknownChange(String),
     /// A save was not applied, because the key has another version than the edit.
     SaveConflict,
     /// A delete was not applied, because the key no longer has this version.
@@ -36,6 +41,8 @@ pub(super) struct State {
     pub(super) exists_elsewhere: Option<Result<bool, String>>,
     /// Whether the key's strategy is last-writer-wins, once a node has reported it.
     pub(super) is_lww: Option<bool>,
+    /// The type of CRDT whose editor is shown while the key is absent.
+    pub(super) new_type: Option<CrdtType>,
     /// True while a write is in flight.
     pub(super) is_writing: bool,
     /// The number of completed writes.
@@ -59,6 +66,7 @@ impl State {
             read_error: None,
             exists_elsewhere: None,
             is_lww: None,
+            new_type: None,
             is_writing: false,
             writes: 0,
             unknown: None,
@@ -68,9 +76,10 @@ impl State {
         }
     }
 
-    /// Returns what the editor shows: the unsaved edit, or else the key's only value.
+    /// Returns what the editor shows: the unsaved edit, or else the key's only value, if it is plain.
     pub(super) fn draft(&self) -> Option<Draft> {
-        let only_value = || self.current.clone().filter(|current| current.versions.len() == 1);
+        let only_value =
+            || self.current.clone().filter(|current| current.versions.len() == 1 && current.crdt_type().is_none());
         unsaved::get(&self.name).or_else(|| Some(Draft::new(only_value()?, 0)))
     }
 
@@ -102,7 +111,7 @@ impl State {
         if previous.is_some_and(|previous| !previous.is_same_version(&current)) && !self.is_writing {
             let text =
                 format!("The key changed while it was open. It was read again at {}.", time_text(current.read_at_ms));
-            if unsaved::get(&self.name).is_none() {
+            if unsaved::get(&self.name).is_none() && !matches!(self.status, Some(Status::UnknownChange(_))) {
                 self.status = Some(Status::Info(text));
             }
         }
@@ -118,7 +127,7 @@ impl State {
         match outcome {
             Outcome::Applied(result) => {
                 let current = self.store(result);
-                (self.unknown, self.is_comparing) = (None, false);
+                (self.unknown, self.new_type, self.is_comparing) = (None, None, false);
                 self.status = Some(applied(&write.change, current.as_deref()));
             }
             // A failed retry says nothing about the attempts before it.
@@ -138,6 +147,21 @@ impl State {
             }
             Outcome::Rejected(reason) => self.status = Some(Status::Warning(format!("Not {verb}: {reason}."))),
         }
+    }
+
+    /// Applies the outcome of a change.
+    pub(super) fn on_change(&mut self, edit: &Edit, outcome: Outcome) {
+        (self.is_writing, self.writes) = (false, self.writes + 1);
+        self.status = Some(match outcome {
+            Outcome::Applied(result) | Outcome::Conflict(result) => {
+                // Removing the last member leaves the key absent, but its editor open.
+                self.new_type = self.current.as_ref().and_then(|current| current.crdt_type()).or(self.new_type);
+                self.store(result);
+                Status::Info(edit.done())
+            }
+            Outcome::Rejected(reason) => Status::Warning(format!("Not changed: {reason}.")),
+            Outcome::Unknown(reason) => Status::UnknownChange(reason),
+        });
     }
 
     fn set_unknown(&mut self, mut write: Write, reason: String) {

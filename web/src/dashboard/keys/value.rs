@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use quorate_client::api::StoredValue;
+use quorate_client::api::{CrdtType, StoredValue};
 
 use crate::text::format;
 
@@ -43,9 +43,14 @@ impl Value {
                     STANDARD.decode(text).map_err(|error| format!("the node sent an invalid value: {error}"))?;
                 Ok(Self::new(stored.content_type.as_deref().unwrap_or(BINARY), bytes))
             }
-            (None, Some(json)) => Ok(Self::new(JSON, json.get())),
+            (None, Some(json)) => Ok(Self::new(stored.crdt_type.map_or(JSON, CrdtType::content_type), json.get())),
             (None, None) => Err("the node sent a kind of value that this dashboard cannot show".into()),
         }
+    }
+
+    /// Returns the type of a merged value, or `None` for a plain value.
+    pub(super) fn crdt_type(&self) -> Option<CrdtType> {
+        CrdtType::of(&self.content_type)
     }
 
     /// Returns the bytes in Base64.
@@ -112,7 +117,7 @@ pub(super) fn type_label(content_type: &str) -> &str {
         JSON => "JSON",
         "text/plain" => "text",
         BINARY => "bytes",
-        other => other,
+        other => CrdtType::of(other).map_or(other, |kind| kind.name()),
     }
 }
 

@@ -10,12 +10,13 @@ use quorate_client::api::{BATCH, BatchResponse, TransactionResponse};
 use serde::de::IgnoredAny;
 use serde_json::json;
 
+use super::change::Edit;
 use super::clock::now_ms;
 use super::draft::Draft;
 use super::name::Name;
 use super::read::{VALUE_TIMEOUT_MS, read};
 use super::snapshot::{Precondition, Snapshot};
-use crate::dashboard::http::{Error, Request};
+use crate::dashboard::http::{Error, JSON, Request};
 use crate::dashboard::session::Session;
 
 /// A change of a key.
@@ -69,7 +70,7 @@ pub(super) enum Outcome {
 impl Write {
     /// Gives a change a new idempotency key.
     pub(super) fn new(change: Change) -> Self {
-        Self { change, is_retry: false, idempotency_key: format!("dashboard-{}-{}", now_ms(), js_sys::Math::random()) }
+        Self { change, is_retry: false, idempotency_key: idempotency_key() }
     }
 
     /// Makes one attempt. `is_strict` requires a read quorum of owners for the check.
@@ -85,7 +86,7 @@ impl Write {
             Err(reason) => return Outcome::Rejected(reason),
         };
         let result = match &current.precondition {
-            Precondition::Context(context) => self.send_batch(session, step, context).await.map(|()| true),
+            Precondition::Context(context) => self.write_eventual(session, step, context).await.map(|()| true),
             Precondition::Revision(revision) => self.compare_and_swap(session, step, &name.key, *revision).await,
         };
         match result {
@@ -103,13 +104,20 @@ impl Write {
         Ok(json!({ "put": key, "value_base64": value.base64(), "content_type": value.content_type, "ttl_s": ttl_s }))
     }
 
-    async fn send_batch(&self, session: &Session, mut step: serde_json::Value, context: &str) -> Result<(), Error> {
+    /// Writes an eventual key. If only its TTL differs, that is sent as a change, which cannot undo a concurrent write.
+    async fn write_eventual(&self, session: &Session, mut step: serde_json::Value, context: &str) -> Result<(), Error> {
+        if let (Change::Save(draft), Some(key)) = (&self.change, step["put"].as_str())
+            && draft.keeps_value()
+        {
+            let operation = Edit::Ttl(step["ttl_s"].as_u64()).operation(key);
+            match send_batch(session, &operation, self.idempotency_key.clone()).await {
+                // A node of an older release rejects the operation as invalid.
+                Err(error) if error.code() == Some("upgrade_unfinished") || error.status() == Some(400) => {}
+                result => return result,
+            }
+        }
         step["context"] = context.into();
-        let request = Request::post(BATCH).header("idempotency-key", self.idempotency_key.clone());
-        let request = request.json(&json!({ "operations": [step] })).timeout_ms(VALUE_TIMEOUT_MS);
-        let response = session.send(request).await?.success()?;
-        let result = BatchResponse::parse(&response.body, 1).map_err(Error::Invalid)?.results.remove(0);
-        if result.status == 200 { Ok(()) } else { Err(Error::of(result.status, result.body.get().as_bytes())) }
+        send_batch(session, &step.to_string(), self.idempotency_key.clone()).await
     }
 
     /// Returns false if the key has another revision.
@@ -134,4 +142,18 @@ impl Write {
         }
         Ok(session.call::<TransactionResponse<IgnoredAny>>(request).await?.succeeded)
     }
+}
+
+/// Returns a new idempotency key.
+pub(super) fn idempotency_key() -> String {
+    format!("dashboard-{}-{}", now_ms(), js_sys::Math::random())
+}
+
+/// Sends a batch of one operation, given as JSON text.
+pub(super) async fn send_batch(session: &Session, operation: &str, idempotency_key: String) -> Result<(), Error> {
+    let body = format!(r#"{{"operations":[{operation}]}}"#);
+    let request = Request::post(BATCH).header("idempotency-key", idempotency_key).bytes(JSON, body.into_bytes());
+    let response = session.send(request.timeout_ms(VALUE_TIMEOUT_MS)).await?.success()?;
+    let result = BatchResponse::parse(&response.body, 1).map_err(Error::Invalid)?.results.remove(0);
+    if result.status == 200 { Ok(()) } else { Err(Error::of(result.status, result.body.get().as_bytes())) }
 }

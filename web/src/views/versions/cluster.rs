@@ -19,6 +19,8 @@ use crate::views::common::node_badge;
 
 const REPLICAS_MAX: usize = 3;
 const WIDTH: f64 = 30.0;
+/// The width with space for longer values.
+const WIDTH_MAX: f64 = 32.0;
 const CLIENT_WIDTH: f64 = 9.0;
 /// The position of the nodes. The middle one is indented, so that messages between the others pass it.
 const NODE_X: f64 = 15.2;
@@ -33,6 +35,7 @@ pub(super) const PARTITION: Style = Style::stroke(Token::Lost, 2.5).dashed(&[9.0
 pub(super) struct Layers {
     pub(super) contexts: bool,
     pub(super) wall_clocks: bool,
+    pub(super) long_values: bool,
 }
 
 struct Scene<'a> {
@@ -42,6 +45,7 @@ struct Scene<'a> {
     /// The replicas and their centres, from the top.
     nodes: Vec<(&'a NodeId, Point)>,
     left: f64,
+    width: f64,
     font: f64,
     /// The distance between two rows, in pixels.
     pitch: f64,
@@ -59,15 +63,16 @@ pub(super) fn draw(
 ) {
     let mut replicas: Vec<_> = history.key.primaries.iter().take(REPLICAS_MAX).collect();
     replicas.sort();
-    let font = (area.width / WIDTH).min(area.height / 20.0).floor().max(font_min);
-    let (left, pitch) = (area.center().x - WIDTH * font / 2.0, (area.height / REPLICAS_MAX as f64).min(9.5 * font));
+    let width = if layers.long_values { (area.width / font_min).clamp(WIDTH, WIDTH_MAX) } else { WIDTH };
+    let font = (area.width / width).min(area.height / 20.0).floor().max(font_min);
+    let (left, pitch) = (area.center().x - width * font / 2.0, (area.height / REPLICAS_MAX as f64).min(9.5 * font));
     let center = |row: usize| {
         let x = left + (NODE_X + (row % 2) as f64 * INDENT) * font;
         Point::new(x, area.center().y + (row as f64 - (replicas.len() - 1) as f64 / 2.0) * pitch)
     };
     let nodes = replicas.iter().enumerate().map(|(row, node)| (*node, center(row))).collect();
     let since = model.focus.step_start.unwrap_or(now);
-    let scene = Scene { model, history, layers, nodes, left, font, pitch, since, now };
+    let scene = Scene { model, history, layers, nodes, left, width, font, pitch, since, now };
     scene.draw_links(list);
     scene.draw_replication(list);
     scene.draw_clients(list);
@@ -100,8 +105,8 @@ impl Scene<'_> {
             if !below.is_empty() && above.iter().all(|(one, _)| below.iter().all(|(other, _)| self.is_cut(one, other)))
             {
                 let at = |x: f64| Point::new(self.left + x * self.font, at.y + self.pitch / 2.0);
-                list.line(at(0.0), at(WIDTH - 5.6), PARTITION);
-                list.label(at(WIDTH), "partition", self.font, 700, Align::End, Token::Lost);
+                list.line(at(0.0), at(self.width - 5.6), PARTITION);
+                list.label(at(self.width), "partition", self.font, 700, Align::End, Token::Lost);
             }
         }
     }
@@ -208,7 +213,7 @@ impl Scene<'_> {
         let held = self.history.values_on(node);
         let clock_lines = usize::from(self.layers.wall_clocks);
         let lines = (clock_lines + held.len()).min(((self.pitch / font - 1.4) / VALUE_HEIGHT).max(2.0) as usize);
-        let width = (WIDTH - VALUE_X) * font;
+        let width = (self.width - VALUE_X) * font;
         for line in 0..lines {
             let y = y + (line as f64 - (lines - 1) as f64 / 2.0) * VALUE_HEIGHT * font;
             let at = Point::new(self.left + VALUE_X * font + width / 2.0, y);

@@ -16,7 +16,7 @@ use crate::views::common::node_badge;
 use crate::views::common::sheet::{Sheet, Spot};
 
 /// The width that the rows are scaled for.
-const WIDTH: f64 = 30.0;
+const WIDTH: f64 = 27.0;
 const HEADING: f64 = 2.2;
 const CARD_HEIGHT: f64 = 3.6;
 const CARD_WIDTH_MIN: f64 = 4.6;
@@ -88,6 +88,9 @@ impl Card {
         let replaced: Vec<_> = version.parents.iter().map(|parent| history.versions[*parent].name()).collect();
         let (title, caption) = match (&version.content, version.part) {
             (Content::Value(text), Some(PartKind::Member)) => (parts::member_name(text).into(), version.name()),
+            (Content::Value(text), Some(PartKind::Expiry)) => {
+                (version.ttl.map_or_else(|| text.clone(), |ttl| format!("TTL: {}", ttl.said())), version.name())
+            }
             (Content::Tombstone, _) if !replaced.is_empty() => {
                 (version.label(), format!("removes {}", replaced.join(", ")))
             }

@@ -35,7 +35,7 @@ pub(super) const fn resolution(kind: Option<CrdtType>, is_last_writer_wins: bool
 /// Returns the heading of the replicas' contents.
 pub(super) fn heading(history: &History<'_>) -> String {
     let kind = history.versions.iter().rev().find_map(|version| parts::crdt_type(version.part));
-    let stored = format!("the stored versions of {}", history.key.key);
+    let stored = format!("versions of {}", history.key.key);
     match kind {
         None if history.has_parts() => format::sentence(&stored),
         _ => format!("{}: {stored}", resolution(kind, history.is_last_writer_wins)),

@@ -66,7 +66,7 @@ fn draw(model: &Model, size: Size, now: Time) -> Sheet {
         (false, _) => (canvas, canvas),
         (true, true) => canvas.split_rows(0.47),
         (true, false) => {
-            let (main, side) = canvas.split_columns(0.595, 2.25 * font);
+            let (main, side) = canvas.split_columns(if shows(&CONTENTS) { 0.46 } else { 0.595 }, 2.25 * font);
             let at = |share: f64| Point::new(side.left - 1.125 * font, side.top + share * side.height);
             sheet.list.line(at(0.06), at(0.94), Style::stroke(Token::Fainter, 1.0));
             (main, side)
@@ -83,7 +83,11 @@ fn draw(model: &Model, size: Size, now: Time) -> Sheet {
         graph::draw(&mut sheet, model, &history, comparison.as_ref(), layers, (main, font));
     }
     if shows(&CLUSTER) {
-        let layers = cluster::Layers { contexts: shows(&CONTEXTS), wall_clocks: shows(&WALL_CLOCKS) };
+        let layers = cluster::Layers {
+            contexts: shows(&CONTEXTS),
+            wall_clocks: shows(&WALL_CLOCKS),
+            long_values: shows(&CONTENTS),
+        };
         cluster::draw(&mut sheet.list, model, &history, layers, (side, font), now);
     } else if let Some(comparison) = &comparison {
         table::draw(&mut sheet.list, model, comparison, side, font);

@@ -8,7 +8,7 @@ use quorate_core::event::{Event, EventKind, OperationKind};
 use quorate_core::id::ActorId;
 use quorate_core::sim::player::Update;
 use quorate_core::sim::{Action, ClientOperation, RequestOptions, Setting, World, node_name};
-use quorate_core::view::{KeyView, ReplicaView, VersionView};
+use quorate_core::view::{KeyView, PartKind, ReplicaView, VersionView};
 
 use super::comparison::{Sign, Verdict};
 use super::history::Content;
@@ -260,6 +260,22 @@ fn two_siblings_both_fit_on_a_phone() {
     assert_eq!(sheet.list.words().filter(|text| *text == "sibling on A").count(), 2);
 }
 
+/// Returns a model in which A holds a set of `count` members.
+fn set_of(count: u64, member: &str) -> Model {
+    let dots: Vec<_> = (1..=count).map(|counter| (0, counter)).collect();
+    let mut key = held(&[&dots], member);
+    key.replicas[0].versions.iter_mut().for_each(|version| version.part = Some(PartKind::Member));
+    model_of(3, &[], key)
+}
+
+#[test]
+fn the_members_of_a_set_are_not_called_siblings() {
+    let sheet = sheet(&set_of(2, "+milk"), DESKTOP);
+    let text = sheet.list.words().chain(sheet.words.iter().map(String::as_str)).collect::<Vec<_>>().join("\n");
+    assert!(text.contains("CRDT set") && text.contains("the member “milk”"), "{text}");
+    assert!(!["sibling", "concurrent"].iter().any(|word| text.to_lowercase().contains(word)), "{text}");
+}
+
 #[test]
 fn without_a_key_recently_used_keys_are_offered() {
     let model = crate::fixture::model(cluster(3).put(7, None));
@@ -285,6 +301,7 @@ fn every_label_is_readable_on_every_canvas() {
         model_of(3, &chain[..3], held(&[&dots[2..3]], "milk")),
         model_of(64, &chain, held(&[&dots[63..], &dots[..1]], &long)),
         model_of(64, &[], held(&[&dots[..9]], &long)),
+        set_of(30, &long),
         named,
         offered,
     ];
