@@ -28,7 +28,9 @@ pub const fn crdt_type(part: Option<PartKind>) -> Option<CrdtType> {
 /// Describes each sibling in at most `letters` characters. A CRDT is one sibling.
 #[must_use]
 pub fn siblings(versions: &[VersionView], letters: usize) -> Vec<String> {
-    if !has_parts(versions) {
+    // Concurrent removals from a set may leave nothing but their tombstones.
+    let is_deleted = |version: &VersionView| version.value.is_none() && version.deadline_ms.is_none();
+    if !has_parts(versions) && (versions.is_empty() || !versions.iter().all(is_deleted)) {
         return versions.iter().map(|version| format::value(version, letters)).collect();
     }
     let texts = |part| versions.iter().filter(move |one| one.part == part).filter_map(|one| one.value.as_deref());
@@ -85,6 +87,7 @@ mod tests {
                 vec![(Some(Member), "+milk"), (None, ""), (Some(Member), "+eggs"), (Some(Member), "+milk")],
                 "{eggs, milk}",
             ),
+            (vec![(None, ""), (None, "")], "deleted"),
             (vec![(None, "milk"), (Some(Expiry), "TTL")], "milk"),
             (vec![(None, "5"), (Some(Counter), "counter +2")], "counter +2 from 5"),
             (vec![(Some(Counter), "counter +2"), (Some(Counter), "counter +3")], "counter"),

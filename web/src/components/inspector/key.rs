@@ -34,7 +34,7 @@ pub(super) fn panel(model: &Model, name: &Key, tell: &Dispatch) -> Html {
                 <p class="quiet-text">{"It is stored as parts, each with its own dot. A read merges them into one value."}</p>
             }
             {replicas(model, key)}
-            if let Some(why) = explain::siblings(model, key) { {super::explanation::account(&why, tell)} }
+            if let Some(why) = explain::siblings(model, key).filter(|_| sibling_count(key) > 1) { {super::explanation::account(&why, tell)} }
             {behind(model, key, tell)}
             {last_change(model)}
             {operations(model, name, tell)}
@@ -84,14 +84,17 @@ fn agreement(key: &KeyView) -> String {
     let versions =
         |node: &NodeId| key.replicas.iter().find(|replica| replica.node == *node).map(dots).unwrap_or_default();
     let held: BTreeSet<_> = key.primaries.iter().map(versions).collect();
-    let siblings = key.replicas.iter().map(|replica| parts::sibling_count(&replica.versions)).max().unwrap_or(0);
-    match (held.len(), siblings) {
+    match (held.len(), sibling_count(key)) {
         (0 | 1, 0) => "No replica holds it.".into(),
         (0 | 1, 1) if key.primaries.len() < 2 => format!("{} holds it.", format::list(&key.primaries)),
         (0 | 1, 1) => format!("{} are in sync.", format::list(&key.primaries)),
         (0 | 1, several) => format!("{several} siblings remain until a write resolves them."),
         (_, _) => "Its replicas have diverged.".into(),
     }
+}
+
+fn sibling_count(key: &KeyView) -> usize {
+    key.replicas.iter().map(|replica| parts::sibling_count(&replica.versions)).max().unwrap_or(0)
 }
 
 fn dots(replica: &ReplicaView) -> BTreeSet<(u128, u64)> {
@@ -161,18 +164,23 @@ fn named(node: &NodeId) -> Option<String> {
 fn versions(model: &Model, holding: Option<&ReplicaView>) -> Html {
     match holding.map(|replica| replica.versions.as_slice()) {
         None | Some([]) => html! { <p class="quiet-text">{"holds nothing"}</p> },
-        Some(versions) => html! { <>{for versions.iter().map(|held| version(model, held))}</> },
+        Some(versions) => {
+            html! { <>{for versions.iter().map(|held| version(model, held, parts::has_parts(versions)))}</> }
+        }
     }
 }
 
-fn version(model: &Model, version: &VersionView) -> Html {
+fn version(model: &Model, version: &VersionView, is_among_parts: bool) -> Html {
+    // Among parts, “deleted” would seem to be said of the key.
+    let is_tombstone = is_among_parts && version.value.is_none() && version.deadline_ms.is_none();
+    let text = if is_tombstone { "tombstone".into() } else { format::value(version, 60) };
     let issuer = version.issuer.as_ref().map_or_else(|| "?".into(), ToString::to_string);
     let term = TtlState::of(version, model.wall_ms(model.playback.now));
     let ended = term.is_some_and(TtlState::has_expired).then_some("ended");
     html! {
         <>
             <p class={classes!("version", "mono", ended)}>
-                <span>{format::value(version, 60)}</span><span class="dot">{format!("{issuer}:{}", version.counter)}</span>
+                <span>{text}</span><span class="dot">{format!("{issuer}:{}", version.counter)}</span>
             </p>
             if let Some(term) = term { <p class="term">{term.said()}</p> }
         </>

@@ -192,19 +192,18 @@ fn holds(model: &Model, replica: &ReplicaView) -> String {
     };
     match replica.versions.as_slice() {
         [] => "Has nothing".into(),
-        versions if parts::has_parts(versions) => match &parts::siblings(versions, 16)[..] {
+        versions if versions.len() > 1 || parts::has_parts(versions) => match &parts::siblings(versions, 16)[..] {
             [one] if versions.iter().any(has_expired) => format!("Expired: {one}"),
             [one] if one == "deleted" => "Tombstone".into(),
             [one] => format!("Has {one}"),
             several => format!("Has {} siblings", several.len()),
         },
-        [one] if has_expired(one) => {
+        [one, ..] if has_expired(one) => {
             format!("Expired: {}", format::short(one.value.as_deref().unwrap_or("dropped"), 16))
         }
-        [one] => {
+        [one, ..] => {
             one.value.as_deref().map_or_else(|| "Tombstone".into(), |value| format!("Has {}", format::short(value, 16)))
         }
-        several => format!("Has {} siblings", several.len()),
     }
 }
 

@@ -27,6 +27,7 @@ const NODE_X: f64 = 15.2;
 const INDENT: f64 = 2.8;
 const RADIUS: f64 = 1.5;
 const VALUE_X: f64 = 20.6;
+const LONG_VALUE_X: f64 = 19.9;
 const VALUE_HEIGHT: f64 = 2.0;
 pub(super) const PARTITION: Style = Style::stroke(Token::Lost, 2.5).dashed(&[9.0, 6.0]);
 
@@ -213,10 +214,11 @@ impl Scene<'_> {
         let held = self.history.values_on(node);
         let clock_lines = usize::from(self.layers.wall_clocks);
         let lines = (clock_lines + held.len()).min(((self.pitch / font - 1.4) / VALUE_HEIGHT).max(2.0) as usize);
-        let width = (self.width - VALUE_X) * font;
+        let x = if self.layers.long_values { LONG_VALUE_X } else { VALUE_X };
+        let width = (self.width - x) * font;
         for line in 0..lines {
             let y = y + (line as f64 - (lines - 1) as f64 / 2.0) * VALUE_HEIGHT * font;
-            let at = Point::new(self.left + VALUE_X * font + width / 2.0, y);
+            let at = Point::new(self.left + x * font + width / 2.0, y);
             let (text, weight, ink) = match line.checked_sub(clock_lines).map(|index| &held[index..]) {
                 None => {
                     let is_wrong = self.model.trace.clock_ahead_ms(node, self.now) != 0;

@@ -28,7 +28,7 @@ pub(super) const fn resolution(kind: Option<CrdtType>, is_last_writer_wins: bool
         Some(CrdtType::Set) => "CRDT set",
         Some(CrdtType::Map) => "CRDT map",
         None if is_last_writer_wins => "Last-writer-wins",
-        None => "Siblings",
+        None => "Keep siblings",
     }
 }
 
