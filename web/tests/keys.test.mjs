@@ -310,7 +310,7 @@ describe("counters, sets and maps", () => {
         const [{ post, put }] = route.request().postDataJSON().operations;
         if (post ?? put) sent.push(post ? "post" : "put");
         if (isUpgraded || !post) return route.continue();
-        return route.fulfill({ json: { results: [{ status: 503, body: { error: { code: "upgrade_unfinished", message: "not yet" } } }] } });
+        return route.fulfill({ json: { results: [{ status: 503, body: { error: { code: "upgrade_unfinished", message: "not yet", retryable: false } } }] } });
       });
       await page.locator("#key-ttl").selectOption("set");
       await save();

@@ -4,10 +4,6 @@
 use serde_json::json;
 
 use super::json;
-use super::name::Name;
-use super::read::read;
-use super::write::{Outcome, idempotency_key, send_batch};
-use crate::dashboard::session::Session;
 
 /// A change that the user asked for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,15 +58,6 @@ impl Edit {
             Self::Remove(_) => "Removed.".into(),
             Self::Ttl(Some(_)) => "TTL set.".into(),
             Self::Ttl(None) => "TTL removed.".into(),
-        }
-    }
-
-    /// Sends it once. It has an idempotency key, because a browser resends a request if a reused connection closes.
-    pub(super) async fn execute(&self, session: &Session, name: &Name) -> Outcome {
-        match send_batch(session, &self.operation(&name.key), idempotency_key()).await {
-            Ok(()) => Outcome::Applied(read(session, name, false).await),
-            Err(error) if error.changed_nothing() => Outcome::Rejected(error.to_string()),
-            Err(error) => Outcome::Unknown(error.to_string()),
         }
     }
 }

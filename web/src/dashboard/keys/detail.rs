@@ -22,7 +22,7 @@ use super::snapshot::Snapshot;
 use super::state::{State, Status, clear_saved};
 use super::task::Task;
 use super::value::Value;
-use super::write::{Change, Outcome, Write};
+use super::write::{Change, Outcome, Write, send_change};
 use super::{files, json, unsaved};
 use crate::dashboard::http::Error;
 use crate::dashboard::live::is_hidden;
@@ -262,7 +262,7 @@ impl Detail {
         self.state.status = None;
         let (session, name) = (context.props().session.clone(), self.state.name.clone());
         context.link().send_future(async move {
-            let outcome = edit.execute(&session, &name).await;
+            let outcome = send_change(&session, &name, &edit).await;
             Msg::Changed(edit, outcome)
         });
     }

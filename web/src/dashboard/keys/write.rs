@@ -144,13 +144,21 @@ impl Write {
     }
 }
 
-/// Returns a new idempotency key.
-pub(super) fn idempotency_key() -> String {
+/// Sends a change once. It has an idempotency key, because a browser resends a request if a reused connection closes.
+pub(super) async fn send_change(session: &Session, name: &Name, edit: &Edit) -> Outcome {
+    match send_batch(session, &edit.operation(&name.key), idempotency_key()).await {
+        Ok(()) => Outcome::Applied(read(session, name, false).await),
+        Err(error) if error.changed_nothing() => Outcome::Rejected(error.to_string()),
+        Err(error) => Outcome::Unknown(error.to_string()),
+    }
+}
+
+fn idempotency_key() -> String {
     format!("dashboard-{}-{}", now_ms(), js_sys::Math::random())
 }
 
 /// Sends a batch of one operation, given as JSON text.
-pub(super) async fn send_batch(session: &Session, operation: &str, idempotency_key: String) -> Result<(), Error> {
+async fn send_batch(session: &Session, operation: &str, idempotency_key: String) -> Result<(), Error> {
     let body = format!(r#"{{"operations":[{operation}]}}"#);
     let request = Request::post(BATCH).header("idempotency-key", idempotency_key).bytes(JSON, body.into_bytes());
     let response = session.send(request.timeout_ms(VALUE_TIMEOUT_MS)).await?.success()?;

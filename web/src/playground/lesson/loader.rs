@@ -81,7 +81,9 @@ mod tests {
 
     #[test]
     fn each_group_has_its_demo_and_each_demo_leads_to_its_group() {
-        assert_eq!(catalog::GROUPS.map(|group| group.demo), demo::catalog::FILES.map(|(id, _)| id));
+        // The last demo, on CRDTs, shares the lessons on vector clocks.
+        let [demos @ .., _] = demo::catalog::FILES.map(|(id, _)| id);
+        assert_eq!(catalog::GROUPS.map(|group| group.demo), demos);
         for (group, (id, text)) in catalog::GROUPS.iter().zip(demo::catalog::FILES) {
             let lessons = demo::file::Demo::read(text).expect(id).lessons;
             for entry in group.lessons {

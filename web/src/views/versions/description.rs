@@ -1,11 +1,10 @@
 //! The drawing in words: its text alternative, and the facts that a demo can quote.
 
-use quorate_core::causality::CrdtType;
 use quorate_core::view::PartKind;
 
 use super::comparison::{Comparison, Verdict};
 use super::history::{Content, History, Version};
-use super::outcomes::Outcome;
+use super::outcomes::{Outcome, resolution};
 use crate::model::ttl::TtlState;
 use crate::model::{Model, parts};
 use crate::text::format;
@@ -19,17 +18,6 @@ pub(super) fn words(history: &History<'_>, comparison: Option<&Comparison<'_>>) 
     let contexts = history.contexts.iter();
     words.extend(contexts.map(|(client, context)| format!("Context of {client}: {}.", history.vector_text(context))));
     words
-}
-
-/// Names the way in which a key resolves concurrent writes.
-pub(super) const fn resolution(kind: Option<CrdtType>, is_last_writer_wins: bool) -> &'static str {
-    match kind {
-        Some(CrdtType::Counter) => "CRDT counter",
-        Some(CrdtType::Set) => "CRDT set",
-        Some(CrdtType::Map) => "CRDT map",
-        None if is_last_writer_wins => "Last-writer-wins",
-        None => "Keep siblings",
-    }
 }
 
 /// Returns the heading of the replicas' contents.

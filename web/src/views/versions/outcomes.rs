@@ -7,7 +7,6 @@ use quorate_core::event::OperationKind;
 use quorate_core::view::{OperationView, OutcomeView};
 
 use super::area::Area;
-use super::description;
 use crate::model::Model;
 use crate::render::draw_list::{Align, DrawList, Point, Style, Token};
 use crate::render::text_box::fit;
@@ -54,7 +53,7 @@ impl<'a> Outcome<'a> {
         let is_last_writer_wins = model.setting.strategies.of(&read.key) == Strategy::Lww;
         let resolution = match read.crdt_type {
             None if writes.iter().any(|write| write.is_change) => "CRDT",
-            kind => description::resolution(kind, is_last_writer_wins),
+            kind => resolution(kind, is_last_writer_wins),
         };
         Self { read, writes, resolution }
     }
@@ -122,6 +121,17 @@ impl<'a> Outcome<'a> {
             let text = fit(value, 1.15 * font, 700, chip.width - 0.4 * font);
             list.label(center, text, 1.15 * font, 700, Align::Middle, Token::OnSegment);
         }
+    }
+}
+
+/// Names the way in which a key resolves concurrent writes.
+pub(super) const fn resolution(kind: Option<CrdtType>, is_last_writer_wins: bool) -> &'static str {
+    match kind {
+        Some(CrdtType::Counter) => "CRDT counter",
+        Some(CrdtType::Set) => "CRDT set",
+        Some(CrdtType::Map) => "CRDT map",
+        None if is_last_writer_wins => "Last-writer-wins",
+        None => "Keep siblings",
     }
 }
 
