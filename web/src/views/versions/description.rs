@@ -1,11 +1,10 @@
 //! The drawing in words: its text alternative, and the facts that a demo can quote.
 
-use quorate_core::causality::CrdtType;
 use quorate_core::view::PartKind;
 
 use super::comparison::{Comparison, Verdict};
 use super::history::{Content, History, Version};
-use super::outcomes::Outcome;
+use super::outcomes::{Outcome, resolution};
 use crate::model::ttl::TtlState;
 use crate::model::{Model, parts};
 use crate::text::format;
@@ -21,21 +20,10 @@ pub(super) fn words(history: &History<'_>, comparison: Option<&Comparison<'_>>) 
     words
 }
 
-/// Names the way in which a key resolves concurrent writes.
-pub(super) const fn resolution(kind: Option<CrdtType>, is_last_writer_wins: bool) -> &'static str {
-    match kind {
-        Some(CrdtType::Counter) => "CRDT counter",
-        Some(CrdtType::Set) => "CRDT set",
-        Some(CrdtType::Map) => "CRDT map",
-        None if is_last_writer_wins => "Last-writer-wins",
-        None => "Siblings",
-    }
-}
-
 /// Returns the heading of the replicas' contents.
 pub(super) fn heading(history: &History<'_>) -> String {
     let kind = history.versions.iter().rev().find_map(|version| parts::crdt_type(version.part));
-    let stored = format!("the stored versions of {}", history.key.key);
+    let stored = format!("versions of {}", history.key.key);
     match kind {
         None if history.has_parts() => format::sentence(&stored),
         _ => format!("{}: {stored}", resolution(kind, history.is_last_writer_wins)),
