@@ -92,6 +92,8 @@ pub const STRONG_FORWARDED_MAX: usize = 16_384;
 pub const VALUE_BYTES_UNDER_WAY_MAX: u64 = 64 * 1_024 * 1_024;
 /// Most writes without a context that may queue on one key. Further writes are rejected as overloaded.
 pub const KEY_WAITERS_MAX: usize = 256;
+/// Like [`KEY_WAITERS_MAX`], for changes without an idempotency key.
+pub const KEY_CHANGES_MAX: usize = 2_048;
 /// Most times that a request is forwarded before it is rejected. A stable cluster needs one hop.
 pub const HOPS_MAX: u8 = 3;
 /// Most fallback nodes that a request tries, in turn, for each unreachable owner.

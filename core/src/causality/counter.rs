@@ -16,10 +16,6 @@ use serde::{Deserialize, Serialize};
 use super::{Dot, FreshDot};
 use crate::limits;
 
-/// The context of a key with a counter. A write with it is a write without a context: it deletes the increments that its
-/// coordinator reads. A real context would delete nothing of a counter that has been incremented since.
-pub(crate) const COUNTER_CONTEXT: &str = "counter";
-
 /// The first `count` increments of a run, and their sum. Of two prefixes, the longer one compares greater.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Prefix {
@@ -74,6 +70,21 @@ impl Counter {
     /// Deletes every increment.
     pub(crate) fn reset(&mut self) {
         self.0.iter_mut().for_each(|run| run.reset = run.added);
+    }
+
+    /// Returns `true` if merging `other` would change nothing.
+    pub(crate) fn includes(&self, other: &Self) -> bool {
+        let mut joined = self.clone();
+        joined.join(other);
+        joined == *self
+    }
+
+    pub(crate) fn has_run(&self, first: Dot) -> bool {
+        self.0.binary_search_by_key(&first, |run| run.first).is_ok()
+    }
+
+    pub(crate) fn retain_runs(&mut self, keeps: impl Fn(Dot) -> bool) {
+        self.0.retain(|run| keeps(run.first));
     }
 
     /// Returns the name of the run that an increment under this dot belongs to.

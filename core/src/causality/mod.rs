@@ -41,7 +41,6 @@ mod token;
 mod vector;
 
 pub use content::Content;
-pub(crate) use counter::COUNTER_CONTEXT;
 pub use counter::Counter;
 pub use dot::Dot;
 pub use floor::Floor;

@@ -36,15 +36,17 @@ impl SiblingSet {
         let mut live: ByDot<Version> =
             plain.map(|(dot, version, lifetime)| (*dot, with_lifetime(version, *lifetime))).collect();
         let counter = self.merged_counter(&versions, &mut live);
+        let mut known = self.known.clone();
+        if counter.is_none() {
+            // A write with this context must not replace a reset: its coordinator may not hold the reset to carry it over.
+            self.counters().for_each(|(dot, _)| _ = known.remove(dot));
+        }
         let collections = [CrdtType::Set, CrdtType::Map].map(|kind| merged_collection(&versions, kind));
         let merged: Vec<(Dot, Version)> = collections.into_iter().chain([counter]).flatten().collect();
         if !merged.is_empty() {
             live.retain(|_, version| version.value != Content::Deleted);
         }
         merged.into_iter().for_each(|(dot, version)| live.insert(dot, version));
-        let mut known = self.known.clone();
-        // A write with this context must not replace a reset: its coordinator may not hold the reset to carry it over.
-        self.counters().filter(|(dot, _)| !live.contains_key(*dot)).for_each(|(dot, _)| _ = known.remove(dot));
         let mut past = self.past.clone();
         past.retain(|dot, _| known.covers(dot));
         Self { known, live, past }

@@ -1,9 +1,10 @@
 //! Context tokens: the causal context as text for clients, authenticated with a MAC so that it cannot be forged. A
-//! token is valid only for the key and cluster that issued it. It never expires and contains no value.
+//! token is valid only for the key and cluster that issued it. It never expires and contains no plain value.
 //!
 //! The text is unpadded base64url of: a format byte, the version vector in postcard, and the first 16 bytes of an
 //! HMAC-SHA256 (RFC 2104) over both and the key. Format 2 adds idempotency keys after the vector, so that a replica
-//! which never held a write recognises its duplicates once the context has replaced it.
+//! which never held a write recognises its duplicates once the context has replaced it. Format 3 adds the
+//! state of a counter: the next increment supersedes its dot, but a delete must still remove what its client has read.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -14,7 +15,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 
-use super::{Dot, RequestName, SiblingSet, VersionVector};
+use super::{Counter, Dot, RequestName, SiblingSet, VersionVector};
 use crate::id::{Key, RequestKey};
 use crate::limits;
 
@@ -22,6 +23,10 @@ use crate::limits;
 const FORMAT: u8 = 1;
 /// The format with idempotency keys, from `Level::RECOVERY` on.
 const FORMAT_WITH_REQUESTS: u8 = 2;
+/// The format of a context that also has idempotency keys and a counter.
+const FORMAT_WITH_COUNTER: u8 = 3;
+/// The most runs of a counter in a context, which must fit an HTTP header.
+const RUNS_MAX: usize = 48;
 /// Maximum encoded size of an idempotency key: a span index, a counter and the name, all as varints.
 const REQUEST_BYTES_MAX: usize = 2 + 9 + 19 + 10;
 /// Length of the truncated MAC, in bytes.
@@ -79,7 +84,7 @@ pub enum ContextError {
         length: usize,
     },
     /// The format is unknown to this node.
-    #[error("the context has the unknown format {format}: this node supports {FORMAT} and {FORMAT_WITH_REQUESTS}")]
+    #[error("the context has the unknown format {format}: this node supports {FORMAT} to {FORMAT_WITH_COUNTER}")]
     UnknownFormat {
         /// The format byte.
         format: u8,
@@ -99,6 +104,8 @@ pub(crate) struct ClientContext {
     pub(crate) versions: VersionVector,
     /// The idempotency keys of the latest ones.
     requests: Vec<(Dot, RequestName)>,
+    /// The counter that the client has read. It has no runs if they did not fit, and then stands for all increments.
+    pub(crate) counter: Option<Counter>,
 }
 
 /// An idempotency key in a token: the index of a span of its dot's actor, the dot's counter, and the name.
@@ -106,12 +113,23 @@ type WireRequest = (u16, u64, RequestName);
 
 impl ClientContext {
     /// Encodes like [`encode`], adding the idempotency keys of the latest versions of `set` that the context covers.
-    pub(crate) fn encode(secret: &ContextSecret, key: &Key, versions: &VersionVector, set: &SiblingSet) -> String {
+    pub(crate) fn encode(
+        secret: &ContextSecret,
+        key: &Key,
+        versions: &VersionVector,
+        set: &SiblingSet,
+        counter: Option<Counter>,
+    ) -> String {
         let to_wire = |(dot, name): (Dot, RequestName)| {
             let span = versions.iter().position(|span| span.actor == dot.actor)?;
             Some((u16::try_from(span).ok()?, dot.counter, name))
         };
         let requests: Vec<WireRequest> = set.latest_requests(versions).filter_map(to_wire).collect();
+        if let Some(counter) = counter {
+            let fits = counter.runs() <= RUNS_MAX && versions.len() <= limits::ACTORS_MAX / 2;
+            let counter = if fits { counter } else { Counter::default() };
+            return sealed_text(secret, key, crate::wire::encode(&(FORMAT_WITH_COUNTER, versions, requests, counter)));
+        }
         if requests.is_empty() {
             return encode(secret, key, versions);
         }
@@ -169,7 +187,7 @@ fn open(text: &str) -> Result<Vec<u8>, ContextError> {
     }
     let token = URL_SAFE_NO_PAD.decode(text).map_err(|_| ContextError::NotBase64)?;
     match token.first() {
-        Some(&format) if format != FORMAT && format != FORMAT_WITH_REQUESTS => {
+        Some(&format) if !(FORMAT..=FORMAT_WITH_COUNTER).contains(&format) => {
             Err(ContextError::UnknownFormat { format })
         }
         _ => Ok(token),
@@ -187,11 +205,15 @@ fn content(sealed: &[u8]) -> Result<ClientContext, ContextError> {
         let (versions, rest): (VersionVector, _) = postcard::take_from_bytes(&sealed[1..]).ok()?;
         let (requests, rest): (Vec<WireRequest>, _) =
             if sealed[0] == FORMAT { (Vec::new(), rest) } else { postcard::take_from_bytes(rest).ok()? };
+        let (counter, rest) = match sealed[0] {
+            FORMAT_WITH_COUNTER => postcard::take_from_bytes(rest).map(|(counter, rest)| (Some(counter), rest)).ok()?,
+            _ => (None, rest),
+        };
         let from_wire = |(span, counter, name): WireRequest| {
             Some((Dot { actor: versions.iter().nth(usize::from(span))?.actor, counter }, name))
         };
         let requests = requests.into_iter().map(from_wire).collect::<Option<_>>()?;
-        rest.is_empty().then_some(ClientContext { versions, requests })
+        rest.is_empty().then_some(ClientContext { versions, requests, counter })
     };
     read().ok_or(ContextError::Malformed)
 }
@@ -260,7 +282,7 @@ mod tests {
             ("", Err(ContextError::TooShort { length: 0 })),
             ("AQ", Err(ContextError::TooShort { length: 1 })),
             (&sealed(&k, &[FORMAT]), Err(ContextError::TooShort { length: 17 })),
-            (&sealed(&k, &[3, 0]), Err(ContextError::UnknownFormat { format: 3 })),
+            (&sealed(&k, &[4, 0]), Err(ContextError::UnknownFormat { format: 4 })),
             (&sealed(&k, &[FORMAT_WITH_REQUESTS, 0]), Err(ContextError::Malformed)),
             (&sealed(&k, &[FORMAT_WITH_REQUESTS, 0, 1, 0, 1, 7, 7]), Err(ContextError::Malformed)),
             (&sealed(&k, &[FORMAT, 1]), Err(ContextError::Malformed)),

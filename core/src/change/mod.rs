@@ -128,7 +128,7 @@ impl Change {
     /// Runs the checks that do not depend on the key's value.
     pub(crate) fn validate(&self) -> Result<(), RequestError> {
         let (count, bytes) = self.edit.written().fold((0, 0), |(count, bytes), (_, size)| (count + 1, bytes + size));
-        check_size((count, bytes), (0, 0), self.replace)?;
+        check_size(count, bytes, self.replace)?;
         let Some(removed) = self.edit.removed() else { return Ok(()) };
         if removed.len() > limits::SIBLINGS_WIRE_MAX {
             let reason = format!("it removes more than {} members or fields: split it", limits::SIBLINGS_WIRE_MAX);
@@ -150,7 +150,7 @@ impl fmt::Display for Change {
             Edit::Add(amount) => steps.push(format!("add {amount}")),
             Edit::Set { insert, .. } => steps.extend(insert.iter().map(|name| format!("insert {}", short(name)))),
             Edit::Map { set, .. } => {
-                steps.extend(set.iter().map(|(name, value)| format!("set {} = {}", short(name), short(value))))
+                steps.extend(set.iter().map(|(name, value)| format!("set {} = {}", short(name), short(value))));
             }
             Edit::Keep | Edit::Remove(_) => {}
         }
@@ -164,12 +164,11 @@ impl fmt::Display for Change {
     }
 }
 
-/// Rejects a change that makes a set or map grow beyond its limit. Sizes are the number of entries and their bytes.
-fn check_size(after: (usize, usize), before: (usize, usize), is_replacement: bool) -> Result<(), RequestError> {
+/// Rejects additions that leave a set or map beyond its limits.
+const fn check_size(entries: usize, bytes: usize, is_replacement: bool) -> Result<(), RequestError> {
     let factor = if is_replacement { limits::CRDT_RESTORE_FACTOR } else { 1 };
-    let (entries_max, bytes_max) = (factor * limits::CRDT_ENTRIES_MAX, factor * limits::CRDT_BYTES_MAX);
-    if after.0 > entries_max.max(before.0) || after.1 > bytes_max.max(before.1) {
-        return Err(RequestError::CrdtFull { entries: after.0 as u64, bytes: after.1 as u64 });
+    if entries > factor * limits::CRDT_ENTRIES_MAX || bytes > factor * limits::CRDT_BYTES_MAX {
+        return Err(RequestError::CrdtFull { entries: entries as u64, bytes: bytes as u64 });
     }
     Ok(())
 }

@@ -35,11 +35,17 @@ impl Plan {
         let resolved = if change.replace { SiblingSet::new() } else { set.clone().resolved(now, last_writer_wins) };
         let shown = resolved.values().first().map(|(_, version)| &version.value);
         let value = shown.and_then(Content::value);
+        // An earlier release may have stored a plain value under the content type of a CRDT.
+        let is_plain = resolved
+            .values()
+            .first()
+            .is_some_and(|(dot, _)| set.live().any(|(own, version)| own == *dot && version.value.part().is_none()));
+        let found = value.map(|value| CrdtType::of(&value.content_type).filter(|_| !is_plain));
         let mut plan = Self { replaced: obsolete(set, shown.is_none(), now, last_writer_wins), ..Self::default() };
         let exists = match &change.edit {
             Edit::Keep => shown.is_some(),
             Edit::Add(amount) => plan.add(*amount, value, change.replace).map(|()| true)?,
-            _ => plan.edit_entries(change, set, value, bugs)?,
+            _ => plan.edit_entries(change, set, found, bugs)?,
         };
         let expiry = match change.expiry {
             Expiry::At(at) => Some(Some(at)),
@@ -60,9 +66,7 @@ impl Plan {
             plan.replace_all(set, |content| matches!(content, Content::Part(Part::Expiry(_))));
         }
         match (expiry, value) {
-            (Some(at), Some(value))
-                if bugs.has(PlantedBug::ExpireRewritesValue) && CrdtType::of(&value.content_type).is_none() =>
-            {
+            (Some(at), Some(value)) if bugs.has(PlantedBug::ExpireRewritesValue) && is_plain => {
                 plan.replace_all(set, |content| content.value().is_some());
                 plan.contents.push(Content::new(value.clone(), at));
             }
@@ -99,10 +103,10 @@ impl Plan {
         &mut self,
         Change { edit, replace, .. }: &Change,
         set: &SiblingSet,
-        shown: Option<&Value>,
+        found: Option<Option<CrdtType>>,
         bugs: Planted,
     ) -> Result<bool, RequestError> {
-        let Some(kind) = collection_type(edit, shown)? else { return Ok(false) };
+        let Some(kind) = collection_type(edit, found)? else { return Ok(false) };
         let written: BTreeMap<&Text, usize> = edit.written().collect();
         let is_removed = |name: &Text| edit.removed().is_some_and(|removed| removed.contains(name));
         let mut sizes: BTreeMap<&Text, usize> = BTreeMap::new();
@@ -116,21 +120,19 @@ impl Plan {
                 self.replaced.insert(dot);
             }
         }
-        let size_of = |sizes: &BTreeMap<&Text, usize>| (sizes.len(), sizes.values().sum());
-        let before = size_of(&sizes);
+        let (before, adds) = (sizes.len(), !written.is_empty());
         sizes.retain(|name, _| !is_removed(name));
         let kept = sizes.len();
         sizes.extend(written);
-        check_size(
-            size_of(&sizes),
-            if bugs.has(PlantedBug::FullSetRejectsRemoval) { (0, 0) } else { before },
-            *replace,
-        )?;
-        self.count = u32::try_from((before.0 - kept) + (sizes.len() - kept)).unwrap_or(u32::MAX);
+        // Even an addition that replaces as much is rejected: concurrent ones would make the key grow without bound.
+        if adds || bugs.has(PlantedBug::FullSetRejectsRemoval) {
+            check_size(sizes.len(), sizes.values().sum(), *replace)?;
+        }
+        self.count = u32::try_from((before - kept) + (sizes.len() - kept)).unwrap_or(u32::MAX);
         // A member that exists already gets a new dot too, so that it survives a concurrent removal.
         match edit {
             Edit::Set { insert, .. } => {
-                self.contents.extend(insert.iter().cloned().map(Part::Member).map(Content::Part))
+                self.contents.extend(insert.iter().cloned().map(Part::Member).map(Content::Part));
             }
             Edit::Map { set, .. } => {
                 self.contents
@@ -160,15 +162,16 @@ impl Plan {
     }
 }
 
-/// Returns the type of the collection that an edit changes, or `None` for a removal from an absent key.
-fn collection_type(edit: &Edit, shown: Option<&Value>) -> Result<Option<CrdtType>, RequestError> {
+/// Returns the type of the collection that an edit changes, or `None` for a removal from an absent key. `found`
+/// is the type of the key's value, if it has one.
+fn collection_type(edit: &Edit, found: Option<Option<CrdtType>>) -> Result<Option<CrdtType>, RequestError> {
     let needed = match edit {
         Edit::Set { .. } => Some(CrdtType::Set),
         Edit::Map { .. } => Some(CrdtType::Map),
         Edit::Keep | Edit::Add(_) | Edit::Remove(_) => None,
     };
-    let Some(value) = shown else { return Ok(needed) };
-    match CrdtType::of(&value.content_type) {
+    let Some(found) = found else { return Ok(needed) };
+    match found {
         found @ Some(CrdtType::Set | CrdtType::Map) if needed.is_none() || found == needed => Ok(found),
         found => Err(RequestError::WrongType { found, needed }),
     }

@@ -98,6 +98,7 @@ fn eventual_key_rows() -> Vec<Row> {
         ),
         ("Requests in flight per shard", in_flight, OVERLOADED),
         ("Writes without a context that wait for one key", core::KEY_WAITERS_MAX.to_string(), OVERLOADED),
+        ("Changes without an idempotency key that wait for one key", core::KEY_CHANGES_MAX.to_string(), OVERLOADED),
         ("Operations of a batch", server::BATCH_OPERATIONS_MAX.to_string(), INVALID),
         (
             "Body of a batch",

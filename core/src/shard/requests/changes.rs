@@ -170,7 +170,7 @@ impl<S: Storage> Coordinator<'_, S> {
         }
         if let Some((fresh, _)) = versions.first() {
             let changes = self.operation.applied.iter_mut().flatten().map(|applied| &mut applied.changed);
-            changes.for_each(|changed| changed.dot = changed.dot.and(Some(fresh.dot())));
+            changes.filter_map(|changed| changed.dot.as_mut()).for_each(|dot| *dot = fresh.dot());
         }
         self.insert(draft, replaced, versions)
     }
@@ -205,7 +205,12 @@ impl<S: Storage> Coordinator<'_, S> {
         if !again {
             self.operation.written = minted.iter().map(|(dot, _)| *dot).filter(|dot| set.contains(*dot)).collect();
         }
-        let Some(&fresh) = self.operation.written.first() else { return Ok(Minted::Nothing) };
+        let fresh = match self.operation.written.first() {
+            Some(dot) => *dot,
+            None if set.is_empty() || self.operation.applied.iter().all(Result::is_err) => return Ok(Minted::Nothing),
+            // A change that is in effect already is acknowledged once a write quorum has that state. No version has this dot.
+            None => Dot { actor: self.context.start.actor, counter: 0 },
+        };
         if !again {
             for (index, (dot, replaces)) in minted.into_iter().enumerate() {
                 self.note_minted(dot, replaces, request_key.filter(|_| index == 0));

@@ -107,13 +107,11 @@ impl<S: Storage> Coordinator<'_, S> {
             {
                 self.begin_writing(None);
             }
-            Operation::Write { .. } | Operation::Change { .. } => {
-                match self.shared.queue(self.operation.id, &request.key) {
-                    Some(0) => self.begin_reading(),
-                    Some(_) => {}
-                    None => self.end(Err(RequestError::Overloaded)),
-                }
-            }
+            Operation::Write { .. } | Operation::Change { .. } => match self.shared.queue(self.operation.id, request) {
+                Some(0) => self.begin_reading(),
+                Some(_) => {}
+                None => self.end(Err(RequestError::Overloaded)),
+            },
         }
     }
 

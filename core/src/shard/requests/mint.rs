@@ -4,7 +4,6 @@
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
 use alloc::string::ToString;
-use alloc::vec::Vec;
 
 use super::coordinator::Coordinator;
 use super::operation::Write;
@@ -27,7 +26,7 @@ use crate::time::WallTime;
 /// The outcome of minting a dot.
 pub(super) enum Minted {
     Fresh(Box<Write>),
-    /// The changes have no effect, so nothing is written.
+    /// The changes are rejected, or have no effect on a key that was never written.
     Nothing,
 }
 
@@ -61,9 +60,9 @@ impl<S: Storage> Coordinator<'_, S> {
             let seen = set.context_of(dot);
             return Ok(Minted::Fresh(Box::new(Write { set, fresh: dot, seen, again: true })));
         }
-        let is_blind = self.operation.context.is_none() && again.is_none();
+        let is_rewrite = again.is_some();
         let mut replaces = self.replaces(&set, seen.as_deref(), again);
-        let reset = if set.has_parts() { self.replace_parts(&set, &mut replaces, is_blind) } else { None };
+        let reset = self.replace_parts(&set, &mut replaces, is_rewrite).map(Part::Counter).map(Content::Part);
         check_siblings(&set, &replaces)?;
         let fresh = self.next_dot(&set, &replaces)?;
         let reset = reset.map(|reset| self.next_dot(&set, &replaces).map(|fresh| (fresh, reset))).transpose()?;
@@ -124,27 +123,34 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Adjusts what a plain write replaces in a key with parts. Returns the reset of the counter, if it deletes any
     /// increments: without that record, a concurrent state would bring them back.
-    fn replace_parts(&self, set: &SiblingSet, replaces: &mut VersionVector, is_blind: bool) -> Option<Content> {
+    fn replace_parts(&self, set: &SiblingSet, replaces: &mut VersionVector, is_rewrite: bool) -> Option<Counter> {
+        let read = self.operation.context.as_ref().and_then(|context| context.counter.as_ref());
+        if !set.has_parts() && read.is_none() || self.context.has_bug(PlantedBug::DeletedCounterIsNotReset) {
+            return None;
+        }
+        let (slice, is_trusted) = (self.at().slice(), !self.may_hold_dead_versions());
+        let now = if is_trusted { self.context.changing_time(slice, set) } else { WallTime::default() };
+        let is_lww = self.picture.config.strategies.of(&self.operation.request.key) == Strategy::Lww;
+        let mut resets_all =
+            !is_rewrite && (self.operation.context.is_none() || is_lww || read.is_some_and(Counter::is_reset));
         // Whatever has expired would reappear if the write replaced only its expiry time.
-        let is_trusted = !self.may_hold_dead_versions();
-        let now = if is_trusted { self.context.changing_time(self.at().slice(), set) } else { WallTime::default() };
-        set.lifetimes()
-            .filter(|(.., lifetime)| lifetime.has_expired(now))
-            .for_each(|(dot, ..)| _ = replaces.insert(dot));
-        if self.context.has_bug(PlantedBug::DeletedCounterIsNotReset) {
-            return None;
+        for (dot, version, _) in set.lifetimes().filter(|(.., lifetime)| lifetime.has_expired(now)) {
+            resets_all |= matches!(version.value, Content::Part(Part::Counter(_)));
+            replaces.insert(dot);
         }
-        // The local state may be newer than the one that was read, and include it.
-        let (mut reset, deleted) =
-            (Counter::default(), set.counters().filter(|(dot, _)| is_blind || replaces.covers(*dot)));
-        let dots: Vec<Dot> = deleted.inspect(|(_, counter)| reset.join(counter)).map(|(dot, _)| dot).collect();
-        if reset.is_reset() {
-            dots.into_iter().for_each(|dot| _ = replaces.remove(dot));
-            return None;
-        }
-        dots.into_iter().for_each(|dot| _ = replaces.insert(dot));
+        let (held, floor, mut reset) = (set.counter(), self.context.floor(slice), read.cloned().unwrap_or_default());
+        // A run that has been collected must not come back shorter, or its store would continue it from there.
+        reset.retain_runs(|first| held.has_run(first) || !(is_trusted && floor.covers(first)));
+        // An earlier reset may be this write's own, under a sealed dot.
+        set.counters()
+            .filter(|(_, counter)| resets_all || counter.is_reset())
+            .for_each(|(_, counter)| reset.join(counter));
         reset.reset();
-        Some(Content::Part(Part::Counter(reset)))
+        let is_needed = !held.includes(&reset) || is_rewrite && reset.runs() > 0;
+        for (dot, counter) in set.counters() {
+            _ = if is_needed && reset.includes(counter) { replaces.insert(dot) } else { replaces.remove(dot) };
+        }
+        is_needed.then_some(reset)
     }
 
     /// Returns the local set merged with `seen`, and `seen` stripped of dead versions.

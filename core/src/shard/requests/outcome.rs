@@ -12,7 +12,7 @@ use core::time::Duration;
 use super::coordinator::Coordinator;
 use super::operation::Stage;
 use super::quorum::RoundKind;
-use crate::causality::{COUNTER_CONTEXT, SiblingSet, Version};
+use crate::causality::{SiblingSet, Version};
 use crate::error::RequestError;
 use crate::event::{EventKind, OperationKind};
 use crate::hash::Position;
@@ -70,10 +70,9 @@ impl<S: Storage> Coordinator<'_, S> {
         match &self.operation.stage {
             // Each change has its own view already.
             Stage::Writing { .. } if self.operation.request.change().is_some() => (SiblingSet::new(), String::new()),
-            Stage::Writing { .. } if !set.counter().is_reset() => (set.resolved(now, false), COUNTER_CONTEXT.into()),
             Stage::Writing { write, .. } => {
                 let set = set.resolved(now, false);
-                let context = self.context.context_text(key, &set, &write.seen);
+                let context = self.context.context_text(key, &set, &write.seen, None);
                 (set, context)
             }
             _ => self.context.resolve(key, set, now),
@@ -90,8 +89,8 @@ impl<S: Storage> Coordinator<'_, S> {
         }
         let request = &self.operation.request;
         let mut issuers = BTreeMap::new();
-        let changed = self.operation.applied.iter().flatten().map(|applied| &applied.set);
-        for span in changed.last().unwrap_or(&set).context().iter() {
+        let mut changed = self.operation.applied.iter().flatten().map(|applied| &applied.set);
+        for span in changed.next_back().unwrap_or(&set).context().iter() {
             issuers.extend(picture.issuers.get(&span.actor).map(|node| (span.actor, node.clone())));
         }
         Success {

@@ -327,9 +327,11 @@ impl<S: Storage> Coordinator<'_, S> {
         }
         // Without a GC watermark, this node cannot tell whether a fallback's hints are dead.
         let needs_owners = self.operation.request.change().is_some() && self.may_hold_dead_versions();
+        // A change needs the old value, so it must not hide that the value is lost.
+        let overwrites = reading_for_write && self.operation.request.change().is_none_or(|change| change.replace);
         let Some(round) = self.operation.round() else { return };
         match state {
-            QuorumState::Open | QuorumState::Missed if reading_for_write && round.finds_only_corruption(view) => {
+            QuorumState::Open | QuorumState::Missed if overwrites && round.finds_only_corruption(view) => {
                 // If no owner can return the versions to replace, each one decides independently whether to accept the
                 // write.
                 if round.all_responded(view) {

@@ -7,7 +7,7 @@ use alloc::string::{String, ToString};
 use super::forwarded_writes::ForwardedWrites;
 use super::latency::Latency;
 use super::operation::{Coordination, Origin};
-use crate::causality::{COUNTER_CONTEXT, ClientContext, HybridClock};
+use crate::causality::{ClientContext, HybridClock};
 use crate::error::RequestError;
 use crate::event::{EventKind, OperationKind};
 use crate::hash::Position;
@@ -69,9 +69,6 @@ impl SharedState {
         }
         check_supported(context, origin, request)?;
         let Operation::Write { context: Some(context), .. } = &request.operation else { return Ok(None) };
-        if context == COUNTER_CONTEXT {
-            return Ok(None);
-        }
         let decoded = ClientContext::decode(&picture.secret, &request.key, context);
         decoded.map(Some).map_err(|error| RequestError::InvalidContext(error.to_string()))
     }
@@ -83,9 +80,11 @@ impl SharedState {
     }
 
     /// Queues a write for its key. Returns its position, from 0, or `None` if the queue is full.
-    pub(super) fn queue(&mut self, id: RequestId, key: &Key) -> Option<usize> {
-        let queue = self.write_queues.entry(key.clone()).or_default();
-        if queue.len() > limits::KEY_WAITERS_MAX {
+    pub(super) fn queue(&mut self, id: RequestId, request: &Request) -> Option<usize> {
+        let queue = self.write_queues.entry(request.key.clone()).or_default();
+        // Such changes are combined, so many more of them finish in time.
+        let is_combined = request.change().is_some() && request.request_key().is_none();
+        if queue.len() > if is_combined { limits::KEY_CHANGES_MAX } else { limits::KEY_WAITERS_MAX } {
             return None;
         }
         queue.push_back(id);

@@ -5,7 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::{Context, rows};
-use crate::causality::{self, COUNTER_CONTEXT, ClientContext, SiblingSet, VersionVector};
+use crate::causality::{self, ClientContext, Counter, SiblingSet, VersionVector};
 use crate::config::Strategy;
 use crate::hash::{Position, Slice};
 use crate::id::Key;
@@ -206,20 +206,26 @@ impl<S: Storage> Context<S> {
         self.routing().rings.layout().level() >= Level::RECOVERY && !self.has_bug(PlantedBug::ContextWithoutKeys)
     }
 
-    /// Encodes the context for a client that has seen these versions of a set.
-    pub(in crate::shard) fn context_text(&self, key: &Key, set: &SiblingSet, seen: &VersionVector) -> String {
+    /// Encodes the context for a client that has seen these versions of a set, and possibly a counter.
+    pub(in crate::shard) fn context_text(
+        &self,
+        key: &Key,
+        set: &SiblingSet,
+        seen: &VersionVector,
+        counter: Option<Counter>,
+    ) -> String {
         let secret = &self.routing().secret;
-        match self.has_keys_in_contexts() {
-            true => ClientContext::encode(secret, key, seen, set),
+        match self.has_keys_in_contexts() || counter.is_some() {
+            true => ClientContext::encode(secret, key, seen, set, counter),
             false => causality::encode(secret, key, seen),
         }
     }
 
     /// Returns a reader's view of a set at time `now`, and its context.
     pub(in crate::shard) fn resolve(&self, key: &Key, set: SiblingSet, now: WallTime) -> (SiblingSet, String) {
-        let has_counter = !set.counter().is_reset();
+        let counter = Some(set.counter()).filter(|counter| !counter.is_reset());
         let set = self.resolve_values(key, set, now);
-        let context = if has_counter { COUNTER_CONTEXT.into() } else { self.context_text(key, &set, set.context()) };
+        let context = self.context_text(key, &set, set.context(), counter);
         (set, context)
     }
 

@@ -13,7 +13,7 @@ use xxhash_rust::xxh64::xxh64;
 
 use super::marks::{Marks, SyncMark};
 #[cfg(feature = "sim")]
-use crate::causality::{Floor, Issuer, SiblingSet};
+use crate::causality::{Content, Floor, Issuer, SiblingSet};
 use crate::hash::{Position, Slice, StableHasher};
 use crate::id::{ActorId, Key};
 use crate::merkle::Sum;
@@ -288,7 +288,10 @@ pub(crate) fn load<S: Storage>(storage: &S, key: &Key) -> Result<SiblingSet, Sto
 
 pub(in crate::shard) fn put_object(batch: &mut Batch, place: Bytes, set: &SiblingSet) {
     let row = seal(&place, wire::encode(set));
-    let has_no_value = !set.is_empty() && set.live().all(|(_, version)| version.value.value().is_none());
+    let is_data =
+        |content: &Content| content.value().is_some() || content.part().is_some_and(|part| part.entry().is_some());
+    let has_no_value =
+        !set.is_empty() && !set.live().any(|(_, version)| is_data(&version.value)) && set.counter().is_reset();
     match has_no_value {
         true => batch.put_tombstone(place, row),
         false => batch.put(Space::Objects, place, row),

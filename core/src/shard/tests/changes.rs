@@ -292,11 +292,12 @@ fn a_full_set_rejects_additions_and_allows_removals() {
     let large = format!("insert {}", "x".repeat(limits::CRDT_BYTES_MAX + 1));
     for (line, expected) in [
         ("insert new", Err("too_large")),
-        ("insert a1", Ok(0)),
+        ("insert a1", Err("too_large")),
         ("remove a1 a2 absent", Ok(2)),
         (&format!("remove {}", names("b")), Ok(1_000)),
         ("insert a1 a2 new", Err("too_large")),
         ("insert a1 a2", Ok(2)),
+        ("insert a1", Ok(0)),
         (&large, Err("too_large")),
     ] {
         let reply = cluster.ask("c", parse(&key, line));
@@ -309,8 +310,9 @@ fn a_full_set_rejects_additions_and_allows_removals() {
 fn a_write_with_a_context_replaces_what_was_read() {
     for (before, meanwhile, expected) in [
         ("a: insert milk", "b: insert tea", r#"["tea"]"#),
-        // A counter has no real context.
-        ("a: add 40", "b: add 1", ""),
+        ("a: add 40", "b: add 1", "1"),
+        ("a: put 30; a: add 10", "a: add 1", "1"),
+        ("a: add 40", "b: put true", "true"),
         ("a: add 40; a: delete", "b: add 1", "1"),
         // The delete replaces the TTL, and must not revive the member that has expired under it.
         ("a: insert milk ttl 5", "b: insert tea; wait 6", ""),
@@ -321,6 +323,41 @@ fn a_write_with_a_context_replaces_what_was_read() {
         run(&mut cluster, &key, meanwhile);
         cluster.ask("c", Request::write(key.clone(), None, Some(context))).expect("a quorum responds");
         assert_eq!(run(&mut cluster, &key, "wait 1"), expected, "{before}");
+    }
+}
+
+#[test]
+fn a_change_that_is_in_effect_already_needs_its_write_quorum() {
+    let (mut cluster, key) = start(&THREE);
+    run(&mut cluster, &key, "a: insert x y");
+    cluster.down(&["b", "c"]);
+    cluster.ask("a", of(1, parse(&key, "remove x"))).expect("one response is enough");
+    cluster.down(&["c"]);
+    assert_eq!(shown(&cluster.ask("a", of(3, parse(&key, "remove x")))), "quorum_not_met");
+    assert_eq!(shown(&cluster.ask("a", parse(&key, "remove x"))), r#"["y"]"#);
+    cluster.down(&["a"]);
+    assert_eq!(shown(&cluster.ask("b", get(&key))), r#"["y"]"#);
+}
+
+#[test]
+fn a_change_does_not_overwrite_a_corrupt_key() {
+    let (mut cluster, key) = start(&THREE);
+    run(&mut cluster, &key, "a: add 40");
+    cluster.corrupt(&THREE, &key);
+    assert_eq!(shown(&cluster.ask("a", parse(&key, "add 1"))), "quorum_not_met");
+    cluster.run(5_000);
+    assert_eq!(shown(&cluster.ask("a", parse(&key, "add 1"))), "quorum_not_met");
+    assert_eq!(run(&mut cluster, &key, "a: restore 40"), "40");
+}
+
+#[test]
+fn only_a_deleted_crdt_may_use_the_reserve_of_a_full_disk() {
+    for (script, is_tombstone) in [("a: add 1", false), ("a: insert x", false), ("a: add 1; a: delete", true)] {
+        let (mut cluster, key) = start(&THREE);
+        run(&mut cluster, &key, script);
+        let (mut batch, set) = (Batch::default(), cluster.shards[&node("a")].peek(&key).expect("it can be read"));
+        rows::put_object(&mut batch, rows::object_key(&key), &set);
+        assert_eq!(batch.room == crate::storage::Room::Tombstones, is_tombstone, "{script}");
     }
 }
 

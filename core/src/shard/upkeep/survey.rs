@@ -242,7 +242,7 @@ fn compared_dots<S: Storage>(
     let is_compared = |(dot, version): &(Dot, &Version)| match upto.covers(*dot) {
         _ if floor.covers(*dot) && (is_gone || version.value == Content::Deleted) => false,
         true => true,
-        false => may_go && (has_expiry || version.value.part().is_some()),
+        false => may_go && (has_expiry || matches!(version.value, Content::Part(Part::Counter(_) | Part::Expiry(_)))),
     };
     set.live().filter(is_compared).map(|(dot, _)| dot).collect()
 }

@@ -53,6 +53,8 @@ pub(super) struct Acknowledgement {
     pub(super) expiry: Option<WallTime>,
     /// Its sequence number among all acknowledgements, if a write quorum of owners had it.
     pub(super) strict_order: Option<u64>,
+    /// A time before it got its dot, which an earlier attempt may have minted.
+    pub(super) written_after: Time,
     pub(super) at: Time,
 }
 
@@ -185,7 +187,7 @@ impl<'a> History<'a> {
             let may_hide = may_hide(other);
             match &other.acknowledgement {
                 _ if own.is_some_and(|own| other.is_among(&own.replaced)) && !self.reading.has_refused_dots => false,
-                Some(theirs) if !may_hide && theirs.at < write.began => false,
+                Some(theirs) if !may_hide && own.is_some_and(|own| theirs.at < own.written_after) => false,
                 Some(theirs) if !may_hide => write.is_among(&theirs.seen) || self.reading.has_refused_dots,
                 _ => true,
             }
@@ -198,7 +200,16 @@ impl<'a> History<'a> {
         self.others(write).filter(|other| other.removes(item)).any(|other| match other.reflected(self.reading) {
             // A context can cover some versions of a write and not the others.
             Some(theirs) if other.has_context() => {
-                !self.reading.has_refused_dots && dots.clone().all(|dot| theirs.replaced.covers(dot))
+                // A counter's dots are superseded by increments too, so they do not show what the context had.
+                !matches!(item, Item::Increment(_))
+                    && !self.reading.has_refused_dots
+                    && dots.clone().all(|dot| theirs.replaced.covers(dot))
+            }
+            // A plain write that gets a second dot has seen more than it has reset.
+            Some(_)
+                if other.change().is_none() && self.reading.has_refused_dots && matches!(item, Item::Increment(_)) =>
+            {
+                false
             }
             // Combined changes that got new dots all report the same one.
             Some(theirs) => own.dot != theirs.dot && theirs.replaced.covers(own.dot),

@@ -60,8 +60,10 @@ impl Checker {
         };
         replaced.insert(dot);
         let strict_order = (is_strict && self.overlapping()).then(|| self.oracle.acknowledgements());
+        let written_after = if is_retry { Time::ZERO } else { open.began };
         let expiry = success.set.ends_at().filter(|_| !is_retry);
-        let acknowledgement = Acknowledgement { dot, seen, replaced, expiry, strict_order, at: cluster.now };
+        let acknowledgement =
+            Acknowledgement { dot, seen, replaced, expiry, strict_order, written_after, at: cluster.now };
         self.crdts
             .acknowledge(key, token, acknowledgement, |dot| cluster.has_forgotten(Position::of(key).slice(), dot));
     }

@@ -263,10 +263,11 @@ impl From<RequestError> for ApiError {
                 (body.needed, body.needed_of_owners) = (Some(needed), Some(primaries));
             }),
             RequestError::Overloaded => api.with_limits(format_args!(
-                "{} requests and {} bytes of values in flight per shard, {} writes waiting for one key",
+                "{} requests and {} bytes of values in flight per shard, {} writes or {} changes waiting for one key",
                 limits::REQUESTS_MAX,
                 limits::VALUE_BYTES_UNDER_WAY_MAX,
-                limits::KEY_WAITERS_MAX
+                limits::KEY_WAITERS_MAX,
+                limits::KEY_CHANGES_MAX
             )),
             _ => api,
         }

@@ -72,7 +72,7 @@ fn admit(reply: &mut Reply, reader: Option<&Account>) {
     match reader {
         Some(account) if bytes > 0 && !account.try_spend(bytes) => *reply = Err(RequestError::Overloaded),
         None if bytes > UNCHARGED_BYTES && returned_crdt(success).is_none() => {
-            success.set = take(&mut success.set).without_bytes()
+            success.set = take(&mut success.set).without_bytes();
         }
         _ => {}
     }

@@ -105,7 +105,7 @@ fn check_reads(node: &Node) {
     {
         let read = node.read(key);
         let found: StoredValue<'_> = serde_json::from_slice(&read.body).expect("JSON");
-        assert_eq!((found.value.map(|json| json.get()), found.value_base64), (Some(text), None));
+        assert_eq!((found.value.map(serde_json::value::RawValue::get), found.value_base64), (Some(text), None));
         assert_eq!((&read.json()["type"], &read.json()["siblings"]), (&json!(kind), &Value::Null));
         let raw = node.request("GET", &format!("/api/v1/data/{key}"), &[("Accept", "application/octet-stream")], b"");
         let content_type = format!("application/vnd.quorate.{kind}+json");
