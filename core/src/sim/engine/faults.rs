@@ -445,6 +445,10 @@ impl World {
             // A Merkle tree is rebuilt from the objects.
             Space::Meta | Space::Tree | Space::Strong => None,
         };
+        // The only replica of a key cannot be repaired, and blocks rebalancing until an operator overwrites the key.
+        if rotting.space == Space::Objects && !self.cluster.setting.unsparing && self.has_few_replicas() {
+            return;
+        }
         if scope.is_none_or(|scope| self.may_lose(host, &scope)) {
             let what = format!("a row in {:?} is corrupt", rotting.space);
             self.cluster.hosts[host].rot(disk, &rotting);
