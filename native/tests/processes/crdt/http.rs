@@ -20,7 +20,7 @@ n?ttl_s=600&w=all&pw=2&sloppy=false&timeout_ms=20000 {"add": 1} => counter 0 1 e
 big {"add": 9223372036854775807} => counter 9223372036854775807 1
 big {"add": 1} => 400 invalid_argument overflow
 s {"insert": ["milk", "eggs", "milk"]} => set ["eggs","milk"] 2
-s {"insert": ["eggs", "\"ä\n"], "remove": ["milk", "tea"]} => set ["\"ä\u000a","eggs"] 2
+s {"insert": ["eggs", "\"ä\n"], "remove": ["milk", "tea"]} => set ["\"ä\n","eggs"] 2
 s {"remove": ["\"ä\n"]} => set ["eggs"] 1
 gone {"insert": ["a"]} => set ["a"] 1
 gone {"remove": ["a"]} => 1
