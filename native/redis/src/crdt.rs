@@ -3,15 +3,13 @@
 //! Text stands for itself. Other bytes are escaped as a prefix and base64, and so is text that would be mistaken for such
 //! an escape. Each text thus stands for exactly one byte string, so Redis can name whatever an HTTP client has written.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use quorate_core::change::Text;
 use serde_json::value::RawValue;
-
-use crate::object::{Hash, Set};
 
 const ESCAPE_PREFIX: &str = "quorate-base64:";
 
@@ -40,12 +38,12 @@ fn unescaped(text: &str) -> Option<Vec<u8>> {
 }
 
 /// Decodes the merged value of a set.
-pub(crate) fn set(json: &[u8]) -> Option<Set> {
+pub(crate) fn set(json: &[u8]) -> Option<BTreeSet<Bytes>> {
     Some(serde_json::from_slice::<Vec<String>>(json).ok()?.into_iter().map(from_text).collect())
 }
 
 /// Decodes the merged value of a map. A value that is not a string reads as its JSON text.
-pub(crate) fn hash(json: &[u8]) -> Option<Hash> {
+pub(crate) fn hash(json: &[u8]) -> Option<Vec<(Bytes, Bytes)>> {
     let value = |json: &str| serde_json::from_str(json).map_or_else(|_| json.to_owned().into(), from_text);
     let fields: BTreeMap<String, &RawValue> = serde_json::from_slice(json).ok()?;
     Some(fields.into_iter().map(|(name, json)| (from_text(name), value(json.get()))).collect())

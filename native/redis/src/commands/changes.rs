@@ -7,7 +7,7 @@ use quorate_core::change::{Change, Edit, Expiry, Text};
 use quorate_core::time::WallTime;
 
 use super::expiry::{TimeUnit, expiry_time};
-use super::{counters, hashes};
+use super::{collection, counters};
 use crate::crdt::{to_json, to_text};
 use crate::error::Error;
 use crate::number::integer;
@@ -38,7 +38,7 @@ pub(super) fn srem(args: &[Bytes], _: i64) -> Result<Change, Error> {
 
 /// Also for `HMSET` and `HSETNX`. The last value of a field counts.
 pub(super) fn hset(args: &[Bytes], _: i64) -> Result<Change, Error> {
-    let pairs = hashes::pairs(&String::from_utf8_lossy(&args[0]).to_ascii_lowercase(), args)?;
+    let pairs = collection::pairs(&String::from_utf8_lossy(&args[0]).to_ascii_lowercase(), args)?;
     let mut set = BTreeMap::new();
     set.extend(pairs.iter().map(|[field, value]| (to_text(field), to_json(value))));
     Ok(Edit::Map { set, remove: BTreeSet::new() }.into())

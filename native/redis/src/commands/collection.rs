@@ -17,6 +17,11 @@ const CHOICE_WORK: usize = 100;
 /// The work of one step of matching a pattern.
 const PATTERN_STEP_WORK: usize = 5;
 
+/// Returns the fields and values that follow the key.
+pub(super) fn pairs<'a>(command: &str, args: &'a [Bytes]) -> Result<&'a [[Bytes; 2]], Error> {
+    if let (pairs, []) = args[2..].as_chunks() { Ok(pairs) } else { Err(Error::arity(command)) }
+}
+
 /// Returns whether an argument is this keyword, in any case.
 pub(super) fn is(arg: &[u8], keyword: &str) -> bool {
     arg.eq_ignore_ascii_case(keyword.as_bytes())

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 use super::changes;
-use super::collection::{RandomChoice, bulks, look_up, remove_names, scan, value_of};
+use super::collection::{RandomChoice, bulks, look_up, pairs, remove_names, scan, value_of};
 use super::expiry::UNDER_LWW;
 use crate::database::{Database, Expiry};
 use crate::error::Error;
@@ -45,10 +45,6 @@ fn field(db: &mut Database<'_>, args: &[Bytes]) -> Result<Option<Bytes>, Error> 
 
 fn fields<'a>(db: &'a mut Database<'_>, args: &[Bytes]) -> Result<std::slice::Iter<'a, (Bytes, Bytes)>, Error> {
     Ok(db.hash(&args[1])?.map(|hash| hash.iter()).unwrap_or_default())
-}
-
-pub(super) fn pairs<'a>(command: &str, args: &'a [Bytes]) -> Result<&'a [[Bytes; 2]], Error> {
-    if let (pairs, []) = args[2..].as_chunks() { Ok(pairs) } else { Err(Error::arity(command)) }
 }
 
 /// Sets fields to values, and returns the number of new fields.
