@@ -13,7 +13,8 @@ use xxhash_rust::xxh64::xxh64;
 
 use super::marks::{Marks, SyncMark};
 #[cfg(feature = "sim")]
-use crate::causality::{Content, Floor, Issuer, SiblingSet};
+use crate::causality::Floor;
+use crate::causality::{Content, Issuer, SiblingSet};
 use crate::hash::{Position, Slice, StableHasher};
 use crate::id::{ActorId, Key};
 use crate::merkle::Sum;
