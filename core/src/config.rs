@@ -425,6 +425,9 @@ pub struct Config {
     /// The number of in-flight requests per shard above which the node saves work: reads contact only as many owners as
     /// they need, and responses do not wait to list slower replicas. Defaults to 2.
     pub busy_from: u32,
+    /// True if a write without a context is proposed without a read where that is safe, which usually saves a round
+    /// trip. Off by default; the server turns it on.
+    pub optimistic_writes: bool,
     /// Largest value accepted, in bytes. Defaults to 1 MiB.
     pub value_bytes_max: usize,
     /// The trace events to emit. Defaults to all.
@@ -481,6 +484,7 @@ impl Default for Config {
             request_timeout: Duration::from_secs(5),
             linger: Duration::from_millis(10),
             busy_from: BUSY_FROM,
+            optimistic_writes: false,
             value_bytes_max: limits::VALUE_BYTES_DEFAULT,
             trace: Trace::Steps,
             evict_after: Some(Duration::from_secs(24 * 60 * 60)),

@@ -476,6 +476,16 @@ pub enum EventKind {
         /// The voters.
         nodes: Vec<NodeId>,
     },
+    /// A write without a context was sent to the other owners without a read. [`Self::Minted`] follows once it is known
+    /// what it replaces.
+    Proposed {
+        /// The key.
+        key: Key,
+        /// The dot.
+        dot: Dot,
+        /// The context of the coordinator's replica.
+        replaces: VersionVector,
+    },
 }
 
 impl EventKind {
@@ -518,6 +528,7 @@ impl EventKind {
             | Self::Stored { key }
             | Self::Conflict { key, .. }
             | Self::Minted { key, .. }
+            | Self::Proposed { key, .. }
             | Self::StandInAsked { key, .. }
             | Self::Hedged { key, .. }
             | Self::HintStored { key, .. }

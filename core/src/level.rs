@@ -31,7 +31,7 @@ impl Level {
     pub const PEER_AUTHENTICATION: Self = Self(9);
     /// The log of the strong keys can hold the effects of programs, which the Redis protocol needs.
     pub const PROGRAMS: Self = Self(10);
-    /// Eventual keys can be counters, sets and maps, and their TTL can be changed.
+    /// Eventual keys can be counters, sets and maps, and their TTL can be changed. Owners accept proposed writes.
     pub const CRDTS: Self = Self(11);
     /// The highest version that this release supports.
     pub const NEWEST: Self = Self::CRDTS;

@@ -285,6 +285,24 @@ pub enum ShardMessage {
         /// The effect of the change.
         changed: Changed,
     },
+    /// A write without a context. An owner stores it only if it replaces everything that the owner holds, and otherwise
+    /// responds as to a read. Requires [`crate::level::Level::CRDTS`].
+    Propose {
+        /// The id of the round.
+        request: RequestId,
+        /// The sender's layout.
+        layout: LayoutId,
+        /// The layout version that serves reads.
+        under: u64,
+        /// The key.
+        key: Key,
+        /// The coordinator's set after the write.
+        set: SiblingSet,
+        /// The dot of the write.
+        fresh: Dot,
+        /// True to request [`Answer::Accepted`] before the write is durable.
+        early: bool,
+    },
 }
 
 /// One page of a slice transfer.
@@ -315,6 +333,8 @@ pub enum Answer {
     },
     /// The replica has merged the set durably.
     Written,
+    /// The proposal is accepted, and [`Self::Written`] follows once it is durable.
+    Accepted,
 }
 
 /// The reason why a replica rejected a request. It changed nothing.
@@ -417,7 +437,7 @@ impl Message {
             },
             Self::Shard(_, message) => match message {
                 ShardMessage::Read { .. } => MessageKind::Read,
-                ShardMessage::Write { .. } => MessageKind::Write,
+                ShardMessage::Write { .. } | ShardMessage::Propose { .. } => MessageKind::Write,
                 ShardMessage::Answer { result: Ok(Answer::Holds { .. }), .. } => MessageKind::ReadAnswer,
                 ShardMessage::Answer { .. } => MessageKind::WriteAnswer,
                 ShardMessage::Repair { .. } => MessageKind::Repair,
@@ -446,6 +466,7 @@ impl Message {
                 _,
                 ShardMessage::Read { key, .. }
                 | ShardMessage::Write { key, .. }
+                | ShardMessage::Propose { key, .. }
                 | ShardMessage::Repair { key, .. }
                 | ShardMessage::Hint { key, .. }
                 | ShardMessage::HandOff { key, .. },
@@ -521,6 +542,7 @@ impl ShardMessage {
             Self::List(message) => message.validate(slice),
             Self::Read { key, .. }
             | Self::Write { key, .. }
+            | Self::Propose { key, .. }
             | Self::Repair { key, .. }
             | Self::Hint { key, .. }
             | Self::HandOff { key, .. } => check_slice(key),

@@ -197,6 +197,12 @@ pub enum PlantedBug {
     ChangeBeforeUpgrade,
     /// A store that is not synced applies changes to its own versions.
     ChangeFromUnsyncedStore,
+    /// An owner accepts a proposal that does not replace everything it holds.
+    AcceptStaleProposal,
+    /// An owner accepts a proposal while its own for the same key is undecided.
+    AcceptWhileProposing,
+    /// A write covers the dot of its coordinator's undecided proposal.
+    CoverProposedDot,
 }
 
 /// The planted bug of a state machine, for components that do not have the whole configuration.
@@ -220,7 +226,7 @@ impl Planted {
 
 impl PlantedBug {
     /// All bugs.
-    pub const ALL: [Self; 93] = [
+    pub const ALL: [Self; 96] = [
         Self::ForgetHint,
         Self::ReuseDot,
         Self::AcknowledgeCovered,
@@ -314,5 +320,8 @@ impl PlantedBug {
         Self::FullSetRejectsRemoval,
         Self::ChangeBeforeUpgrade,
         Self::ChangeFromUnsyncedStore,
+        Self::AcceptStaleProposal,
+        Self::AcceptWhileProposing,
+        Self::CoverProposedDot,
     ];
 }

@@ -11,6 +11,8 @@ use crate::limits;
 pub struct FreshDot {
     dot: Dot,
     remembered_after: u64,
+    /// The counter of an earlier write of the key that the store does not hold yet, or 0.
+    skipped: u64,
 }
 
 impl FreshDot {
@@ -23,6 +25,15 @@ impl FreshDot {
     /// Returns the same dot, for a set that may lack the actor's dots up to a counter.
     pub(crate) fn forgetting(self, upto: u64) -> Self {
         Self { remembered_after: self.remembered_after.max(upto), ..self }
+    }
+
+    /// Returns the same dot, for a write that must not cover the actor's undecided write with this counter.
+    pub(crate) const fn skipping(self, skipped: u64) -> Self {
+        Self { skipped, ..self }
+    }
+
+    pub(super) const fn skipped(&self) -> u64 {
+        self.skipped
     }
 
     /// Returns the counter above which the actor's store holds, for each key, every dot that the actor has issued.
@@ -122,7 +133,7 @@ impl Issuer {
         }
         self.issued = counter;
         let dot = Dot { actor: self.actor, counter };
-        Ok(FreshDot { dot, remembered_after: self.remembered_after })
+        Ok(FreshDot { dot, remembered_after: self.remembered_after, skipped: 0 })
     }
 
     /// Returns the end of the next block once half of the current one is used, so that it can be leased before a write

@@ -233,7 +233,7 @@ impl SiblingSet {
     /// store lacks.
     fn nothing_issued_after(&self, fresh: FreshDot, context: &VersionVector) -> u64 {
         let dot = fresh.dot();
-        let last = self.known.get(dot.actor);
+        let last = self.known.get(dot.actor).max(fresh.skipped());
         let is_complete = last > 0 && last >= fresh.remembered_after() && self.known.descends_for(dot.actor, context);
         if is_complete { last.min(dot.counter - 1) } else { dot.counter - 1 }
     }

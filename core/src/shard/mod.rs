@@ -129,6 +129,10 @@ impl<S: Storage> Shard<S> {
                 let write = ReplicaWrite { key: &key, set: &set, fresh };
                 context.serve_write(RequestHeader { from, request, layout }, write, None);
             }
+            ShardMessage::Propose { request, layout, under, key, set, fresh, early } => {
+                let write = ReplicaWrite { key: &key, set: &set, fresh };
+                context.serve_proposal(RequestHeader { from, request, layout }, under, write, early);
+            }
             ShardMessage::Answer { request, result } => self.on_answer(from, request, result),
             ShardMessage::Repair { layout, key, set } => context.serve_repair(from, layout, &key, &set),
             ShardMessage::Hint { request, layout, target, key, set, fresh } => {

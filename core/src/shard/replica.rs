@@ -87,6 +87,36 @@ impl<S: Storage> Context<S> {
         self.answer(header.from, header.request, write.key, result);
     }
 
+    /// Stores a proposed write if it replaces everything that this replica holds. Otherwise responds as to a read.
+    pub(super) fn serve_proposal(
+        &mut self,
+        header: RequestHeader<'_>,
+        under: u64,
+        write: ReplicaWrite<'_>,
+        early: bool,
+    ) {
+        let (RequestHeader { from, request, layout }, key) = (header, write.key);
+        let at = Position::of(key);
+        let checked = self.check_layout(from, layout).and_then(|()| self.check_reading(from, at.slice(), under));
+        if checked.is_ok() && !self.routing().rings.owns(&self.start.node, at) {
+            return self.reject(from, "a proposal for a key that this node does not own");
+        }
+        let is_proposing = self.proposed.contains_key(key) && !self.has_bug(PlantedBug::AcceptWhileProposing);
+        let is_blind = self.has_bug(PlantedBug::AcceptStaleProposal);
+        let result = match checked.and_then(|()| self.holds(under, key)) {
+            Ok(Answer::Holds { set, synced: true })
+                if !is_proposing && (is_blind || write.set.context().descends(set.context())) =>
+            {
+                self.merge_fresh(write, Some(set))
+            }
+            other => other,
+        };
+        if early && result == Ok(Answer::Written) && self.is_awaiting_sync(key) {
+            self.answer_after(None, from, request, key, Ok(Answer::Accepted));
+        }
+        self.answer(from, request, key, result);
+    }
+
     /// Returns true if a layout that writes to the slice require lists this store for this node.
     fn is_named(&self, slice: Slice) -> bool {
         let is_mine =
@@ -108,6 +138,7 @@ impl<S: Storage> Context<S> {
             if self.has_bug(PlantedBug::AcknowledgeCovered) {
                 return Ok(Answer::Written);
             }
+            self.note_stored_dot(slice, fresh);
             return Err(Refusal::CoveredDot(held));
         }
         if set.contains(fresh) && !held.contains(fresh) && self.is_sealed(slice, fresh) {

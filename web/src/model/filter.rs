@@ -96,6 +96,7 @@ impl Family {
             | EventKind::Stored { .. }
             | EventKind::Conflict { .. }
             | EventKind::Minted { .. }
+            | EventKind::Proposed { .. }
             | EventKind::DotRefused { .. }
             | EventKind::Hedged { .. } => Some(Self::Copy),
             EventKind::StandInAsked { .. }

@@ -14,12 +14,21 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::{Selection, StageView};
 
-/// The format version, which is the first character of the fragment.
-const FORMAT: &str = "3";
-/// The previous format version, whose setting lacks the fields for strong keys.
-const PREVIOUS_FORMAT: &str = "2";
-/// The encoded size of those fields.
-const ADDED_BYTES: usize = 2;
+/// A version of the format.
+struct Format {
+    /// The first character of the fragment.
+    tag: char,
+    /// The setting against which a run's own is encoded.
+    usual: fn() -> Setting,
+    /// The encoded size of the last fields of a setting, which this format predates.
+    lacks_bytes: usize,
+}
+
+const BEFORE_STRONG_KEYS: Format = Format { tag: '2', usual: Setting::sandbox, lacks_bytes: 3 };
+/// Most runs need nothing newer, and their links also open in older releases.
+const BEFORE_OPTIMISTIC_WRITES: Format = Format { tag: '3', usual: Setting::playground, lacks_bytes: 1 };
+const NEWEST: Format = Format { tag: '4', usual: Setting::playground, lacks_bytes: 0 };
+
 /// Maximum length of a fragment, in bytes. A longer run cannot be shared as a link.
 pub const TEXT_MAX: usize = 64 * 1_024;
 
@@ -120,8 +129,12 @@ struct Parts {
 /// Encodes a run as a URL fragment, without the `#`.
 #[must_use]
 pub fn encode(shared: &Shared) -> String {
-    let usual = bytes(&Setting::playground());
-    let mut setting = bytes(&shared.schedule.setting);
+    let format = if shared.schedule.setting.optimistic_writes { NEWEST } else { BEFORE_OPTIMISTIC_WRITES };
+    let [usual, mut setting] = [&(format.usual)(), &shared.schedule.setting].map(|setting| {
+        let mut encoded = bytes(setting);
+        encoded.truncate(encoded.len() - format.lacks_bytes);
+        encoded
+    });
     let end = setting.iter().rev().zip(usual.iter().rev()).take_while(|(ours, usual)| ours == usual).count();
     setting.truncate(setting.len() - end);
     let mut before = Time::ZERO;
@@ -139,7 +152,7 @@ pub fn encode(shared: &Shared) -> String {
     if !shared.bookmarks.is_empty() {
         text.append(&mut bytes(&shared.bookmarks));
     }
-    format!("{FORMAT}{}", URL_SAFE_NO_PAD.encode(text))
+    format!("{}{}", format.tag, URL_SAFE_NO_PAD.encode(text))
 }
 
 /// Decodes a URL fragment, with or without the `#`.
@@ -148,16 +161,14 @@ pub fn decode(text: &str) -> Result<Shared, ShareError> {
     if text.len() > TEXT_MAX {
         return Err(ShareError::TooLong);
     }
-    let (text, is_older) = match (text.strip_prefix(FORMAT), text.strip_prefix(PREVIOUS_FORMAT)) {
-        (Some(text), _) => (text, false),
-        (None, Some(text)) => (text, true),
-        (None, None) => return Err(ShareError::Form),
-    };
+    let mut formats = [NEWEST, BEFORE_OPTIMISTIC_WRITES, BEFORE_STRONG_KEYS].into_iter();
+    let (text, format) =
+        formats.find_map(|format| Some((text.strip_prefix(format.tag)?, format))).ok_or(ShareError::Form)?;
     let text = URL_SAFE_NO_PAD.decode(text).map_err(|_| ShareError::Damaged)?;
     let (parts, rest): (Parts, _) = postcard::take_from_bytes(&text).map_err(|_| ShareError::Damaged)?;
     let bookmarks = if rest.is_empty() { Vec::new() } else { decode_exact(rest)? };
-    let mut usual = bytes(&if is_older { Setting::sandbox() } else { Setting::playground() });
-    let added = usual.split_off(usual.len() - if is_older { ADDED_BYTES } else { 0 });
+    let mut usual = bytes(&(format.usual)());
+    let added = usual.split_off(usual.len() - format.lacks_bytes);
     let end = usize::try_from(parts.usual_end).ok().and_then(|length| usual.len().checked_sub(length));
     let end = end.and_then(|begin| usual.get(begin..)).ok_or(ShareError::Damaged)?;
     let setting: Setting = decode_exact(&[parts.setting.as_slice(), end, added.as_slice()].concat())?;

@@ -32,6 +32,7 @@ pub fn event(event: &Event) -> String {
             format!("{node} reached a quorum to {} {key}: {}", format::verb(*operation), format::list(by))
         }
         EventKind::Stored { key } => format!("{node} stored {key}"),
+        EventKind::Proposed { key, .. } => format!("{node} proposed a write of {key} without reading it first"),
         EventKind::Minted { key, .. } => format!("{node} created a new version of {key}"),
         EventKind::Compared { peer, differing: 0, .. } => {
             format!("{node} ran anti-entropy with {peer}: no differences")

@@ -1,7 +1,7 @@
 //! The life cycle of one request at its coordinator. Rounds, dot minting and forwarding have their own modules.
 //!
-//! A write without a context first reads from R replicas and replaces exactly the versions they return. Such writes are
-//! serialised per key.
+//! A write without a context replaces exactly the versions that R replicas hold. It reads them first, unless `proposal`
+//! can do both in one round. Such writes are serialised per key.
 
 use alloc::string::String;
 use core::mem;
@@ -81,9 +81,9 @@ impl<S: Storage> Coordinator<'_, S> {
         false
     }
 
-    /// Returns true if the write is stored under a dot that an owner has sealed, and needs another.
+    /// Returns true if the write may be stored already: as a proposal, or under a dot that an owner has sealed.
     const fn has_minted(&self) -> bool {
-        self.operation.replacing.is_some()
+        self.operation.replacing.is_some() || self.operation.proposal.is_some()
     }
 
     /// Returns the error for a write that may be stored, but cannot be acknowledged.
@@ -108,7 +108,7 @@ impl<S: Storage> Coordinator<'_, S> {
                 self.begin_writing(None);
             }
             Operation::Write { .. } | Operation::Change { .. } => match self.shared.queue(self.operation.id, request) {
-                Some(0) => self.begin_reading(),
+                Some(0) => self.begin_turn(),
                 Some(_) => {}
                 None => self.end(Err(RequestError::Overloaded)),
             },
@@ -216,6 +216,7 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Ends the request without replying, and returns its last stage.
     pub(super) fn close(&mut self) -> Stage {
+        self.decide();
         let operation = &mut *self.operation;
         let stage = mem::replace(&mut operation.stage, Stage::Over);
         if matches!(stage, Stage::Over) {

@@ -47,11 +47,11 @@ impl<S: Storage> Coordinator<'_, S> {
     /// any.
     pub(super) fn mint(&mut self, seen: Option<&SiblingSet>) -> Result<Minted, MintError> {
         let again = self.operation.replacing.clone();
-        let Operation::Write { value, request_key, .. } = &self.operation.request.operation else {
-            unreachable!("only writes mint dots");
-        };
-        let (value, request_key) = (value.clone(), *request_key);
+        let request_key = self.operation.request.request_key();
         let (mut set, seen) = self.prepare_to_mint(seen)?;
+        if let Some(kept) = self.keep_proposal(&set) {
+            return kept;
+        }
         // If the client retried, another owner may have executed the write in the meantime.
         let is_replaced = |dot: &Dot| again.as_ref().is_some_and(|replaced| replaced.covers(*dot));
         let retried = request_key.and_then(|name| set.find_request(name)).filter(|dot| !is_replaced(dot));
@@ -64,16 +64,20 @@ impl<S: Storage> Coordinator<'_, S> {
         let mut replaces = self.replaces(&set, seen.as_deref(), again);
         let reset = self.replace_parts(&set, &mut replaces, is_rewrite).map(Part::Counter).map(Content::Part);
         check_siblings(&set, &replaces)?;
-        let fresh = self.next_dot(&set, &replaces)?;
+        let proposed = self.operation.proposal.as_ref().map(|proposal| proposal.fresh);
+        let fresh = proposed.map_or_else(|| self.next_dot(&set, &replaces), Ok)?;
         let reset = reset.map(|reset| self.next_dot(&set, &replaces).map(|fresh| (fresh, reset))).transpose()?;
-        self.observe_stamps(&set);
-        let (request, stamp) = (request_key.map(|name| RequestName::new(name, &replaces)), self.stamp(&value));
+        let version = self.version(&set, &replaces);
+        let stamp = version.stamp;
         let unknown = self.operation.context.as_ref().map(|context| context.requests_unknown_to(&set, request_key));
         // The dots are above all covered ones, so this fails only if the context has more actors than a key may have.
         let invalid = |error: UpdateError| RequestError::InvalidContext(error.to_string());
-        set.update(&replaces, fresh, Version { stamp, value, request }).map_err(invalid)?;
+        set.update(&replaces, fresh, version).map_err(invalid)?;
         set.remember_replaced(&replaces, unknown.unwrap_or_default());
-        self.context.note_minted(self.at().slice(), fresh.dot());
+        match self.decide() {
+            Some(proposal) => _ = rows::merge(&mut set, &proposal.write.set).map_err(|_| self.unknown_outcome())?,
+            None => self.context.note_minted(self.at().slice(), fresh.dot()),
+        }
         self.note_minted(fresh.dot(), replaces, request_key);
         if let Some((fresh, value)) = reset {
             set.update(&VersionVector::new(), fresh, Version { stamp, value, request: None }).map_err(invalid)?;
@@ -83,6 +87,20 @@ impl<S: Storage> Coordinator<'_, S> {
         // Include superseded versions, or each response's context would have one more gap than the last.
         let seen = set.context_of(fresh.dot());
         Ok(Minted::Fresh(Box::new(Write { set, fresh: fresh.dot(), seen, again: false })))
+    }
+
+    /// Returns the version that a plain write adds to a set.
+    pub(super) fn version(&mut self, set: &SiblingSet, replaces: &VersionVector) -> Version {
+        let proposed = self.operation.proposal.as_ref().and_then(|proposal| proposal.write.set.live().next());
+        if let Some((_, version)) = proposed {
+            return version.clone();
+        }
+        let Operation::Write { value, request_key, .. } = &self.operation.request.operation else {
+            unreachable!("changes have their own versions");
+        };
+        let (value, request) = (value.clone(), request_key.map(|name| RequestName::new(name, replaces)));
+        self.observe_stamps(set);
+        Version { stamp: self.stamp(&value), value, request }
     }
 
     /// Like [`Self::held_and_seen`], and first brings the store's records of its dots and idempotency keys up to date.
@@ -98,7 +116,7 @@ impl<S: Storage> Coordinator<'_, S> {
 
     pub(super) fn next_dot(&mut self, set: &SiblingSet, replaces: &VersionVector) -> Result<FreshDot, MintError> {
         let slice = self.at().slice();
-        self.context.next_dot(slice, set, replaces).map_err(|error| match error {
+        self.context.next_dot(slice, &self.operation.request.key, set, replaces).map_err(|error| match error {
             IssueError::LeaseNeeded { upto } => MintError::LeaseNeeded { slice, upto },
             IssueError::Exhausted => RequestError::Storage(StorageError::Io(error.to_string())).into(),
         })
@@ -163,7 +181,7 @@ impl<S: Storage> Coordinator<'_, S> {
         self.held = Some(set.clone());
         let seen = seen.map(|seen| self.context.strip(at, &set, seen));
         if let Some(seen) = seen.as_deref() {
-            self.context.observe(at.slice(), &set, seen);
+            self.context.observe(at.slice(), key, &set, seen);
             self.context.report_forgotten_dots(at.slice(), seen);
             rows::merge(&mut set, seen)?;
             self.context.fold(key, &mut set);
@@ -185,6 +203,9 @@ impl<S: Storage> Coordinator<'_, S> {
             (None, None, Some(seen)) => seen.context().clone(),
             (None, None, None) => VersionVector::default(),
         };
+        if let Some(proposal) = &self.operation.proposal {
+            replaces.merge(&proposal.replaces);
+        }
         if self.picture.config.strategies.of(key) == Strategy::Lww {
             // The last writer replaces every local version, regardless of its context and the timestamps.
             replaces.merge(set.context());

@@ -13,6 +13,7 @@ mod latency;
 mod mint;
 mod operation;
 mod outcome;
+mod proposal;
 mod quorum;
 mod retry;
 mod rounds;
@@ -108,6 +109,7 @@ impl Requests {
             due: deadline,
             stage: Stage::Queued,
             replacing: None,
+            proposal: None,
             has_unchecked_expiry: false,
             disk_full: false,
             read_fallbacks: Vec::new(),
@@ -187,7 +189,7 @@ impl Requests {
     pub(super) fn start_queued<S: Storage>(&mut self, context: &mut Context<S>, id: RequestId) {
         if self.operations.get(&id).is_some_and(|operation| matches!(operation.stage, Stage::Queued)) {
             self.combine(id);
-            self.with(context, id, |coordinator| coordinator.begin_reading());
+            self.with(context, id, |coordinator| coordinator.begin_turn());
         }
     }
 

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 
 use super::quorum::{Requirements, Round, RoundKind};
 use super::retry::Retry;
-use crate::causality::{ClientContext, Content, Dot, SiblingSet, VersionVector};
+use crate::causality::{ClientContext, Content, Dot, FreshDot, SiblingSet, VersionVector};
 use crate::change::Changed;
 use crate::config::Replication;
 use crate::error::{RequestError, StandIn};
@@ -43,6 +43,8 @@ pub(super) struct Coordination {
     /// Set if an owner has sealed the write's first dot. The second dot then replaces the first one and everything that
     /// it replaced.
     pub(super) replacing: Option<VersionVector>,
+    /// Set from when the write is proposed until it is accepted or widened.
+    pub(super) proposal: Option<Box<Proposal>>,
     /// The value bytes in the request and in the responses received.
     pub(super) value_bytes: u64,
     /// True if its expiry time was set while no other member could be asked for the time.
@@ -105,6 +107,19 @@ pub(super) struct Write {
     pub(super) seen: VersionVector,
     /// True if the write already existed under its idempotency key, so nothing was minted.
     pub(super) again: bool,
+}
+
+/// A write that was minted without a read, and that other owners may have accepted.
+#[derive(Clone, Debug)]
+pub(super) struct Proposal {
+    pub(super) fresh: FreshDot,
+    pub(super) write: Box<Write>,
+    /// The context of the coordinator's replica at the time.
+    pub(super) replaces: VersionVector,
+    /// The layout version that served reads at the time.
+    pub(super) under: u64,
+    /// The owners that could neither store it nor return a synced replica.
+    pub(super) rejected_by: Vec<NodeId>,
 }
 
 /// The state of a forwarded request.

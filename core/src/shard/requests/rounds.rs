@@ -3,12 +3,13 @@
 
 use alloc::boxed::Box;
 use alloc::string::String;
+use alloc::vec;
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::coordinator::Coordinator;
 use super::mint::{MintError, Minted};
-use super::operation::{Coordination, Stage};
+use super::operation::{Coordination, Stage, Write};
 use super::quorum::{QuorumState, Requirements, Round, RoundKind};
 use super::retry::Retry;
 use crate::causality::SiblingSet;
@@ -57,27 +58,39 @@ impl<S: Storage> Coordinator<'_, S> {
                 let success = self.success(SiblingSet::new(), String::new());
                 self.end(Ok(success));
             }
-            Ok(Minted::Fresh(write)) => {
-                let mut needs = self.operation.needs(self.picture.config.replication);
-                if self.context.has_bug(PlantedBug::AcknowledgeEarly) {
-                    needs.votes = needs.votes.saturating_sub(1).max(1);
-                }
-                self.begin_round(needs, |round| Stage::Writing { round, write });
-            }
+            Ok(Minted::Fresh(write)) => self.replicate(write),
             Err(MintError::LeaseNeeded { slice, upto }) => {
                 self.enter(Stage::Leasing { seen });
                 if let Err(error) = self.context.lease(slice, upto) {
-                    self.end(Err(RequestError::Storage(error)));
+                    self.fail(RequestError::Storage(error));
                 }
             }
-            Err(MintError::Failed(error)) => self.end(Err(error)),
+            Err(MintError::Failed(error)) => self.fail(error),
         }
+    }
+
+    /// Ends a write that cannot get its dot. Only if it was not proposed is it certain to have no effect.
+    fn fail(&mut self, error: RequestError) {
+        self.end(Err(if self.operation.proposal.is_some() { self.unknown_outcome() } else { error }));
+    }
+
+    pub(super) fn replicate(&mut self, write: Box<Write>) {
+        let mut needs = self.operation.needs(self.picture.config.replication);
+        if self.context.has_bug(PlantedBug::AcknowledgeEarly) {
+            needs.votes = needs.votes.saturating_sub(1).max(1);
+        }
+        self.begin_round(needs, |round| Stage::Writing { round, write });
     }
 
     fn begin_round(&mut self, needs: Requirements, stage: impl FnOnce(Box<Round>) -> Stage) {
         let name = self.context.new_request();
         let is_write = needs.kind == RoundKind::Write;
-        let hedge_delay = if is_write { FALLBACK_AFTER } else { self.shared.replica_latency.hedge_delay() };
+        let hedge_delay = match (is_write, &self.operation.proposal) {
+            (true, None) => FALLBACK_AFTER,
+            // A proposal is a read and a write. Between distant nodes, it must not be given up for taking as long.
+            (true, Some(_)) => FALLBACK_AFTER + self.shared.replica_latency.hedge_delay().min(RETRY_INTERVAL),
+            (false, _) => self.shared.replica_latency.hedge_delay(),
+        };
         let transfer_time = self.transfer_time();
         let retry = Retry::new(self.context.effects.now, RETRY_INTERVAL, transfer_time);
         let mut round = Round::new(name, needs, hedge_delay + transfer_time, retry, self.view);
@@ -111,15 +124,22 @@ impl<S: Storage> Coordinator<'_, S> {
     }
 
     /// Sends the round's request to `nodes`, serving this node last.
-    fn send_requests(&mut self, nodes: Vec<NodeId>) {
+    pub(super) fn send_requests(&mut self, nodes: Vec<NodeId>) {
         let now = self.context.effects.now;
         self.context.effects.cause = self.operation.cause;
         let (slice, trace) = (self.at().slice(), self.operation.request.trace);
         let rings = &self.picture.rings;
         let (layout, under) = (rings.id, rings.reads_under(slice));
-        let mut own = None;
-        for node in nodes {
+        let (mut own, is_proposing) = (None, self.is_proposing());
+        let early = is_proposing && self.awaits_own_vote();
+        for node in nodes.into_iter().filter(|node| !is_proposing || *node != self.picture.me) {
             let Some(message) = self.operation.message_for(&node, (layout, under), now) else { continue };
+            let message = match message {
+                ShardMessage::Write { request, layout, key, set, fresh } if is_proposing => {
+                    ShardMessage::Propose { request, layout, under, key, set, fresh, early }
+                }
+                message => message,
+            };
             if node == self.picture.me {
                 own = Some(message);
             } else {
@@ -142,6 +162,9 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Handles a response to the current round from a replica or fallback, possibly this node.
     pub(super) fn on_answer(&mut self, from: &NodeId, result: Result<Answer, Refusal>) {
+        if self.is_proposing() {
+            return self.on_proposal_answer(from, result);
+        }
         let now = self.context.effects.now;
         let result = self.without_dead(from, result);
         let Some(round) = self.operation.round() else { return };
@@ -164,6 +187,8 @@ impl<S: Storage> Coordinator<'_, S> {
                 }
                 self.note_vote(from);
             }
+            // It did not store the proposal, which another owner has accepted.
+            Ok(Answer::Holds { .. }) => return self.send_requests(vec![from.clone()]),
             Ok(_) | Err(Refusal::NotSynced) => return,
             Err(Refusal::Storage(error)) => {
                 round.refuse(from);
@@ -258,6 +283,14 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Contacts reserve owners and fallbacks in place of nodes that cannot respond, then evaluates the round.
     pub(super) fn advance(&mut self) {
+        if self.is_proposing() {
+            // Only a read can use fallbacks.
+            let (now, view) = (self.context.effects.now, self.view);
+            if self.operation.round().is_some_and(|round| !round.vacancies(view, now).is_empty()) {
+                self.begin_reading();
+            }
+            return;
+        }
         self.call_reserve();
         self.enlist();
         self.evaluate();
@@ -362,6 +395,7 @@ impl<S: Storage> Coordinator<'_, S> {
     pub(super) fn restart_round(&mut self) {
         let replication = self.picture.config.replication;
         match &mut self.operation.stage {
+            Stage::Writing { .. } if self.operation.proposal.is_some() => self.begin_reading(),
             Stage::Reading(round) if !round.replied => self.begin_reading(),
             Stage::Writing { round, write } if !round.replied && round.linger_until.is_none() => {
                 let write = write.clone();
@@ -383,7 +417,7 @@ impl<S: Storage> Coordinator<'_, S> {
         } else if let Some(round) = self.operation.round()
             && changed.iter().any(|node| round.includes(node))
         {
-            self.ask();
+            if self.is_proposing() { self.begin_reading() } else { self.ask() }
         }
     }
 

@@ -1,7 +1,7 @@
 //! The state shared by a shard's modules: its store, routing snapshot, outputs and task queue. Only the `store` module
 //! reads or writes rows; the others go through it for objects, hints, marks and dots.
 
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::string::ToString;
 use alloc::sync::Arc;
 
@@ -14,7 +14,7 @@ use super::long_keys::LongKeys;
 use super::marks::{Marks, SyncMark};
 use super::slice_tree::SliceTree;
 use super::start::Rows;
-use crate::causality::{Dot, Issuer, SiblingSet};
+use crate::causality::{Dot, Issuer, SiblingSet, VersionVector};
 use crate::effects::Effects;
 use crate::event::{EventId, EventKind};
 use crate::hash::{Slice, StableHasher};
@@ -53,6 +53,8 @@ pub(in crate::shard) struct Context<S> {
     pub(super) leasing: SortedMap<Slice, u64>,
     /// The most recently minted dot, until its write is stored locally.
     pub(super) unstored: Option<(Slice, Dot)>,
+    /// The contexts of this store's undecided proposals, by key.
+    pub(in crate::shard) proposed: BTreeMap<Key, VersionVector>,
     /// The durable sync mark of each slice.
     pub(super) synced: BySlice<SyncMark>,
     pub(super) marks: BySlice<Marks>,
@@ -88,6 +90,7 @@ impl<S: Storage> Context<S> {
             issuers: rows.issuers,
             leasing: SortedMap::new(),
             unstored: None,
+            proposed: BTreeMap::new(),
             synced: rows.synced,
             marks: rows.marks,
             horizons,

@@ -1,11 +1,13 @@
 //! Issues this store's dots, from one counter per slice. Counters are leased durably before use. If the store turns out
 //! to have lost some of its own dots, it notifies the control plane.
 
+use alloc::borrow::Cow;
+
 use super::barrier::Deferred;
 use super::{Context, rows};
 use crate::causality::{Dot, FreshDot, IssueError, Issuer, SiblingSet, VersionVector};
-use crate::hash::Slice;
-use crate::id::ActorId;
+use crate::hash::{Position, Slice};
+use crate::id::{ActorId, Key};
 use crate::node::FromShard;
 use crate::planted::PlantedBug;
 use crate::storage::{Batch, Storage, StorageError};
@@ -22,13 +24,16 @@ impl<S: Storage> Context<S> {
     pub(in crate::shard) fn next_dot(
         &mut self,
         slice: Slice,
+        key: &Key,
         set: &SiblingSet,
         replaces: &VersionVector,
     ) -> Result<FreshDot, IssueError> {
         let sealed = self.sealed_upto(slice);
         let issuer = self.issuers.get_mut(slice).expect("requests are routed to the shard of their slice");
         let known = set.context().get(issuer.actor()).max(replaces.get(issuer.actor()));
-        issuer.next(known.max(sealed))
+        let fresh = issuer.next(known.max(sealed))?;
+        let proposed = self.proposed.get(key).filter(|_| !self.has_bug(PlantedBug::CoverProposedDot));
+        Ok(proposed.map_or(fresh, |context| fresh.skipping(context.get(fresh.dot().actor))))
     }
 
     /// Records a minted dot. Renews the lease once half of it is used, so that no write has to wait for it.
@@ -38,6 +43,20 @@ impl<S: Storage> Context<S> {
             let _ = self.lease(slice, upto);
         }
         self.unstored = Some((slice, dot));
+    }
+
+    /// Records a minted dot whose write stays out of the store until it is decided, and the write's context.
+    pub(in crate::shard) fn note_proposed(&mut self, key: &Key, dot: Dot, context: VersionVector) {
+        self.note_minted(Position::of(key).slice(), dot);
+        self.unstored = None;
+        self.proposed.insert(key.clone(), context);
+    }
+
+    /// Records that a proposed write is about to be stored, or was given up.
+    pub(in crate::shard) fn note_decided(&mut self, key: &Key, dot: Dot) {
+        self.notice_unstored();
+        self.proposed.remove(key);
+        self.unstored = Some((Position::of(key).slice(), dot));
     }
 
     /// Records that the write of a minted dot is stored locally.
@@ -58,10 +77,12 @@ impl<S: Storage> Context<S> {
 
     /// Compares this store's dots in a peer's set with the local ones. If the peer has more, the store has forgotten
     /// some. Dots below the floor do not count, because the store drops those deliberately.
-    pub(in crate::shard) fn observe(&mut self, slice: Slice, held: &SiblingSet, set: &SiblingSet) {
+    pub(in crate::shard) fn observe(&mut self, slice: Slice, key: &Key, held: &SiblingSet, set: &SiblingSet) {
         let Some(issuer) = self.issuers.get_mut(slice) else { return };
         let floor = self.marks.get(slice).map_or(0, |marks| marks.floor.get(issuer.actor()));
-        issuer.observe(held.context(), set.context(), floor);
+        let mut known = Cow::Borrowed(held.context());
+        self.proposed.get(key).into_iter().for_each(|proposed| _ = known.to_mut().merge(proposed));
+        issuer.observe(&known, set.context(), floor);
     }
 
     /// Notifies the control plane if a set contains dots of this store that it has no record of issuing. That means the
@@ -101,6 +122,9 @@ impl<S: Storage> Context<S> {
     /// no run to a counter. The record follows those writes in the log, and the next lease overwrites it.
     pub(in crate::shard) fn close_leases(&mut self) {
         self.notice_unstored();
+        for key in self.proposed.keys() {
+            self.issuers.get_mut(Position::of(key).slice()).into_iter().for_each(Issuer::forgot);
+        }
         let mut batch = Batch::default();
         for (slice, issuer) in self.issuers.iter_mut() {
             let upto = self.leasing.get(&slice).copied().unwrap_or_default().max(issuer.leased());

@@ -166,7 +166,7 @@ impl<S: Storage> Context<S> {
         let is_own = self.unstored.is_some_and(|(of, minted)| of == slice && set.contains(minted))
             && !self.has_bug(PlantedBug::ObserveOwnWrite);
         if !set.is_empty() && !is_own {
-            self.observe(slice, &before, &set);
+            self.observe(slice, key, &before, &set);
         }
         self.report_forgotten_dots(slice, &set);
         let set = if self.has_bug(PlantedBug::ReviveEnded) {

@@ -42,6 +42,11 @@ impl<S: Storage> Context<S> {
         Err(Refusal::Layout)
     }
 
+    /// Returns true if the key's row is not durable yet.
+    pub(in crate::shard) fn is_awaiting_sync(&self, key: &Key) -> bool {
+        self.barrier.shown_by(RowName::of_object(key)).is_some()
+    }
+
     /// Responds to a request for a key once the key's row is durable.
     pub(in crate::shard) fn answer(
         &mut self,

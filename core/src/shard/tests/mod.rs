@@ -10,6 +10,7 @@ mod forwarding;
 mod hints;
 mod listing;
 mod lost;
+mod proposals;
 mod quorum;
 mod transfer;
 

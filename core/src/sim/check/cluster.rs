@@ -43,6 +43,11 @@ impl Checker {
                 self.report(found);
                 None
             }
+            EventKind::Proposed { key, dot, replaces } => {
+                let found = self.oracle.propose(cluster.now, key, *dot, replaces);
+                self.report(found);
+                None
+            }
             EventKind::MemberChanged { change } if is_false_positive(cluster, change) => {
                 let detail = format!("{} declared {} dead: {:?}", event.node, change.node, change.why);
                 self.breaks(Invariant::LiveAreNotBuried, cluster.now, detail);
@@ -141,7 +146,7 @@ impl Checker {
         let stored = shard::held(cluster.hosts[host].store_of(Position::of(key).slice()).memory(), key);
         let Ok(set) = stored else { return };
         cluster.hosts[host].forgot_writes |= !set.context().covers(dot);
-        let whole = !cluster.hosts[host].forgot_writes;
+        let whole = !cluster.hosts[host].forgot_writes && !self.oracle.has_undecided(key, dot.actor);
         let spans = self.oracle.check_spans(cluster.now, key, dot, &set, whole);
         let written = set.live().find(|(live, _)| *live == dot);
         written.into_iter().for_each(|(_, version)| self.oracle.know_version(key, dot, version));

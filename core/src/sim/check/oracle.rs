@@ -40,6 +40,9 @@ struct Minted {
     /// A sequence number over all keys. A write's causal past has lower numbers.
     number: u64,
     replaces: VersionVector,
+    /// What a proposed write replaces in the end, and the sequence number at that time. An owner that accepted the
+    /// proposal may still hold it without that.
+    widened: Option<(u64, VersionVector)>,
     /// Its idempotency key. A retried write may have several dots, of which one is kept.
     request: Option<RequestKey>,
     /// True for a delete, if that is known without an acknowledgement.
@@ -100,6 +103,8 @@ pub(crate) struct Oracle {
     unnamed: BTreeMap<Key, BTreeMap<Option<u64>, UnkeyedWrite>>,
     /// Counters are per slice, so a dot may occur once in each.
     dots: BTreeMap<Slice, VersionVector>,
+    /// The proposed writes that have not been decided, and may never be.
+    undecided: BTreeSet<(Slice, Dot)>,
     writes: u64,
     /// The number of writes that are tracked individually.
     remembered: usize,
@@ -122,9 +127,18 @@ pub(crate) struct ReadResult<'a> {
 impl History {
     /// Returns true if `dot` was superseded by `of`.
     fn is_past(&self, dot: Dot, of: Dot) -> bool {
-        let Some(newer) = self.minted.get(&of) else { return false };
-        let earlier = self.minted.get(&dot).map_or_else(|| self.is_settled(dot), |older| older.number < newer.number);
-        earlier && newer.replaces.covers(dot)
+        let widened = self.minted.get(&of).and_then(|newer| newer.widened.as_ref());
+        self.is_past_from_start(dot, of)
+            || widened.is_some_and(|(number, replaces)| self.is_before(dot, *number) && replaces.covers(dot))
+    }
+
+    /// Returns true if `dot` is superseded in every set that has `of`.
+    fn is_past_from_start(&self, dot: Dot, of: Dot) -> bool {
+        self.minted.get(&of).is_some_and(|newer| self.is_before(dot, newer.number) && newer.replaces.covers(dot))
+    }
+
+    fn is_before(&self, dot: Dot, number: u64) -> bool {
+        self.minted.get(&dot).map_or_else(|| self.is_settled(dot), |older| older.number < number)
     }
 
     /// Returns true if the write was superseded and has been pruned.
@@ -305,12 +319,36 @@ impl Oracle {
             return None;
         }
         self.writes += 1;
+        if self.undecided.remove(&(Position::of(key).slice(), dot)) {
+            let proposed = self.keys.get_mut(key).and_then(|history| history.minted.get_mut(&dot));
+            if let Some(minted) = proposed.filter(|minted| minted.replaces != *replaces) {
+                Arc::make_mut(minted).widened = Some((self.writes, replaces.clone()));
+            }
+            return None;
+        }
         let fresh = self.dots.entry(Position::of(key).slice()).or_default().insert(dot);
         self.remembered += usize::from(fresh);
         let (replaces, deletes, stamp, deadline) = (replaces.clone(), None, None, None);
-        let minted = Minted { number: self.writes, replaces, request, deletes, at: now, stamp, deadline };
+        let minted =
+            Minted { number: self.writes, replaces, widened: None, request, deletes, at: now, stamp, deadline };
         self.keys.entry(key.clone()).or_default().minted.entry(dot).or_insert_with(|| Arc::new(minted));
         (!fresh).then(|| violation(Invariant::DotsAreUnique, now, key, dot, "a second write got this dot"))
+    }
+
+    /// Records that a shard has proposed a write. [`Self::mint`] decides it.
+    pub(super) fn propose(&mut self, now: Time, key: &Key, dot: Dot, replaces: &VersionVector) -> Option<Violation> {
+        let place = (Position::of(key).slice(), dot);
+        // A second proposal with this dot is not a decision.
+        self.undecided.remove(&place);
+        let found = self.mint(now, key, dot, replaces, None);
+        self.undecided.insert(place);
+        found
+    }
+
+    /// Returns true if an actor has proposed a write in the key's slice that it has not stored.
+    pub(super) fn has_undecided(&self, key: &Key, actor: ActorId) -> bool {
+        let place = |counter| (Position::of(key).slice(), Dot { actor, counter });
+        self.undecided.range(place(0)..=place(u64::MAX)).next().is_some()
     }
 
     /// Records that a client sends a write without an idempotency key, at most `times` times.
@@ -465,7 +503,7 @@ impl Oracle {
             if !history.minted.contains_key(&dot) && !history.is_settled(dot) {
                 found.push(violation(Invariant::SiblingsFollowHistory, now, key, dot, "no client wrote this version"));
             }
-            if let Some((newer, _)) = set.live().find(|(newer, _)| history.is_past(dot, *newer)) {
+            if let Some((newer, _)) = set.live().find(|(newer, _)| history.is_past_from_start(dot, *newer)) {
                 let detail = format!("it is a sibling of {newer}, which superseded it");
                 found.push(violation(Invariant::SiblingsFollowHistory, now, key, dot, &detail));
             }
@@ -500,6 +538,15 @@ impl Oracle {
         })?;
         let detail = format!("a read missed it, although it was acknowledged at {}", missed.at);
         Some(violation(Invariant::StrictReadsAreFresh, now, read.key, missed.dot, &detail))
+    }
+
+    /// Checks that no strict write acknowledged before a write began is live in that write's set.
+    pub(super) fn check_replaced(&self, now: Time, written: ReadResult<'_>) -> Option<Violation> {
+        let history = self.history(written.key).filter(|_| written.strict)?;
+        let mut before = history.acknowledged.iter().take_while(|write| write.order <= written.before);
+        let left = before.find(|write| write.strict && written.set.contains(write.dot))?;
+        let detail = format!("it is still live, although it was acknowledged at {}", left.at);
+        Some(violation(Invariant::SiblingsFollowHistory, now, written.key, left.dot, &detail))
     }
 
     /// Checks the final state of a key, after all faults are healed.
@@ -556,7 +603,10 @@ impl Oracle {
         let is_kept = |write: &Acknowledged| {
             let first =
                 history.dots_of(write.dot).filter_map(|dot| history.minted.get(&dot)).map(|minted| minted.number).min();
-            let is_later = |minted: &Minted| first.is_none_or(|first| minted.number > first);
+            let is_later = |minted: &Minted| {
+                let number = minted.widened.as_ref().map_or(minted.number, |(number, _)| *number);
+                first.is_none_or(|first| number > first)
+            };
             let own = history.minted.get(&write.dot).and_then(|minted| minted.stamp);
             let is_older = |minted: &Minted| minted.stamp.zip(own).is_some_and(|(stamp, own)| stamp < own);
             let hides = |dot, minted| last_writer_wins && !history.is_past(dot, write.dot) && !is_older(minted);

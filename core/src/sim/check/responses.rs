@@ -37,6 +37,24 @@ impl Checker {
         }
     }
 
+    /// Checks that a write without a context or fallbacks has replaced every strict write acknowledged before it began.
+    fn check_replacement(&mut self, cluster: &Cluster, open: &Attempt, success: &Success) {
+        let is_blind = matches!(
+            open.asked.operation,
+            ClientOperation::Delete { informed: false, .. } | ClientOperation::Put { informed: false, .. }
+        );
+        // A retry with an idempotency key may return an earlier attempt.
+        let is_judged = is_blind && open.asked.options.request_key.is_none() && success.answers.stand_ins.is_empty();
+        let (key, strict) = (open.asked.key(), is_judged && self.overlapping());
+        let shown = ReadResult { key, set: &success.set, strict, before: open.before };
+        let slice = Position::of(key).slice();
+        let missed = self.oracle.check_read(cluster.now, shown, |dot| cluster.has_forgotten(slice, dot));
+        if let Some(found) = missed.or_else(|| self.oracle.check_replaced(cluster.now, shown)) {
+            let detail = format!("a write without a context left an earlier write as a sibling: {}", found.detail);
+            self.report([Violation { invariant: Invariant::SiblingsFollowHistory, detail, ..found }]);
+        }
+    }
+
     /// Checks a response to a client.
     pub(crate) fn check_reply(&mut self, cluster: &Cluster, token: Token, open: &Attempt, reply: &Reply) {
         let success = match reply {
@@ -63,6 +81,7 @@ impl Checker {
             return self.losses.give_up(token);
         }
         self.check_removal(cluster, open, success);
+        self.check_replacement(cluster, open, success);
         self.note_write(cluster, token, open, success);
         if kind == OperationKind::Put && open.asked.options.ttl_s.is_some() {
             self.check_ttl_clock(cluster, open, success);

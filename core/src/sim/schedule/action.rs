@@ -61,6 +61,9 @@ pub struct Setting {
     pub strong: bool,
     /// True if Raft leaders serve reads without confirming their leadership with a majority. Real nodes never do.
     pub blind_leaders: bool,
+    /// True if writes without a context skip the read where that is safe, as on real nodes. Off by default, so that
+    /// saved runs replay as they were recorded.
+    pub optimistic_writes: bool,
 }
 
 impl Default for Setting {
@@ -86,6 +89,7 @@ impl Default for Setting {
             unsparing: false,
             strong: false,
             blind_leaders: false,
+            optimistic_writes: false,
         }
     }
 }

@@ -170,6 +170,7 @@ impl Story {
             EventKind::Led { .. } | EventKind::LedNoMore { .. } | EventKind::Seated { .. } => return group(node, &event.kind),
             EventKind::ChangeSpared { reason } => (format!("{node} keeps what it owns: {reason}"), Tone::Bad),
             EventKind::Minted { .. }
+            | EventKind::Proposed { .. }
             | EventKind::Compared { .. }
             | EventKind::FloorRaised { .. }
             | EventKind::Synced { .. }

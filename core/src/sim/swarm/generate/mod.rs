@@ -355,6 +355,7 @@ fn setting(seed: u64, rng: &mut Rng) -> Setting {
         timing: timing(rng),
         repair: repair(rng),
         busy_from: small(Rng::labelled(seed, "busy").below(3)),
+        optimistic_writes: Rng::labelled(seed, "optimistic").chance(800_000),
         ..Setting::default()
     }
 }

@@ -271,6 +271,7 @@ impl Host {
             raise_after: setting.raise_after,
             strong_keys: setting.strong,
             busy_from: setting.busy_from,
+            optimistic_writes: setting.optimistic_writes,
             #[cfg(feature = "planted")]
             planted: setting.planted,
             ..Config::default()

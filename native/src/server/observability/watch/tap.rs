@@ -123,6 +123,7 @@ fn relevance(event: &Event) -> Relevance {
         _ if event.cause.is_some() => Relevance::Step,
         EventKind::Requested { .. } | EventKind::Sent { .. } => Relevance::Step,
         EventKind::Minted { .. }
+        | EventKind::Proposed { .. }
         | EventKind::FloorRaised { .. }
         | EventKind::SlicePassed { .. }
         | EventKind::LayoutRefused { .. }

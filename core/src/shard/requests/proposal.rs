@@ -1,0 +1,141 @@
+//! Writes without a context in one round trip. The coordinator mints the write against its own replica and *proposes*
+//! it to the other owners. An owner accepts and stores it only if it holds nothing that the write does not replace. It
+//! and the coordinator are then a read quorum that agrees, so a read before the write would have changed nothing.
+//!
+//! Any other owner returns its replica. That is a read quorum too, so the coordinator *widens* the write to replace
+//! those versions, and replicates it as usual. The write keeps its dot: the third owner may have accepted it, and a
+//! client may already have deleted it there.
+//!
+//! **Two widened writes never replace each other**, which would lose both:
+//!
+//! * The coordinator does not store a proposal before it is decided, so one that nobody accepted is invisible.
+//! * An owner accepts no proposal for a key while one of its own is undecided. The coordinator and an acceptor are a
+//!   majority of at most three owners, so of two accepted proposals, one has replaced the other from the start.
+//! * A coordinator that finds its own dot in a response knows that it was accepted, and does not widen it.
+
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+
+use super::coordinator::Coordinator;
+use super::mint::{MintError, Minted};
+use super::operation::{Proposal, Stage, Write};
+use crate::causality::SiblingSet;
+use crate::event::EventKind;
+use crate::id::NodeId;
+use crate::level::Level;
+use crate::message::{Answer, Refusal};
+use crate::request::Operation;
+use crate::storage::Storage;
+
+impl<S: Storage> Coordinator<'_, S> {
+    /// Starts a write that has reached the head of its key's queue.
+    pub(super) fn begin_turn(&mut self) {
+        match self.may_propose().then(|| self.mint_proposal()).flatten() {
+            Some(proposal) => {
+                let write = proposal.write.clone();
+                self.operation.proposal = Some(Box::new(proposal));
+                self.replicate(write);
+            }
+            None => self.begin_reading(),
+        }
+    }
+
+    /// Returns true if this node and any other owner form a read quorum and a majority, and all owners are up.
+    fn may_propose(&self) -> bool {
+        let (picture, slice) = (self.picture, self.at().slice());
+        let owners = picture.rings.ring().preference_list(self.at()).primaries();
+        // The deduplication of retries relies on a write never changing what it replaces.
+        matches!(self.operation.request.operation, Operation::Write { request_key: None, context: None, .. })
+            && self.context.start.config.optimistic_writes
+            && picture.rings.layout().level() >= Level::CRDTS
+            && picture.config.replication.r.get() == 2
+            && (2..=3).contains(&owners.len())
+            && owners.iter().all(|owner| !picture.down.contains(owner))
+            && picture.rings.is_settled(slice)
+            && self.context.is_synced_under(slice, picture.rings.reads_under(slice))
+            && !self.operation.has_unchecked_expiry
+    }
+
+    /// Returns true while the round is that of an undecided proposal.
+    pub(super) const fn is_proposing(&self) -> bool {
+        self.operation.proposal.is_some() && matches!(self.operation.stage, Stage::Writing { .. })
+    }
+
+    /// Returns true if the response to the client may wait for this node's fsync, which should then not have to wait
+    /// for that of an acceptor.
+    pub(super) fn awaits_own_vote(&self) -> bool {
+        let owners = self.picture.rings.ring().preference_list(self.at()).primaries().len();
+        let needs = self.operation.needs(self.picture.config.replication);
+        !self.is_busy || usize::from(needs.votes.max(needs.primaries)) >= owners
+    }
+
+    /// Handles a response to an undecided proposal.
+    pub(super) fn on_proposal_answer(&mut self, from: &NodeId, result: Result<Answer, Refusal>) {
+        let (now, view) = (self.context.effects.now, self.view);
+        let Some(round) = self.operation.round().filter(|round| round.includes(from)) else { return };
+        let (took, peers) = (round.waited_for(from, now), round.waiting(view).count().saturating_sub(1));
+        match result {
+            Ok(answer @ (Answer::Accepted | Answer::Written)) => {
+                if answer == Answer::Accepted {
+                    took.into_iter().for_each(|took| self.shared.replica_latency.note(took));
+                }
+                let Some(proposal) = self.decide() else { return };
+                self.note_minted(proposal.fresh.dot(), proposal.replaces, None);
+                let mut missing = proposal.rejected_by;
+                missing.push(self.picture.me.clone());
+                self.send_requests(missing);
+                self.on_answer(from, Ok(answer));
+            }
+            Ok(Answer::Holds { set, synced: true }) => self.begin_writing(Some(set)),
+            Ok(Answer::Holds { synced: false, .. }) | Err(_) => {
+                let Some(proposal) = &mut self.operation.proposal else { return };
+                if !proposal.rejected_by.contains(from) {
+                    proposal.rejected_by.push(from.clone());
+                }
+                if proposal.rejected_by.len() >= peers {
+                    self.begin_reading();
+                }
+            }
+        }
+    }
+
+    /// Mints the write against the local replica. Returns `None`, with no dot issued, if it needs a read first.
+    fn mint_proposal(&mut self) -> Option<Proposal> {
+        let mut set = self.context.load(&self.operation.request.key).ok().filter(|set| !set.has_parts())?;
+        self.context.notice_unstored();
+        self.context.forget_requests(&mut set);
+        let replaces = set.context().clone();
+        let fresh = self.next_dot(&set, &replaces).ok()?;
+        let version = self.version(&set, &replaces);
+        set.update(&replaces, fresh, version).ok()?;
+        let (key, dot) = (&self.operation.request.key, fresh.dot());
+        self.context.note_proposed(key, dot, set.context().clone());
+        self.context.effects.event(|| EventKind::Proposed { key: key.clone(), dot, replaces: replaces.clone() });
+        let write = Box::new(Write { seen: set.context().clone(), set, fresh: dot, again: false });
+        let under = self.picture.rings.reads_under(self.at().slice());
+        Some(Proposal { fresh, write, replaces, under, rejected_by: Vec::new() })
+    }
+
+    /// Decides a proposal that must not be widened, given the result of a read quorum. Returns `None` if it may be.
+    pub(super) fn keep_proposal(&mut self, read: &SiblingSet) -> Option<Result<Minted, MintError>> {
+        let proposal = self.operation.proposal.as_ref()?;
+        let is_accepted = read.context().covers(proposal.fresh.dot());
+        if !is_accepted && proposal.under == self.picture.rings.reads_under(self.at().slice()) {
+            return None;
+        }
+        // The majorities of different layouts need not intersect.
+        if !is_accepted && read.live().any(|(dot, _)| !proposal.replaces.covers(dot)) {
+            return Some(Err(self.unknown_outcome().into()));
+        }
+        let proposal = self.decide()?;
+        self.note_minted(proposal.fresh.dot(), proposal.replaces, None);
+        Some(Ok(Minted::Fresh(proposal.write)))
+    }
+
+    /// Ends the proposal, if there is one. The caller stores the write next, or else its dot counts as forgotten.
+    pub(super) fn decide(&mut self) -> Option<Box<Proposal>> {
+        let proposal = self.operation.proposal.take()?;
+        self.context.note_decided(&self.operation.request.key, proposal.fresh.dot());
+        Some(proposal)
+    }
+}
