@@ -77,7 +77,10 @@ pub struct BenchArguments {
     /// TTL of each written value, in whole seconds [default: no expiry]
     #[arg(long, value_name = "DURATION")]
     ttl: Option<Span>,
-    /// Write without a causal context, so that each write first reads the versions that it replaces
+    /// Use the keys as they are, for example from an earlier run; reading a missing key counts as a failure
+    #[arg(long)]
+    no_preload: bool,
+    /// Write without a causal context, as most clients do
     #[arg(long)]
     blind: bool,
     /// Send each operation directly to an owner of its key, as quorate::Client does [default: to the endpoints]
@@ -160,7 +163,12 @@ pub async fn run(arguments: &BenchArguments, out: &mut impl Write) -> Result<(),
     let nodes = if arguments.direct { nodes.fetch_layout().await? } else { nodes };
     let values = Values::new(arguments.value_size, arguments.ttl.map(|Span(ttl)| ttl.as_secs()));
     let shared = Arc::new(Shared::new(nodes, mix, values, arguments.blind || is_strong));
-    prepare(&shared, arguments).await?;
+    if !arguments.no_preload {
+        prepare(&shared, arguments).await?;
+    }
+    // External tools that monitor the nodes start their measurements at this line.
+    let state = if arguments.no_preload { "assumed to exist" } else { "preloaded" };
+    console::note(format_args!("{} keys {state}; measuring", arguments.keys));
 
     let begin = Instant::now();
     let pace = Arc::new(Pace::start(begin, arguments.length, arguments.rate)?);
@@ -219,8 +227,6 @@ async fn prepare(shared: &Arc<Shared>, arguments: &BenchArguments) -> Result<(),
     }
     progress.end();
     shared.reset_progress();
-    // External tools that monitor the nodes start their measurements at this line.
-    console::note(format_args!("{} keys preloaded; measuring", arguments.keys));
     Ok(())
 }
 

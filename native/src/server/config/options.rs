@@ -149,6 +149,9 @@ pub struct Options {
     /// Storage engine [default: lsm]
     #[arg(long, value_enum, ignore_case = true)]
     pub storage: Option<StorageKind>,
+    /// Memory for caching stored data, at least 16MiB [default: 1/16 of the machine's or container's memory, at most 1GiB]
+    #[arg(long, value_name = "SIZE")]
+    pub cache_size: Option<Size>,
     /// Number of data-plane threads, 1 to 64; can be changed on existing data [default: half of the CPU cores]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u8).range(1..=64))]
     pub shards: Option<u8>,
@@ -222,5 +225,5 @@ every_option! {
     replication_factor, read_quorum, write_quorum, placement, strategy, zone, weight, tag, gossip, gossip_interval,
     probe_interval, probe_timeout, suspicion_multiplier, evict_after, stay_when_left, durability, storage, shards,
     hints_max, max_value_size, client_memory, tls_cert, tls_key, tls_ca, tokens_file, peer_secret_file, insecure,
-    allow_origin, dashboard_write, log_format, log_file, audit_log, redis_port, redis_eventual_port,
+    allow_origin, dashboard_write, log_format, log_file, audit_log, redis_port, redis_eventual_port, cache_size,
 }

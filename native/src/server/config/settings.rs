@@ -15,6 +15,11 @@ use super::options::{LogFormat, Options, StorageKind};
 use super::pages::PageRights;
 use super::units::{DiscoveryService, Durability, Origin, Patience};
 use crate::server::limits::{CLIENT_MEMORY_DEFAULT, CLIENT_MEMORY_MIN, Shares};
+use crate::server::process::memory;
+use crate::server::storage::CacheSize;
+
+/// The memory of a machine that does not report it.
+const ASSUMED_MEMORY_BYTES: usize = 2 * 1_024 * 1_024 * 1_024;
 
 /// The member tag with which a node publishes its Redis port for strong keys.
 pub(crate) const REDIS_PORT_TAG: &str = "redis_port";
@@ -52,6 +57,8 @@ pub struct Settings {
     pub storage: StorageKind,
     /// The point at which a write is acknowledged.
     pub durability: Durability,
+    /// The memory for the store's caches.
+    pub cache_size: CacheSize,
     /// Data-plane threads, 1 to 64.
     pub shards: u8,
     /// The memory limit for clients, in bytes.
@@ -111,6 +118,12 @@ pub enum SettingsError {
     /// The memory for clients is too small.
     #[error("--client-memory must be at least {CLIENT_MEMORY_MIN} bytes (32MiB), not {0}")]
     ClientMemory(usize),
+    /// The cache is too small.
+    #[error("--cache-size must be at least {} bytes (16MiB), not {given}", CacheSize::MIN.bytes())]
+    CacheSize {
+        /// The size in bytes.
+        given: usize,
+    },
     /// The tags are too many or too long.
     #[error(
         "at most {} tags with names and values of at most {} bytes are allowed",
@@ -172,6 +185,7 @@ impl Settings {
             storage: options.storage.unwrap_or(StorageKind::Lsm),
             durability: options.durability.unwrap_or(Durability::Sync),
             shards: options.shards.unwrap_or_else(|| u8::try_from(cores().div_ceil(2)).expect("at most 32")),
+            cache_size: cache_size(&options)?,
             client_memory: client_memory(&options)?,
             tls: tls_files(&options, gossip)?,
             initial_nodes: options.initial_nodes.clone().unwrap_or_default(),
@@ -213,6 +227,13 @@ fn check_redis_ports(options: &Options, http_port: u16) -> Result<(), SettingsEr
 fn client_memory(options: &Options) -> Result<usize, SettingsError> {
     let bytes = options.client_memory.map_or(CLIENT_MEMORY_DEFAULT, |size| size.0);
     if bytes < CLIENT_MEMORY_MIN { Err(SettingsError::ClientMemory(bytes)) } else { Ok(bytes) }
+}
+
+fn cache_size(options: &Options) -> Result<CacheSize, SettingsError> {
+    match options.cache_size {
+        Some(size) => CacheSize::new(size.0).ok_or(SettingsError::CacheSize { given: size.0 }),
+        None => Ok(CacheSize::for_memory(memory::limit().unwrap_or(ASSUMED_MEMORY_BYTES))),
+    }
 }
 
 fn cores() -> usize {
@@ -284,6 +305,7 @@ fn core_config(options: Options) -> Result<Config, SettingsError> {
         timing,
         repair: Repair { hints_max, ..default.repair },
         value_bytes_max,
+        optimistic_writes: true,
         trace: Trace::Followed,
         evict_after: options.evict_after.map_or(default.evict_after, |Patience(span)| span),
         ..default
@@ -471,6 +493,8 @@ mod tests {
     fn values_out_of_range_are_refused_with_the_range() {
         let size = settings(|options| options.max_value_size = Some(Size(17 << 20)));
         assert!(size.expect_err("refused").contains("16MiB"));
+        let cache = settings(|options| options.cache_size = Some(Size(1 << 20)));
+        assert!(cache.expect_err("refused").contains("--cache-size must be at least"));
         let probe = settings(|options| options.probe_timeout = Some(Span(Duration::from_secs(2))));
         assert!(probe.expect_err("refused").contains("shorter than the probe interval"));
         let lonely = settings(|options| {

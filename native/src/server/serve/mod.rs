@@ -116,7 +116,8 @@ fn serve_redis(
 
 async fn open_store(settings: &Settings) -> Result<Store, ServeError> {
     let (path, kind, durability) = (settings.data_dir.clone(), settings.storage, settings.durability);
-    let open = move || Store::open(&path, kind, durability);
+    let cache = settings.cache_size;
+    let open = move || Store::open_with_cache(&path, kind, durability, cache);
     let store = tokio::task::spawn_blocking(open).await.map_err(io::Error::other)??;
     if store.durability().is_some() {
         restart::watch(&settings.data_dir);

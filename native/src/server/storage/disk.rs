@@ -9,6 +9,7 @@ use bytes::Bytes;
 use quorate_core::level::Level;
 use quorate_core::storage::{Batch, FreeSpace, Page, PageLimit, Room, Space, StorageError};
 
+use super::CacheSize;
 use super::barrier::Barrier;
 use super::directory::DataDirectory;
 use super::engine::Count;
@@ -55,14 +56,15 @@ impl Disk {
         directory: &Arc<DataDirectory>,
         volume: Arc<Volume>,
         durability: Durability,
+        cache: CacheSize,
     ) -> Result<Self, StorageError> {
-        let engine = directory.engine().open(&directory.store(), &volume)?;
+        let engine = directory.engine().open(&directory.store(), &volume, cache)?;
         let values = Values::open(Directory(directory.values()))?;
         if directory.has_values() {
             values.enable();
         }
         let files = directory.journal().map_err(|error| StorageError::Io(error.to_string()))?;
-        let journaled = Journaled::open(engine.clone(), files, JOURNAL_FILE_BYTES, values, volume)?;
+        let journaled = Journaled::open(engine.clone(), files, JOURNAL_FILE_BYTES, values, volume, cache)?;
         let count = engine.count(Table::Objects)?;
         let (barrier, keys, reclaiming) = Default::default();
         let disk =

@@ -9,6 +9,7 @@ use std::thread::{self, JoinHandle};
 use bytes::Bytes;
 use quorate_core::storage::{Page, PageLimit, StorageError};
 
+use super::CacheSize;
 use super::bits::wide;
 use super::change::Change;
 use super::engine::Engine;
@@ -114,6 +115,7 @@ impl<F: Folder> Journaled<F> {
         file_bytes: usize,
         values: Values<F>,
         volume: Arc<Volume>,
+        cache: CacheSize,
     ) -> Result<Self, StorageError> {
         let journal = Journal::open(files, file_bytes, &volume, |records| {
             let mut rows = Rows::default();
@@ -129,7 +131,8 @@ impl<F: Folder> Journaled<F> {
         sizes.journal.store(wide(journal.bytes()), Ordering::Relaxed);
         let journal =
             Mutex::new(JournalWriter { journal, record: Record::default(), merging: None, generation_bytes: 0 });
-        Ok(Self { engine, ahead: Arc::default(), journal, sizes, values, volume })
+        let ahead = Arc::new(Mutex::new(Unmerged { recent: RowCache::new(cache), ..Unmerged::default() }));
+        Ok(Self { engine, ahead, journal, sizes, values, volume })
     }
 
     /// Reads the row under a key, as of the last batch.

@@ -5,6 +5,7 @@
 mod barrier;
 mod bits;
 mod btree;
+mod cache_size;
 mod change;
 mod directory;
 mod disk;
@@ -34,6 +35,7 @@ use bytes::Bytes;
 use quorate_core::level::Level;
 use quorate_core::storage::{Batch, FreeSpace, MemoryStore, Page, PageLimit, Room, Seq, Space, Storage, StorageError};
 
+pub use cache_size::CacheSize;
 pub use directory::{DataDirectory, DirectoryError};
 use disk::Disk;
 use engine::Engine;
@@ -74,10 +76,10 @@ impl DiskEngine {
         }
     }
 
-    fn open(self, store: &Path, volume: &Arc<Volume>) -> Result<Arc<dyn Engine>, StorageError> {
+    fn open(self, store: &Path, volume: &Arc<Volume>, cache: CacheSize) -> Result<Arc<dyn Engine>, StorageError> {
         Ok(match self {
-            Self::Lsm => Arc::new(lsm::Lsm::open(store, volume)?),
-            Self::Btree => Arc::new(btree::Btree::open(store, volume)?),
+            Self::Lsm => Arc::new(lsm::Lsm::open(store, volume, cache)?),
+            Self::Btree => Arc::new(btree::Btree::open(store, volume, cache)?),
         })
     }
 }
@@ -106,12 +108,22 @@ impl Store {
     /// Opens the store in a directory, creating it if necessary. A corrupt store is salvaged if that loses nothing
     /// permanently. An in-memory store does not touch the directory.
     pub fn open(path: &Path, kind: StorageKind, durability: Durability) -> Result<Self, OpenError> {
+        Self::open_with_cache(path, kind, durability, CacheSize::MIN)
+    }
+
+    /// Like [`Self::open`], with caches of the given size instead of the smallest.
+    pub fn open_with_cache(
+        path: &Path,
+        kind: StorageKind,
+        durability: Durability,
+        cache: CacheSize,
+    ) -> Result<Self, OpenError> {
         let engine = match kind {
             StorageKind::Lsm => DiskEngine::Lsm,
             StorageKind::Btree => DiskEngine::Btree,
             StorageKind::Memory => return Ok(Self::in_memory()),
         };
-        Ok(Self::on_disk(open::open(path, engine, durability)?))
+        Ok(Self::on_disk(open::open(path, engine, durability, cache)?))
     }
 
     fn on_disk(disk: Disk) -> Self {

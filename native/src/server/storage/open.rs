@@ -8,11 +8,11 @@ use std::sync::Arc;
 
 use quorate_core::storage::StorageError;
 
-use super::DiskEngine;
 use super::directory::{DataDirectory, DirectoryError};
 use super::disk::Disk;
 use super::salvage::{Caller, Salvaged, salvage};
 use super::volume::{Volume, free_bytes_of};
+use super::{CacheSize, DiskEngine};
 use crate::server::config::Durability;
 
 /// An error while opening a store. Nothing was changed.
@@ -75,10 +75,16 @@ fn absolute_path(path: &Path) -> String {
 }
 
 /// Opens the store in a directory, creating it if necessary.
-pub(super) fn open(path: &Path, engine: DiskEngine, durability: Durability) -> Result<Disk, OpenError> {
+pub(super) fn open(
+    path: &Path,
+    engine: DiskEngine,
+    durability: Durability,
+    cache: CacheSize,
+) -> Result<Disk, OpenError> {
     let directory = Arc::new(DataDirectory::open(path, engine, |store| engine.make(store))?);
     let mark = DataDirectory::corrupt_mark(path);
-    let open = || Disk::open(&directory, Volume::new(free_bytes_of(path), Some(mark.clone())).into(), durability);
+    let open =
+        || Disk::open(&directory, Volume::new(free_bytes_of(path), Some(mark.clone())).into(), durability, cache);
     let failed = |source| OpenError::Database { path: path.display().to_string(), source };
     if !mark.exists() {
         match open() {

@@ -7,23 +7,23 @@ use quick_cache::Weighter;
 use quick_cache::unsync::{Cache, DefaultLifecycle};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
+use super::CacheSize;
+use super::bits::wide;
 use super::change::Change;
 use super::table::Table;
 use crate::server::number_map::NumberHasher;
 
-/// The cache size per table, in bytes.
-const ROWS_BYTES: u64 = 7 * 1_024 * 1_024;
 /// The approximate memory overhead of a row, beyond its key and value.
-const ROW_OVERHEAD_BYTES: u64 = 72;
-/// The typical size of a row with its key, in bytes. It only determines the initial allocation.
-const USUAL_ROW_BYTES: u64 = 512;
+const ROW_OVERHEAD_BYTES: u64 = 128;
+/// The typical size of a row with its key, in bytes. It bounds the number of evicted keys that the cache remembers.
+const USUAL_ROW_BYTES: usize = 512;
 /// The tables that get point reads.
 const TABLES: [Table; 2] = [Table::Objects, Table::Strong];
 
 /// A bounded cache of rows, indexed by key hash. The least recently read rows are evicted first. If two keys have the
 /// same hash, only one is cached.
 pub(super) struct RowCache {
-    tables: [Cache<u64, Change, Weight, BuildHasherDefault<NumberHasher>>; TABLES.len()],
+    rows: Cache<u64, Change, Weight, BuildHasherDefault<NumberHasher>>,
     /// A random seed, so that clients cannot choose keys with colliding hashes.
     seed: u64,
 }
@@ -39,35 +39,38 @@ impl Weighter<u64, Change> for Weight {
 
 impl Default for RowCache {
     fn default() -> Self {
-        let usual = usize::try_from(ROWS_BYTES / USUAL_ROW_BYTES).expect("few rows");
-        let cache = |_| Cache::with(usual, ROWS_BYTES, Weight, BuildHasherDefault::new(), DefaultLifecycle::default());
-        Self { tables: TABLES.map(cache), seed: RandomState::new().hash_one("rows") }
+        Self::new(CacheSize::MIN)
     }
 }
 
 impl RowCache {
-    /// Returns the index of a table's cache and the hash of a key; `None` if the table has no cache.
-    fn locate(&self, table: Table, key: &[u8]) -> Option<(usize, u64)> {
-        Some((TABLES.iter().position(|other| *other == table)?, xxh3_64_with_seed(key, self.seed)))
+    pub(super) fn new(size: CacheSize) -> Self {
+        let (usual, bytes) = (size.rows() / USUAL_ROW_BYTES, wide(size.rows()));
+        let rows = Cache::with(usual, bytes, Weight, BuildHasherDefault::new(), DefaultLifecycle::default());
+        Self { rows, seed: RandomState::new().hash_one("rows") }
+    }
+
+    /// Returns the hash of a key, which differs between tables; `None` if the table is not cached.
+    fn hash(&self, table: Table, key: &[u8]) -> Option<u64> {
+        TABLES.contains(&table).then(|| xxh3_64_with_seed(key, self.seed) ^ wide(table.number()))
     }
 
     pub(super) fn get(&self, table: Table, key: &[u8]) -> Option<&Change> {
-        let (index, hash) = self.locate(table, key)?;
-        self.tables[index].get(&hash).filter(|change| change.key() == key)
+        self.rows.get(&self.hash(table, key)?).filter(|change| change.key() == key)
     }
 
     /// Caches a row that was read.
     pub(super) fn keep(&mut self, table: Table, change: &Change) {
-        if let Some((index, hash)) = self.locate(table, change.key()) {
-            self.tables[index].insert(hash, change.clone());
+        if let Some(hash) = self.hash(table, change.key()) {
+            self.rows.insert(hash, change.clone());
         }
     }
 
     /// Applies a write to a row if it is cached.
     pub(super) fn write(&mut self, table: Table, change: &Change) {
-        if let Some((index, hash)) = self.locate(table, change.key()) {
+        if let Some(hash) = self.hash(table, change.key()) {
             // An error only means that the row is not cached.
-            let _ = self.tables[index].replace(hash, change.clone(), true);
+            let _ = self.rows.replace(hash, change.clone(), true);
         }
     }
 }
@@ -106,7 +109,7 @@ mod tests {
             keys().for_each(|key| recent.keep(Table::Objects, &Change::new(&key, Some(&vec![7; first_bytes]))));
             keys().for_each(|key| recent.write(Table::Objects, &Change::new(&key, Some(&[8; 10_000]))));
             let kept = keys().filter(|key| recent.get(Table::Objects, key).is_some()).count();
-            assert!((300..=734).contains(&kept), "{kept} rows of 10 kB in 7 MiB");
+            assert!((500..=1_258).contains(&kept), "{kept} rows of 10 kB in 12 MiB");
         }
     }
 }

@@ -110,7 +110,7 @@ pub(super) fn salvage(
     let not_written = |error| from_writing(&error);
     let new = directory.clear_new_store().map_err(not_written)?;
     let copied = directory.engine().make(&new).map_err(not_written).and_then(|()| {
-        let engine = directory.engine().open(&new, volume)?;
+        let engine = directory.engine().open(&new, volume, super::CacheSize::MIN)?;
         copy(directory, Target::new(&*engine, volume))
     });
     match copied {

@@ -15,6 +15,9 @@ use super::values::{Folder, Percent, Pointer};
 /// The number of rows scanned in one step.
 const PAGE: PageLimit = PageLimit { rows: 1_000, bytes: 1_024 * 1_024 };
 
+/// The number of files whose live rows one scan lists. It bounds the memory of a run, however many rows the store has.
+const LISTED_FILES_MAX: usize = 32;
+
 /// A large row that is still referenced.
 struct LiveRow {
     table: Table,
@@ -46,29 +49,46 @@ impl<F: Folder> Journaled<F> {
         let mut last = self.values.schedule.begin();
         let begun = Instant::now();
         let mut files = self.values.close();
-        let live_rows = if files.is_empty() { Vec::new() } else { self.live_rows()? };
-        let mut in_use: BTreeMap<u32, u64> = BTreeMap::new();
-        for LiveRow { pointer, .. } in &live_rows {
-            *in_use.entry(pointer.number).or_default() += bytes_of(*pointer);
+        let (mut in_use, mut rows) = (BTreeMap::<u32, u64>::new(), 0);
+        if !files.is_empty() {
+            self.for_each_live_row(|LiveRow { pointer, .. }| {
+                *in_use.entry(pointer.number).or_default() += bytes_of(pointer);
+                rows += 1;
+            })?;
         }
         let used = |number: u32| in_use.get(&number).copied().unwrap_or(0);
         files.sort_by_key(|(number, size)| used(*number) * 1_000 / size.max(&1));
-        let mut swept = Ok(());
-        for (number, _) in files.into_iter().filter(|(number, size)| used(*number) * 100 <= size * live_max().0) {
-            if used(number) > self.volume.usable_bytes() {
+        let is_sparse = |(number, size): &(u32, u64)| used(*number) * 100 <= size * live_max().0;
+        let (mut swept, mut listed) = (Ok(()), BTreeMap::new());
+        for (index, (number, _)) in files.iter().enumerate().take_while(|(_, file)| is_sparse(file)) {
+            if used(*number) > self.volume.usable_bytes() {
                 swept = Err(StorageError::Full);
-            } else {
-                self.evacuate(number, live_rows.iter().filter(|row| row.pointer.number == number))?;
+                continue;
             }
+            if used(*number) > 0 && !listed.contains_key(number) {
+                let next = files[index..].iter().take(LISTED_FILES_MAX).take_while(|file| is_sparse(file));
+                listed = self.live_rows_of(next.map(|(number, _)| *number).chain([*number]))?;
+            }
+            self.evacuate(*number, &listed.remove(number).unwrap_or_default())?;
         }
-        last.end(begun, live_rows.len(), in_use.values().sum());
+        last.end(begun, rows, in_use.values().sum());
         swept
     }
 
-    /// Returns all large rows that the tables point to. A concurrent merge is harmless: it only exposes newer rows,
+    /// Returns the live rows of each of these files.
+    fn live_rows_of(&self, files: impl Iterator<Item = u32>) -> Result<BTreeMap<u32, Vec<LiveRow>>, StorageError> {
+        let mut listed: BTreeMap<u32, Vec<LiveRow>> = files.map(|number| (number, Vec::new())).collect();
+        self.for_each_live_row(|row| {
+            if let Some(rows) = listed.get_mut(&row.pointer.number) {
+                rows.push(row);
+            }
+        })?;
+        Ok(listed)
+    }
+
+    /// Visits all large rows that the tables point to. A concurrent merge is harmless: it only exposes newer rows,
     /// which point into files that were not closed.
-    fn live_rows(&self) -> Result<Vec<LiveRow>, StorageError> {
-        let mut live_rows = Vec::new();
+    fn for_each_live_row(&self, mut visit: impl FnMut(LiveRow)) -> Result<(), StorageError> {
         for table in [Table::Objects, Table::Hints] {
             let mut from = Some(Vec::new());
             while let Some(first) = from {
@@ -78,14 +98,14 @@ impl<F: Folder> Journaled<F> {
                     let pointer = self.values.pointer(table, &row)?;
                     Some(LiveRow { table, key, pointer })
                 });
-                live_rows.extend(pointers);
+                pointers.for_each(&mut visit);
             }
         }
-        Ok(live_rows)
+        Ok(())
     }
 
     /// Moves the live rows out of a file and removes it. A file with a corrupt row is kept.
-    fn evacuate<'a>(&self, number: u32, rows: impl Iterator<Item = &'a LiveRow>) -> Result<(), StorageError> {
+    fn evacuate(&self, number: u32, rows: &[LiveRow]) -> Result<(), StorageError> {
         for row in rows {
             match self.values.get(row.pointer) {
                 Ok(Some(content)) => {

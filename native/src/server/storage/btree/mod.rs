@@ -25,6 +25,7 @@ use redb::{
     Database, ReadOnlyTable, ReadableDatabase as _, ReadableTableMetadata as _, StorageBackend, TableDefinition,
 };
 
+use super::CacheSize;
 use super::engine::{Count, Engine, Stored, from_io, from_writing};
 use super::rows::Rows;
 use super::table::Table;
@@ -33,8 +34,6 @@ use salvage::FILE;
 pub(super) use salvage::salvage;
 use verified::Verified;
 
-/// Size of the page cache, in bytes.
-const CACHE_BYTES: usize = 256 * 1_024 * 1_024;
 /// The maximum number of rows per transaction. Each may copy a page, and the old pages are freed only after the next
 /// transaction. This many fit into the disk reserve.
 const TRANSACTION_ROWS_MAX: usize = 4_096;
@@ -58,20 +57,25 @@ pub(super) struct Btree {
 
 impl Btree {
     /// Opens the database in a directory.
-    pub(super) fn open(store: &Path, volume: &Arc<Volume>) -> Result<Self, StorageError> {
+    pub(super) fn open(store: &Path, volume: &Arc<Volume>, cache: CacheSize) -> Result<Self, StorageError> {
         let path = store.join(FILE);
         let file = File::options().read(true).write(true).open(&path).map_err(|error| from_io(&error))?;
         let file = FileBackend::new(file).map_err(from_redb)?;
         if file.len().map_err(|error| from_io(&error))? == 0 {
             return Err(StorageError::Corrupt(format!("{FILE} is empty")));
         }
-        Ok(Self { file: path, ..Self::in_file(file, volume)? })
+        Ok(Self { file: path, ..Self::in_file(file, volume, cache)? })
     }
 
     /// Opens the database in a file, or creates it if the file is empty.
-    pub(super) fn in_file(file: impl StorageBackend, volume: &Arc<Volume>) -> Result<Self, StorageError> {
+    pub(super) fn in_file(
+        file: impl StorageBackend,
+        volume: &Arc<Volume>,
+        cache: CacheSize,
+    ) -> Result<Self, StorageError> {
         let file = Verified::open(file, volume.clone()).map_err(|error| from_io(&error))?;
-        let database = Database::builder().set_cache_size(CACHE_BYTES).create_with_backend(file).map_err(from_redb)?;
+        let database =
+            Database::builder().set_cache_size(cache.engine()).create_with_backend(file).map_err(from_redb)?;
         if lacks_tables(&database).map_err(from_redb)? {
             create_tables(&database).map_err(from_redb)?;
         }
@@ -233,7 +237,7 @@ mod tests {
         }
         transaction.commit().expect("written");
         drop(database);
-        let opened = Btree::open(directory.path(), &Volume::unbounded()).expect("opened");
+        let opened = Btree::open(directory.path(), &Volume::unbounded(), CacheSize::MIN).expect("opened");
         assert_eq!(opened.get(Table::Strong, b"key"), Ok(None));
     }
 }

@@ -24,6 +24,8 @@ use fjall::config::PartitioningPolicy;
 use fjall::{AbstractTree as _, Database, KeyspaceCreateOptions, LsmError};
 use quorate_core::storage::StorageError;
 
+use super::CacheSize;
+use super::bits::wide;
 use super::engine::{Count, Engine, Stored, from_io, from_writing};
 use super::rows::Rows;
 use super::table::Table;
@@ -32,9 +34,6 @@ use crate::server::process::descriptors::TABLES_MAX;
 pub(super) use salvage::salvage;
 use tree::{SPARE_BYTES_MAX, Tree, from_tree};
 
-/// Size of the block cache per CPU, in bytes: fjall shards the cache by the number of CPUs. The operating system caches
-/// the files too.
-const CACHE_BYTES_PER_CPU: u64 = 1_024 * 1_024;
 /// The minimum cache size for a database without [`PARTITIONED`], where a cache miss loads a file's whole index.
 const UNPARTITIONED_CACHE_BYTES: u64 = 48 * 1_024 * 1_024;
 /// An empty marker file in each database that was created with partitioned indexes and filters.
@@ -95,9 +94,9 @@ impl Drop for Compactor {
 
 impl Lsm {
     /// Opens the database in a directory.
-    pub(super) fn open(store: &Path, volume: &Arc<Volume>) -> Result<Self, StorageError> {
+    pub(super) fn open(store: &Path, volume: &Arc<Volume>, cache: CacheSize) -> Result<Self, StorageError> {
         manifest::check(store, volume).map_err(|error| from_io(&error))?;
-        let database = open_database(store).map_err(from_opening)?;
+        let database = open_database(store, cache).map_err(from_opening)?;
         let tree = |table: Table| {
             let keyspace = database.keyspace(table.name(), || options(table)).map_err(from_opening)?;
             Ok(Arc::new(Tree::new(keyspace, volume.clone())))
@@ -110,7 +109,7 @@ impl Lsm {
 
     /// Creates an empty database.
     pub(super) fn make(store: &Path) -> io::Result<()> {
-        open_database(store).map(drop).map_err(|error| match error {
+        open_database(store, CacheSize::MIN).map(drop).map_err(|error| match error {
             fjall::Error::Io(error) => error,
             other => io::Error::other(other),
         })?;
@@ -215,14 +214,13 @@ const fn file_bytes(table: Table) -> u64 {
     }
 }
 
-fn cache_bytes(store: &Path) -> u64 {
-    let cpus = thread::available_parallelism().map_or(1, usize::from);
-    let bytes = u64::try_from(cpus).expect("a count fits 64 bits") * CACHE_BYTES_PER_CPU;
+fn cache_bytes(store: &Path, cache: CacheSize) -> u64 {
+    let bytes = wide(cache.engine());
     if store.join(PARTITIONED).exists() { bytes } else { bytes.max(UNPARTITIONED_CACHE_BYTES) }
 }
 
-fn open_database(store: &Path) -> fjall::Result<Database> {
-    let settings = Database::builder(store).max_cached_files(Some(TABLES_MAX)).cache_size(cache_bytes(store));
+fn open_database(store: &Path, cache: CacheSize) -> fjall::Result<Database> {
+    let settings = Database::builder(store).max_cached_files(Some(TABLES_MAX)).cache_size(cache_bytes(store, cache));
     settings.worker_threads_unchecked(0).open()
 }
 
@@ -255,7 +253,7 @@ mod tests {
     fn a_read_loads_small_parts_of_a_file_and_finds_each_row() {
         let root = tempfile::tempdir().expect("a directory");
         Lsm::make(root.path()).expect("made");
-        let lsm = Lsm::open(root.path(), &Volume::unbounded()).expect("opens");
+        let lsm = Lsm::open(root.path(), &Volume::unbounded(), CacheSize::MIN).expect("opens");
         let (numbers, row) = (0..60_000_u32, [7; 200]);
         let mut rows = Rows::default();
         numbers
@@ -278,16 +276,16 @@ mod tests {
     fn an_unpartitioned_database_gets_a_cache_for_whole_indexes() {
         let root = tempfile::tempdir().expect("a directory");
         Lsm::make(root.path()).expect("made");
-        let partitioned = cache_bytes(root.path());
+        let partitioned = cache_bytes(root.path(), CacheSize::MIN);
         std::fs::remove_file(root.path().join(PARTITIONED)).expect("a new database has the marker");
-        assert_eq!(cache_bytes(root.path()), partitioned.max(UNPARTITIONED_CACHE_BYTES));
+        assert_eq!(cache_bytes(root.path(), CacheSize::MIN), partitioned.max(UNPARTITIONED_CACHE_BYTES));
     }
 
     #[test]
     fn files_that_a_compaction_has_replaced_are_removed() {
         let root = tempfile::tempdir().expect("a directory");
         Lsm::make(root.path()).expect("made");
-        let lsm = Lsm::open(root.path(), &Volume::unbounded()).expect("opens");
+        let lsm = Lsm::open(root.path(), &Volume::unbounded(), CacheSize::MIN).expect("opens");
         let objects = &lsm.tree(Table::Objects).keyspace;
         let merge = |table| {
             let mut rows = Rows::default();

@@ -149,7 +149,7 @@ fn a_compaction_corrects_a_flipped_bit_in_its_input() {
     let root = tempfile::tempdir().expect("a directory");
     Lsm::make(root.path()).expect("made");
     let volume = Volume::unbounded();
-    let engine = Lsm::open(root.path(), &volume).expect("opens");
+    let engine = Lsm::open(root.path(), &volume, CacheSize::MIN).expect("opens");
     let merge = |keys: &[u8]| {
         let mut rows = Rows::default();
         keys.iter().for_each(|key| rows.set(Table::Objects, Change::new(&[*key], Some(&noise((*key).into(), 500)))));
@@ -230,7 +230,7 @@ fn a_missing_or_truncated_file_is_never_a_silent_loss() {
 fn a_repair_reads_compressed_blocks() {
     let root = tempfile::tempdir().expect("a directory");
     let directory = DataDirectory::open(root.path(), DiskEngine::Lsm, Lsm::make).expect("opens");
-    let engine = Lsm::open(&directory.store(), &Volume::unbounded()).expect("opens");
+    let engine = Lsm::open(&directory.store(), &Volume::unbounded(), CacheSize::MIN).expect("opens");
     let row = |number: u32| ((Space::Objects, Bytes::from(format!("key-{number}"))), Bytes::from(vec![7; 1_000]));
     let (expected, mut rows): (Content, _) = ((0..500).map(row).collect(), Rows::default());
     expected.iter().for_each(|((_, key), row)| rows.set(Table::Objects, Change::new(key, Some(row))));

@@ -76,7 +76,7 @@ fn a_compaction_waits_until_its_live_rows_fit() {
     Lsm::make(root.path()).expect("made");
     // One megabyte may be used.
     let volume = Arc::new(Volume::new(Box::new(|| Ok(33 << 20)), None));
-    let engine = Lsm::open(root.path(), &volume).expect("opens");
+    let engine = Lsm::open(root.path(), &volume, CacheSize::MIN).expect("opens");
     let merge = |keys: std::ops::Range<u8>, row: Option<&[u8]>| {
         let mut rows = Rows::default();
         keys.for_each(|key| rows.set(Table::Objects, Change::new(&[key], row)));

@@ -102,11 +102,12 @@ fn a_failed_fsync_of_the_directory_fails_the_store() {
     let (root, volume) = (tempfile::tempdir().expect("a directory"), Volume::unbounded());
     let directory =
         DataDirectory::open(root.path(), DiskEngine::Lsm, |store| DiskEngine::Lsm.make(store)).expect("opens");
-    let engine = DiskEngine::Lsm.open(&directory.store(), &volume).expect("opens");
+    let engine = DiskEngine::Lsm.open(&directory.store(), &volume, CacheSize::MIN).expect("opens");
     let values = Values::open(Failing(Directory(directory.values()))).expect("opens");
     values.enable();
     let store =
-        Journaled::open(engine, directory.journal().expect("opens"), 1 << 20, values, volume.clone()).expect("opens");
+        Journaled::open(engine, directory.journal().expect("opens"), 1 << 20, values, volume.clone(), CacheSize::MIN)
+            .expect("opens");
     let write = Write { table: Table::Objects, key: "key".into(), row: Some(large_row(1).into()) };
     assert!(matches!(store.write(vec![write]), Err(StorageError::Io(_))));
     assert!(matches!(volume.failure(), Some(StorageError::Io(_))));

@@ -78,7 +78,8 @@ fn open_with_free(
     let directory = DataDirectory::open(path, engine, |store| engine.make(store)).expect("opens");
     directory.need(Level::NEWEST).expect("the directory is there");
     Store::on_disk(
-        Disk::open(&directory.into(), Volume::new(Box::new(free), None).into(), Durability::Os).expect("opens"),
+        Disk::open(&directory.into(), Volume::new(Box::new(free), None).into(), Durability::Os, CacheSize::MIN)
+            .expect("opens"),
     )
 }
 

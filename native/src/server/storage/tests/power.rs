@@ -207,10 +207,10 @@ impl Folder for LargeFiles {
 fn start(disk: &Arc<Mutex<Disk>>) -> Journaled<LargeFiles> {
     const JOURNAL_BYTES: usize = 700;
     let [one, other, rows] = files(disk);
-    let engine = Btree::in_file(rows, &Volume::unbounded()).expect("the engine opens");
+    let engine = Btree::in_file(rows, &Volume::unbounded(), CacheSize::MIN).expect("the engine opens");
     let values = Values::open(LargeFiles(disk.clone())).expect("the files open");
     values.enable();
-    Journaled::open(Arc::new(engine), [one, other], JOURNAL_BYTES, values, Volume::unbounded())
+    Journaled::open(Arc::new(engine), [one, other], JOURNAL_BYTES, values, Volume::unbounded(), CacheSize::MIN)
         .expect("the journal opens")
 }
 

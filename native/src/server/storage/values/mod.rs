@@ -27,7 +27,7 @@ pub(super) use schedule::Percent;
 use schedule::Schedule;
 
 /// The minimum size of a row that goes to the value log.
-const LARGE_BYTES: usize = 32 * 1_024;
+const LARGE_BYTES: usize = 2 * 1_024;
 /// The size at which a file is full; its last row may exceed it.
 const FILE_BYTES: usize = Pointer::AT_MAX;
 /// The size of the checksum and the length before each row.
