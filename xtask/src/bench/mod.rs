@@ -18,7 +18,7 @@ use self::parts::Run;
 use crate::demo::interruption;
 use crate::progress::Progress;
 use crate::workspace::Workspace;
-use crate::{directory, server, usage};
+use crate::{command, directory, server, usage};
 
 /// Duration of each workload in [`train_pgo`].
 const TRAINING_LENGTH: &str = "3s";
@@ -28,12 +28,15 @@ pub(crate) struct Options {
     /// Duration of each measurement
     #[arg(long = "for", default_value = "10s", value_name = "DURATION")]
     length: String,
-    /// Number of times that `speed` and `others` measure each workload; the table shows the medians
+    /// Number of times that each comparison is measured; the table shows the medians
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=100))]
     rounds: u32,
     /// A release binary to measure, for example an older one [default: build it from this repository]
     #[arg(long, value_name = "PATH")]
     binary: Option<PathBuf>,
+    /// Measure the plain release build, as `cargo install` makes it, instead of the PGO build
+    #[arg(long, conflicts_with = "binary")]
+    plain: bool,
     /// A bare quorum binary [default: build it from this repository]
     #[arg(long, value_name = "PATH")]
     bare: Option<PathBuf>,
@@ -51,6 +54,10 @@ pub(crate) struct Options {
 enum Part {
     /// Three nodes and the bare quorum, back to back under each workload; also the nodes' memory usage
     Speed,
+    /// Three nodes and the bare quorum under the loads of clients that send no context
+    Installed,
+    /// Three nodes with one million and ten million keys each, and a replacement node; takes twenty minutes
+    Scale,
     /// Three nodes, then etcd and Redis, which must be installed
     Others,
     /// Strong keys on three nodes, then etcd, which must be installed
@@ -90,10 +97,13 @@ pub(crate) fn run(
     options: &Options,
     release: impl FnOnce(&mut Progress) -> Result<PathBuf>,
 ) -> Result<()> {
-    let binary = server::given_or(options.binary.as_ref(), || release(progress))?;
+    let binary = server::given_or(options.binary.as_ref(), || match options.plain {
+        true => plain_build(workspace, progress),
+        false => release(progress),
+    })?;
     let bare = match &options.bare {
         Some(bare) => bare.clone(),
-        None if options.parts.iter().any(|part| matches!(part, Part::Speed | Part::Sizes)) => {
+        None if options.parts.iter().any(|part| matches!(part, Part::Speed | Part::Installed | Part::Sizes)) => {
             server::release_example(workspace, progress, "bare_quorum")?
         }
         None => PathBuf::new(),
@@ -105,6 +115,8 @@ pub(crate) fn run(
     let mut run = Run::new(binary, bare, data, options, &interrupted);
     let measured = options.parts.iter().try_for_each(|part| match part {
         Part::Speed => run.speed(progress),
+        Part::Installed => run.installed(progress),
+        Part::Scale => run.scale(progress),
         Part::Others => {
             let program = server::other_stores_client(workspace, progress)?;
             run.others(progress, &program)
@@ -139,12 +151,21 @@ pub(crate) fn run(
     measured
 }
 
+/// Builds the server with the settings of the bare quorum, and without the web UI.
+fn plain_build(workspace: &Workspace, progress: &mut Progress) -> Result<PathBuf> {
+    progress.part("server, optimised", |_| {
+        command::run(workspace.cargo().args(["build", "--release", "--package=quorate", "--no-default-features"]))
+    })?;
+    Ok(workspace.target().join("release/quorate"))
+}
+
 /// Runs the PGO training workload on three nodes: every workload of [`Part::Speed`], and requests for strong keys.
 pub(crate) fn train_pgo(workspace: &Workspace, progress: &mut Progress, binary: &Path) -> Result<()> {
     let data = workspace.target().join("exercise");
     directory::remove(&data)?;
     let length = TRAINING_LENGTH.into();
-    let options = Options { length, rounds: 1, binary: None, bare: None, parts: Vec::new(), profile: false };
+    let options =
+        Options { length, rounds: 1, binary: None, plain: false, bare: None, parts: Vec::new(), profile: false };
     // No handler is needed: Ctrl-C terminates this process, and the nodes with it.
     let (_never, interrupted) = mpsc::channel();
     let mut run = Run::new(binary.to_owned(), PathBuf::new(), data, &options, &interrupted);

@@ -16,6 +16,10 @@ pub(super) struct Figures {
 }
 
 impl Figures {
+    pub(super) const fn p99_us(&self) -> u64 {
+        self.latencies_us[1]
+    }
+
     /// Parses the load generator's output. `used` is the servers' CPU time.
     pub(super) fn of(client: &Value, used: Duration) -> Option<Self> {
         let slower = |name| client["reads"][name].as_u64().max(client["writes"][name].as_u64());

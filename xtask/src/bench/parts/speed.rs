@@ -121,13 +121,18 @@ impl Run<'_> {
         connections: u32,
         flags: &[&str],
     ) -> Result<Figures> {
+        let load = Load { client: servers.client, ..self.load(servers.addresses, connections, self.length, flags) };
+        self.measure_profiled(&servers.ids, what, &load)
+    }
+
+    /// Runs a load against the processes `ids`, with profiling if requested.
+    pub(super) fn measure_profiled(&self, ids: &[u32], what: &str, load: &Load<'_>) -> Result<Figures> {
         let (file, mut profile) = (self.data.join("profile"), None);
         let begins = || {
-            profile = self.is_profiled.then(|| Profile::start(&servers.ids, file)).transpose()?;
+            profile = self.is_profiled.then(|| Profile::start(ids, file)).transpose()?;
             Ok(())
         };
-        let load = Load { client: servers.client, ..self.load(servers.addresses, connections, self.length, flags) };
-        let outcome = load.run(&servers.ids, begins, |_| Ok(()))?;
+        let outcome = load.run(ids, begins, |_| Ok(()))?;
         if let Some(profile) = profile {
             println!("{what}:\n{}", profile.end()?);
         }
