@@ -115,7 +115,8 @@ impl Plan {
     }
 }
 
-fn name(index: usize) -> String {
+/// Returns the name of a node, which is also that of its data directory.
+pub(crate) fn name(index: usize) -> String {
     format!("node-{}", index + 1)
 }
 
@@ -195,6 +196,12 @@ impl Cluster {
     /// Returns the process IDs of the running nodes.
     pub(crate) fn process_ids(&self) -> Vec<u32> {
         self.nodes.iter().map(|node| node.process.id()).collect()
+    }
+
+    /// Returns the process ID of a running node.
+    pub(crate) fn process_id(&self, name: &str) -> Result<u32> {
+        let node = self.nodes.iter().find(|node| node.name == name);
+        node.map(|node| node.process.id()).with_context(|| format!("{name} is not running"))
     }
 
     /// Returns the number of running nodes.

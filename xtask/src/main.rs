@@ -30,6 +30,7 @@ mod release;
 mod server;
 mod sim;
 mod small;
+mod soak;
 mod test;
 mod tools;
 mod torture;
@@ -77,6 +78,8 @@ enum Task {
     Bench(bench::Options),
     /// Kill, pause, partition and wipe real nodes under load, and check that the guarantees hold
     Torture(torture::Options),
+    /// Run mixed load on real nodes for hours, and check that nothing is lost and resource use stays flat
+    Soak(soak::Options),
     /// Run the tests of a Redis source tree against the strong port, and count the results
     RedisSuite(redis_suite::Options),
     /// Fuzz all untrusted input
@@ -128,6 +131,7 @@ fn run(task: Task) -> Result<ExitCode> {
         Task::Bugs(options) => bugs::run(&workspace, &mut progress, &options).map(|()| ExitCode::SUCCESS),
         Task::Fuzz(options) => fuzz::run(&workspace, &mut progress, &options),
         Task::Torture(options) => torture::run(&workspace, &mut progress, &options).map(|()| ExitCode::SUCCESS),
+        Task::Soak(options) => soak::run(&workspace, &mut progress, &options).map(|()| ExitCode::SUCCESS),
         Task::RedisSuite(options) => redis_suite::run(&workspace, &mut progress, &options).map(|()| ExitCode::SUCCESS),
         Task::Serve => trunk::serve(&workspace, &mut progress).map(|()| ExitCode::SUCCESS),
         Task::Manual(options) => page::add_manual(&workspace, &options).map(|()| ExitCode::SUCCESS),

@@ -1,4 +1,4 @@
-//! CPU time and memory usage of local processes, and the load average. Linux only, because it reads /proc.
+//! CPU time, memory and file descriptors of local processes, and the load average. Linux only, because it reads /proc.
 
 use std::fs;
 use std::time::Duration;
@@ -43,6 +43,12 @@ pub(crate) fn resident_bytes(ids: &[u32]) -> Result<u64> {
 fn proportional_in(sums: &str) -> Option<u64> {
     let line = sums.lines().find_map(|line| line.strip_prefix("Pss:"))?;
     Some(line.trim().strip_suffix(" kB")?.parse::<u64>().ok()? << 10)
+}
+
+/// Returns the number of file descriptors that a process has open.
+pub(crate) fn descriptors(id: u32) -> Result<usize> {
+    let path = format!("/proc/{id}/fd");
+    Ok(fs::read_dir(&path).with_context(|| format!("cannot read {path}"))?.count())
 }
 
 /// Returns the one-minute load average.

@@ -1,0 +1,128 @@
+//! `cargo xtask soak`: hours of mixed load on three real nodes, with restarts. It fails unless nothing is lost, and
+//! memory, disk use, file descriptors and p99 latency stay flat.
+//!
+//! `workloads` check for losses, `window` measures the nodes, and `flatness` judges the measurements.
+
+mod api;
+mod clients;
+mod connection;
+mod flatness;
+mod resp;
+mod window;
+mod workloads;
+
+use std::fs;
+use std::path::PathBuf;
+use std::sync::mpsc::Receiver;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail, ensure};
+use clap::Args;
+use quorate_local::{Ports, Signal};
+
+use self::clients::Clients;
+use self::window::Window;
+use crate::cluster::{Cluster, Plan, SIZE};
+use crate::demo::interruption;
+use crate::progress::Progress;
+use crate::workspace::Workspace;
+use crate::{directory, server};
+
+/// The duration of a window. A short run has shorter ones, so that it still restarts nodes.
+const WINDOW: Duration = Duration::from_secs(60);
+const WINDOWS_MIN: u32 = 12;
+const WINDOWS_PER_RESTART: u32 = 5;
+/// A restart would hide a leak, so `node-3` never restarts. `node-1` is the first Raft leader.
+const RESTARTS: [(&str, Signal); 4] =
+    [("node-1", Signal::KILL), ("node-2", Signal::TERM), ("node-1", Signal::TERM), ("node-2", Signal::KILL)];
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+#[derive(Args)]
+pub(crate) struct Options {
+    /// Duration of the test; flatness is judged from 1h on
+    #[arg(long = "for", default_value = "2h", value_name = "DURATION", value_parser = humantime::parse_duration)]
+    length: Duration,
+    /// The binary to test [default: build it from this repository]
+    #[arg(long, value_name = "PATH")]
+    binary: Option<PathBuf>,
+}
+
+pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Options) -> Result<()> {
+    let built = server::given_or(options.binary.as_ref(), || server::fast(workspace, progress))?;
+    let data = workspace.target().join(format!("soak-{}", std::process::id()));
+    directory::remove(&data)?;
+    directory::create(&data)?;
+    // Nodes restart from a copy, because a build may replace the original during the run.
+    let binary = data.join("quorate");
+    fs::copy(&built, &binary).with_context(|| format!("cannot copy {}", built.display()))?;
+    let (first_port, first_redis_port) = (Ports::XTASK.take(SIZE)?, Some(Ports::XTASK.take(2 * SIZE)?));
+    let plan = Plan { binary, first_port, first_redis_port, size: SIZE, flags: Vec::new(), data };
+    progress.say(&format!("{} on three nodes in {}", humantime::format_duration(options.length), plan.data.display()));
+    soak(&plan, options.length)
+        .with_context(|| format!("the soak test failed; logs and data are in {}", plan.data.display()))?;
+    directory::remove(&plan.data)
+}
+
+fn soak(plan: &Plan, length: Duration) -> Result<()> {
+    let interrupted = interruption()?;
+    let mut cluster = plan.start()?;
+    cluster.wait_until_ready(&interrupted)?;
+    let clients = Clients::start(plan, workloads::mix());
+    let mut run = Run { plan, clients, cluster, interrupted, began: Instant::now() };
+    let windows = run.measure(length)?;
+    let (report, flat) = flatness::judge(&window::series(&windows), length);
+    println!("\n{report}");
+    println!("{}", run.clients.finish()?);
+    run.cluster.stop()?;
+    flat
+}
+
+struct Run<'a> {
+    plan: &'a Plan,
+    clients: Clients,
+    cluster: Cluster,
+    interrupted: Receiver<()>,
+    began: Instant,
+}
+
+impl Run<'_> {
+    /// Prints and returns a measurement for each window, and restarts nodes between them.
+    fn measure(&mut self, length: Duration) -> Result<Vec<Window>> {
+        let count = u32::try_from(length.as_secs() / WINDOW.as_secs())?.max(WINDOWS_MIN);
+        let (each, mut restarts, mut windows) = (length / count, RESTARTS.iter().cycle(), Vec::new());
+        println!("{}", window::HEADER);
+        for number in 1..=count {
+            let mut remark = String::new();
+            if number % WINDOWS_PER_RESTART == 0
+                && let Some(&(name, signal)) = restarts.next()
+            {
+                self.restart(name, signal, each / 6)?;
+                remark = format!("  {name} {}", if signal == Signal::KILL { "killed" } else { "restarted" });
+            }
+            self.wait_until(self.began + each * number)?;
+            let window = Window::measure(self.plan, &self.cluster, each * number, self.clients.take_requests())?;
+            println!("{window}{remark}");
+            windows.push(window);
+        }
+        Ok(windows)
+    }
+
+    fn restart(&mut self, name: &str, signal: Signal, downtime: Duration) -> Result<()> {
+        self.cluster.end(name, signal)?;
+        self.wait_until(Instant::now() + downtime)?;
+        self.cluster.restart_node(self.plan, name)?;
+        self.cluster.wait_until_ready(&self.interrupted)
+    }
+
+    /// Fails early if a node exits, a client finds a violation, or the user interrupts.
+    fn wait_until(&mut self, deadline: Instant) -> Result<()> {
+        while let Some(left) = deadline.checked_duration_since(Instant::now()) {
+            ensure!(self.interrupted.recv_timeout(left.min(POLL_INTERVAL)).is_err(), "interrupted");
+            if let Some(exited) = self.cluster.take_exited()?.first() {
+                bail!("{} exited with {}", exited.name, exited.status);
+            }
+            self.clients.check()?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,85 @@
+//! The measurements of one window: the clients' requests during it, and the nodes' resources at its end.
+
+use std::fmt;
+use std::time::Duration;
+
+use anyhow::Result;
+
+use super::connection::Request;
+use super::flatness::{DESCRIPTORS, DISK, LATENCY, MEMORY, Series};
+use crate::cluster::{self, Cluster, Plan};
+use crate::{directory, usage};
+
+pub(super) const HEADER: &str =
+    "   time  requests  failed   p99 ms           memory MiB             disk MiB     descriptors   load";
+const MIB: f64 = 1_048_576.0;
+
+pub(super) struct Window {
+    end: Duration,
+    requests: usize,
+    failed: usize,
+    p99_ms: f64,
+    nodes: Vec<Resources>,
+    /// The load average, which shows whether other processes disturbed the latency.
+    load: String,
+}
+
+struct Resources {
+    memory_mib: f64,
+    disk_mib: f64,
+    descriptors: f64,
+}
+
+impl Window {
+    pub(super) fn measure(plan: &Plan, cluster: &Cluster, end: Duration, mut requests: Vec<Request>) -> Result<Self> {
+        let resources = |name: String| {
+            let id = cluster.process_id(&name)?;
+            Ok(Resources {
+                memory_mib: usage::resident_bytes(&[id])? as f64 / MIB,
+                disk_mib: directory::bytes(&plan.data.join(name))? as f64 / MIB,
+                descriptors: usage::descriptors(id)? as f64,
+            })
+        };
+        requests.sort_unstable_by_key(|request| request.latency);
+        Ok(Self {
+            end,
+            requests: requests.len(),
+            failed: requests.iter().filter(|request| request.failed).count(),
+            p99_ms: requests.get(requests.len() * 99 / 100).map_or(f64::INFINITY, |at| at.latency.as_secs_f64() * 1e3),
+            nodes: (0..plan.size.into()).map(cluster::name).map(resources).collect::<Result<_>>()?,
+            load: usage::load_average()?,
+        })
+    }
+}
+
+impl fmt::Display for Window {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let seconds = self.end.as_secs();
+        write!(out, "{:>4}:{:02}", seconds / 60, seconds % 60)?;
+        write!(out, "{:>10}{:>8}{:>9.1}", self.requests, self.failed, self.p99_ms)?;
+        self.nodes.iter().try_for_each(|node| write!(out, "{:>7.1}", node.memory_mib))?;
+        self.nodes.iter().try_for_each(|node| write!(out, "{:>7.1}", node.disk_mib))?;
+        write!(out, " ")?;
+        self.nodes.iter().try_for_each(|node| write!(out, "{:>5}", node.descriptors))?;
+        write!(out, "{:>7}", self.load)
+    }
+}
+
+/// Returns each measured quantity over time.
+pub(super) fn series(windows: &[Window]) -> Vec<Series> {
+    let series = |name, tolerance, value: &dyn Fn(&Window) -> f64| Series {
+        name,
+        tolerance,
+        samples: windows.iter().map(|window| (window.end, value(window))).collect(),
+    };
+    let mut all = vec![series("p99 latency, ms".to_owned(), LATENCY, &|window| window.p99_ms)];
+    for node in 0..cluster::SIZE.into() {
+        let name = cluster::name(node);
+        all.extend([
+            series(format!("memory of {name}, MiB"), MEMORY, &|window| window.nodes[node].memory_mib),
+            series(format!("disk use of {name}, MiB"), DISK, &|window| window.nodes[node].disk_mib),
+            series(format!("file descriptors of {name}"), DESCRIPTORS, &|window| window.nodes[node].descriptors),
+        ]);
+    }
+    all
+}
