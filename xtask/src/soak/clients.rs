@@ -47,7 +47,7 @@ impl Clients {
     pub(super) fn finish(&mut self) -> Result<String> {
         self.stopped.store(true, Ordering::Relaxed);
         let succeeded: u64 = self.threads.drain(..).map(join).sum::<Result<_>>()?;
-        Ok(format!("nothing was lost in {succeeded} successful requests"))
+        Ok(format!("nothing was lost in {succeeded} responses and watch events"))
     }
 }
 
@@ -61,7 +61,7 @@ fn join(thread: JoinHandle<Result<u64>>) -> Result<u64> {
     thread.join().map_err(|_| anyhow!("a client panicked"))?
 }
 
-/// Returns the number of successful requests.
+/// Returns the number of successful responses and watch events.
 fn drive(mut client: Client, mut connection: Connection, stopped: &AtomicBool) -> Result<u64> {
     let (interval, mut due) = (Duration::from_secs(1) / client.steps_per_second, Instant::now());
     while !stopped.load(Ordering::Relaxed) {

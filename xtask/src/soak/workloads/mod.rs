@@ -57,7 +57,7 @@ pub(super) fn mix() -> Vec<Client> {
     for api in [Eventual, Strong, RedisEventual, RedisStrong] {
         let counter = Counter::default();
         if api == Strong {
-            // Consecutive clients start on different nodes, so each node has a long-lived watch.
+            // Consecutive clients start on different nodes, so each node gets a long-lived watch.
             for lifetime in [Long, Long, Long, Short] {
                 add("watch", api, lifetime, 4, Box::new(Watcher::new(counter.acknowledged())));
             }

@@ -59,6 +59,8 @@ impl Workload for Watcher {
             };
             if let Some(data) = line.strip_prefix("data: ") {
                 self.on_event(data)?;
+                // Otherwise one refused reconnection would be a large share of a long-lived watch's requests.
+                connection.succeeded += 1;
                 self.stream
                     .take_if(|_| connection.lifetime == Lifetime::Short && self.value.is_multiple_of(SHORT_EVENTS));
             } else if self.last_event.elapsed() >= STALL_MAX {
