@@ -27,7 +27,7 @@ pub use engine::key_on_disk::{KeyOnDisk, RowOnDisk};
 pub use engine::{HELD_FOR, World};
 pub use experiments::bench::Bench;
 pub use experiments::placement::{PartitionsRow, TokensRow};
-pub use experiments::{gossip, pair};
+pub use experiments::{gossip, pair, soak};
 pub use playback::{player, script};
 pub use schedule::action::{
     Action, ClientOperation, DiskFate, DiskFault, LayoutChange, MessageFate, Network, RequestOptions, Setting,

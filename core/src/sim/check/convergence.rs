@@ -14,17 +14,34 @@ use crate::node::Node;
 use crate::sim::world::{Cluster, true_wall};
 use crate::storage::Space;
 use crate::strong::Strong;
+use crate::time::Time;
 
 impl Checker {
     pub(crate) fn check_final_state(&mut self, cluster: &Cluster) {
         let keys: Vec<Key> = self.oracle.keys().cloned().collect();
-        for key in &keys {
-            if let Some(set) = cluster.held(key).into_iter().find_map(|(_, set)| set.ok()) {
-                self.report(self.oracle.check_end(cluster.now, key, &set));
-                let set = set.resolved(true_wall(cluster.now), cluster.setting.strategies.of(key) == Strategy::Lww);
-                self.check_crdt(cluster, key, &set, None, cluster.now);
-            }
+        keys.iter().for_each(|key| self.check_final_state_of(cluster, key));
+    }
+
+    fn check_final_state_of(&mut self, cluster: &Cluster, key: &Key) {
+        if let Some(set) = cluster.held(key).into_iter().find_map(|(_, set)| set.ok()) {
+            self.report(self.oracle.check_end(cluster.now, key, &set));
+            let set = set.resolved(true_wall(cluster.now), cluster.setting.strategies.of(key) == Strategy::Lww);
+            self.check_crdt(cluster, key, &set, None, cluster.now);
         }
+    }
+
+    /// Checks the final state of the keys that were last written before `before` and are garbage-collected on every
+    /// owner. Drops their histories, and returns them. All nodes must be running.
+    pub(crate) fn prune(&mut self, cluster: &Cluster, before: Time) -> BTreeSet<Key> {
+        let is_empty = |set: &SiblingSet| set.live().next().is_none();
+        let is_collected = |key: &&Key| cluster.held(key).iter().all(|(_, set)| set.as_ref().is_ok_and(is_empty));
+        let gone: BTreeSet<Key> = self.oracle.idle_keys(before).filter(is_collected).cloned().collect();
+        gone.iter().for_each(|key| self.check_final_state_of(cluster, key));
+        self.oracle.settle(cluster.now);
+        self.oracle.prune(&gone, before);
+        self.crdts.prune(&gone);
+        self.losses.prune(|key, dot| self.oracle.minted_at(key, dot).is_some());
+        gone
     }
 }
 

@@ -283,6 +283,10 @@ impl CrdtHistories {
         self.0.contains_key(key)
     }
 
+    pub(super) fn prune(&mut self, gone: &BTreeSet<Key>) {
+        self.0.retain(|key, _| !gone.contains(key));
+    }
+
     /// Records that a client sends a write. Returns true if its key is checked here.
     pub(super) fn begin(&mut self, token: Token, call: &Arc<ClientCall>, began: Time) -> bool {
         let (key, is_change) = (call.key(), matches!(call.operation, ClientOperation::Change { .. }));

@@ -135,6 +135,14 @@ impl Losses {
         })
     }
 
+    /// Drops the writes that the oracle no longer tracks.
+    pub(super) fn prune(&mut self, is_tracked: impl Fn(&Key, Dot) -> bool) {
+        self.promises.retain(|key, promises| {
+            promises.retain(|promise| is_tracked(key, promise.dot));
+            !promises.is_empty()
+        });
+    }
+
     /// Returns true if a write is in flight.
     pub(crate) fn is_awaited(&self) -> bool {
         !self.open.is_empty()

@@ -374,6 +374,23 @@ impl Oracle {
         }
     }
 
+    /// Returns the keys that have had no write since `since`.
+    pub(super) fn idle_keys(&self, since: Time) -> impl Iterator<Item = &Key> {
+        let is_idle = move |history: &History| history.minted.values().all(|minted| minted.at < since);
+        self.keys.iter().filter(move |(_, history)| is_idle(history)).map(|(key, _)| key)
+    }
+
+    /// Drops these keys, and the writes before `before` of keys that are not checked here.
+    pub(super) fn prune(&mut self, gone: &BTreeSet<Key>, before: Time) {
+        self.keys.retain(|key, _| !gone.contains(key));
+        self.unnamed.retain(|key, _| !gone.contains(key));
+        for history in self.keys.values_mut().filter(|history| history.is_exempt) {
+            history.minted.retain(|_, minted| minted.at >= before);
+            history.acknowledged.retain(|write| write.at >= before);
+        }
+        self.remembered = self.keys.values().map(|history| history.minted.len()).sum();
+    }
+
     /// Checks the dot of a write without an idempotency key. If it was sent only once, a second dot must not supersede
     /// anything newer than the first. If clients sent equal writes, the dots may belong to different requests.
     pub(super) fn check_effect(&mut self, now: Time, key: &Key, dot: Dot, value: Option<&Value>) -> Option<Violation> {

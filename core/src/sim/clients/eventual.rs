@@ -211,6 +211,11 @@ impl Clients {
         self.open.get(&token)
     }
 
+    /// Forgets the contexts of a key.
+    pub(crate) fn forget(&mut self, key: &Key) {
+        self.contexts.remove(key);
+    }
+
     /// Returns the last attempt that succeeded.
     pub(crate) const fn last_success(&self) -> Option<Token> {
         self.last_success

@@ -157,6 +157,11 @@ impl StrongClients {
         }
     }
 
+    /// Forgets the keys that were last seen before a revision.
+    pub(crate) fn prune(&mut self, before: Revision) {
+        self.seen.retain(|_, revision| *revision >= before);
+    }
+
     /// Forgets what a force may have erased. `revision` is the one at which the new Raft group begins.
     pub(crate) fn begin_epoch(&mut self, revision: Revision) {
         self.known = self.known.min(revision);

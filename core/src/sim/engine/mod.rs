@@ -161,6 +161,18 @@ impl World {
         self.checker.oracle.remembered()
     }
 
+    /// Drops the history of keys that were gone by `before`, and of compacted revisions, so that a run of days is checked
+    /// like a short one. All nodes must be running, and the strong keys must never be recovered by force.
+    pub(super) fn prune(&mut self, before: Time) {
+        self.checker.prune(&self.cluster, before).iter().for_each(|key| self.clients.forget(key));
+        self.strong.prune(self.strong_checker.prune(&self.cluster, &mut self.checker, before));
+    }
+
+    /// Returns the number of revisions of the strong keys that the checker tracks.
+    pub(super) fn remembered_revisions(&self) -> usize {
+        self.strong_checker.log.model.maps.len()
+    }
+
     /// Returns the invariant violations so far. A correct protocol has none.
     #[must_use]
     pub fn violations(&self) -> &[Violation] {

@@ -7,6 +7,7 @@ mod file;
 mod gossip;
 mod placement;
 mod progress;
+mod soak;
 mod summary;
 mod sweep;
 
@@ -22,6 +23,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 #[cfg(feature = "planted")]
 use quorate_core::planted::PlantedBug;
+use quorate_core::sim::soak::Soak;
 use quorate_core::sim::{Mode, Schedule, Verdict};
 
 use progress::Progress;
@@ -85,6 +87,12 @@ pub struct SimArguments {
     /// Number of seeds per `--gossip` measurement
     #[arg(long, value_name = "N", requires = "gossip", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
     gossip_seeds: u64,
+    /// Run one seed of mixed load with restarts for simulated days, and check that the nodes' state does not grow
+    #[arg(long, conflicts_with_all = ["seeds", "threads", "liveness", "reconfigure", "strong", "crdt", "minimize", "trace", "scenario", "bench", "placement", "gossip"])]
+    soak: bool,
+    /// Simulated duration of `--soak`; flatness is judged from 4h on
+    #[arg(long = "for", value_name = "DURATION", requires = "soak", default_value = "48h", value_parser = humantime::parse_duration)]
+    soak_length: Duration,
     /// Enable a planted bug
     #[cfg(feature = "planted")]
     #[arg(long, value_name = "NAME", value_parser = planted_bug)]
@@ -131,6 +139,12 @@ pub(crate) fn run(arguments: &SimArguments, out: &mut impl Write) -> Result<Exit
         let plan = gossip::Plan { nodes: arguments.gossip_nodes.clone(), seeds: arguments.gossip_seeds, threads };
         gossip::run(&plan, out)?;
         return Ok(ExitCode::SUCCESS);
+    }
+    if arguments.soak {
+        let setting = Soak::setting(arguments.seed.map_or_else(random_seed, Ok)?);
+        let setting = arguments.with_bug(Schedule { setting, steps: Vec::new() }).setting;
+        let has_passed = soak::run(&setting, arguments.soak_length, out)?;
+        return Ok(ExitCode::from(if has_passed { 0 } else { BROKEN }));
     }
     match &arguments.scenario {
         Some(path) => scenario(arguments, path, out),

@@ -28,6 +28,8 @@ use crate::value::Value;
 const HISTORY: Duration = Duration::from_mins(10);
 /// The retention time once a disk has filled up, in milliseconds of the Raft group's clock.
 const SHORT_HISTORY_MS: u64 = 5_000;
+/// The number of entries and compacted revisions that pruning keeps, for nodes that lag behind.
+const PRUNING_MARGIN: u64 = 1_000;
 
 /// The Raft log as the nodes have applied it, and the state that it gives in a naive model.
 #[derive(Clone, Debug, Default)]
@@ -106,6 +108,18 @@ impl Log {
         log.insert(index, entry);
         self.apply_log(group);
         None
+    }
+
+    /// Drops old entries, and the revisions that were compacted a while ago. Returns the oldest remaining revision.
+    pub(super) fn prune(&mut self) -> Revision {
+        let oldest = Revision(self.model.floor.0.saturating_sub(PRUNING_MARGIN));
+        self.model.maps.retain(|revision, _| *revision >= oldest);
+        self.model.transient.retain(|(revision, _)| *revision >= oldest);
+        self.model.names.retain(|_, (_, outcome)| outcome.as_ref().is_ok_and(|outcome| outcome.revision >= oldest));
+        self.programs.prune(oldest);
+        let first = Index(self.applied.0.saturating_sub(PRUNING_MARGIN));
+        self.logs.values_mut().for_each(|log| log.retain(|index, _| *index >= first));
+        oldest
     }
 
     /// Returns true if a Raft group is new, and succeeds the one that serves clients.

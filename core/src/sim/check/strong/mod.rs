@@ -32,7 +32,7 @@ use crate::raft::{Entry, Index, Payload};
 use crate::sim::clients::{Sent, StrongClients, StrongInFlight, StrongResponse, WATCH_TIMEOUT};
 use crate::sim::world::{Cluster, HostIndex};
 use crate::time::Time;
-use crate::transaction::{StrongError, StrongQuery};
+use crate::transaction::{Revision, StrongError, StrongQuery};
 
 /// The state of all checks of the strong keys.
 #[derive(Clone, Debug, Default)]
@@ -127,6 +127,13 @@ impl StrongChecker {
         check_slots(cluster, checker, clients, &self.log, &self.conditions);
         self.costs.check_scans(cluster, checker, &self.conditions);
         self.costs.check_history(cluster, checker, &self.log, &self.conditions);
+    }
+
+    /// Drops the history that no response can refer to any more. Returns the oldest remaining revision.
+    pub(crate) fn prune(&mut self, cluster: &Cluster, checker: &mut Checker, before: Time) -> Revision {
+        self.responses.check_rejections(cluster, checker, &self.log);
+        self.leases.prune(before);
+        self.log.prune()
     }
 
     /// Records an attempt of a request.

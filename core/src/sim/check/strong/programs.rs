@@ -94,6 +94,10 @@ impl Programs {
         Some(format!("{key:?} is {:?}, but running its programs gives {:?}", actual.get(key), items.get(key)))
     }
 
+    pub(super) fn prune(&mut self, before: Revision) {
+        self.applied.retain(|_, (revision, _)| *revision >= before);
+    }
+
     pub(super) fn is_applied(&self, id: u64) -> bool {
         self.applied.contains_key(&id)
     }
