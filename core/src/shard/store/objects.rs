@@ -119,21 +119,33 @@ impl<S: Storage> Context<S> {
         at: WallTime,
         count: u32,
     ) -> Result<Vec<Collectable>, StorageError> {
-        let page = |from| self.expired_keys(slice, &rows::expiry_from(slice, from), at, count);
-        let (mut keys, mut next) = page(WallTime::default())?;
-        let (mut from, mut end) = (keys.first().map_or(at, |ending| ending.at), at);
-        // Bisect the time range until the remainder has at most `count` keys.
-        while next.is_some() && from.0 + 1 < end.0 {
-            let middle = WallTime(from.0 + (end.0 - from.0) / 2);
-            let later = page(middle)?;
-            if later.0.is_empty() {
-                end = middle;
-            } else {
-                (keys, next) = later;
-                from = middle;
+        let page = |from, upto, rows| self.expired_keys(slice, &rows::expiry_from(slice, from), upto, rows);
+        let (mut keys, next) = page(WallTime::default(), at, count)?;
+        if let Some(known) = keys.last().filter(|_| next.is_some()).map(|ending| ending.at) {
+            // Scans only go forward, so read ever wider time ranges backwards from the last expiry.
+            let (mut upto, mut width, mut left) = (Some(self.last_expiry(slice, known, at)?), 0_u64, count);
+            keys.clear();
+            while let Some(end) = upto.filter(|_| left > 0) {
+                let from = WallTime(end.0.saturating_sub(width));
+                let (found, _) = page(from, end, left)?;
+                left = left.saturating_sub(u32::try_from(found.len()).unwrap_or(u32::MAX));
+                keys.extend(found);
+                (upto, width) = (from.0.checked_sub(1).map(WallTime), width.saturating_mul(2).saturating_add(1));
             }
         }
         Ok(keys.into_iter().map(|ending| Collectable { key: ending.key, expired_at: Some(ending.at) }).collect())
+    }
+
+    /// Returns the last expiry time up to `at`, given that a key expires at `known`. Bisects with one row per probe.
+    fn last_expiry(&self, slice: Slice, mut known: WallTime, mut at: WallTime) -> Result<WallTime, StorageError> {
+        while known < at {
+            let middle = WallTime(known.0 + (at.0 - known.0).div_ceil(2));
+            match self.expired_keys(slice, &rows::expiry_from(slice, middle), at, 1)?.0.first() {
+                Some(ending) => known = ending.at.max(middle),
+                None => at = WallTime(middle.0 - 1),
+            }
+        }
+        Ok(known)
     }
 
     /// Removes a key's expiry index row if the object has a different expiry time. Such a row is left over from a
