@@ -106,8 +106,11 @@ impl Checker {
         let is_passed = |dot: Dot, deadline: WallTime| {
             let written = self.oracle.minted_at(open.asked.key(), dot).unwrap_or(Time::ZERO);
             let has_passed = |host: HostIndex| self.latest_since(cluster, host, written) >= deadline;
+            let ahead = owners.iter().filter(|owner| has_passed(**owner)).count();
             deadline <= now
-                || 2 * owners.iter().filter(|owner| has_passed(**owner)).count() > owners.len()
+                || 2 * ahead > owners.len()
+                // A write that failed may have reached only one owner.
+                || (ahead > 0 && !self.oracle.is_acknowledged(open.asked.key(), dot))
                 || self.losses.is_beyond(open.asked.key(), dot, has_passed)
         };
         let mut found = Vec::new();

@@ -22,7 +22,8 @@ impl Checker {
         let strict = self.overlapping();
         for ListedKey { key, set, .. } in &page.found {
             let slice = Position::of(key).slice();
-            let forgotten = |dot| cluster.has_forgotten(slice, dot);
+            // Owners compare only their live dots, so a page may lack the discarded dot of a retried write.
+            let forgotten = |dot| cluster.has_forgotten(slice, dot) || self.oracle.is_live_in(key, dot, set);
             self.report(self.oracle.check_read(cluster.now, ReadResult { key, set, strict, before }, forgotten));
             if set.live().all(|(_, version)| version.value.value().is_none_or(|value| !value.bytes.is_empty())) {
                 self.check_crdt(cluster, key, set, Some(if strict { before } else { 0 }), Time::ZERO);

@@ -374,6 +374,16 @@ impl Oracle {
         }
     }
 
+    /// Returns true if this write was acknowledged.
+    pub(super) fn is_acknowledged(&self, key: &Key, dot: Dot) -> bool {
+        self.keys.get(key).is_some_and(|history| history.acknowledged.iter().any(|write| write.dot == dot))
+    }
+
+    /// Returns true if a set holds this write, possibly under the dot of a retry.
+    pub(super) fn is_live_in(&self, key: &Key, dot: Dot, set: &SiblingSet) -> bool {
+        self.keys.get(key).is_some_and(|history| history.dots_of(dot).any(|dot| set.contains(dot)))
+    }
+
     /// Returns the keys that have had no write since `since`.
     pub(super) fn idle_keys(&self, since: Time) -> impl Iterator<Item = &Key> {
         let is_idle = move |history: &History| history.minted.values().all(|minted| minted.at < since);
@@ -401,7 +411,8 @@ impl Oracle {
         let first = history.minted.get(&dots[0])?.number;
         let is_newer = |(other, minted): &(&Dot, &Arc<Minted>)| minted.number > first && !dots.contains(other);
         let mut newer = history.minted.iter().filter(is_newer).map(|(other, _)| *other);
-        let replaced = newer.find(|other| history.is_past(*other, dot))?;
+        // A proposal that was widened may supersede writes that are newer than its dot.
+        let replaced = newer.find(|other| history.is_past(*other, dot) && !history.is_past(*other, dots[0]))?;
         let detail = format!("its only request already got {}, and now it supersedes the newer {replaced}", dots[0]);
         Some(violation(Invariant::OneEffect, now, key, dot, &detail))
     }

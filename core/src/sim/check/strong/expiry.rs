@@ -66,7 +66,8 @@ impl Leases {
 
     /// Drops the keys whose writes were all acknowledged before `before`.
     pub(super) fn prune(&mut self, before: Time) {
-        let is_recent = |writes: &Writes| writes.lease.map_or(writes.resolved_at, |lease| lease.acknowledged_at) >= before;
+        let is_recent =
+            |writes: &Writes| writes.lease.map_or(writes.resolved_at, |lease| lease.acknowledged_at) >= before;
         self.0.retain(|_, writes| writes.unresolved > 0 || is_recent(writes));
     }
 
