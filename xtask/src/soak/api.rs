@@ -16,7 +16,7 @@ impl Connection {
             return self.redis(&["GET", key]);
         }
         let response = self.on_key("GET", key, None)?;
-        let versions = response["siblings"].as_array().map_or(std::slice::from_ref(&response), Vec::as_slice);
+        let versions = response["siblings"].as_array().map_or_else(|| std::slice::from_ref(&response), Vec::as_slice);
         Some(versions.iter().filter_map(|version| version.get("value")).map(text).collect())
     }
 

@@ -1,5 +1,6 @@
 //! A node's configuration: flags, environment variables and a file, in that order of precedence.
 
+mod cache_size;
 mod live;
 mod options;
 mod pages;
@@ -8,6 +9,7 @@ mod sources;
 mod units;
 mod variables;
 
+pub use cache_size::CacheSize;
 pub use live::{Running, Sources};
 pub use options::{LogFormat, Options, StorageKind};
 pub use pages::PageRights;

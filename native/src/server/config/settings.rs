@@ -11,12 +11,12 @@ use quorate_core::config::{ClusterConfig, Config, ConfigError, Repair, Replicati
 use quorate_core::id::{Address, NodeId};
 use quorate_core::limits;
 
+use super::CacheSize;
 use super::options::{LogFormat, Options, StorageKind};
 use super::pages::PageRights;
 use super::units::{DiscoveryService, Durability, Origin, Patience};
 use crate::server::limits::{CLIENT_MEMORY_DEFAULT, CLIENT_MEMORY_MIN, Shares};
 use crate::server::process::memory;
-use crate::server::storage::CacheSize;
 
 /// The memory of a machine that does not report it.
 const ASSUMED_MEMORY_BYTES: usize = 2 * 1_024 * 1_024 * 1_024;

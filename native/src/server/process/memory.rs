@@ -26,7 +26,7 @@ mod tests {
 
     #[test]
     fn the_lowest_limit_applies() {
-        let cases: [(&str, &[(&str, &str)], usize); 5] = [
+        let cases: [(_, &[(&str, &str)], usize); 5] = [
             ("0::/", &[], 4_096_000),
             ("0::/", &[("memory.max", "1000\n")], 1_000),
             ("0::/a/b", &[("a/b/memory.max", "max\n"), ("a/memory.max", "2000\n")], 2_000),

@@ -5,7 +5,6 @@
 mod barrier;
 mod bits;
 mod btree;
-mod cache_size;
 mod change;
 mod directory;
 mod disk;
@@ -35,7 +34,6 @@ use bytes::Bytes;
 use quorate_core::level::Level;
 use quorate_core::storage::{Batch, FreeSpace, MemoryStore, Page, PageLimit, Room, Seq, Space, Storage, StorageError};
 
-pub use cache_size::CacheSize;
 pub use directory::{DataDirectory, DirectoryError};
 use disk::Disk;
 use engine::Engine;
@@ -43,6 +41,7 @@ pub use open::{OpenError, repair};
 pub use salvage::Salvaged;
 use volume::Volume;
 
+use crate::server::config::CacheSize;
 use crate::server::config::{Durability, StorageKind};
 use crate::server::observability::metrics::StoreMeters;
 

@@ -65,10 +65,10 @@ pub(super) fn mix() -> Vec<Client> {
         add("counter", api, Long, 5, Box::new(counter));
         add("overwritten keys", api, Long, 5, Box::new(Registers::overwritten("hot", 500, 100)));
         add("keys written once", api, Short, 3, Box::new(Registers::written_once("cold", 1_000, 100)));
-        add("expiring and deleted keys", api, Long, 6, Box::new(Transient::default()));
+        add("expiring and deleted keys", api, Long, 6, Box::<Transient>::default());
     }
     for api in [Eventual, RedisEventual] {
-        add("set", api, Long, 3, Box::new(Set::default()));
+        add("set", api, Long, 3, Box::<Set>::default());
     }
     for api in [Strong, RedisStrong] {
         let lock = Arc::default();

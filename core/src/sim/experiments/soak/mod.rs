@@ -56,7 +56,7 @@ impl Soak {
     /// Returns the setting of a run: three nodes with strong keys, and the server's default intervals.
     #[must_use]
     pub fn setting(seed: u64) -> Setting {
-        Setting { seed, nodes: NODES, strong: true, ..Setting::default() }
+        Setting { seed, nodes: NODES, strong: true, optimistic_writes: true, ..Setting::default() }
     }
 
     /// Starts a cluster from a variant of [`Self::setting`].

@@ -32,11 +32,11 @@ impl CacheSize {
 
     /// Returns the share of the row cache. It is the larger one, because a hit there saves the whole lookup, whereas
     /// the operating system caches the engine's files too.
-    pub(super) const fn rows(self) -> usize {
+    pub(crate) const fn rows(self) -> usize {
         self.0 - self.engine()
     }
 
-    pub(super) const fn engine(self) -> usize {
+    pub(crate) const fn engine(self) -> usize {
         self.0 / 4
     }
 }
