@@ -102,10 +102,11 @@ impl<S: Storage> Context<S> {
             return self.reject(from, "a proposal for a key that this node does not own");
         }
         let is_proposing = self.proposed.contains_key(key) && !self.has_bug(PlantedBug::AcceptWhileProposing);
+        let may_accept = !is_proposing && self.remembers_proposals();
         let is_blind = self.has_bug(PlantedBug::AcceptStaleProposal);
         let result = match checked.and_then(|()| self.holds(under, key)) {
             Ok(Answer::Holds { set, synced: true })
-                if !is_proposing && (is_blind || write.set.context().descends(set.context())) =>
+                if may_accept && (is_blind || write.set.context().descends(set.context())) =>
             {
                 self.merge_fresh(write, Some(set))
             }

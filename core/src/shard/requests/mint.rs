@@ -75,7 +75,10 @@ impl<S: Storage> Coordinator<'_, S> {
         set.update(&replaces, fresh, version).map_err(invalid)?;
         set.remember_replaced(&replaces, unknown.unwrap_or_default());
         match self.decide() {
-            Some(proposal) => _ = rows::merge(&mut set, &proposal.write.set).map_err(|_| self.unknown_outcome())?,
+            Some(proposal) => {
+                rows::merge(&mut set, &proposal.write.set).map_err(|_| self.unknown_outcome())?;
+                self.operation.is_widened = replaces != proposal.replaces;
+            }
             None => self.context.note_minted(self.at().slice(), fresh.dot()),
         }
         self.note_minted(fresh.dot(), replaces, request_key);

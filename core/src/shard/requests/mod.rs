@@ -110,6 +110,8 @@ impl Requests {
             stage: Stage::Queued,
             replacing: None,
             proposal: None,
+            is_widened: false,
+            has_late_owners: false,
             has_unchecked_expiry: false,
             disk_full: false,
             read_fallbacks: Vec::new(),

@@ -45,6 +45,10 @@ pub(super) struct Coordination {
     pub(super) replacing: Option<VersionVector>,
     /// Set from when the write is proposed until it is accepted or widened.
     pub(super) proposal: Option<Box<Proposal>>,
+    /// True if the write replaces more than its proposal did.
+    pub(super) is_widened: bool,
+    /// True if the other owners did not respond to its proposal in time.
+    pub(super) has_late_owners: bool,
     /// The value bytes in the request and in the responses received.
     pub(super) value_bytes: u64,
     /// True if its expiry time was set while no other member could be asked for the time.
@@ -118,6 +122,7 @@ pub(super) struct Proposal {
     pub(super) replaces: VersionVector,
     /// The layout version that served reads at the time.
     pub(super) under: u64,
+    pub(super) at: Time,
     /// The owners that could neither store it nor return a synced replica.
     pub(super) rejected_by: Vec<NodeId>,
 }

@@ -12,6 +12,8 @@
 //! * An owner accepts no proposal for a key while one of its own is undecided. The coordinator and an acceptor are a
 //!   majority of at most three owners, so of two accepted proposals, one has replaced the other from the start.
 //! * A coordinator that finds its own dot in a response knows that it was accepted, and does not widen it.
+//! * The argument needs owners that remember what they accepted. After a restart or the repair of a corrupt object, an
+//!   owner neither makes nor accepts proposals until the earlier ones are too old to be widened.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -23,8 +25,10 @@ use crate::causality::SiblingSet;
 use crate::event::EventKind;
 use crate::id::NodeId;
 use crate::level::Level;
+use crate::limits;
 use crate::message::{Answer, Refusal};
 use crate::request::Operation;
+use crate::shard::store::rows;
 use crate::storage::Storage;
 
 impl<S: Storage> Coordinator<'_, S> {
@@ -53,6 +57,7 @@ impl<S: Storage> Coordinator<'_, S> {
             && owners.iter().all(|owner| !picture.down.contains(owner))
             && picture.rings.is_settled(slice)
             && self.context.is_synced_under(slice, picture.rings.reads_under(slice))
+            && self.context.remembers_proposals()
             && !self.operation.has_unchecked_expiry
     }
 
@@ -113,23 +118,44 @@ impl<S: Storage> Coordinator<'_, S> {
         self.context.effects.event(|| EventKind::Proposed { key: key.clone(), dot, replaces: replaces.clone() });
         let write = Box::new(Write { seen: set.context().clone(), set, fresh: dot, again: false });
         let under = self.picture.rings.reads_under(self.at().slice());
-        Some(Proposal { fresh, write, replaces, under, rejected_by: Vec::new() })
+        Some(Proposal { fresh, write, replaces, under, at: self.context.effects.now, rejected_by: Vec::new() })
     }
 
     /// Decides a proposal that must not be widened, given the result of a read quorum. Returns `None` if it may be.
     pub(super) fn keep_proposal(&mut self, read: &SiblingSet) -> Option<Result<Minted, MintError>> {
         let proposal = self.operation.proposal.as_ref()?;
-        let is_accepted = read.context().covers(proposal.fresh.dot());
-        if !is_accepted && proposal.under == self.picture.rings.reads_under(self.at().slice()) {
+        let (slice, dot) = (self.at().slice(), proposal.fresh.dot());
+        // Below the floor, a context covers dots that no owner has ever held.
+        if dot.counter <= self.context.floor(slice).get(dot.actor) && !read.contains(dot) {
+            return Some(Err(self.unknown_outcome().into()));
+        }
+        let is_accepted = read.context().covers(dot);
+        // The majorities of different layouts need not intersect.
+        let may_widen = proposal.under == self.picture.rings.reads_under(slice)
+            && self.context.effects.now <= proposal.at + limits::PROPOSAL_AGE_MAX;
+        if !is_accepted && may_widen {
             return None;
         }
-        // The majorities of different layouts need not intersect.
         if !is_accepted && read.live().any(|(dot, _)| !proposal.replaces.covers(dot)) {
             return Some(Err(self.unknown_outcome().into()));
         }
         let proposal = self.decide()?;
         self.note_minted(proposal.fresh.dot(), proposal.replaces, None);
         Some(Ok(Minted::Fresh(proposal.write)))
+    }
+
+    /// Replicates a widened write again, as superseded, if an owner rejected it without learning what it replaces. That
+    /// owner has only seen the proposal, which a client has replaced since. Returns false if there is no need to.
+    pub(super) fn complete_widening(&mut self, held: &SiblingSet) -> bool {
+        let Stage::Writing { round, write } = &self.operation.stage else { return false };
+        if !self.operation.is_widened || round.replied || held.context().descends(&write.seen) {
+            return false;
+        }
+        let (mut set, fresh, seen) = (write.set.clone(), write.fresh, write.seen.clone());
+        if rows::merge(&mut set, held).is_ok() {
+            self.replicate(Box::new(Write { set, fresh, seen, again: true }));
+        }
+        true
     }
 
     /// Ends the proposal, if there is one. The caller stores the write next, or else its dot counts as forgotten.

@@ -86,10 +86,10 @@ impl<S: Storage> Coordinator<'_, S> {
         let name = self.context.new_request();
         let is_write = needs.kind == RoundKind::Write;
         let hedge_delay = match (is_write, &self.operation.proposal) {
-            (true, None) => FALLBACK_AFTER,
+            (true, None) if !self.operation.has_late_owners => FALLBACK_AFTER,
             // A proposal is a read and a write. Between distant nodes, it must not be given up for taking as long.
             (true, Some(_)) => FALLBACK_AFTER + self.shared.replica_latency.hedge_delay().min(RETRY_INTERVAL),
-            (false, _) => self.shared.replica_latency.hedge_delay(),
+            _ => self.shared.replica_latency.hedge_delay(),
         };
         let transfer_time = self.transfer_time();
         let retry = Retry::new(self.context.effects.now, RETRY_INTERVAL, transfer_time);
@@ -245,7 +245,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let (is_change, is_known) =
             (self.operation.request.change().is_some(), held.context().get(issuer.actor()) <= issuer.issued());
         if is_known && (is_change || own && !write.again) {
-            if round.count(from) {
+            if !self.complete_widening(held) && self.operation.round().is_some_and(|round| round.count(from)) {
                 self.note_vote(from);
                 self.advance();
             }
@@ -287,6 +287,7 @@ impl<S: Storage> Coordinator<'_, S> {
             // Only a read can use fallbacks.
             let (now, view) = (self.context.effects.now, self.view);
             if self.operation.round().is_some_and(|round| !round.vacancies(view, now).is_empty()) {
+                self.operation.has_late_owners = true;
                 self.begin_reading();
             }
             return;

@@ -55,6 +55,8 @@ pub(in crate::shard) struct Context<S> {
     pub(super) unstored: Option<(Slice, Dot)>,
     /// The contexts of this store's undecided proposals, by key.
     pub(in crate::shard) proposed: BTreeMap<Key, VersionVector>,
+    /// The last time at which the store may have lost a proposal that it had accepted: by a restart or by corruption.
+    pub(super) lost_rows_at: Option<Time>,
     /// The durable sync mark of each slice.
     pub(super) synced: BySlice<SyncMark>,
     pub(super) marks: BySlice<Marks>,
@@ -91,6 +93,7 @@ impl<S: Storage> Context<S> {
             leasing: SortedMap::new(),
             unstored: None,
             proposed: BTreeMap::new(),
+            lost_rows_at: (start.boot > 1).then_some(now),
             synced: rows.synced,
             marks: rows.marks,
             horizons,

@@ -5,9 +5,10 @@ use alloc::borrow::Cow;
 
 use super::barrier::Deferred;
 use super::{Context, rows};
-use crate::causality::{Dot, FreshDot, IssueError, Issuer, SiblingSet, VersionVector};
+use crate::causality::{Dot, Floor, FreshDot, IssueError, Issuer, SiblingSet, VersionVector};
 use crate::hash::{Position, Slice};
 use crate::id::{ActorId, Key};
+use crate::limits;
 use crate::node::FromShard;
 use crate::planted::PlantedBug;
 use crate::storage::{Batch, Storage, StorageError};
@@ -50,6 +51,20 @@ impl<S: Storage> Context<S> {
         self.note_minted(Position::of(key).slice(), dot);
         self.unstored = None;
         self.proposed.insert(key.clone(), context);
+    }
+
+    /// Returns true if every proposal that this store may have accepted and lost is too old to be widened.
+    pub(in crate::shard) fn remembers_proposals(&self) -> bool {
+        // Twice the age leaves room for clocks that run at different rates.
+        self.lost_rows_at.is_none_or(|at| self.effects.now >= at + 2 * limits::PROPOSAL_AGE_MAX)
+    }
+
+    /// Returns true if a floor would cover the dot of an undecided proposal.
+    pub(in crate::shard) fn is_proposing_below(&self, slice: Slice, floor: &Floor) -> bool {
+        let actor = self.start.actor;
+        self.proposed
+            .iter()
+            .any(|(key, context)| context.get(actor) <= floor.get(actor) && Position::of(key).slice() == slice)
     }
 
     /// Records that a proposed write is about to be stored, or was given up.

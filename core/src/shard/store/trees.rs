@@ -140,6 +140,7 @@ impl<S: Storage> Context<S> {
         let (from, to) = rows::places(leaf.span(slice));
         let others = self.sum_of_others(key, &from, to.as_deref())?;
         let now = self.effects.now;
+        self.lost_rows_at = Some(now);
         let state = self.trees.get_mut(slice).expect("a slice of this shard");
         match &mut state.rebuild {
             None if others.is_none() => self.start_rebuild(slice),

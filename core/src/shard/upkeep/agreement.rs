@@ -363,7 +363,9 @@ impl Agreements {
 /// Seals a slice for a leader, and responds once the seal is durable.
 fn serve_seal<S: Storage>(context: &mut Context<S>, header: RequestHeader<'_>, slice: Slice, upto: &Floor) {
     let RequestHeader { from, request, layout } = header;
-    let result = context.check_layout(from, layout).and_then(|()| match context.may_collect(slice) {
+    // No store holds an undecided proposal, so the comparison of the owners would not protect it from the floor.
+    let is_ready = context.may_collect(slice) && !context.is_proposing_below(slice, upto);
+    let result = context.check_layout(from, layout).and_then(|()| match is_ready {
         true => context.seal(slice, upto).map_err(Refusal::Storage),
         false => Err(Refusal::NotSynced),
     });

@@ -37,6 +37,9 @@ impl Checker {
     /// Checks and counts a trace event. `handling` is the kind of message that caused it, if any.
     fn observe(&mut self, cluster: &Cluster, event: &Event, handling: Option<MessageKind>) {
         let exchange = matches!(handling, Some(MessageKind::Exchange | MessageKind::ExchangeAnswer));
+        if matches!(event.kind, EventKind::Started { .. }) {
+            self.oracle.abandon_proposals(&event.node);
+        }
         let mark = match &event.kind {
             EventKind::Minted { key, dot, replaces, request } => {
                 let found = self.oracle.mint(cluster.now, key, *dot, replaces, *request);
@@ -44,7 +47,7 @@ impl Checker {
                 None
             }
             EventKind::Proposed { key, dot, replaces } => {
-                let found = self.oracle.propose(cluster.now, key, *dot, replaces);
+                let found = self.oracle.propose(cluster.now, &event.node, key, *dot, replaces);
                 self.report(found);
                 None
             }

@@ -15,7 +15,7 @@ use core::time::Duration;
 
 use crate::causality::{Content, Dot, SiblingSet, Stamp, Version, VersionVector};
 use crate::hash::{Position, Slice, StableHasher};
-use crate::id::{ActorId, Key, RequestKey};
+use crate::id::{ActorId, Key, NodeId, RequestKey};
 use crate::sim::{Invariant, Violation};
 use crate::sorted::SortedMap;
 use crate::time::{Time, WallTime};
@@ -104,7 +104,8 @@ pub(crate) struct Oracle {
     /// Counters are per slice, so a dot may occur once in each.
     dots: BTreeMap<Slice, VersionVector>,
     /// The proposed writes that have not been decided, and may never be.
-    undecided: BTreeSet<(Slice, Dot)>,
+    /// Each has its key and its coordinator for as long as that process runs.
+    undecided: BTreeMap<(Slice, Dot), Option<(Key, NodeId)>>,
     writes: u64,
     /// The number of writes that are tracked individually.
     remembered: usize,
@@ -319,12 +320,10 @@ impl Oracle {
             return None;
         }
         self.writes += 1;
-        if self.undecided.remove(&(Position::of(key).slice(), dot)) {
-            let proposed = self.keys.get_mut(key).and_then(|history| history.minted.get_mut(&dot));
-            if let Some(minted) = proposed.filter(|minted| minted.replaces != *replaces) {
-                Arc::make_mut(minted).widened = Some((self.writes, replaces.clone()));
-            }
-            return None;
+        let place = (Position::of(key).slice(), dot);
+        if matches!(self.undecided.get(&place), Some(Some((proposed, _))) if proposed == key) {
+            self.undecided.remove(&place);
+            return self.decide(now, key, dot, replaces);
         }
         let fresh = self.dots.entry(Position::of(key).slice()).or_default().insert(dot);
         self.remembered += usize::from(fresh);
@@ -335,13 +334,35 @@ impl Oracle {
         (!fresh).then(|| violation(Invariant::DotsAreUnique, now, key, dot, "a second write got this dot"))
     }
 
+    /// Records what a proposed write replaces in the end, and checks that none of that replaces it in turn.
+    fn decide(&mut self, now: Time, key: &Key, dot: Dot, replaces: &VersionVector) -> Option<Violation> {
+        let history = self.keys.get_mut(key)?;
+        let minted = history.minted.get_mut(&dot).filter(|minted| minted.replaces != *replaces)?;
+        Arc::make_mut(minted).widened = Some((self.writes, replaces.clone()));
+        let other =
+            history.minted.keys().find(|other| history.is_past(**other, dot) && history.is_past(dot, **other))?;
+        Some(violation(Invariant::AcknowledgedIsKept, now, key, dot, &format!("it and {other} replace each other")))
+    }
+
+    /// Records that a node has restarted, and can no longer decide its proposals.
+    pub(super) fn abandon_proposals(&mut self, node: &NodeId) {
+        self.undecided.values_mut().for_each(|open| _ = open.take_if(|(_, coordinator)| coordinator == node));
+    }
+
     /// Records that a shard has proposed a write. [`Self::mint`] decides it.
-    pub(super) fn propose(&mut self, now: Time, key: &Key, dot: Dot, replaces: &VersionVector) -> Option<Violation> {
+    pub(super) fn propose(
+        &mut self,
+        now: Time,
+        node: &NodeId,
+        key: &Key,
+        dot: Dot,
+        replaces: &VersionVector,
+    ) -> Option<Violation> {
         let place = (Position::of(key).slice(), dot);
         // A second proposal with this dot is not a decision.
         self.undecided.remove(&place);
         let found = self.mint(now, key, dot, replaces, None);
-        self.undecided.insert(place);
+        self.undecided.insert(place, Some((key.clone(), node.clone())));
         found
     }
 
