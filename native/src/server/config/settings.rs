@@ -118,6 +118,14 @@ pub enum SettingsError {
     /// The memory for clients is too small.
     #[error("--client-memory must be at least {CLIENT_MEMORY_MIN} bytes (32MiB), not {0}")]
     ClientMemory(usize),
+    /// The cache would not fit into memory.
+    #[error("--cache-size is {given} bytes, but the machine or container has only {memory}; choose a smaller size")]
+    CacheAboveMemory {
+        /// The size in bytes.
+        given: usize,
+        /// The memory in bytes.
+        memory: usize,
+    },
     /// The cache is too small.
     #[error("--cache-size must be at least {} bytes (16MiB), not {given}", CacheSize::MIN.bytes())]
     CacheSize {
@@ -230,9 +238,10 @@ fn client_memory(options: &Options) -> Result<usize, SettingsError> {
 }
 
 fn cache_size(options: &Options) -> Result<CacheSize, SettingsError> {
-    match options.cache_size {
-        Some(size) => CacheSize::new(size.0).ok_or(SettingsError::CacheSize { given: size.0 }),
-        None => Ok(CacheSize::for_memory(memory::limit().unwrap_or(ASSUMED_MEMORY_BYTES))),
+    match (options.cache_size, memory::limit()) {
+        (Some(size), Some(memory)) if size.0 > memory => Err(SettingsError::CacheAboveMemory { given: size.0, memory }),
+        (Some(size), _) => CacheSize::new(size.0).ok_or(SettingsError::CacheSize { given: size.0 }),
+        (None, memory) => Ok(CacheSize::for_memory(memory.unwrap_or(ASSUMED_MEMORY_BYTES))),
     }
 }
 
@@ -495,6 +504,10 @@ mod tests {
         assert!(size.expect_err("refused").contains("16MiB"));
         let cache = settings(|options| options.cache_size = Some(Size(1 << 20)));
         assert!(cache.expect_err("refused").contains("--cache-size must be at least"));
+        #[cfg(target_os = "linux")]
+        assert!(
+            settings(|options| options.cache_size = Some(Size(1 << 60))).expect_err("refused").contains("has only")
+        );
         let probe = settings(|options| options.probe_timeout = Some(Span(Duration::from_secs(2))));
         assert!(probe.expect_err("refused").contains("shorter than the probe interval"));
         let lonely = settings(|options| {

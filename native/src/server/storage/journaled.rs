@@ -18,7 +18,7 @@ use super::locked;
 use super::row_cache::RowCache;
 use super::rows::{self, Rows};
 use super::table::{Table, Write};
-use super::values::{Folder, Values};
+use super::values::{Folder, MEDIUM_BYTES, Pointer, Values};
 use super::volume::Volume;
 
 /// The size above which the pending record is written to the journal without waiting for a flush.
@@ -37,7 +37,7 @@ pub(super) struct Journaled<F: Folder> {
     /// Lock this before `ahead` if both are needed.
     journal: Mutex<JournalWriter<F::File>>,
     sizes: Arc<Sizes>,
-    pub(super) values: Values<F>,
+    pub(super) values: Arc<Values<F>>,
     pub(super) volume: Arc<Volume>,
 }
 
@@ -132,7 +132,7 @@ impl<F: Folder> Journaled<F> {
         let journal =
             Mutex::new(JournalWriter { journal, record: Record::default(), merging: None, generation_bytes: 0 });
         let ahead = Arc::new(Mutex::new(Unmerged { recent: RowCache::new(cache), ..Unmerged::default() }));
-        Ok(Self { engine, ahead, journal, sizes, values, volume })
+        Ok(Self { engine, ahead, journal, sizes, values: Arc::new(values), volume })
     }
 
     /// Reads the row under a key, as of the last batch.
@@ -140,12 +140,34 @@ impl<F: Folder> Journaled<F> {
         for _ in 0..ATTEMPTS_MAX {
             let row = self.read(table, key)?;
             let Some(pointer) = row.as_ref().and_then(|row| self.values.pointer(table, row)) else { return Ok(row) };
-            if let Some(row) = self.values.get(pointer)? {
+            if let Some(row) = self.read_value(table, key, pointer)? {
                 return Ok(Some(row));
             }
             // The row was moved or replaced meanwhile.
         }
         Err(StorageError::Corrupt("the file with a large value is missing".into()))
+    }
+
+    /// Reads a row from the value log. A medium one takes the place of its pointer in the cache, and is rewritten if it
+    /// has a flipped bit.
+    fn read_value(&self, table: Table, key: &[u8], pointer: Pointer) -> Result<Option<Bytes>, StorageError> {
+        let read = self.values.get(pointer);
+        match &read {
+            Ok(Some(row)) if MEDIUM_BYTES.contains(&row.len()) => {
+                let (change, recent) = (Change::new(key, Some(row)), &mut locked(&self.ahead).recent);
+                if recent.get(table, key).and_then(Change::row) == Some(&pointer.to_row()) {
+                    recent.write(table, &change);
+                }
+            }
+            Err(StorageError::Corrupt(_)) => {
+                let Some(row) = self.values.correct(pointer) else { return read };
+                tracing::warn!("corrected a flipped bit in the value at {pointer}");
+                self.replace(table, &Bytes::copy_from_slice(key), &pointer.to_row(), row.clone())?;
+                return Ok(Some(row));
+            }
+            _ => {}
+        }
+        read
     }
 
     /// Reads a row as stored: for a large row, its pointer into the value log.
@@ -179,8 +201,8 @@ impl<F: Folder> Journaled<F> {
     ) -> Result<Page, StorageError> {
         self.page(table, from, to, limit, |key, row| {
             let Some(pointer) = self.values.pointer(table, &row) else { return Ok(Some(row)) };
-            // The pointer may be stale by now.
-            match self.values.get(pointer).transpose().map_or_else(|| self.get(table, key), |row| row.map(Some)) {
+            // The pointer may be stale by now, or the row may need a correction.
+            match self.values.get(pointer).ok().flatten().map_or_else(|| self.get(table, key), |row| Ok(Some(row))) {
                 Err(StorageError::Corrupt(_)) => Ok(Some(Bytes::new())),
                 row => row,
             }
@@ -216,24 +238,27 @@ impl<F: Folder> Journaled<F> {
     /// # Errors
     /// `Full` if there is no space for its large rows, in which case nothing has changed. See also [`Volume::failure`].
     pub(super) fn write(&self, mut batch: Vec<Write>) -> Result<(), StorageError> {
-        let _unreferenced = self.values.separate_large_rows(&mut batch).inspect_err(|_| self.check_values())?;
+        let unreferenced = self.values.separate_large_rows(&mut batch).inspect_err(|_| self.check_values())?;
         let mut ahead = locked(&self.ahead);
         if let Some(error) = &ahead.failure {
             return Err(error.clone());
         }
         batch.into_iter().for_each(|write| ahead.add(write));
         let is_large = ahead.record.len() > RECORD_BYTES_MAX;
-        drop(ahead);
+        // A flush may wait for a merge, which may wait behind a sweep that waits for this guard.
+        drop((ahead, unreferenced));
         if is_large { self.flush() } else { Ok(()) }
     }
 
-    /// Replaces a row if it still equals `old` (compare-and-swap).
+    /// Replaces a row if it is still stored as `old` (compare-and-swap).
     pub(super) fn replace(&self, table: Table, key: &Bytes, old: &[u8], new: Bytes) -> Result<(), StorageError> {
         let mut ahead = locked(&self.ahead);
         if let Some(error) = &ahead.failure {
             return Err(error.clone());
         }
-        let found = ahead.find(table, key).map_or_else(|| self.engine.get(table, key), Ok)?;
+        // Not from the cache, which may hold a medium row in place of its pointer.
+        let unmerged = ahead.rows.find(table, key).or_else(|| ahead.merging.find(table, key)).map(Change::to_row);
+        let found = unmerged.map_or_else(|| self.engine.get(table, key), Ok)?;
         if found.as_deref() == Some(old) {
             ahead.add(Write { table, key: key.clone(), row: Some(new) });
         }
@@ -359,9 +384,14 @@ impl<F: Folder> Journaled<F> {
         generation_bytes: u64,
     ) -> Result<JoinHandle<()>, StorageError> {
         let (engine, ahead, sizes) = (Arc::clone(&self.engine), Arc::clone(&self.ahead), Arc::clone(&self.sizes));
-        let volume = Arc::clone(&self.volume);
+        let (volume, values) = (Arc::clone(&self.volume), Arc::clone(&self.values));
         let merge = move || {
-            let merged = engine.merge(&rows).and_then(|()| previous.release()).inspect_err(|error| volume.fail(error));
+            // Its guard must outlive `ahead.merging`, which hides the new pointers from a sweep.
+            let separated = values.separate_medium_rows(&rows);
+            let merged = (separated.as_ref().map_err(Clone::clone))
+                .and_then(|separated| engine.merge(separated.as_ref().map_or(&rows, |(rows, _)| rows)))
+                .and_then(|()| previous.release())
+                .inspect_err(|error| volume.fail(error));
             sizes.measure(&*engine);
             sizes.unmerged.fetch_sub(generation_bytes, Ordering::Relaxed);
             let mut ahead = locked(&ahead);
@@ -371,7 +401,7 @@ impl<F: Folder> Journaled<F> {
             }
             drop(ahead);
             // Freeing many rows takes a while, so the lock is released first.
-            drop(rows);
+            drop((separated, rows));
         };
         thread::Builder::new().name("merge".into()).spawn(merge).map_err(|error| StorageError::Io(error.to_string()))
     }

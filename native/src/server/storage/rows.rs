@@ -32,6 +32,12 @@ impl Rows {
         self.tables[table.number()].to_vec().into_iter().map(|change| (change.key(), change.row()))
     }
 
+    /// Returns the changes of all tables.
+    pub(super) fn iter(&self) -> impl Iterator<Item = (Table, &Change)> {
+        let of = |table: Table| self.tables[table.number()].to_vec().into_iter().map(move |change| (table, change));
+        Table::ALL.into_iter().flat_map(of)
+    }
+
     /// Returns the number of changes of a table.
     pub(super) const fn count(&self, table: Table) -> usize {
         self.tables[table.number()].len()

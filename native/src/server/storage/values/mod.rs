@@ -2,6 +2,9 @@
 //! hold only pointers to them. The files are append-only and filled one after another. `sweep` removes those that are
 //! mostly obsolete.
 //!
+//! A *medium* row is not worth an fsync of its own. It goes to the journal whole, and to the value log when it is merged
+//! into the engine, so that compactions do not copy it.
+//!
 //! The order of two fsyncs prevents dangling pointers: the journal points to a row only once that row is durable.
 
 mod folder;
@@ -9,6 +12,7 @@ mod pointer;
 mod schedule;
 
 use std::io;
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, RwLockReadGuard};
 
@@ -16,18 +20,22 @@ use bytes::Bytes;
 use quorate_core::storage::StorageError;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::bits::wide;
+use super::bits::{self, wide};
+use super::change::Change;
 use super::engine::{from_writing, is_media_error};
 use super::journal::Medium as _;
 use super::locked;
+use super::rows::Rows;
 use super::table::{Table, Write};
 pub(super) use folder::{Directory, Folder};
 pub(super) use pointer::Pointer;
 pub(super) use schedule::Percent;
 use schedule::Schedule;
 
-/// The minimum size of a row that goes to the value log.
-const LARGE_BYTES: usize = 2 * 1_024;
+/// The minimum size of a row that bypasses the journal.
+const LARGE_BYTES: usize = 32 * 1_024;
+/// The sizes of medium rows.
+pub(super) const MEDIUM_BYTES: Range<usize> = 2 * 1_024..LARGE_BYTES;
 /// The size at which a file is full; its last row may exceed it.
 const FILE_BYTES: usize = Pointer::AT_MAX;
 /// The size of the checksum and the length before each row.
@@ -100,13 +108,42 @@ impl<F: Folder> Values<F> {
         Ok(Unreferenced(Some(unreferenced)))
     }
 
+    /// Writes the medium rows durably, and returns all rows with pointers in their place. Returns `None` if there are no
+    /// such rows or no space for them, in which case the engine stores them.
+    pub(super) fn separate_medium_rows(&self, rows: &Rows) -> Result<Option<(Rows, Unreferenced<'_>)>, StorageError> {
+        let is_medium = |table, row: &[u8]| MEDIUM_BYTES.contains(&row.len()) && self.holds(table);
+        if !rows.iter().any(|(table, change)| change.row().is_some_and(|row| is_medium(table, row))) {
+            return Ok(None);
+        }
+        let unreferenced = self.unreferenced.read().unwrap_or_else(PoisonError::into_inner);
+        // A list of its own, so that no write to the journal waits for these files.
+        let (mut separated, mut unsynced) = (Rows::default(), Vec::new());
+        for (table, change) in rows.iter() {
+            let Some(row) = change.row().filter(|row| is_medium(table, row)) else {
+                separated.set(table, change.clone());
+                continue;
+            };
+            let Ok((pointer, file)) = self.append(row) else { return self.failure().cloned().map_or(Ok(None), Err) };
+            note_unsynced(&mut unsynced, file);
+            separated.set(table, Change::new(change.key(), Some(&pointer.to_row())));
+        }
+        unsynced.iter().try_for_each(|file| file.sync()).map_err(|error| self.write_error(&error))?;
+        Ok(Some((separated, Unreferenced(Some(unreferenced)))))
+    }
+
     /// Records that rows have changed. Returns whether a sweep is due.
     pub(super) fn changed(&self, rows: usize) -> bool {
         self.has_files.load(Ordering::Relaxed) && self.schedule.changed(rows)
     }
 
-    /// Appends a row and returns its pointer.
+    /// Appends a row for the next [`Self::sync`], and returns its pointer.
     pub(super) fn put(&self, row: &[u8]) -> Result<Pointer, StorageError> {
+        let (pointer, file) = self.append(row)?;
+        note_unsynced(&mut locked(&self.state).unsynced, file);
+        Ok(pointer)
+    }
+
+    fn append(&self, row: &[u8]) -> Result<(Pointer, Arc<F::File>), StorageError> {
         let length = u32::try_from(row.len()).map_err(|_| StorageError::Io("a row exceeds 4 GiB".into()))?;
         let (number, file, at) = self.reserve(row.len()).map_err(|error| self.write_error(&error))?;
         let pointer = Pointer::new(number, at, length);
@@ -114,11 +151,7 @@ impl<F: Folder> Values<F> {
         self.schedule.wrote(row.len());
         let written = file.write(at, &prefix).and_then(|()| file.write(at + PREFIX_BYTES, row));
         written.map_err(|error| self.write_error(&error))?;
-        let unsynced = &mut locked(&self.state).unsynced;
-        if !unsynced.iter().any(|other| Arc::ptr_eq(other, &file)) {
-            unsynced.push(file);
-        }
-        Ok(pointer)
+        Ok((pointer, file))
     }
 
     /// Reserves space for a row, in a new file if the current one is full.
@@ -190,6 +223,23 @@ impl<F: Folder> Values<F> {
         if checksum(pointer, &row).to_le_bytes() == sum { Ok(Some(row.into())) } else { Err(corrupt()) }
     }
 
+    /// Returns a corrupt medium row if a single flipped bit explains the corruption, in the row or in its prefix.
+    pub(super) fn correct(&self, pointer: Pointer) -> Option<Bytes> {
+        let (file, mut prefix) = (self.folder.open(pointer.number).ok()?, [0; PREFIX_BYTES]);
+        file.read(pointer.at, &mut prefix).ok()?;
+        let (sum, length) = (bits::u64_at(&prefix, 0)?, u32::from_le_bytes(*prefix.last_chunk()?));
+        let read = |length: u32| {
+            let fits = Pointer::new(pointer.number, pointer.at, length) == pointer;
+            let mut row = vec![0; usize::try_from(length).ok().filter(|bytes| fits && MEDIUM_BYTES.contains(bytes))?];
+            file.read(pointer.at + PREFIX_BYTES, &mut row).ok().map(|()| row)
+        };
+        let is_intact = |row: &[u8]| (checksum(pointer, row) ^ sum).count_ones() <= 1;
+        let lengths = (0..u32::BITS).map(|bit| length ^ (1 << bit)).chain([length]);
+        let found = lengths.filter_map(read).find(|row| is_intact(row));
+        let corrected = || read(length).and_then(|mut row| bits::correct_one(&mut row, is_intact).map(|_| row));
+        found.or_else(corrected).map(Bytes::from)
+    }
+
     /// Closes the current file, so that later rows go to a new one. Returns all files so far, once the tables point to
     /// their rows.
     pub(super) fn close(&self) -> Vec<(u32, u64)> {
@@ -223,6 +273,12 @@ impl<M> Files<M> {
             number = after(number);
         }
         number
+    }
+}
+
+fn note_unsynced<M>(unsynced: &mut Vec<Arc<M>>, file: Arc<M>) {
+    if !unsynced.iter().any(|other| Arc::ptr_eq(other, &file)) {
+        unsynced.push(file);
     }
 }
 
