@@ -31,10 +31,12 @@ impl Level {
     pub const PEER_AUTHENTICATION: Self = Self(9);
     /// The log of the strong keys can hold the effects of programs, which the Redis protocol needs.
     pub const PROGRAMS: Self = Self(10);
-    /// Eventual keys can be counters, sets and maps, and their TTL can be changed. Owners accept proposed writes.
+    /// Eventual keys can be counters, sets and maps, and their TTL can be changed.
     pub const CRDTS: Self = Self(11);
+    /// Owners accept proposed writes, which need no read first.
+    pub const PROPOSALS: Self = Self(12);
     /// The highest version that this release supports.
-    pub const NEWEST: Self = Self::CRDTS;
+    pub const NEWEST: Self = Self::PROPOSALS;
 
     /// Creates a cluster version from its number.
     #[must_use]

@@ -286,7 +286,7 @@ pub enum ShardMessage {
         changed: Changed,
     },
     /// A write without a context. An owner stores it only if it replaces everything that the owner holds, and otherwise
-    /// responds as to a read. Requires [`crate::level::Level::CRDTS`].
+    /// responds as to a read. Requires [`crate::level::Level::PROPOSALS`].
     Propose {
         /// The id of the round.
         request: RequestId,

@@ -11,7 +11,7 @@ use serde::ser::{
 use crate::level::Level;
 
 /// The extended enums of messages and rows: the previous number of variants, and the cluster version that added more.
-pub(super) const GROWN: [(&str, u32, Level); 23] = [
+pub(super) const GROWN: [(&str, u32, Level); 25] = [
     ("Terms", 2, Level::LAYOUT_TERMS),
     ("Terms", 3, Level::STRONG_KEYS),
     ("Message", 2, Level::STRONG_KEYS),
@@ -35,6 +35,8 @@ pub(super) const GROWN: [(&str, u32, Level); 23] = [
     ("Operation", 2, Level::CRDTS),
     ("RequestError", 13, Level::CRDTS),
     ("ShardMessage", 15, Level::CRDTS),
+    ("ShardMessage", 16, Level::PROPOSALS),
+    ("Answer", 2, Level::PROPOSALS),
 ];
 
 /// Returns the lowest cluster version that can decode a value.

@@ -51,7 +51,7 @@ impl<S: Storage> Coordinator<'_, S> {
         // The deduplication of retries relies on a write never changing what it replaces.
         matches!(self.operation.request.operation, Operation::Write { request_key: None, context: None, .. })
             && self.context.start.config.optimistic_writes
-            && picture.rings.layout().level() >= Level::CRDTS
+            && picture.rings.layout().level() >= Level::PROPOSALS
             && picture.config.replication.r.get() == 2
             && (2..=3).contains(&owners.len())
             && owners.iter().all(|owner| !picture.down.contains(owner))
