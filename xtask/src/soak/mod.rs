@@ -35,6 +35,8 @@ const WINDOWS_PER_RESTART: u32 = 5;
 /// A restart would hide a leak, so `node-3` never restarts. `node-1` is the first Raft leader.
 const RESTARTS: [(&str, Signal); 4] =
     [("node-1", Signal::KILL), ("node-2", Signal::TERM), ("node-1", Signal::TERM), ("node-2", Signal::KILL)];
+/// A cache that is still filling looks like a leak, so the nodes get the smallest one.
+const FLAGS: [&str; 2] = ["--cache-size", "16MiB"];
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 #[derive(Args)]
@@ -56,7 +58,8 @@ pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Opti
     let binary = data.join("quorate");
     fs::copy(&built, &binary).with_context(|| format!("cannot copy {}", built.display()))?;
     let (first_port, first_redis_port) = (Ports::XTASK.take(SIZE)?, Some(Ports::XTASK.take(2 * SIZE)?));
-    let plan = Plan { binary, first_port, first_redis_port, size: SIZE, flags: Vec::new(), data };
+    let flags = FLAGS.map(Into::into).into();
+    let plan = Plan { binary, first_port, first_redis_port, size: SIZE, flags, data };
     progress.say(&format!("{} on three nodes in {}", humantime::format_duration(options.length), plan.data.display()));
     soak(&plan, options.length)
         .with_context(|| format!("the soak test failed; logs and data are in {}", plan.data.display()))?;

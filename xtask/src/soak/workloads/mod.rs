@@ -52,8 +52,9 @@ pub(super) fn mix() -> Vec<Client> {
     let mut add = |name, api, lifetime, steps_per_second, workload: Box<dyn Workload>| {
         all.push(Client { name, api, lifetime, steps_per_second, workload });
     };
-    // These fill the write-ahead log every minute or two, so that a run has many flushes and compactions.
-    add("large values", Eventual, Long, 20, Box::new(Registers::overwritten("large", 500, 10_000)));
+    // These fill the write-ahead log every minute or two, so that a run has many flushes and compactions. They also
+    // exceed the cache, which is therefore full after the warm-up and soon after each restart.
+    add("large values", Eventual, Long, 20, Box::new(Registers::overwritten("large", 2_000, 10_000)));
     for api in [Eventual, Strong, RedisEventual, RedisStrong] {
         let counter = Counter::default();
         if api == Strong {

@@ -11,9 +11,10 @@ use crate::sim::world::Host;
 use crate::storage::Space;
 
 /// The duration from which flatness is judged.
-pub const JUDGED_FROM: Duration = Duration::from_hours(4);
-/// Tombstones, idempotency keys and history accumulate for ten minutes, and the first restarts add to the metadata.
-const WARM_UP: Duration = Duration::from_hours(1);
+pub const JUDGED_FROM: Duration = Duration::from_hours(48);
+/// The time for all bounded collections to fill. The slowest is the log of events: restarts need 21 hours to reach
+/// [`crate::limits::EVENTS_REMEMBERED`].
+const WARM_UP: Duration = Duration::from_hours(22);
 /// Counters and timestamps get longer, so a little growth is no leak.
 const GROWTH_PERCENT_MAX: usize = 5;
 
@@ -102,11 +103,11 @@ mod tests {
     fn only_growth_after_the_warm_up_of_a_long_run_fails() {
         type OfMinute = fn(usize) -> usize;
         let table: [(&str, usize, OfMinute, Option<bool>); 5] = [
-            ("constant", 600, |_| 1_000, Some(true)),
-            ("grows during the warm-up", 600, |minute| 10 * minute.min(60), Some(true)),
-            ("a sawtooth", 600, |minute| 1_000 + 20 * (minute % 17), Some(true)),
-            ("a leak", 600, |minute| 1_000 + minute / 4, Some(false)),
-            ("too short", 239, |minute| minute, None),
+            ("constant", 2_880, |_| 1_000, Some(true)),
+            ("grows during the warm-up", 2_880, |minute| minute.min(1_300), Some(true)),
+            ("a sawtooth", 2_880, |minute| 1_000 + 20 * (minute % 17), Some(true)),
+            ("a leak", 2_880, |minute| 1_000 + minute / 10, Some(false)),
+            ("too short", 2_879, |minute| minute, None),
         ];
         for (name, minutes, value, is_flat) in table {
             let sample = |minute| Sample {
