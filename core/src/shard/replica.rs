@@ -102,7 +102,7 @@ impl<S: Storage> Context<S> {
             return self.reject(from, "a proposal for a key that this node does not own");
         }
         let is_proposing = self.proposed.contains_key(key) && !self.has_bug(PlantedBug::AcceptWhileProposing);
-        let may_accept = !is_proposing && self.remembers_proposals();
+        let may_accept = !is_proposing && checked.is_ok() && self.takes_proposals(at.slice());
         let is_blind = self.has_bug(PlantedBug::AcceptStaleProposal);
         let result = match checked.and_then(|()| self.holds(under, key)) {
             Ok(Answer::Holds { set, synced: true })
@@ -116,6 +116,12 @@ impl<S: Storage> Context<S> {
             self.answer_after(None, from, request, key, Ok(Answer::Accepted));
         }
         self.answer(from, request, key, result);
+    }
+
+    /// Returns true if this store cannot have forgotten a proposal that may still be widened. A store that replaces a
+    /// lost one waits until the layout names it, because no proposal is widened across layouts.
+    pub(super) fn takes_proposals(&self, slice: Slice) -> bool {
+        self.remembers_proposals() && self.routing().rings.is_settled(slice) && self.is_named(slice)
     }
 
     /// Returns true if a layout that writes to the slice require lists this store for this node.

@@ -55,9 +55,8 @@ impl<S: Storage> Coordinator<'_, S> {
             && picture.config.replication.r.get() == 2
             && (2..=3).contains(&owners.len())
             && owners.iter().all(|owner| !picture.down.contains(owner))
-            && picture.rings.is_settled(slice)
             && self.context.is_synced_under(slice, picture.rings.reads_under(slice))
-            && self.context.remembers_proposals()
+            && self.context.takes_proposals(slice)
             && !self.operation.has_unchecked_expiry
     }
 
