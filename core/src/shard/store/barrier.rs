@@ -1,7 +1,8 @@
 //! The durability barrier: responses and marks that depend on a batch wait here until it is durable. The barrier only
 //! releases them; the caller executes them.
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::BTreeMap;
+use alloc::collections::btree_map::OccupiedEntry;
 use core::ops::Bound;
 
 use xxhash_rust::xxh64::xxh64;
@@ -30,7 +31,10 @@ pub(in crate::shard) enum Deferred {
 /// The deferred actions, ordered by the batch that they wait for.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Barrier {
-    waiting: VecDeque<(Seq, Option<EventId>, Deferred)>,
+    /// By batch, and then in order of arrival. A response to a repeated request waits for an old batch, so a queue would
+    /// make an overloaded replica ever slower.
+    waiting: BTreeMap<(Seq, u64), (Option<EventId>, Deferred)>,
+    arrivals: u64,
     /// The last batch that wrote each row, if that batch is not durable yet.
     rows: BTreeMap<RowName, Seq>,
     /// The last batch that wrote any row.
@@ -86,25 +90,18 @@ impl Barrier {
 
     pub(super) fn wait(&mut self, seq: Seq, cause: Option<EventId>, then: Deferred) {
         assert!(seq > self.durable, "the batch is durable already");
-        self.waiting.insert(self.waiting_upto(seq), (seq, cause, then));
-    }
-
-    /// Counts the actions that wait for this batch or an earlier one.
-    fn waiting_upto(&self, upto: Seq) -> usize {
-        match self.waiting.back() {
-            Some((last, ..)) if *last > upto => self.waiting.partition_point(|(seq, ..)| *seq <= upto),
-            _ => self.waiting.len(),
-        }
+        self.arrivals += 1;
+        self.waiting.insert((seq, self.arrivals), (cause, then));
     }
 
     /// Drops the actions that would mark slices as synced.
     pub(super) fn forget_synced(&mut self) {
-        self.waiting.retain(|(.., then)| !matches!(then, Deferred::Synced { .. }));
+        self.waiting.retain(|_, (_, then)| !matches!(then, Deferred::Synced { .. }));
     }
 
     /// Drops the actions that would extend leases.
     pub(super) fn forget_leases(&mut self) {
-        self.waiting.retain(|(.., then)| !matches!(then, Deferred::Leased { .. }));
+        self.waiting.retain(|_, (_, then)| !matches!(then, Deferred::Leased { .. }));
     }
 
     /// Records that all batches up to `upto` are durable.
@@ -115,6 +112,6 @@ impl Barrier {
 
     /// Pops the next action whose batch is durable, in batch order and then insertion order.
     pub(super) fn next_due(&mut self) -> Option<(Option<EventId>, Deferred)> {
-        self.waiting.pop_front_if(|(seq, ..)| *seq <= self.durable).map(|(_, cause, then)| (cause, then))
+        self.waiting.first_entry().filter(|first| first.key().0 <= self.durable).map(OccupiedEntry::remove)
     }
 }

@@ -21,6 +21,10 @@ const WAITING_BYTES_MAX: u32 = 512 * 1_024 * 1_024;
 /// The separate limit for the strong keys, which must not wait for busy shards.
 const STRONG_WAITING_BYTES_MAX: u32 = 64 * 1_024 * 1_024;
 
+/// The maximum number of messages in each budget, which is a fraction of a second of work. A quorum can outrun a slow
+/// replica for ever, and the bytes alone would let minutes of small messages pile up ahead of its own clients.
+const WAITING_MESSAGES_MAX: u32 = 8_192;
+
 /// A byte budget for the queues of some state machines.
 struct Budget {
     free: Arc<Semaphore>,
@@ -34,7 +38,8 @@ impl Budget {
 
     /// Waits for free capacity. Messages that exceed the whole budget take all of it.
     async fn reserve(&self, frames: &[Bytes]) -> Result<OwnedSemaphorePermit, String> {
-        let bytes = u32::try_from(frames.iter().map(Bytes::len).sum::<usize>()).unwrap_or(u32::MAX);
+        let least = (self.bytes / WAITING_MESSAGES_MAX) as usize;
+        let bytes = u32::try_from(frames.iter().map(|frame| frame.len().max(least)).sum::<usize>()).unwrap_or(u32::MAX);
         self.free.clone().acquire_many_owned(bytes.min(self.bytes)).await.map_err(|_| stopping())
     }
 }
@@ -125,4 +130,22 @@ impl Receive for Inbox {
 
 fn stopping() -> String {
     "this node is stopping".into()
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt as _;
+
+    use super::*;
+
+    #[test]
+    fn the_queue_is_bounded_in_messages_and_in_bytes() {
+        for (frame_bytes, expected) in [(100, 8_192), (1 << 20, 512)] {
+            let (budget, frame) = (Budget::new(WAITING_BYTES_MAX), [Bytes::from(vec![0; frame_bytes])]);
+            let mut queued: Vec<_> = std::iter::from_fn(|| budget.reserve(&frame).now_or_never()).collect();
+            assert_eq!(queued.len(), expected, "messages of {frame_bytes} bytes");
+            queued.pop();
+            assert!(budget.reserve(&frame).now_or_never().is_some());
+        }
+    }
 }
