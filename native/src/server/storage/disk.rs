@@ -9,7 +9,6 @@ use bytes::Bytes;
 use quorate_core::level::Level;
 use quorate_core::storage::{Batch, FreeSpace, Page, PageLimit, Room, Space, StorageError};
 
-use super::CacheSize;
 use super::barrier::Barrier;
 use super::directory::DataDirectory;
 use super::engine::Count;
@@ -18,6 +17,7 @@ use super::reclaiming::Reclaimer;
 use super::table::{Table, Write};
 use super::values::{Directory, Values};
 use super::volume::Volume;
+use super::{CacheSize, DiskEngine};
 use crate::server::config::Durability;
 use crate::server::observability::metrics::StoreMeters;
 
@@ -59,7 +59,9 @@ impl Disk {
         cache: CacheSize,
     ) -> Result<Self, StorageError> {
         let engine = directory.engine().open(&directory.store(), &volume, cache)?;
-        let values = Values::open(Directory(directory.values()))?;
+        // A B-tree copies no rows, and could not reuse its free pages for them.
+        let values =
+            Values::open(Directory(directory.values()))?.with_medium_rows(directory.engine() == DiskEngine::Lsm);
         if directory.has_values() {
             values.enable();
         }

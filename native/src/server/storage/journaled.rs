@@ -161,7 +161,7 @@ impl<F: Folder> Journaled<F> {
             }
             Err(StorageError::Corrupt(_)) => {
                 let Some(row) = self.values.correct(pointer) else { return read };
-                tracing::warn!("corrected a flipped bit in the value at {pointer}");
+                self.volume.corrected(format_args!("the value at {pointer}"));
                 self.replace(table, &Bytes::copy_from_slice(key), &pointer.to_row(), row.clone())?;
                 return Ok(Some(row));
             }

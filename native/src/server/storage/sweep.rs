@@ -18,6 +18,11 @@ const PAGE: PageLimit = PageLimit { rows: 1_000, bytes: 1_024 * 1_024 };
 /// The number of files whose live rows one scan lists. It bounds the memory of a run, however many rows the store has.
 const LISTED_FILES_MAX: usize = 32;
 
+/// Each run closes the current file, so a slow writer leaves many small ones. Once there are more than
+/// [`SMALL_FILES_MAX`], they are rewritten into one.
+const SMALL_FILE_BYTES: u64 = 1_024 * 1_024;
+const SMALL_FILES_MAX: usize = 16;
+
 /// A large row that is still referenced.
 struct LiveRow {
     table: Table,
@@ -48,7 +53,7 @@ impl<F: Folder> Journaled<F> {
     fn sweep_by(&self, bytes_of: impl Fn(Pointer) -> u64, live_max: impl Fn() -> Percent) -> Result<(), StorageError> {
         let mut last = self.values.schedule.begin();
         let begun = Instant::now();
-        let mut files = self.values.close();
+        let mut files = with_small_files_as_sparse(self.values.close());
         let (mut in_use, mut rows) = (BTreeMap::<u32, u64>::new(), 0);
         if !files.is_empty() {
             self.for_each_live_row(|LiveRow { pointer, .. }| {
@@ -122,4 +127,15 @@ impl<F: Folder> Journaled<F> {
         self.sync()?;
         self.values.remove(number)
     }
+}
+
+/// If there are too many small files, overstates their sizes so that they count as mostly obsolete.
+fn with_small_files_as_sparse(mut files: Vec<(u32, u64)>) -> Vec<(u32, u64)> {
+    let small: Vec<_> = files.iter_mut().map(|(_, size)| size).filter(|size| **size < SMALL_FILE_BYTES).collect();
+    if small.len() > SMALL_FILES_MAX {
+        for size in small {
+            *size = 64 * SMALL_FILE_BYTES;
+        }
+    }
+    files
 }

@@ -6,6 +6,7 @@ mod corruption;
 mod crash;
 mod full_disk;
 mod large;
+mod medium;
 mod model;
 mod power;
 
@@ -34,7 +35,8 @@ fn key() -> impl Strategy<Value = Vec<u8>> {
 
 /// Generates the rows of a batch. Seven-byte rows look like pointers, so they are stored like large rows.
 fn rows() -> impl Strategy<Value = Vec<Row>> {
-    let row = prop_oneof![2 => vec(any::<u8>(), 0..40), 1 => vec(any::<u8>(), 7)];
+    let medium = any::<u8>().prop_map(|byte| vec![byte; values::MEDIUM_BYTES.start]);
+    let row = prop_oneof![8 => vec(any::<u8>(), 0..40), 4 => vec(any::<u8>(), 7), 1 => medium];
     vec((space(), key(), proptest::option::weighted(0.7, row)), 0..5)
 }
 

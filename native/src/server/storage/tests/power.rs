@@ -208,7 +208,7 @@ fn start(disk: &Arc<Mutex<Disk>>) -> Journaled<LargeFiles> {
     const JOURNAL_BYTES: usize = 700;
     let [one, other, rows] = files(disk);
     let engine = Btree::in_file(rows, &Volume::unbounded(), CacheSize::MIN).expect("the engine opens");
-    let values = Values::open(LargeFiles(disk.clone())).expect("the files open");
+    let values = Values::open(LargeFiles(disk.clone())).expect("the files open").with_medium_rows(true);
     values.enable();
     Journaled::open(Arc::new(engine), [one, other], JOURNAL_BYTES, values, Volume::unbounded(), CacheSize::MIN)
         .expect("the journal opens")

@@ -11,10 +11,11 @@ mod folder;
 mod pointer;
 mod schedule;
 
+use std::collections::BTreeSet;
 use std::io;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock, RwLockReadGuard};
 
 use bytes::Bytes;
 use quorate_core::storage::StorageError;
@@ -40,10 +41,14 @@ pub(super) const MEDIUM_BYTES: Range<usize> = 2 * 1_024..LARGE_BYTES;
 const FILE_BYTES: usize = Pointer::AT_MAX;
 /// The size of the checksum and the length before each row.
 const PREFIX_BYTES: usize = 12;
+/// The number of uncorrectable rows that are remembered.
+const UNCORRECTABLE_MAX: usize = 4_096;
 
 /// The value log.
 pub(super) struct Values<F: Folder> {
     folder: F,
+    /// True if the engine's compactions would copy medium rows.
+    takes_medium_rows: bool,
     /// False while an older release may still have to read the tables.
     is_enabled: AtomicBool,
     state: Mutex<Files<F::File>>,
@@ -51,6 +56,12 @@ pub(super) struct Values<F: Folder> {
     has_files: AtomicBool,
     /// Held by each batch with large rows until the tables point to them.
     unreferenced: RwLock<()>,
+    /// The same for a merge with medium rows. It is held for long, so no batch may queue behind it.
+    merging: Mutex<()>,
+    /// Serialises fsyncs, because the operating system reports a failure to only one of them.
+    syncing: Mutex<()>,
+    /// Corrupt rows that no single bit explains. The search takes too long to repeat for each read.
+    uncorrectable: Mutex<BTreeSet<Pointer>>,
     pub(super) schedule: Schedule,
     /// The first disk error in a write or an fsync.
     failure: OnceLock<StorageError>,
@@ -74,8 +85,25 @@ impl<F: Folder> Values<F> {
         let sizes = folder.files().map_err(failed)?;
         let has_files = AtomicBool::new(!sizes.is_empty());
         let state = Mutex::new(Files { current: None, unsynced: Vec::new(), sizes });
-        let (is_enabled, unreferenced, schedule, failure) = Default::default();
-        Ok(Self { folder, is_enabled, state, has_files, unreferenced, schedule, failure })
+        let (is_enabled, unreferenced, merging, syncing, uncorrectable, schedule, failure) = Default::default();
+        Ok(Self {
+            folder,
+            takes_medium_rows: false,
+            is_enabled,
+            state,
+            has_files,
+            unreferenced,
+            merging,
+            syncing,
+            uncorrectable,
+            schedule,
+            failure,
+        })
+    }
+
+    /// Sets whether merges move medium rows here.
+    pub(super) fn with_medium_rows(self, takes_medium_rows: bool) -> Self {
+        Self { takes_medium_rows, ..self }
     }
 
     /// Enables the value log. From then on, releases without it must not open the directory.
@@ -110,12 +138,13 @@ impl<F: Folder> Values<F> {
 
     /// Writes the medium rows durably, and returns all rows with pointers in their place. Returns `None` if there are no
     /// such rows or no space for them, in which case the engine stores them.
-    pub(super) fn separate_medium_rows(&self, rows: &Rows) -> Result<Option<(Rows, Unreferenced<'_>)>, StorageError> {
+    pub(super) fn separate_medium_rows(&self, rows: &Rows) -> Result<Option<(Rows, MutexGuard<'_, ()>)>, StorageError> {
         let is_medium = |table, row: &[u8]| MEDIUM_BYTES.contains(&row.len()) && self.holds(table);
-        if !rows.iter().any(|(table, change)| change.row().is_some_and(|row| is_medium(table, row))) {
+        let has_any = || rows.iter().any(|(table, change)| change.row().is_some_and(|row| is_medium(table, row)));
+        if !self.takes_medium_rows || !has_any() {
             return Ok(None);
         }
-        let unreferenced = self.unreferenced.read().unwrap_or_else(PoisonError::into_inner);
+        let merging = locked(&self.merging);
         // A list of its own, so that no write to the journal waits for these files.
         let (mut separated, mut unsynced) = (Rows::default(), Vec::new());
         for (table, change) in rows.iter() {
@@ -127,8 +156,8 @@ impl<F: Folder> Values<F> {
             note_unsynced(&mut unsynced, file);
             separated.set(table, Change::new(change.key(), Some(&pointer.to_row())));
         }
-        unsynced.iter().try_for_each(|file| file.sync()).map_err(|error| self.write_error(&error))?;
-        Ok(Some((separated, Unreferenced(Some(unreferenced)))))
+        self.sync_files(&unsynced)?;
+        Ok(Some((separated, merging)))
     }
 
     /// Records that rows have changed. Returns whether a sweep is due.
@@ -178,7 +207,16 @@ impl<F: Folder> Values<F> {
     /// Blocks until all rows appended before the call are durable.
     pub(super) fn sync(&self) -> Result<(), StorageError> {
         let unsynced = std::mem::take(&mut locked(&self.state).unsynced);
-        unsynced.iter().try_for_each(|file| file.sync()).map_err(|error| self.write_error(&error))
+        self.sync_files(&unsynced)
+    }
+
+    /// Fails if any earlier fsync has failed, which may have lost these files' rows too.
+    fn sync_files(&self, files: &[Arc<F::File>]) -> Result<(), StorageError> {
+        files.iter().try_for_each(|file| {
+            let _alone = locked(&self.syncing);
+            self.failure().cloned().map_or(Ok(()), Err)?;
+            file.sync().map_err(|error| self.failure.get_or_init(|| from_writing(&error)).clone())
+        })
     }
 
     fn write_error(&self, error: &io::Error) -> StorageError {
@@ -225,6 +263,18 @@ impl<F: Folder> Values<F> {
 
     /// Returns a corrupt medium row if a single flipped bit explains the corruption, in the row or in its prefix.
     pub(super) fn correct(&self, pointer: Pointer) -> Option<Bytes> {
+        if locked(&self.uncorrectable).contains(&pointer) {
+            return None;
+        }
+        let corrected = self.search_flipped_bit(pointer);
+        let mut uncorrectable = locked(&self.uncorrectable);
+        if corrected.is_none() && uncorrectable.insert(pointer) && uncorrectable.len() > UNCORRECTABLE_MAX {
+            uncorrectable.pop_first();
+        }
+        corrected
+    }
+
+    fn search_flipped_bit(&self, pointer: Pointer) -> Option<Bytes> {
         let (file, mut prefix) = (self.folder.open(pointer.number).ok()?, [0; PREFIX_BYTES]);
         file.read(pointer.at, &mut prefix).ok()?;
         let (sum, length) = (bits::u64_at(&prefix, 0)?, u32::from_le_bytes(*prefix.last_chunk()?));
@@ -243,6 +293,7 @@ impl<F: Folder> Values<F> {
     /// Closes the current file, so that later rows go to a new one. Returns all files so far, once the tables point to
     /// their rows.
     pub(super) fn close(&self) -> Vec<(u32, u64)> {
+        let _no_merge = locked(&self.merging);
         let _all_referenced = self.unreferenced.write().unwrap_or_else(PoisonError::into_inner);
         let mut state = locked(&self.state);
         state.current = None;
@@ -254,6 +305,7 @@ impl<F: Folder> Values<F> {
         self.folder.remove(number).map_err(failed)?;
         let state = &mut *locked(&self.state);
         state.sizes.retain(|(other, _)| *other != number);
+        locked(&self.uncorrectable).retain(|pointer| pointer.number != number);
         self.has_files.store(!state.sizes.is_empty(), Ordering::Relaxed);
         Ok(())
     }
