@@ -64,7 +64,7 @@ fn cargo_fuzz(workspace: &Workspace, path: &OsString, what: &str, directory: &Pa
     let mut cargo = workspace.cargo();
     // The fuzzer needs unstable compiler flags, which the stable compiler also has.
     cargo.env("PATH", path).env("RUSTC_BOOTSTRAP", "1");
-    // We have no unsafe code for a sanitizer to check, and fuzzing is several times faster without one.
+    // The targets have no unsafe code for a sanitizer to check, and fuzzing is several times faster without one.
     cargo.args(["fuzz", what, "--dev", "--sanitizer", "none", "--target-dir"]).arg(directory);
     cargo
 }

@@ -1,9 +1,24 @@
-//! The memory that the process may use: the machine's, or less if a container or a service manager limits it.
+//! The process's memory: its limit, and returning free memory to the operating system.
 
 use std::fs;
 use std::path::Path;
 
-/// Returns the limit in bytes, or `None` on a system without Linux's `/proc`.
+// Links the allocator's library also where another allocator is in use, as in tests.
+use mimalloc as _;
+
+// SAFETY: this is the signature in `mimalloc.h`, and the function has no preconditions.
+unsafe extern "C" {
+    safe fn mi_collect(force: bool);
+}
+
+/// Returns the memory that this thread has freed to the operating system. The allocator would hand it to the next
+/// threads that start, where it stays resident although they never use it.
+pub(crate) fn release_free() {
+    mi_collect(true);
+}
+
+/// Returns the bytes that the process may use: the machine's, or fewer if a container or a service manager limits it.
+/// Returns `None` on a system without Linux's `/proc`.
 pub(crate) fn limit() -> Option<usize> {
     limit_in(&|path| fs::read_to_string(path).ok())
 }

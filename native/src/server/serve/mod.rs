@@ -24,8 +24,8 @@ use crate::server::observability::metrics::Metrics;
 use crate::server::observability::watch::Watch;
 use crate::server::operations::OperationLog;
 use crate::server::peer::{Secret, SecretError};
-use crate::server::process::descriptors;
 use crate::server::process::reload::Reloads;
+use crate::server::process::{descriptors, memory};
 use crate::server::redis::{self, Port, Service};
 use crate::server::runtime::restart;
 use crate::server::runtime::{Runtime, RuntimeError};
@@ -117,9 +117,11 @@ fn serve_redis(
 async fn open_store(settings: &Settings) -> Result<Store, ServeError> {
     let (path, kind, durability) = (settings.data_dir.clone(), settings.storage, settings.durability);
     let cache = settings.cache_size;
-    let open = move || Store::open_with_cache(&path, kind, durability, cache);
+    // Replaying the journal takes up to 100 MiB.
+    let open = move || Store::open_with_cache(&path, kind, durability, cache).inspect(|_| memory::release_free());
     let store = tokio::task::spawn_blocking(open).await.map_err(io::Error::other)??;
     if store.durability().is_some() {
+        tracing::info!("caching up to {} MiB of stored data (--cache-size)", cache.bytes() >> 20);
         restart::watch(&settings.data_dir);
     }
     Ok(store)
