@@ -16,6 +16,7 @@ mod repair;
 mod requests;
 mod ring;
 mod single_node;
+mod soak;
 mod store_identity;
 mod strong;
 mod support;

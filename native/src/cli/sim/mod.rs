@@ -90,7 +90,7 @@ pub struct SimArguments {
     /// Run one seed of mixed load with restarts for simulated days, and check that the nodes' state does not grow
     #[arg(long, conflicts_with_all = ["seeds", "threads", "liveness", "reconfigure", "strong", "crdt", "minimize", "trace", "scenario", "bench", "placement", "gossip"])]
     soak: bool,
-    /// Simulated duration of `--soak`; flatness is judged from 4h on
+    /// Simulated duration of `--soak`; flatness is judged from 48h on
     #[arg(long = "for", value_name = "DURATION", requires = "soak", default_value = "48h", value_parser = humantime::parse_duration)]
     soak_length: Duration,
     /// Enable a planted bug

@@ -70,6 +70,9 @@ impl Costs {
         // A node that starts, or repairs its replica, rereads all of it.
         let is_steady = conditions.disturbed_at < began && self.listed_at.is_none_or(|at| at < began);
         for (host, (walked, most)) in tombstones {
+            // A compaction may remove these before the next period's first sample, but after a scan.
+            let now = cluster.hosts[host].strong().map_or(0, |strong| strong.storage().tombstones());
+            self.tombstones.insert(host, (0, now));
             if is_steady
                 && walked > WALKS_MAX * most + TOMBSTONES_FREE
                 && !conditions.has_suspect_replica(cluster, host)

@@ -156,34 +156,3 @@ impl Report {
             .collect()
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::sim::{Fault, Mark};
-
-    #[test]
-    fn a_short_run_restarts_nodes_prunes_its_history_and_violates_nothing() {
-        let mut soak = Soak::new(&Soak::setting(1));
-        soak.run_until(Duration::from_mins(15));
-        let before = soak.world.remembered_writes();
-        soak.run_until(Duration::from_mins(15) + SECOND);
-        assert!(soak.world.remembered_writes() < before);
-        let report = soak.conclude();
-        assert_eq!((report.failures(), report.trends.len()), (Vec::new(), 0));
-        let tally = report.verdict.tally;
-        assert!([Fault::Crash, Fault::Stop].iter().all(|fault| tally.faults.contains_key(fault)), "{tally:?}");
-        assert!(tally.marks.contains_key(&Mark::TombstoneCollected), "{tally:?}");
-    }
-
-    #[test]
-    fn the_loss_of_all_disks_fails_the_run() {
-        let mut soak = Soak::new(&Setting { unsparing: true, ..Soak::setting(1) });
-        soak.run_until(Duration::from_secs(20));
-        let nodes = || (0..NODES).map(node_name);
-        nodes().for_each(|node| soak.world.apply(&Action::Crash { node, disk: DiskFate::Lost }));
-        nodes().for_each(|node| soak.world.apply(&Action::Restart { node }));
-        soak.run_until(Duration::from_secs(60));
-        assert!(soak.is_broken());
-    }
-}
