@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use quorate_local::{Signal, http};
-use serde_json::{Value, json};
 
 use super::{CONNECTIONS, KEYS, MANY_KEYS, Nodes, REQUEST_TIMEOUT, Run, SIZE, is_ready, mebibytes, wait_until};
 use crate::bench::load::Load;
@@ -34,21 +33,33 @@ const LOADS: [(&str, &[&str]); 2] = [
 const STEADY: &[&str] = &["--read-share=0.5", "--rate=1000", "--blind", "--no-preload"];
 
 /// Returns a key and a session-like value of about 100 bytes, half of which are random digits.
-fn entry(number: u32) -> (String, Value) {
+fn entry(number: u32) -> (String, String) {
     let random = |factor: u64| (u64::from(number) + 1).wrapping_mul(factor);
-    let token = format!("{:016x}{:016x}", random(0x9e37_79b9_7f4a_7c15), random(0xc2b2_ae3d_27d4_eb4f));
-    (format!("bench-{number}"), json!({ "user": number, "token": token, "expires": random(7_919), "plan": "standard" }))
+    let (token, expires) = ([random(0x9e37_79b9_7f4a_7c15), random(0xc2b2_ae3d_27d4_eb4f)], random(7_919));
+    let token = format!("{:016x}{:016x}", token[0], token[1]);
+    (
+        format!("bench-{number}"),
+        format!(r#"{{"user":{number},"token":"{token}","expires":{expires},"plan":"standard"}}"#),
+    )
 }
 
+/// Works on text, because this program is not optimised and JSON trees would be slower than the nodes.
 fn write_batch(address: SocketAddr, keys: Range<u32>) -> Result<()> {
-    let puts = keys.map(entry).map(|(key, value)| json!({ "put": key, "value": value }));
-    let body = json!({ "operations": puts.collect::<Vec<Value>>() });
-    let is_stored = |response: Value| {
-        response["results"].as_array().is_some_and(|results| results.iter().all(|result| result["status"] == 200))
+    let puts: Vec<String> =
+        keys.map(entry).map(|(key, value)| format!(r#"{{"put":"{key}","value":{value}}}"#)).collect();
+    let body = format!(r#"{{"operations":[{}]}}"#, puts.join(","));
+    let send = || {
+        let headers = [("Content-Type", "application/json")];
+        let response =
+            http::send(address, "POST /api/v1/batch HTTP/1.0", &headers, body.as_bytes(), REQUEST_TIMEOUT * 10)?;
+        let stored = String::from_utf8_lossy(&response.body)
+            .split('{')
+            .filter(|object| object.starts_with(r#""status":200"#))
+            .count();
+        ensure!(stored == puts.len(), "a batch stored only {stored} of {} keys", puts.len());
+        Ok(())
     };
-    let send = || http::send_json(address, "/api/v1/batch", &[], Some(&body), REQUEST_TIMEOUT * 10);
-    ensure!((0..BATCH_ATTEMPTS).any(|_| send().is_ok_and(is_stored)), "a batch failed {BATCH_ATTEMPTS} times");
-    Ok(())
+    (1..BATCH_ATTEMPTS).fold(send(), |result, _| result.or_else(|_| send()))
 }
 
 fn fill(addresses: &[SocketAddr], keys: Range<u32>) -> Result<()> {
@@ -81,7 +92,7 @@ impl Run<'_> {
                 };
                 LOADS.into_iter().map(compare).collect()
             })?;
-            let raw = (0..count).map(entry).map(|(key, value)| key.len() + value.to_string().len()).sum::<usize>();
+            let raw = (0..count).map(entry).map(|(key, value)| key.len() + value.len()).sum::<usize>();
             self.remarks.push(format!(
                 "{count} keys, per node: {} of memory; {} on disk for {} of keys and values",
                 mebibytes(usage::resident_bytes(&nodes.cluster.process_ids())? / u64::from(SIZE)),
