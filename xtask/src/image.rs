@@ -14,8 +14,8 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use crate::progress::Progress;
-use crate::server;
 use crate::workspace::Workspace;
+use crate::{server, tools, trained};
 
 /// Maximum size of an image.
 const IMAGE_BYTES_MAX: u64 = 30_000_000;
@@ -55,8 +55,8 @@ pub(crate) struct Options {
 
 /// Builds the image.
 pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Options) -> Result<()> {
-    let binary =
-        server::given_or(options.binary.as_ref(), || server::static_binary(workspace, progress, options.trial))?;
+    let build = if options.trial { server::static_for_dev } else { static_release };
+    let binary = server::given_or(options.binary.as_ref(), || build(workspace, progress))?;
     let files = files(&binary)?;
     if let Some(directory) = &options.root {
         root::write(directory, &files)?;
@@ -83,8 +83,18 @@ pub(crate) fn write_root(
     binary: Option<&PathBuf>,
     directory: &Path,
 ) -> Result<()> {
-    let binary = server::given_or(binary, || server::static_binary(workspace, progress, true))?;
+    let binary = server::given_or(binary, || server::static_for_dev(workspace, progress))?;
     root::write(directory, &files(&binary)?)
+}
+
+/// Builds the statically linked release, with PGO.
+fn static_release(workspace: &Workspace, progress: &mut Progress) -> Result<PathBuf> {
+    let target = tools::ensure_musl_target(progress)?;
+    if tools::node().is_ok() {
+        // The npm packages provide wasm-opt, without which the web UI is larger.
+        tools::ensure_npm_packages(workspace, progress)?;
+    }
+    trained::server_for(workspace, progress, &target)
 }
 
 fn files(binary: &Path) -> Result<Vec<root::File>> {

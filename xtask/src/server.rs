@@ -71,24 +71,13 @@ pub(crate) fn fast(workspace: &Workspace, progress: &mut Progress) -> Result<Pat
     Ok(workspace.target().join("planted/quorate"))
 }
 
-/// Builds a statically linked server for container images: a release, or a quick development build if `is_dev`.
-pub(crate) fn static_binary(workspace: &Workspace, progress: &mut Progress, is_dev: bool) -> Result<PathBuf> {
+/// Builds a statically linked development server, for trial images.
+pub(crate) fn static_for_dev(workspace: &Workspace, progress: &mut Progress) -> Result<PathBuf> {
     let target = tools::ensure_musl_target(progress)?;
     let mut cargo = workspace.cargo();
-    cargo.args(["build", "--package=quorate", "--bin=quorate", "--target", &target]);
-    if is_dev {
-        cargo.args(DEV_FEATURES);
-    } else {
-        if tools::node().is_ok() {
-            // The npm packages provide wasm-opt, without which the web UI is larger.
-            tools::ensure_npm_packages(workspace, progress)?;
-        }
-        let page = page::build(workspace, progress, Quality::Release)?;
-        cargo.arg("--release").env("QUORATE_PAGE_DIRECTORY", page);
-    }
+    cargo.args(["build", "--package=quorate", "--bin=quorate", "--target", &target]).args(DEV_FEATURES);
     progress.part("server, statically linked", |_| command::run(&mut cargo))?;
-    let profile = if is_dev { "debug" } else { "release" };
-    Ok(workspace.target().join(target).join(profile).join("quorate"))
+    Ok(workspace.target().join(target).join("debug/quorate"))
 }
 
 /// Builds an example of the server's package with the release profile.

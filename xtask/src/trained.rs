@@ -13,16 +13,21 @@ use anyhow::{Context, Result};
 use crate::page::{self, Quality};
 use crate::progress::Progress;
 use crate::workspace::Workspace;
-use crate::{bench, command, directory, tools};
+use crate::{bench, command, directory, soak, tools};
 
 /// Builds the release server, with the web UI embedded, and returns its path.
 pub(crate) fn server(workspace: &Workspace, progress: &mut Progress) -> Result<PathBuf> {
+    server_for(workspace, progress, &tools::host()?)
+}
+
+/// Like [`server`], for any target whose binaries run on this machine.
+pub(crate) fn server_for(workspace: &Workspace, progress: &mut Progress, target: &str) -> Result<PathBuf> {
     let page = page::build(workspace, progress, Quality::Release)?;
     tools::ensure_llvm_tools(progress)?;
     let directory = workspace.target().join("trained");
     let counts = directory.join("counts");
     let instrumented = progress.part("server, instrumented for PGO", |_| {
-        build(workspace, &directory, &page, &format!("-Cprofile-generate={}", counts.display()))
+        build(workspace, target, &directory, &page, &format!("-Cprofile-generate={}", counts.display()))
     })?;
     let mut hasher = DefaultHasher::new();
     fs::read(&instrumented).with_context(|| format!("cannot read {}", instrumented.display()))?.hash(&mut hasher);
@@ -32,13 +37,14 @@ pub(crate) fn server(workspace: &Workspace, progress: &mut Progress) -> Result<P
         progress.part("PGO training run", |progress| {
             directory::remove(&counts)?;
             bench::train_pgo(workspace, progress, &instrumented)?;
+            soak::train_pgo(workspace, &instrumented)?;
             simulate(&instrumented)?;
             let mut merge = Command::new(tools::profdata()?);
             command::run(merge.arg("merge").arg("--output").arg(&profile).arg(&counts))
         })?;
     }
     progress.part("server, optimised with PGO", |_| {
-        build(workspace, &directory, &page, &format!("-Cprofile-use={}", profile.display()))
+        build(workspace, target, &directory, &page, &format!("-Cprofile-use={}", profile.display()))
     })
 }
 
@@ -51,11 +57,10 @@ fn simulate(binary: &Path) -> Result<()> {
 }
 
 /// Builds the server with these compiler flags. An explicit target keeps the flags from applying to build scripts.
-fn build(workspace: &Workspace, directory: &Path, page: &Path, flags: &str) -> Result<PathBuf> {
-    let host = tools::host()?;
+fn build(workspace: &Workspace, target: &str, directory: &Path, page: &Path, flags: &str) -> Result<PathBuf> {
     let mut cargo = workspace.cargo();
-    cargo.args(["build", "--release", "--package=quorate", "--bin=quorate", "--target", &host]);
+    cargo.args(["build", "--release", "--package=quorate", "--bin=quorate", "--target", target]);
     cargo.env("CARGO_TARGET_DIR", directory).env("RUSTFLAGS", flags).env("QUORATE_PAGE_DIRECTORY", page);
     command::run(&mut cargo)?;
-    Ok(directory.join(host).join("release/quorate"))
+    Ok(directory.join(target).join("release/quorate"))
 }

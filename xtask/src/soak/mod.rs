@@ -11,10 +11,10 @@ mod resp;
 mod window;
 mod workloads;
 
-use std::fs;
-use std::path::PathBuf;
-use std::sync::mpsc::Receiver;
+use std::path::{Path, PathBuf};
+use std::sync::mpsc::{self, Receiver};
 use std::time::{Duration, Instant};
+use std::{fs, thread};
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
@@ -22,6 +22,7 @@ use quorate_local::{Ports, Signal};
 
 use self::clients::Clients;
 use self::window::Window;
+use self::workloads::Client;
 use crate::cluster::{Cluster, Plan, SIZE};
 use crate::demo::interruption;
 use crate::progress::Progress;
@@ -37,6 +38,7 @@ const RESTARTS: [(&str, Signal); 4] =
     [("node-1", Signal::KILL), ("node-2", Signal::TERM), ("node-1", Signal::TERM), ("node-2", Signal::KILL)];
 /// A cache that is still filling looks like a leak, so the nodes get the smallest one.
 const FLAGS: [&str; 2] = ["--cache-size", "16MiB"];
+const TRAINING_LENGTH: Duration = Duration::from_secs(15);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 #[derive(Args)]
@@ -51,19 +53,39 @@ pub(crate) struct Options {
 
 pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Options) -> Result<()> {
     let built = server::given_or(options.binary.as_ref(), || server::fast(workspace, progress))?;
+    let plan = plan(workspace, &built)?;
+    progress.say(&format!("{} on three nodes in {}", humantime::format_duration(options.length), plan.data.display()));
+    soak(&plan, options.length)
+        .with_context(|| format!("the soak test failed; logs and data are in {}", plan.data.display()))?;
+    directory::remove(&plan.data)
+}
+
+/// Runs the mix at full speed for a few seconds. PGO would otherwise optimise the Redis ports, CRDTs, watches and the
+/// value log for size.
+pub(crate) fn train_pgo(workspace: &Workspace, binary: &Path) -> Result<()> {
+    let plan = plan(workspace, binary)?;
+    let mut cluster = plan.start()?;
+    // No handler is needed: Ctrl-C terminates this process, and the nodes with it.
+    let (_never, interrupted) = mpsc::channel();
+    cluster.wait_until_ready(&interrupted)?;
+    let unthrottled = |client| Client { steps_per_second: u32::MAX, ..client };
+    let mut clients = Clients::start(&plan, workloads::mix().into_iter().map(unthrottled).collect());
+    thread::sleep(TRAINING_LENGTH);
+    clients.finish()?;
+    cluster.stop()?;
+    directory::remove(&plan.data)
+}
+
+fn plan(workspace: &Workspace, built: &Path) -> Result<Plan> {
     let data = workspace.target().join(format!("soak-{}", std::process::id()));
     directory::remove(&data)?;
     directory::create(&data)?;
     // Nodes restart from a copy, because a build may replace the original during the run.
     let binary = data.join("quorate");
-    fs::copy(&built, &binary).with_context(|| format!("cannot copy {}", built.display()))?;
+    fs::copy(built, &binary).with_context(|| format!("cannot copy {}", built.display()))?;
     let (first_port, first_redis_port) = (Ports::XTASK.take(SIZE)?, Some(Ports::XTASK.take(2 * SIZE)?));
     let flags = FLAGS.map(Into::into).into();
-    let plan = Plan { binary, first_port, first_redis_port, size: SIZE, flags, data };
-    progress.say(&format!("{} on three nodes in {}", humantime::format_duration(options.length), plan.data.display()));
-    soak(&plan, options.length)
-        .with_context(|| format!("the soak test failed; logs and data are in {}", plan.data.display()))?;
-    directory::remove(&plan.data)
+    Ok(Plan { binary, first_port, first_redis_port, size: SIZE, flags, data })
 }
 
 fn soak(plan: &Plan, length: Duration) -> Result<()> {
