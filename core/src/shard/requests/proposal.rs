@@ -8,7 +8,7 @@
 //!
 //! **Two widened writes never replace each other**, which would lose both:
 //!
-//! * The coordinator does not store a proposal before it is decided, so one that nobody accepted is invisible.
+//! * The coordinator does not store a proposal before it is decided, so one that no owner accepted is invisible.
 //! * An owner accepts no proposal for a key while one of its own is undecided. The coordinator and an acceptor are a
 //!   majority of at most three owners, so of two accepted proposals, one has replaced the other from the start.
 //! * A coordinator that finds its own dot in a response knows that it was accepted, and does not widen it.
@@ -147,7 +147,9 @@ impl<S: Storage> Coordinator<'_, S> {
     /// owner has only seen the proposal, which a client has replaced since. Returns false if there is no need to.
     pub(super) fn complete_widening(&mut self, held: &SiblingSet) -> bool {
         let Stage::Writing { round, write } = &self.operation.stage else { return false };
-        if !self.operation.is_widened || round.replied || held.context().descends(&write.seen) {
+        let is_replaced = |dot| write.seen.covers(dot) && !write.set.contains(dot);
+        let knows_all = held.context().descends(&write.seen) && !held.live().any(|(dot, _)| is_replaced(dot));
+        if !self.operation.is_widened || round.replied || knows_all {
             return false;
         }
         let (mut set, fresh, seen) = (write.set.clone(), write.fresh, write.seen.clone());

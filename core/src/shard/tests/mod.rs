@@ -100,13 +100,21 @@ fn node(name: &str) -> NodeId {
     NodeId::new(name).expect("a valid name")
 }
 
+fn actor_of(name: &str) -> ActorId {
+    ActorId(u128::from_be_bytes(*b"the actor of ...") + u128::from(name.as_bytes()[0]))
+}
+
 fn admit(name: &str) -> Change {
     Change::Admit { node: node(name), role: Role::plain(name) }
 }
 
 fn layout_of(names: &[&str], cluster: &ClusterConfig) -> Layout {
-    let changes: Vec<Change> = names.iter().map(|name| admit(name)).collect();
-    let first = Layout::founded_by(node(names[0]), Role::plain(names[0]), cluster, Level::NEWEST);
+    layout_with(names, cluster, Role::plain)
+}
+
+fn layout_with(names: &[&str], cluster: &ClusterConfig, role: fn(&str) -> Role) -> Layout {
+    let changes: Vec<Change> = names.iter().map(|name| Change::Admit { node: node(name), role: role(name) }).collect();
+    let first = Layout::founded_by(node(names[0]), role(names[0]), cluster, Level::NEWEST);
     if names.len() > 1 { first.with(&changes, cluster).expect("they are not owners yet") } else { first }
 }
 
@@ -198,7 +206,10 @@ impl Cluster {
     fn with(names: &[&str], mut config: Config) -> Self {
         config.repair.exchange_interval = Duration::from_secs(1_000_000);
         config.repair.collect_interval = Duration::from_secs(1_000_000);
-        let rings = Rings::settled(layout_of(names, &config.cluster), &config.cluster);
+        // Only stores that the layout names take proposals.
+        let named = |name: &str| Role { store: actor_of(name), ..Role::plain(name) };
+        let layout = layout_with(names, &config.cluster, if config.optimistic_writes { named } else { Role::plain });
+        let rings = Rings::settled(layout, &config.cluster);
         let first_layout = rings.id;
         let mut cluster = Self {
             now: Time::from_ms(1),
@@ -230,10 +241,9 @@ impl Cluster {
     fn start(&mut self, name: &str, disk: Disk) {
         let boot = self.boots.entry(node(name)).or_default();
         *boot += 1;
-        let actor = u128::from_be_bytes(*b"the actor of ...") + u128::from(name.as_bytes()[0]);
         let start = Start {
             node: node(name),
-            actor: ActorId(actor),
+            actor: actor_of(name),
             boot: *boot,
             index: 0,
             slices: Slice::all().collect(),

@@ -379,7 +379,7 @@ mod tests {
         assert!(settings.node_id.as_str().ends_with("-8080"), "{}", settings.node_id);
         assert_eq!(settings.data_dir, PathBuf::from("data").join(settings.node_id.as_str()));
         assert_eq!((settings.storage, settings.durability), (StorageKind::Lsm, Durability::Sync));
-        let expected = Config { trace: Trace::Followed, ..Config::default() };
+        let expected = Config { trace: Trace::Followed, optimistic_writes: true, ..Config::default() };
         assert_eq!(settings.core, expected, "a server logs outcomes, not every step");
     }
 

@@ -22,7 +22,7 @@ const WAITING_BYTES_MAX: u32 = 512 * 1_024 * 1_024;
 const STRONG_WAITING_BYTES_MAX: u32 = 64 * 1_024 * 1_024;
 
 /// The maximum number of messages in each budget, which is a fraction of a second of work. A quorum can outrun a slow
-/// replica for ever, and the bytes alone would let minutes of small messages pile up ahead of its own clients.
+/// replica indefinitely, and the bytes alone would let minutes of small messages pile up ahead of its own clients.
 const WAITING_MESSAGES_MAX: u32 = 8_192;
 
 /// A byte budget for the queues of some state machines.

@@ -65,7 +65,7 @@ impl Workload for Contender {
             self.holding = (!self.acquisitions.is_multiple_of(ABANDON_EVERY)).then_some(holder);
         }
         let idle = lock().last_acquired.get_or_insert(sent).elapsed();
-        ensure!(idle < STALL_MAX, "nobody has acquired the lock for {idle:.0?}");
+        ensure!(idle < STALL_MAX, "no client has acquired the lock for {idle:.0?}");
         Ok(())
     }
 }
