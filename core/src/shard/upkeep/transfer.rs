@@ -16,6 +16,9 @@
 //! owner, so together with the other sources it intersects every quorum since then. Every earlier quorum is intersected
 //! by the former owners, which send the objects that they no longer own. They drop none of these until this owner
 //! confirms that it holds them.
+//!
+//! Known fault: in `quorate sim --liveness --seed 240532518`, the pulls never complete. One owner is permanently lost,
+//! a joining node has crashed, and the others keep pulling from sources that do not serve them.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
