@@ -56,8 +56,11 @@ pub(in crate::shard) fn put_lease(batch: &mut Batch, slice: Slice, actor: ActorI
 
 /// Marks a slice as synced for this actor. The mark becomes invalid when the store gets a new actor.
 pub(in crate::shard) fn put_synced(batch: &mut Batch, slice: Slice, actor: ActorId, whole: SyncMark) {
-    let row = postcard::to_allocvec(&(actor, whole)).expect("every row is serializable");
-    batch.put(Space::Meta, synced_key(slice).into_bytes(), row);
+    let row = match whole.earlier {
+        0 => postcard::to_allocvec(&(actor, whole)),
+        earlier => postcard::to_allocvec(&(actor, whole, earlier)),
+    };
+    batch.put(Space::Meta, synced_key(slice).into_bytes(), row.expect("every row is serializable"));
 }
 
 /// Reads a slice's sync mark. Returns `None` if it belongs to another actor.
@@ -67,8 +70,10 @@ pub(in crate::shard) fn read_synced<S: Storage>(
     actor: ActorId,
 ) -> Result<Option<SyncMark>, StorageError> {
     let row = storage.get(Space::Meta, synced_key(slice).as_bytes())?;
-    let mark = row.and_then(|row| postcard::from_bytes::<(ActorId, SyncMark)>(&row).ok());
-    Ok(mark.filter(|(marked, _)| *marked == actor).map(|(_, whole)| whole))
+    Ok(row.and_then(|row| {
+        let ((marked, whole), rest) = postcard::take_from_bytes::<(ActorId, SyncMark)>(&row).ok()?;
+        (marked == actor).then(|| SyncMark { earlier: postcard::from_bytes(rest).unwrap_or(0), ..whole })
+    }))
 }
 
 /// Returns true if the store's sync mark covers a layout version, so that it held all of its node's data in the slice.

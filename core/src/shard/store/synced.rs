@@ -72,7 +72,7 @@ impl<S: Storage> Context<S> {
 
     /// Marks all slices as synced. This store bootstraps the cluster, so no data exists elsewhere.
     pub(in crate::shard) fn mark_all_synced(&mut self, layout: LayoutId) {
-        let whole = SyncMark { since: layout, at: layout };
+        let whole = SyncMark::only(layout);
         for slice in self.start.slices.clone() {
             self.write_sync_mark(slice, whole, None, 0);
         }

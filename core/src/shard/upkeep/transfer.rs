@@ -16,9 +16,6 @@
 //! owner, so together with the other sources it intersects every quorum since then. Every earlier quorum is intersected
 //! by the former owners, which send the objects that they no longer own. They drop none of these until this owner
 //! confirms that it holds them.
-//!
-//! Known fault: in `quorate sim --liveness --seed 240532518`, the pulls never complete. One owner is permanently lost,
-//! a joining node has crashed, and the others keep pulling from sources that do not serve them.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -124,7 +121,7 @@ impl Pulls {
             }
             let is_whole = context.is_synced_under(slice, rings.reads_under(slice));
             if is_whole && !rings.will_own_any(&picture.me, slice) {
-                // This store still serves reads and pulls, whose layout a newer sync mark might not cover.
+                // This store has nothing to pull, and only serves reads and pulls under the older layout.
                 continue;
             }
             let under = rings.giving(slice, &picture.me, is_whole).id.version;
@@ -193,13 +190,15 @@ impl Pulls {
         let at = rings.id;
         let Some(pull) = self.0.get_mut(&slice) else { return };
         pull.due = None;
-        // A store that has pulled from scratch lacks the data that only former owners had. So does one that gained an
-        // arc and lost it again before pulling it.
-        let has_missed_none = |whole: &SyncMark| rings.loses_no_gain(&context.start.node, whole.at, slice);
-        let before = pull.since.and_then(|_| context.synced(slice)).filter(has_missed_none);
-        let since = before.map_or(at, |whole| whole.since);
+        let mark = match pull.since.and_then(|_| context.synced(slice)) {
+            // A store that has pulled from scratch lacks the data that only former owners had.
+            None => SyncMark::only(at),
+            Some(before) if rings.loses_no_gain(&context.start.node, before.at, slice) => SyncMark { at, ..before },
+            // It gained an arc and lost it again before pulling it, so it was not synced in between.
+            Some(before) => before.after_gap(at),
+        };
         let marks = self.marks_of_sources(context, slice);
-        let is_written = context.write_sync_mark(slice, SyncMark { since, at }, marks, objects);
+        let is_written = context.write_sync_mark(slice, mark, marks, objects);
         if let Some(pull) = self.0.get_mut(&slice).filter(|_| !is_written) {
             pull.due = Some(context.effects.now + PAGE_TIMEOUT);
         }
