@@ -35,6 +35,7 @@ mod operations;
 mod ownership;
 mod redis;
 mod reload;
+mod replan;
 mod scenarios;
 mod scripts;
 mod simulate;

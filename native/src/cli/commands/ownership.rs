@@ -22,6 +22,9 @@ use crate::cli::remote::output::{accepted, parsed, print_json, show};
 use crate::cli::remote::table;
 use crate::server::config::{Endpoint, parse_endpoint, parse_strategy};
 
+/// How often `--yes` plans again because the layout has changed.
+const REPLANS_MAX: u32 = 5;
+
 /// The commands that show or change ownership.
 #[derive(Clone, Debug, Subcommand)]
 pub enum OwnershipCommand {
@@ -216,21 +219,35 @@ async fn run_layout(command: LayoutCommand, out: &mut impl io::Write) -> Result<
     }
 }
 
-/// Shows the plan, and applies exactly that plan after confirmation.
-async fn apply(
-    mut request: LayoutChangeRequest,
-    mode: &ChangeMode,
-    out: &mut impl io::Write,
-) -> Result<(), ClientError> {
+/// Shows the plan, and applies exactly that plan after confirmation. If nobody has reviewed the plan, it is made again
+/// when the layout changes meanwhile, as it does by itself while a cluster bootstraps.
+async fn apply(request: LayoutChangeRequest, mode: &ChangeMode, out: &mut impl io::Write) -> Result<(), ClientError> {
     let ChangeMode { yes, client } = mode;
-    let plan = send(post("/api/v1/layout/plan", &request), client).await?;
-    request.base = Some(parsed::<PlanResponse>(&plan)?.base);
-    // A script needs only the final JSON document.
-    if !client.json || !yes {
-        show(plan, client, out, plan_text)?;
+    let planned = async || send(post("/api/v1/layout/plan", &request), client).await;
+    let mut retries = if *yes && request.base.is_none() { REPLANS_MAX } else { 0 };
+    let mut plan = planned().await?;
+    loop {
+        let base = parsed::<PlanResponse>(&plan)?.base;
+        // A script needs only the final JSON document.
+        if !client.json || !yes {
+            show(plan, client, out, plan_text)?;
+        }
+        confirm(*yes, out, "Make this change?")?;
+        let change = LayoutChangeRequest { base: Some(base), ..request.clone() };
+        let conflict = match send(post("/api/v1/layout/apply", &change), client).await {
+            Err(error) if retries > 0 && is_conflict(&error) => error,
+            response => return show(response?, client, out, changed_text),
+        };
+        plan = planned().await?;
+        if parsed::<PlanResponse>(&plan)?.base == base {
+            return Err(conflict);
+        }
+        retries -= 1;
     }
-    confirm(*yes, out, "Make this change?")?;
-    show(send(post("/api/v1/layout/apply", &request), client).await?, client, out, changed_text)
+}
+
+fn is_conflict(error: &ClientError) -> bool {
+    matches!(error, ClientError::Refused { code, .. } if code == "conflict")
 }
 
 /// Shows the risk that the node reports, and forces the nodes out after confirmation.
