@@ -59,18 +59,22 @@ impl RowCache {
         self.rows.get(&self.hash(table, key)?).filter(|change| change.key() == key)
     }
 
-    /// Caches a row that was read.
+    /// Caches a row that was read, unless it is a removal.
     pub(super) fn keep(&mut self, table: Table, change: &Change) {
-        if let Some(hash) = self.hash(table, change.key()) {
+        if let Some(hash) = self.hash(table, change.key()).filter(|_| change.row().is_some()) {
             self.rows.insert(hash, change.clone());
         }
     }
 
-    /// Applies a write to a row if it is cached.
+    /// Applies a write to a row if it is cached. A removal evicts it: expired and deleted keys were read often, and
+    /// would otherwise displace live rows.
     pub(super) fn write(&mut self, table: Table, change: &Change) {
-        if let Some(hash) = self.hash(table, change.key()) {
+        let Some(hash) = self.hash(table, change.key()) else { return };
+        if change.row().is_some() {
             // An error only means that the row is not cached.
             let _ = self.rows.replace(hash, change.clone(), true);
+        } else {
+            self.rows.remove(&hash);
         }
     }
 }
@@ -86,11 +90,20 @@ mod tests {
         recent.write(table, &change(Some("not read yet")));
         assert_eq!(recent.get(table, key), None);
         recent.keep(table, &change(Some("first")));
-        for row in [Some("second"), None, Some("third")] {
+        for row in [Some("second"), Some(""), Some("third")] {
             recent.write(table, &change(row));
             assert_eq!(recent.get(table, key), Some(&change(row)));
         }
         assert_eq!(recent.get(Table::Objects, key), None);
+    }
+
+    #[test]
+    fn removed_rows_take_no_space() {
+        let mut recent = RowCache::default();
+        recent.keep(Table::Objects, &Change::new(b"read, then removed", Some(b"row")));
+        recent.write(Table::Objects, &Change::new(b"read, then removed", None));
+        recent.keep(Table::Objects, &Change::new(b"removed, then read", None));
+        assert_eq!((recent.rows.len(), recent.rows.weight()), (0, 0));
     }
 
     #[test]
