@@ -1,5 +1,7 @@
 //! Random choice of the next operation: its key, and whether it is a read or a write.
 
+use std::hash::{BuildHasher as _, RandomState};
+
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
 use rand_distr::{Distribution as _, Zipf};
@@ -42,9 +44,9 @@ impl Mix {
     }
 }
 
-/// Returns a separate random stream for each connection.
-pub(super) fn stream(number: u32) -> ChaCha8Rng {
-    ChaCha8Rng::seed_from_u64(number.into())
+/// Returns a new random stream. A run that repeated the keys of the last one would find them all in the nodes' caches.
+pub(super) fn stream() -> ChaCha8Rng {
+    ChaCha8Rng::seed_from_u64(RandomState::new().hash_one(()))
 }
 
 /// Returns a number in `[0, 1)`, in steps of 2^-53.
@@ -59,7 +61,7 @@ mod tests {
     const DRAWS: usize = 20_000;
 
     fn draw(mix: &Mix) -> Vec<Choice> {
-        let mut rng = stream(7);
+        let mut rng = ChaCha8Rng::seed_from_u64(7);
         (0..DRAWS).map(|_| mix.draw(&mut rng)).collect()
     }
 
@@ -78,6 +80,12 @@ mod tests {
         assert!((reads - 0.8).abs() < 0.01, "{reads}");
         assert!(draw(&Mix::new(1, None, 0.0)).iter().all(|choice| !choice.is_read && choice.key == 0));
         assert!(draw(&Mix::new(1, None, 1.0)).iter().all(|choice| choice.is_read));
+    }
+
+    #[test]
+    fn each_stream_draws_other_keys() {
+        let mix = Mix::new(1 << 50, None, 0.5);
+        assert_ne!(mix.draw(&mut stream()).key, mix.draw(&mut stream()).key);
     }
 
     #[test]

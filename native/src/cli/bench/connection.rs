@@ -78,7 +78,7 @@ pub(super) struct Connection {
 impl Connection {
     pub(super) fn new(shared: Arc<Shared>, number: u32) -> Self {
         let route = Route::new(usize::try_from(number).expect("a few"));
-        Self { route, rng: stream(number), shared }
+        Self { route, rng: stream(), shared }
     }
 
     /// Preloads keys until all have been written.
