@@ -18,6 +18,7 @@ mod sources;
 mod survey;
 mod tombstones;
 mod transfer;
+mod transfer_pace;
 mod transfer_source;
 
 pub(super) use self::job::RoutingChange;

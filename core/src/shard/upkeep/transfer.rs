@@ -24,6 +24,7 @@ use core::time::Duration;
 
 use super::job::{Job, RoutingChange};
 use super::sources::{Completed, missing_sources};
+use super::transfer_pace::Pace;
 use super::transfer_source::{PullRequest, serve_pull};
 use crate::causality::{Dot, Floor, SiblingSet};
 use crate::hash::{Position, Slice};
@@ -86,6 +87,7 @@ struct Pull {
     reported: SortedSet<(NodeId, Key)>,
     /// The time at which the pull is next due; `None` once it only waits for its sync mark to be durable.
     due: Option<Time>,
+    pace: Pace,
     objects: u64,
 }
 
@@ -179,6 +181,7 @@ impl Pulls {
         }
         pull.asked = Some((source.clone(), request));
         pull.asked_for = share;
+        pull.pace.on_request(context.effects.now, pull.after.is_none());
         let bare = share != Share::Whole;
         let (layout, under, since, after) = (picture.rings.id, pull.under, pull.since, pull.after.clone());
         context.send(source, slice, ShardMessage::Pull { request, layout, under, since, after, bare });
@@ -320,7 +323,20 @@ impl Pulls {
             }
         }
         pull.after = next;
-        self.advance(context, slice);
+        self.advance_after_pause(context, from, slice);
+    }
+
+    /// Continues the pull after a page: at once, or later if the source or this node is busy.
+    fn advance_after_pause<S: Storage>(&mut self, context: &mut Context<S>, source: &NodeId, slice: Slice) {
+        let now = context.effects.now;
+        let Some(pull) = self.0.get_mut(&slice) else { return };
+        let pause = pull.pace.on_page(now);
+        if pause.is_zero() || pull.after.is_none() {
+            return self.advance(context, slice);
+        }
+        // The new id keeps the source, and makes a duplicate of this page stale.
+        pull.asked = Some((source.clone(), context.new_request()));
+        pull.due = Some(now + pause);
     }
 
     /// Returns the storage key range that a page covers, from the end of the previous page to its own end.
