@@ -38,7 +38,7 @@ mod tests {
     #[test]
     fn only_queueing_delay_causes_a_pause() {
         // Each page is (is the first of its source, response time, expected pause), in milliseconds.
-        let cases: [(&str, &[(bool, u64, u128)]); 4] = [
+        let cases: [(_, &[_]); 4] = [
             ("distant and idle", &[(true, 80, 0), (false, 80, 0), (false, 79, 0)]),
             ("busy for a while", &[(true, 2, 0), (false, 7, 20), (false, 2, 0)]),
             ("overloaded", &[(true, 2, 0), (false, 900, 200)]),

@@ -41,8 +41,7 @@ pub use open::{OpenError, repair};
 pub use salvage::Salvaged;
 use volume::Volume;
 
-use crate::server::config::CacheSize;
-use crate::server::config::{Durability, StorageKind};
+use crate::server::config::{CacheSize, Durability, StorageKind};
 use crate::server::observability::metrics::StoreMeters;
 
 /// An on-disk storage engine.
