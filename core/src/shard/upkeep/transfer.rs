@@ -24,7 +24,7 @@ use core::time::Duration;
 
 use super::job::{Job, RoutingChange};
 use super::sources::{Completed, missing_sources};
-use super::transfer_pace::Pace;
+use super::transfer_pace::{Pace, page_bytes};
 use super::transfer_source::{PullRequest, serve_pull};
 use crate::causality::{Dot, Floor, SiblingSet};
 use crate::hash::{Position, Slice};
@@ -273,6 +273,7 @@ impl Pulls {
 
     fn take_page<S: Storage>(&mut self, context: &mut Context<S>, from: &NodeId, slice: Slice, mut page: TransferPage) {
         let Some(pull) = self.0.get_mut(&slice) else { return };
+        let pause = pull.pace.on_page(context.effects.now, page_bytes(&page));
         if let Some((key, _)) = page.objects.pop_if(|(_, set)| page.damaged && set.context().is_empty()) {
             pull.report_corrupt(context, from, key);
         }
@@ -323,20 +324,18 @@ impl Pulls {
             }
         }
         pull.after = next;
-        self.advance_after_pause(context, from, slice);
+        self.advance_after(context, from, slice, pause);
     }
 
     /// Continues the pull after a page: at once, or later if the source or this node is busy.
-    fn advance_after_pause<S: Storage>(&mut self, context: &mut Context<S>, source: &NodeId, slice: Slice) {
-        let now = context.effects.now;
+    fn advance_after<S: Storage>(&mut self, context: &mut Context<S>, source: &NodeId, slice: Slice, pause: Duration) {
         let Some(pull) = self.0.get_mut(&slice) else { return };
-        let pause = pull.pace.on_page(now);
         if pause.is_zero() || pull.after.is_none() {
             return self.advance(context, slice);
         }
         // The new id keeps the source, and makes a duplicate of this page stale.
         pull.asked = Some((source.clone(), context.new_request()));
-        pull.due = Some(now + pause);
+        pull.due = Some(context.effects.now + pause);
     }
 
     /// Returns the storage key range that a page covers, from the end of the previous page to its own end.

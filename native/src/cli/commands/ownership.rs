@@ -219,8 +219,8 @@ async fn run_layout(command: LayoutCommand, out: &mut impl io::Write) -> Result<
     }
 }
 
-/// Shows the plan, and applies exactly that plan after confirmation. If nobody has reviewed the plan, it is made again
-/// when the layout changes meanwhile, as it does by itself while a cluster bootstraps.
+/// Shows the plan, and applies exactly that plan after confirmation. With `--yes` and without `--base`, it plans again
+/// if the layout has changed meanwhile, as it does by itself while a cluster bootstraps.
 async fn apply(request: LayoutChangeRequest, mode: &ChangeMode, out: &mut impl io::Write) -> Result<(), ClientError> {
     let ChangeMode { yes, client } = mode;
     let planned = async || send(post("/api/v1/layout/plan", &request), client).await;
