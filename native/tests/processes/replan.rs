@@ -26,7 +26,10 @@ async fn mock(last: u64, accepts: bool) -> (String, Arc<AtomicU64>) {
         if accepts && change["base"] == current {
             return (StatusCode::OK, Json(json!({ "version": current + 1, "epoch": 0, "hash": "0" })));
         }
-        (StatusCode::CONFLICT, Json(json!({ "error": { "code": "conflict", "message": "rejected" } })))
+        (
+            StatusCode::CONFLICT,
+            Json(json!({ "error": { "code": "conflict", "message": "rejected", "retryable": false } })),
+        )
     };
     let node = Router::new().route("/api/v1/layout/plan", post(plan)).route("/api/v1/layout/apply", post(apply));
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
