@@ -2,9 +2,9 @@
 //!
 //! The response to a write carries a context that covers the superseded versions and the write's own dot. If the client
 //! sent a context, the superseded versions are known, which leaves the dot. Otherwise the dot is the last one of the
-//! coordinator's actor, which is inferred from its other writes. A write without a response has no known dot: it gets
-//! one that no store issues, and is assumed to have superseded as little as possible. This module never contacts a
-//! node.
+//! coordinator's actor, which is inferred from its other writes, unless a concurrent write may have got that dot. A
+//! write without a response has no known dot: it gets one that no store issues, and is assumed to have superseded as
+//! little as possible. This module never contacts a node.
 
 use std::collections::BTreeMap;
 
@@ -207,7 +207,33 @@ fn dotted_writes(operations: &[Operation]) -> BTreeMap<usize, DottedWrite> {
         let replaces = Some(without(&returned, [dotted].into_iter()));
         dotted_writes.insert(index, DottedWrite { dot: dotted, replaces, acknowledged: dot.is_some() });
     }
+    for index in overtaken(operations, &dotted_writes) {
+        let Some(write) = dotted_writes.get_mut(&index) else { continue };
+        write.replaces.get_or_insert_default().insert(write.dot);
+        (write.dot, write.acknowledged) = (synthetic_dot(index), false);
+    }
     dotted_writes
+}
+
+/// Returns the writes without a context whose inferred dot may be another's. Such a write gets its dot before it reads,
+/// so it may supersede a concurrent write with a context that got a later dot from the same actor.
+fn overtaken(operations: &[Operation], dotted_writes: &BTreeMap<usize, DottedWrite>) -> Vec<usize> {
+    let writes = dotted_writes.iter().map(|(index, write)| (*index, &operations[*index], write));
+    let (blind, mut others): (Vec<_>, Vec<_>) =
+        writes.partition(|(_, operation, _)| matches!(operation.action, Action::Put { context: None, .. }));
+    others.sort_by_key(|(_, other, _)| other.returned_us);
+    let longest_us = others.iter().map(|(_, other, _)| other.returned_us - other.invoked_us).max().unwrap_or_default();
+    let is_overtaken = |(_, own, write): &(usize, &Operation, &DottedWrite)| {
+        let later = &others[others.partition_point(|(_, other, _)| other.returned_us < own.invoked_us)..];
+        let near = later.iter().take_while(|(_, other, _)| other.returned_us <= own.returned_us + longest_us);
+        let mut concurrent = near.filter(|(_, other, _)| other.key == own.key && other.invoked_us <= own.returned_us);
+        write.acknowledged
+            && concurrent.any(|(_, other, other_write)| {
+                let has_unknown_dot = !other_write.acknowledged && !matches!(other.outcome, Outcome::Failed(_));
+                has_unknown_dot || other_write.dot == write.dot
+            })
+    };
+    blind.into_iter().filter(is_overtaken).map(|(index, ..)| index).collect()
 }
 
 /// Returns the last dot of each actor.
@@ -321,6 +347,27 @@ mod tests {
         let kinds: Vec<&str> =
             verdict.violations.iter().map(|text| text.split(':').next().unwrap_or_default()).collect();
         assert_eq!(kinds, expected, "{:#?}", verdict.violations);
+    }
+
+    #[test]
+    fn a_write_without_a_context_may_supersede_a_concurrent_one_with_a_later_dot() {
+        let unanswered = Operation { outcome: Outcome::Unknown("timeout".into()), ..put(3, Some(&[1]), &[]) };
+        // The second write has dot 2, and the third has dot 3. The fourth supersedes the third alone.
+        let cases = [
+            (put(3, Some(&[1]), &[1, 3]), 3_900, 1, false),
+            (unanswered, 3_900, 1, false),
+            (put(3, Some(&[1]), &[1, 3]), 2_500, 0, true),
+        ];
+        for (third, returned_us, unknown_dots, is_duplicate) in cases {
+            let second = Operation { returned_us, ..put(2, None, &[1, 2, 3]) };
+            let operations = [put(1, None, &[1]), second, third, put(4, Some(&[1, 3]), &[1, 3, 4])];
+            let (node, key) = ("node-1".into(), "cart".into());
+            let left = FinalState { node, key, values: texts(&[2, 4]), context: context(&[1, 2, 3, 4]) };
+            let Verdict { violations, unknown_dots: found } = judge(&operations, &[left]);
+            assert_eq!(found, unknown_dots);
+            let first = violations.first().and_then(|text| text.split(':').next());
+            assert_eq!(first, is_duplicate.then_some("DotsAreUnique"), "{violations:#?}");
+        }
     }
 
     #[test]
