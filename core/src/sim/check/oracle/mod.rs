@@ -134,13 +134,15 @@ impl Oracle {
         (!fresh).then(|| violation(Invariant::DotsAreUnique, now, key, dot, "a second write got this dot"))
     }
 
-    /// Records what a proposed write replaces in the end, and checks that none of that replaces it in turn.
+    /// Records what a proposed write replaces in the end, and checks that nothing in its causal past replaces it in turn.
     fn decide(&mut self, now: Time, key: &Key, dot: Dot, replaces: &VersionVector) -> Option<Violation> {
         let history = self.keys.get_mut(key)?;
         let minted = history.minted.get_mut(&dot).filter(|minted| minted.replaces != *replaces)?;
         Arc::make_mut(minted).widened = Some((self.writes, replaces.clone()));
-        let other =
-            history.minted.keys().find(|other| history.is_past(**other, dot) && history.is_past(dot, **other))?;
+        let mut newer =
+            history.minted.keys().filter(|other| **other != dot && history.is_past(dot, **other)).peekable();
+        let past = newer.peek().map(|_| history.reaches([dot].into_iter()))?;
+        let other = newer.find(|other| past.contains(other))?;
         Some(violation(Invariant::AcknowledgedIsKept, now, key, dot, &format!("it and {other} replace each other")))
     }
 

@@ -238,3 +238,17 @@ fn a_strict_read_sees_the_writes_acknowledged_before_it_began() {
         assert_eq!(read.is_none(), expected, "acknowledged under one dot, and live under another: {known:?}");
     }
 }
+
+#[test]
+fn widened_writes_must_not_replace_each_other_in_a_cycle_of_any_length() {
+    for length in 2..=4 {
+        let Fixture { mut oracle, key } = Fixture::new();
+        for counter in 1..=length {
+            assert_eq!(oracle.propose(Time::ZERO, &crate::sim::node_name(0), &key, dot(counter), &vector(&[])), None);
+        }
+        for counter in 1..=length {
+            let found = oracle.mint(Time::ZERO, &key, dot(counter), &vector(&[counter % length + 1]), None);
+            assert_eq!(found.is_some(), counter == length, "write {counter} of {length}");
+        }
+    }
+}

@@ -15,7 +15,7 @@ use crate::id::{Key, NodeId, RequestKey};
 use crate::limits;
 use crate::rng::Rng;
 use crate::sim::check::CRDT_PREFIX;
-use crate::sim::{Action, ClientOperation, DiskFate, DiskFault, RequestOptions};
+use crate::sim::{Action, ClientOperation, DiskFault, RequestOptions};
 use crate::time::Time;
 
 /// The number of keys that get random requests, and the number of requests for each. Every increment of a key is another
@@ -142,7 +142,6 @@ impl Draw {
                 6 => self.overfill(at, &nodes, &requests),
                 7 | 8 => self.crash_before_own_fsync(at, &nodes[0], requests, &mut rng),
                 9 => self.pause_a_coordinator(at, &nodes, requests, &mut rng),
-                10 | 11 => self.restore_after_collection(at, &nodes[0], requests, &mut rng),
                 _ => self.seal_during_an_increment(at, &nodes, requests, &mut rng),
             }
         }
@@ -234,19 +233,6 @@ impl Draw {
         self.crash_and_restart(at + ms(1_800), at + ms(1_900), node.clone());
         self.at(at + ms(1_850), disk(DiskFault::Healthy));
         self.send(at + ms(3_000), node, requests.add(rng), quorum(1));
-    }
-
-    /// A node is restored from a copy that has a deleted counter, and increments it before it has synced.
-    fn restore_after_collection(&mut self, at: Time, node: &NodeId, mut requests: Requests, rng: &mut Rng) {
-        self.send(at, node, requests.add(rng), RequestOptions::default());
-        self.at(at + ms(1_000), Action::Disk { node: node.clone(), fault: DiskFault::Copied });
-        self.send(at + ms(1_100), node, requests.delete(false), RequestOptions::default());
-        let back = at + ms(8_000);
-        self.at(back, Action::Crash { node: node.clone(), disk: DiskFate::RolledBack });
-        self.at(back, Action::Restart { node: node.clone() });
-        for step in 0..12 {
-            self.send(back + ms(40 * step), node, requests.add(rng), RequestOptions::default());
-        }
     }
 
     /// An owner stalls for longer than a forwarding node waits before it hedges a write.

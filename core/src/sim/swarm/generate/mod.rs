@@ -14,6 +14,7 @@ mod races;
 mod scenarios;
 mod storms;
 mod strong;
+mod three_owners;
 mod ttl;
 mod upgrades;
 
@@ -93,7 +94,7 @@ const SETTLING: Duration = Duration::from_secs(3);
 
 impl Schedule {
     /// Generates a schedule of 2,000 operations and at least 30 faults in ten simulated minutes, on 5 to 7 nodes.
-    /// Schedules for strong keys and CRDTs are shorter, and most have fewer nodes.
+    /// Schedules for strong keys, CRDTs and targeted races are shorter, and most have fewer nodes.
     #[must_use]
     pub fn swarm(seed: u64, mode: Mode) -> Self {
         let scale = match mode {
@@ -103,7 +104,7 @@ impl Schedule {
             Mode::Strong => STRONG,
             Mode::Crdt => CRDT,
         };
-        Draw::new(seed, mode, scale).schedule()
+        three_owners::schedule(seed, mode).unwrap_or_else(|| Draw::new(seed, mode, scale).schedule())
     }
 
     /// Generates a 15-second schedule with every kind of fault.
