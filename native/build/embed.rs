@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 use std::fs;
 use std::io::{self, Write as _};
 use std::path::Path;
+use std::thread;
 
 use sha2::{Digest, Sha256};
 
@@ -17,12 +18,16 @@ pub(crate) fn table(page: &Path, out: &Path) -> io::Result<String> {
         return Err(io::Error::other(format!("{} has no index.html: it is not a build of the web UI", page.display())));
     }
     files.sort();
-    let mut table = String::from("&[\n");
-    for (index, (path, bytes)) in files.iter().enumerate() {
-        table.push_str(&file(out, index, path, bytes)?);
-    }
-    table.push_str("]\n");
-    Ok(table)
+    let lines: io::Result<String> = thread::scope(|scope| {
+        let threads =
+            files.iter().enumerate().map(|(index, (path, bytes))| scope.spawn(move || file(out, index, path, bytes)));
+        threads
+            .collect::<Vec<_>>()
+            .into_iter()
+            .map(|thread| thread.join().expect("compression does not panic"))
+            .collect()
+    });
+    Ok(format!("&[\n{}]\n", lines?))
 }
 
 /// Collects every file below `directory`, with its path relative to the root of the web UI.

@@ -15,7 +15,7 @@ use crate::{command, small};
 /// Builds the web UI's binaries, unoptimised.
 pub(crate) fn for_dev(workspace: &Workspace) -> Result<Artifacts> {
     let mut cargo = workspace.cargo();
-    cargo.args(["build", "--package=quorate-web", "--package=quorate-wasm", "--bins"]);
+    cargo.args(["build", "--package=quorate-web", "--bins"]);
     Artifacts::of(cargo)
 }
 
@@ -27,16 +27,11 @@ pub(crate) fn for_tests(workspace: &Workspace) -> Result<Artifacts> {
     Artifacts::of(cargo)
 }
 
-/// Builds the web UI's binaries for a release. Each package is built separately, as Trunk does, so that their features
-/// are not unified and both tools share build artefacts.
+/// Builds the web UI's binaries for a release.
 pub(crate) fn for_release(workspace: &Workspace) -> Result<Artifacts> {
-    let mut built = Artifacts(Vec::new());
-    for package in ["--package=quorate-web", "--package=quorate-wasm"] {
-        let mut cargo = small::cargo(workspace)?;
-        cargo.args(["build", "--profile=web", "--bins", package]);
-        built.0.extend(Artifacts::of(cargo)?.0);
-    }
-    Ok(built)
+    let mut cargo = small::cargo(workspace)?;
+    cargo.args(["build", "--profile=web", "--package=quorate-web", "--bins"]);
+    Artifacts::of(cargo)
 }
 
 /// The artefacts that Cargo reported.

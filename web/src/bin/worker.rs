@@ -1,7 +1,7 @@
 //! The playground's Web Worker. It runs the simulation off the main thread, so that the UI never blocks on it. Commands
 //! and updates are exchanged as transferred byte buffers. All logic is in `quorate_core::sim::player`.
 
-#[path = "../allocator.rs"]
+#[path = "../../../wasm/src/allocator.rs"]
 mod allocator;
 
 use std::cell::RefCell;
