@@ -1,8 +1,8 @@
 //! Embeds the web UI in release builds, so that the binary is self-contained.
 //!
 //! The web UI is built here, unless `QUORATE_PAGE_DIRECTORY` points to a prebuilt one. Other builds embed nothing and
-//! read `dist/` at run time, so the web UI can change without a rebuild. This script never writes outside `OUT_DIR` and
-//! never installs anything.
+//! read `dist/` at run time, so the web UI can change without a rebuild. Outside `OUT_DIR`, this script changes only one
+//! thing: it has rustup add the WebAssembly target if that is missing.
 
 mod commit;
 #[cfg(feature = "page")]
@@ -12,6 +12,8 @@ mod content_type;
 mod embed;
 #[cfg(feature = "page")]
 mod release;
+#[cfg(feature = "page")]
+mod wasm_target;
 
 use std::env;
 use std::path::PathBuf;
@@ -27,12 +29,9 @@ fn main() {
         return;
     }
     #[cfg(feature = "page")]
-    match release::embed_page(&root) {
-        Ok(()) => println!("cargo::rustc-cfg=embedded_page"),
-        Err(error) => {
-            println!("cargo::error={error}");
-            std::process::exit(1);
-        }
+    if let Err(error) = release::embed_page(&root) {
+        println!("cargo::error={error}");
+        std::process::exit(1);
     }
 }
 

@@ -6,10 +6,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::{embed, variable};
+use super::{embed, variable, wasm_target};
 
-/// The compilation target of the web UI.
-const WASM_TARGET: &str = "wasm32-unknown-unknown";
 /// The environment variable that points to a prebuilt web UI.
 const PREBUILT: &str = "QUORATE_PAGE_DIRECTORY";
 /// The sources of the web UI, relative to the root of the repository.
@@ -28,18 +26,33 @@ const SOURCES: [&str; 13] = [
     "ARCHITECTURE.md",
     "wasm/README.md",
 ];
+/// The environment variable that forbids installing the WebAssembly target.
+const NO_RUSTUP: &str = "QUORATE_NO_RUSTUP";
+/// The number of lines of a failed build's output that are shown.
+const OUTPUT_LINES: usize = 20;
 
-/// Generates the table of web UI files that the crate includes.
+/// Generates the table of web UI files that the crate includes. If the web UI cannot be built, the server goes without.
+///
+/// # Errors
+/// The files cannot be embedded. Releases and images pass a prebuilt web UI, so they never lack it.
 pub(crate) fn embed_page(root: &Path) -> io::Result<()> {
     let out = PathBuf::from(variable("OUT_DIR"));
     println!("cargo::rerun-if-env-changed={PREBUILT}");
-    let page = match env::var_os(PREBUILT) {
-        Some(given) => PathBuf::from(given),
-        None => build_page(root, &out)?,
-    };
-    println!("cargo::rerun-if-changed={}", page.display());
-    let table = embed::table(&page, &out)?;
-    fs::write(out.join("page_files.rs"), table)
+    let given = env::var_os(PREBUILT).map(PathBuf::from);
+    given.iter().for_each(|page| println!("cargo::rerun-if-changed={}", page.display()));
+    match given.map_or_else(|| build_page(root, &out), Ok) {
+        Ok(page) => {
+            fs::write(out.join("page_files.rs"), embed::table(&page, &out)?)?;
+            println!("cargo::rustc-cfg=embedded_page");
+        }
+        Err(cause) => {
+            let warning = format!("building the server WITHOUT the dashboard and the playground: {cause}");
+            warning.lines().for_each(|line| println!("cargo::warning={line}"));
+            // A missing file counts as changed, so the next build tries again.
+            println!("cargo::rerun-if-changed={}", out.join("missing").display());
+        }
+    }
+    Ok(())
 }
 
 /// Builds the web UI with `xtask` and returns its directory.
@@ -47,7 +60,8 @@ fn build_page(root: &Path, out: &Path) -> io::Result<PathBuf> {
     for source in SOURCES {
         println!("cargo::rerun-if-changed={}", root.join(source).display());
     }
-    check_target()?;
+    let may_install = env::var_os(NO_RUSTUP).is_none_or(|value| value.is_empty());
+    wasm_target::ensure(variable("RUSTC").as_ref(), may_install.then_some("rustup".as_ref()))?;
     let page = out.join("page");
     let mut cargo = Command::new(variable("CARGO"));
     cargo.current_dir(root).args(["run", "--locked", "--package=xtask", "--", "web", "--release", "--install-nothing"]);
@@ -58,20 +72,10 @@ fn build_page(root: &Path, out: &Path) -> io::Result<PathBuf> {
     }
     let output = cargo.output()?;
     if !output.status.success() {
-        eprintln!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-        return Err(io::Error::other("cannot build the web UI; see the build output below"));
+        let errors = String::from_utf8_lossy(&output.stderr);
+        let lines: Vec<&str> = errors.lines().collect();
+        let last = lines[lines.len().saturating_sub(OUTPUT_LINES)..].join("\n");
+        return Err(io::Error::other(format!("their build failed. Fix this error, then install again:\n{last}")));
     }
     Ok(page)
-}
-
-fn check_target() -> io::Result<()> {
-    let output = Command::new(variable("RUSTC")).args(["--print=target-libdir", "--target", WASM_TARGET]).output()?;
-    if Path::new(String::from_utf8_lossy(&output.stdout).trim()).is_dir() {
-        return Ok(());
-    }
-    let toolchain = env::var("RUSTUP_TOOLCHAIN").map(|name| format!(" --toolchain {name}")).unwrap_or_default();
-    Err(io::Error::other(format!(
-        "the embedded web UI needs the WebAssembly target, which is not installed: \
-         run `rustup target add {WASM_TARGET}{toolchain}`, then build again"
-    )))
 }

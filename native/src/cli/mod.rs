@@ -84,7 +84,6 @@ enum Command {
     ///
     /// The exit code is the command's, or 128 plus its signal. 123: the lock was lost. 124: it was not acquired in time.
     /// 125: another failure, such as an unreachable cluster. 126: the command cannot be run. 127: it was not found.
-    #[cfg(target_os = "linux")]
     Lock(commands::lock::LockArguments),
     /// Print a shell completion script.
     ///
@@ -129,7 +128,6 @@ struct ServeArguments {
 /// Parses the command line and runs the command.
 #[must_use]
 pub fn run() -> ExitCode {
-    #[cfg(target_os = "linux")]
     if let Some(code) = commands::lock::run_if_helper() {
         return code;
     }
@@ -159,7 +157,6 @@ pub fn run() -> ExitCode {
         Command::Sim(arguments) => simulate(&arguments),
         Command::Demo(arguments) => block_on(demo::run(&arguments, &mut Stdout)),
         Command::Bench(arguments) => block_on(bench::run(&arguments, &mut Stdout).map_ok(|()| ExitCode::SUCCESS)),
-        #[cfg(target_os = "linux")]
         Command::Lock(arguments) => commands::lock::run(&arguments),
         Command::Completions { shell } => complete(shell),
         Command::Page { out } => write_page(&out),

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 
 use nix::sys::signal::{SigSet, Signal, raise};
+use rustix::io::Errno;
 use tempfile::TempPath;
 
 use crate::server::process::signals;
@@ -129,8 +130,13 @@ fn inherit_access(file: &File, older: &Metadata) -> io::Result<()> {
 
 /// Calls fsync, unless the file does not support it, as with pipes and terminals.
 fn sync(file: &File) -> io::Result<()> {
+    // On macOS, `sync_all` is an fcntl, which pipes, devices and network shares reject each in their own way.
+    let unsupported =
+        [Errno::INVAL, Errno::NOSYS, Errno::OPNOTSUPP, Errno::NOTSUP, Errno::NOTTY, Errno::NODEV, Errno::BADF];
     match file.sync_all() {
-        Err(error) if matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::Unsupported) => Ok(()),
+        Err(error) if Errno::from_io_error(&error).is_some_and(|code| unsupported.contains(&code)) => {
+            Ok(rustix::fs::fsync(file).or_else(|code| if unsupported.contains(&code) { Ok(()) } else { Err(code) })?)
+        }
         result => result,
     }
 }

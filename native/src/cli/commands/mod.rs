@@ -7,7 +7,6 @@ mod events;
 mod health;
 mod keys;
 mod list;
-#[cfg(target_os = "linux")]
 pub(crate) mod lock;
 mod ownership;
 mod record;

@@ -3,15 +3,17 @@
 
 use std::io::{self, Write};
 use std::num::NonZeroUsize;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{LazyLock, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use quorate_core::config::Timing;
 use quorate_core::sim::gossip::{Cluster, Quantiles, Setting, heal, list, rounds_until_all, stalls, watch};
+use rustix::time::{ClockId, clock_gettime};
 
 use super::progress::Progress;
 use super::summary::number;
+use crate::server::process::memory::resident_bytes;
 
 /// Packet loss rates in percent. The highest is measured only in smaller clusters.
 const LOSSES: [u32; 3] = [0, 5, 25];
@@ -224,17 +226,11 @@ fn lifeguard(plan: &Plan, progress: &mut Progress, out: &mut impl Write) -> io::
 
 /// Returns the size of one member list, measured as growth of the resident set, or `None` if that is unavailable.
 fn list_kib() -> Option<u64> {
-    let before = resident_kib()?;
+    let before = resident_bytes()?;
     let lists: Vec<_> = (0..MEMORY_NODES).map(|place| list(MEMORY_NODES, place)).collect();
-    let after = resident_kib()?;
+    let after = resident_bytes()?;
     drop(lists);
-    Some(after.saturating_sub(before) / u64::from(MEMORY_NODES))
-}
-
-fn resident_kib() -> Option<u64> {
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
-    line.split_whitespace().next()?.parse().ok()
+    Some(after.saturating_sub(before) / 1_024 / u64::from(MEMORY_NODES))
 }
 
 fn speed(plan: &Plan, progress: &mut Progress, out: &mut impl Write) -> io::Result<()> {
@@ -253,14 +249,9 @@ fn speed(plan: &Plan, progress: &mut Progress, out: &mut impl Write) -> io::Resu
     Ok(())
 }
 
-/// Returns this thread's CPU time, which other processes do not inflate. Falls back to elapsed time if it is
-/// unavailable.
+/// Returns this thread's CPU time, which other processes do not inflate.
 fn cpu_time() -> Duration {
-    static BEGAN: LazyLock<Instant> = LazyLock::new(Instant::now);
-    let began = *BEGAN;
-    let statistics = std::fs::read_to_string("/proc/thread-self/schedstat").ok();
-    let ns = statistics.and_then(|text| text.split_whitespace().next()?.parse().ok());
-    ns.map_or_else(|| began.elapsed(), Duration::from_nanos)
+    clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default()
 }
 
 fn seconds(duration: Duration) -> String {

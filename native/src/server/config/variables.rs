@@ -7,13 +7,14 @@ pub(super) const PREFIX: &str = "QUORATE_";
 
 /// Variables that are not settings, without the prefix. `quorate lock` sets the first two; the build and tests set the
 /// others.
-const OF_TOOLS: [&str; 10] = [
+const OF_TOOLS: [&str; 11] = [
     "LOCK_NAME",
     "FENCING_TOKEN",
     "BINARY",
     "BUSY_MINUTES",
     "COMPONENTS",
     "FINGERPRINTS",
+    "NO_RUSTUP",
     "PACKAGE",
     "PAGE",
     "PAGE_DIRECTORY",

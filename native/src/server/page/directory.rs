@@ -6,8 +6,8 @@ use std::time::UNIX_EPOCH;
 
 use bytes::Bytes;
 
-use super::Asset;
 use super::content_type::content_type;
+use super::{Asset, IS_OMITTED, REMEDY};
 
 /// The directory of the web UI. `None` in a release built without it.
 const DIRECTORY: Option<&str> = option_env!("QUORATE_PAGE_DIRECTORY");
@@ -18,10 +18,9 @@ const NOT_YET: &str = "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-
     <p>The nodes are running. <code>cargo xtask demo</code> builds the web UI after starting them; \
     <code>cargo xtask web</code> builds it at any time. This page reloads automatically.</p>\n";
 
-/// The placeholder shown by a binary that was deliberately built without the web UI.
-const NEVER: &str = "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n<title>Quorate</title>\n\
-    <h1>This binary was built without the web UI</h1>\n\
-    <p>Build with the <code>page</code> feature to include it. The HTTP API is not affected.</p>\n";
+/// The start of the placeholder in a release build without the web UI.
+const OMITTED: &str = "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n<title>Quorate</title>\n\
+    <h1>This binary was built without the web UI</h1>\n<p>The HTTP API is not affected.</p>\n";
 
 pub(super) fn file(path: &str) -> Option<Asset> {
     read(Path::new(DIRECTORY?), path)
@@ -59,7 +58,8 @@ fn below(directory: &Path, prefix: &str) -> Vec<String> {
 }
 
 pub(super) fn without_page() -> Asset {
-    let raw = Bytes::from_static(if DIRECTORY.is_some() { NOT_YET } else { NEVER }.as_bytes());
+    let raw =
+        if IS_OMITTED { format!("{OMITTED}<p>To get the web UI, {REMEDY}.</p>\n").into() } else { NOT_YET.into() };
     Asset { content_type: "text/html; charset=utf-8", etag: "W/\"none\"".to_owned(), raw, brotli: None }
 }
 

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use bytes::Bytes;
 
-use super::source;
+use super::{IS_OMITTED, REMEDY, source};
 
 /// The prefix of the dashboard's file names.
 const DASHBOARD: &str = "dashboard";
@@ -16,7 +16,7 @@ const DASHBOARD: &str = "dashboard";
 #[derive(Debug, thiserror::Error)]
 pub enum ExportError {
     /// This binary does not include the web UI.
-    #[error("this binary does not include the web UI: use a release, or run `cargo xtask web` first")]
+    #[error("this binary does not include the web UI: {}", if IS_OMITTED { REMEDY } else { "run `cargo xtask web` first" })]
     NoPage,
     /// The output directory is not empty.
     #[error("{0} is not empty: choose a new or empty directory with --out, so that nothing there is overwritten")]

@@ -13,6 +13,9 @@ mod embed;
 #[cfg(embedded_page)]
 mod embedded;
 mod export;
+#[cfg(test)]
+#[path = "../../../build/wasm_target.rs"]
+mod wasm_target;
 
 use bytes::Bytes;
 
@@ -24,6 +27,15 @@ pub use export::{ExportError, export};
 
 /// The entry document of the web UI. The HTTP server decides which URLs lead to it.
 pub const DOCUMENT: &str = "index.html";
+
+/// True for a release build that has no web UI.
+pub(crate) const IS_OMITTED: bool = !cfg!(embedded_page) && option_env!("QUORATE_PAGE_DIRECTORY").is_none();
+/// How to get the web UI if it [is omitted](IS_OMITTED).
+pub(crate) const REMEDY: &str = if cfg!(feature = "page") {
+    "run `rustup target add wasm32-unknown-unknown`, repeat `cargo install` with --force, and heed its warnings"
+} else {
+    "repeat `cargo install` with --force, and without --no-default-features"
+};
 
 /// One file of the web UI.
 #[derive(Debug, Clone)]

@@ -1,6 +1,6 @@
-//! The process's memory: its limit, and returning free memory to the operating system.
+//! The process's memory: its use, its limit, and returning free memory to the operating system.
 
-use std::fs;
+#[cfg(target_os = "linux")]
 use std::path::Path;
 
 // Links the allocator's library also where another allocator is in use, as in tests.
@@ -18,11 +18,26 @@ pub(crate) fn release_free() {
 }
 
 /// Returns the bytes that the process may use: the machine's, or fewer if a container or a service manager limits it.
-/// Returns `None` on a system without Linux's `/proc`.
 pub(crate) fn limit() -> Option<usize> {
-    limit_in(&|path| fs::read_to_string(path).ok())
+    cfg_select! {
+        target_os = "linux" => limit_in(&|path| std::fs::read_to_string(path).ok()),
+        _ => portable::total_bytes(),
+    }
 }
 
+/// Returns the resident set size of the process.
+pub(crate) fn resident_bytes() -> Option<u64> {
+    cfg_select! {
+        target_os = "linux" => {
+            let status = std::fs::read_to_string("/proc/self/status").ok()?;
+            let kib = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?.split_whitespace().next()?;
+            Some(kib.parse::<u64>().ok()? * 1_024)
+        }
+        _ => portable::resident_bytes(),
+    }
+}
+
+#[cfg(target_os = "linux")]
 fn limit_in(read: &dyn Fn(&Path) -> Option<String>) -> Option<usize> {
     let (root, figures) = (Path::new("/sys/fs/cgroup"), read(Path::new("/proc/meminfo"))?);
     let total = figures.lines().find_map(|line| line.strip_prefix("MemTotal:")?.strip_suffix("kB"))?;
@@ -35,9 +50,38 @@ fn limit_in(read: &dyn Fn(&Path) -> Option<String>) -> Option<usize> {
     limits.chain([total.trim().parse::<usize>().ok()?.saturating_mul(1_024)]).min()
 }
 
+/// For systems without `/proc`. Linux compiles it only to test it.
+#[cfg(any(test, not(target_os = "linux")))]
+mod portable {
+    use sysinfo::{ProcessRefreshKind, ProcessesToUpdate, System};
+
+    pub(super) fn total_bytes() -> Option<usize> {
+        let mut system = System::new().ok()?;
+        system.refresh_memory();
+        system.total_memory().try_into().ok().filter(|bytes| *bytes > 0)
+    }
+
+    pub(super) fn resident_bytes() -> Option<u64> {
+        let (mut system, pid) = (System::new().ok()?, sysinfo::get_current_pid().ok()?);
+        let memory = ProcessRefreshKind::nothing().without_tasks().with_memory();
+        system.refresh_processes_specifics(ProcessesToUpdate::Some(&[pid]), false, memory);
+        Some(system.process(pid)?.memory())
+    }
+}
+
 #[cfg(test)]
+#[cfg(target_os = "linux")]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_portable_figures_are_in_bytes_too() {
+        let machine = limit_in(&|path| std::fs::read_to_string(path).ok().filter(|_| path.ends_with("meminfo")));
+        assert_eq!(portable::total_bytes(), machine);
+        for resident in [resident_bytes(), portable::resident_bytes()] {
+            assert!((1 << 20..machine.expect("known") as u64).contains(&resident.expect("known")), "{resident:?}");
+        }
+    }
 
     #[test]
     fn the_lowest_limit_applies() {

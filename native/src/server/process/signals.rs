@@ -15,6 +15,7 @@ pub fn hold() {
 }
 
 /// Returns those of `signals` that this process does not ignore. Under `nohup`, for example, it ignores SIGHUP.
+/// Without `/proc`, SIGHUP is left out, and so keeps the action that the process has inherited.
 pub(crate) fn not_ignored(signals: &[SignalName]) -> SigSet {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());

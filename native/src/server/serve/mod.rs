@@ -23,6 +23,7 @@ use crate::server::observability::logging::LogFileError;
 use crate::server::observability::metrics::Metrics;
 use crate::server::observability::watch::Watch;
 use crate::server::operations::OperationLog;
+use crate::server::page;
 use crate::server::peer::{Secret, SecretError};
 use crate::server::process::reload::Reloads;
 use crate::server::process::{descriptors, memory};
@@ -162,6 +163,9 @@ pub async fn serve(settings: Settings, reloads: &Reloads) -> Result<(), ServeErr
     Gatherer::start(&runtime, &metrics, &settings, watch, watched);
     let scheme = if settings.tls.is_some() { "https" } else { "http" };
     tracing::info!("{} listens on {scheme}://{listen}, advertised as {}", settings.node_id, settings.advertise);
+    if page::IS_OMITTED {
+        tracing::warn!("this binary was built without the web UI; to get it, {}", page::REMEDY);
+    }
     let trust = Trust { tokens: tokens.clone(), tls: peer_tls };
     let app = App::new(settings.clone(), runtime.clone(), operations.clone(), metrics.clone(), trust);
     audit.iter().for_each(|log| app.audit_to(log.clone()));

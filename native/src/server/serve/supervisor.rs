@@ -3,6 +3,7 @@
 
 use std::env;
 use std::io;
+#[cfg(target_os = "linux")]
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
@@ -83,11 +84,12 @@ impl Supervisor {
     }
 }
 
-/// Parses a socket path, or an abstract socket name after `@`.
+/// Parses a socket path, or on Linux an abstract socket name after `@`.
 fn address(name: &[u8]) -> io::Result<SocketAddr> {
     match name.strip_prefix(b"@") {
+        #[cfg(target_os = "linux")]
         Some(name) => SocketAddr::from_abstract_name(name),
-        None => SocketAddr::from_pathname(std::ffi::OsStr::from_bytes(name)),
+        _ => SocketAddr::from_pathname(std::ffi::OsStr::from_bytes(name)),
     }
 }
 

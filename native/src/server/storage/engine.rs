@@ -58,7 +58,14 @@ pub(super) trait Engine: Send + Sync {
 /// Returns whether an I/O error means that stored data is lost: a bad sector, or a checksum error in the file system.
 pub(super) fn is_media_error(error: &io::Error) -> bool {
     // Most file systems report a medium error as EIO; others pass on the code of the block layer.
-    let codes = [Errno::IO, Errno::NODATA, Errno::ILSEQ, Errno::BADMSG, Errno::UCLEAN];
+    let codes = [
+        Errno::IO,
+        Errno::NODATA,
+        Errno::ILSEQ,
+        Errno::BADMSG,
+        #[cfg(target_os = "linux")]
+        Errno::UCLEAN,
+    ];
     error.raw_os_error().is_some_and(|code| codes.iter().any(|known| known.raw_os_error() == code))
 }
 

@@ -1,6 +1,11 @@
 //! `quorate lock`: runs a command while a lock is held. This process holds the lock. A second one, the [`supervisor`], runs the
 //! command and stops it before the lock can expire, also if this process is killed or paused.
 
+#[cfg(target_os = "linux")]
+mod linux;
+#[cfg(any(test, not(target_os = "linux")))]
+#[cfg_attr(target_os = "linux", allow(dead_code, reason = "Linux compiles it only to test it"))]
+mod portable;
 mod supervisor;
 mod tree;
 
@@ -12,13 +17,15 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use nix::libc::SI_KERNEL;
 use nix::sys::signal::Signal;
-use nix::sys::signalfd::{SfdFlags, SignalFd};
 use quorate_core::limits;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::timeout;
 
+#[cfg(target_os = "linux")]
+use self::linux as os;
+#[cfg(not(target_os = "linux"))]
+use self::portable as os;
 pub(crate) use self::supervisor::run_if_helper;
 use self::supervisor::{Message, Supervisor};
 use crate::cli::remote::arguments::ClientArguments;
@@ -90,11 +97,7 @@ pub(crate) fn run(arguments: &LockArguments) -> ExitCode {
 fn receive_signals() -> io::Result<UnboundedReceiver<Received>> {
     let forwarded = signals::not_ignored(&[Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP, Signal::SIGQUIT]);
     forwarded.thread_block()?;
-    let (source, (sender, receiver)) = (SignalFd::with_flags(&forwarded, SfdFlags::SFD_CLOEXEC)?, unbounded_channel());
-    let received = source.filter_map(|info| {
-        let signal = Signal::try_from(info.ssi_signo.cast_signed()).ok()?;
-        Some(Received { signal, is_from_keyboard: info.ssi_code == SI_KERNEL && signal != Signal::SIGHUP })
-    });
+    let (received, (sender, receiver)) = (os::receive(forwarded)?, unbounded_channel());
     thread::spawn(move || received.map(|received| sender.send(received)).all(|sent| sent.is_ok()));
     Ok(receiver)
 }

@@ -12,19 +12,16 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use nix::sys::prctl;
-use nix::sys::signal::{SigSet, Signal};
+use nix::sys::signal::{SigSet, Signal, kill};
 use nix::unistd::{close, setsid};
 use rustix::io::{FdFlags, fcntl_setfd};
 use rustix::process::{WaitOptions, wait};
-use rustix::time::{ClockId, clock_gettime};
+use rustix::time::clock_gettime;
 use serde::{Deserialize, Serialize};
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::{FAILED, LOST, NOT_EXECUTABLE, NOT_FOUND, SIGNALLED, report, tree};
+use super::{FAILED, LOST, NOT_EXECUTABLE, NOT_FOUND, SIGNALLED, os, report};
 
-/// This binary, even if its file was replaced by an upgrade.
-const THIS_BINARY: &str = "/proc/self/exe";
 /// The `argv[0]` of the supervisor.
 const SUPERVISOR: &str = "quorate-lock-supervisor";
 /// The `argv[0]` of the process that becomes the command.
@@ -60,7 +57,7 @@ impl Message {
 }
 
 fn since_boot() -> Duration {
-    clock_gettime(ClockId::Boottime).try_into().expect("it is not negative")
+    clock_gettime(os::CLOCK).try_into().expect("it is not negative")
 }
 
 /// The holder's end of the pipe.
@@ -75,10 +72,10 @@ impl Supervisor {
     ) -> io::Result<(Self, impl Future<Output = io::Result<u8>>)> {
         // An inherited SIG_IGN would discard exit codes.
         drop(signal(SignalKind::child())?);
-        prctl::set_child_subreaper(true)?;
+        os::adopt_orphans()?;
         let (reader, writer) = io::pipe()?;
         fcntl_setfd(&reader, FdFlags::empty())?;
-        let mut supervisor = Command::new(THIS_BINARY);
+        let mut supervisor = Command::new(os::this_binary()?);
         supervisor.arg0(SUPERVISOR).arg(reader.as_raw_fd().to_string()).arg(ttl.as_secs().to_string());
         let mut child = supervisor.args(command).envs(environment).spawn()?;
         let ended = tokio::task::spawn_blocking(move || {
@@ -119,7 +116,8 @@ pub(crate) fn run_if_helper() -> Option<ExitCode> {
 /// Becomes the command. Its settings cannot be made between fork and exec without unsafe code.
 fn launch(program: &OsString, arguments: &[OsString]) -> io::Result<u8> {
     // For the case that holder and supervisor are killed together.
-    prctl::set_pdeathsig(Signal::SIGKILL)?;
+    #[cfg(target_os = "linux")]
+    nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)?;
     SigSet::empty().thread_set_mask()?;
     let error = Command::new(program).args(arguments).exec();
     let code = if error.kind() == ErrorKind::NotFound { NOT_FOUND } else { NOT_EXECUTABLE };
@@ -145,7 +143,7 @@ struct Schedule {
 
 /// Runs the command to its end. The signals that the holder forwards stay blocked here, as inherited.
 fn supervise(pipe: RawFd, ttl: Duration, command: &[OsString]) -> io::Result<u8> {
-    let lines = BufReader::new(File::open(format!("/proc/self/fd/{pipe}"))?).lines();
+    let lines = BufReader::new(File::open(format!("{}/{pipe}", os::DESCRIPTORS))?).lines();
     close(pipe)?;
     let mut messages = lines.map_while(|line| serde_json::from_str(&line.ok()?).ok());
     let schedule = Schedule { terminate: ttl / 4, kill: ttl / 10 };
@@ -153,8 +151,8 @@ fn supervise(pipe: RawFd, ttl: Duration, command: &[OsString]) -> io::Result<u8>
         Some(Message::HeldUntil(until)) if since_boot() + schedule.terminate < until => until,
         _ => return Ok(report(LOST, "the lock was lost before the command could start")),
     };
-    prctl::set_child_subreaper(true)?;
-    let pid = Command::new(THIS_BINARY).arg0(LAUNCHER).args(command).spawn()?.id();
+    os::adopt_orphans()?;
+    let pid = Command::new(os::this_binary()?).arg0(LAUNCHER).args(command).spawn()?.id();
     // The command stays in the caller's process group and keeps the terminal. Signals for that group must not reach this process.
     setsid()?;
     let (sender, events) = reap(Some(pid));
@@ -172,7 +170,7 @@ fn watch(events: &Receiver<Event>, schedule: Schedule, mut until: Duration) -> u
             Ok(Event::Message(Message::HeldUntil(renewed))) => until = renewed,
             Ok(Event::Message(Message::Signal(number))) => {
                 was_signalled = true;
-                Signal::try_from(number).into_iter().for_each(tree::signal);
+                Signal::try_from(number).into_iter().for_each(signal_all);
             }
             Ok(Event::Message(Message::Interrupted)) => was_signalled = true,
             Ok(Event::Message(Message::Lost)) => {
@@ -215,8 +213,8 @@ fn stop(events: &Receiver<Event>, schedule: Schedule, until: Duration) {
     let grace = (schedule.terminate - schedule.kill).min(GRACE_MAX);
     let kill_at = until.saturating_sub(schedule.kill).min(since_boot() + grace);
     if since_boot() < kill_at {
-        tree::signal(Signal::SIGTERM);
-        tree::signal(Signal::SIGCONT);
+        signal_all(Signal::SIGTERM);
+        signal_all(Signal::SIGCONT);
     }
     while let Some(left) = kill_at.checked_sub(since_boot()) {
         if let Ok(Event::AllExited) = events.recv_timeout(left.min(SLEEP_MAX)) {
@@ -226,9 +224,16 @@ fn stop(events: &Receiver<Event>, schedule: Schedule, until: Duration) {
     kill_all(events);
 }
 
+fn signal_all(signal: Signal) {
+    for pid in os::descendants() {
+        // It may have just exited.
+        let _ = kill(pid, signal);
+    }
+}
+
 fn kill_all(events: &Receiver<Event>) {
     loop {
-        tree::signal(Signal::SIGKILL);
+        signal_all(Signal::SIGKILL);
         if let Ok(Event::AllExited) = events.recv_timeout(KILL_INTERVAL) {
             return;
         }
@@ -248,7 +253,10 @@ fn reap(command: Option<u32>) -> (Sender<Event>, Receiver<Event>) {
                     sender.send(Event::CommandExited(code.unwrap_or(FAILED)))?;
                 }
                 Ok(_) | Err(rustix::io::Errno::INTR) => {}
-                Err(_) => return sender.send(Event::AllExited),
+                Err(_) => {
+                    os::wait_for_orphans();
+                    return sender.send(Event::AllExited);
+                }
             }
         }
     });

@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use quorate_redis::number::integer;
 use quorate_redis::{Error, REDIS_VERSION, Reply};
 
+use crate::server::process::memory::resident_bytes;
 use crate::server::redis::command::Call;
 use crate::server::redis::service::{Port, Service};
 use crate::server::redis::session::Session;
@@ -61,12 +62,6 @@ fn sections(service: &Service, session: &Session) -> [Section; 8] {
         // Counting the keys would read them all.
         ("Keyspace", Vec::new()),
     ]
-}
-
-fn resident_bytes() -> Option<u64> {
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let kib = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?.split_whitespace().next()?;
-    Some(kib.parse::<u64>().ok()? * 1_024)
 }
 
 /// Returns the number of nodes, beyond the first, that store a write before it is acknowledged. More may have it, but no
