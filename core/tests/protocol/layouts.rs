@@ -9,6 +9,7 @@ use quorate_core::config::Replication;
 use quorate_core::event::{Event, EventKind};
 use quorate_core::id::{Key, NodeId};
 use quorate_core::membership::State;
+use quorate_core::planted::PlantedBug;
 use quorate_core::sim::{
     Action, ClientOperation, DiskFate, DiskFault, LayoutChange, Mode, Network, RequestOptions, Schedule, Setting, Step,
     World, node_name,
@@ -424,7 +425,17 @@ fn a_restarted_last_survivor_serves_after_a_forced_layout() {
 /// only B and C acknowledged before D joined, although it no longer owns them.
 #[test]
 fn a_joiner_that_died_too_early_needs_no_lost_owner() {
-    let mut world = settled(&Setting { nodes: 3, ..Setting::default() });
+    return_after_an_owner_is_lost(None);
+}
+
+#[test]
+#[should_panic(expected = "D is not synced")]
+fn a_joiner_that_distrusts_its_own_store_never_syncs() {
+    return_after_an_owner_is_lost(Some(PlantedBug::DistrustOwnStore));
+}
+
+fn return_after_an_owner_is_lost(planted: Option<PlantedBug>) {
+    let mut world = settled(&Setting { nodes: 3, planted, ..Setting::default() });
     let cut = |world: &mut World, cut| {
         for from in ["B", "C"] {
             let (from, to, latency) = (node(from), node("A"), Duration::ZERO);

@@ -47,6 +47,24 @@ fn a_source_omits_keys_that_it_no_longer_owns() {
     assert_eq!(given_by("d"), (true, false), "it shares other arcs with b");
 }
 
+#[cfg(feature = "planted")]
+#[test]
+fn a_former_owner_does_not_drop_early() {
+    for planted in [None, Some(crate::planted::PlantedBug::DropEarly)] {
+        let (mut cluster, key, after) = before_a_joins(&["b", "c", "d"], Config { planted, ..Config::default() });
+        cluster.begin_change(after);
+        cluster.start("a", Disk::default());
+        cluster.run(5_000);
+        cluster.silent(&["c"]);
+        cluster.end_change();
+        cluster.run(10_000);
+        assert_eq!(cluster.holds("d", &key).is_empty(), planted.is_some(), "c has not confirmed its replica");
+        cluster.silent(&[]);
+        cluster.run(10_000);
+        assert!(cluster.holds("d", &key).is_empty());
+    }
+}
+
 /// The object is corrupt on one owner. The only other replica is on the owner that the new one displaces.
 #[test]
 fn a_corrupt_object_is_repaired_from_the_owner_that_a_new_one_replaces() {

@@ -14,19 +14,17 @@ use super::file::write_schedule;
 use super::progress::Progress;
 use super::summary::{name, number};
 
-/// The maximum number of runs for minimising a schedule.
-const BUDGET_RUNS: u32 = 3_000;
 /// The maximum number of further violations shown. They usually follow from the first.
 const OTHERS_MAX: usize = 5;
 /// The maximum number of events from which a violation is explained. The newest are kept, being closest to it.
 const EVENTS_MAX: usize = 2_000_000;
 
-/// Reports a schedule's violations. With `minimize`, first minimises the schedule, until done or `stop` is set, and
+/// Reports a schedule's violations. With a budget, first minimises the schedule, until done or `stop` is set, and
 /// writes it to a file.
 pub(super) fn report(
     schedule: &Schedule,
     verdict: &Verdict,
-    minimize: bool,
+    budget_runs: Option<u32>,
     stop: &AtomicBool,
     replay: &str,
     out: &mut impl Write,
@@ -42,13 +40,13 @@ pub(super) fn report(
         writeln!(out, "And {} more", number(count(others.len() - OTHERS_MAX)))?;
     }
     writeln!(out, "\nReproduce: {replay}")?;
-    if !minimize {
+    let Some(budget_runs) = budget_runs else {
         writeln!(out, "Minimise: {replay} --minimize\n")?;
         explain(schedule, out)?;
         return Ok(());
-    }
-    let minimized = shorten(schedule, first, stop);
-    let path = PathBuf::from(format!("quorate-violation-{}.json", schedule.setting.seed));
+    };
+    let minimized = shorten(schedule, first, budget_runs, stop);
+    let path = path_for(schedule.setting.seed);
     writeln!(
         out,
         "Minimised to {} of {} steps in {} runs: quorate sim --scenario {}\n",
@@ -60,18 +58,39 @@ pub(super) fn report(
     let explained = explain(&minimized.schedule, out)?;
     let about =
         explained.map_or_else(String::new, |violation| format!("{}: {}", name(&violation.invariant), violation.detail));
-    write_schedule(&path, &Recorded { about, moment: None, schedule: minimized.schedule })
+    save(schedule.setting.seed, minimized.schedule, about)
 }
 
-fn shorten(schedule: &Schedule, violation: &Violation, stop: &AtomicBool) -> Minimized {
-    let mut progress = Progress::new("runs", BUDGET_RUNS.into());
-    let minimized = sim::minimize(schedule, violation.invariant, BUDGET_RUNS, &mut |so_far| {
+/// Writes the schedule of a seed that has failed.
+pub(super) fn save(seed: u64, schedule: Schedule, about: String) -> Result<(), SimError> {
+    write_schedule(&path_for(seed), &Recorded { about, moment: None, schedule })
+}
+
+fn path_for(seed: u64) -> PathBuf {
+    format!("quorate-violation-{seed}.json").into()
+}
+
+fn shorten(schedule: &Schedule, violation: &Violation, budget_runs: u32, stop: &AtomicBool) -> Minimized {
+    let mut progress = Progress::new("runs", budget_runs.into());
+    let mut report = |so_far: sim::Progress| {
         let steps = number(count(so_far.steps));
         progress.set(so_far.runs.into(), &format!("{steps} steps left; Ctrl-C keeps the current schedule"));
         if stop.load(Ordering::Relaxed) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-    });
+    };
+    let mut minimized = sim::minimize(schedule, violation.invariant, budget_runs, &mut report);
+    // Dropping a step can leave more faults than the protocol tolerates. That is rare, and slow to rule out in each run.
+    if fails_without_its_bug(&minimized.schedule) {
+        let mut judge =
+            |shorter: &Schedule| shorter.breaks(violation.invariant).filter(|_| !fails_without_its_bug(shorter));
+        minimized = sim::minimize_by(schedule, budget_runs, &mut judge, &mut report);
+    }
     progress.end();
     minimized
+}
+
+fn fails_without_its_bug(schedule: &Schedule) -> bool {
+    let mut control = schedule.clone();
+    control.setting.planted.take().is_some() && !control.judge().violations.is_empty()
 }
 
 /// Reruns the schedule with tracing, and prints the events that led to its first violation. Returns that violation.

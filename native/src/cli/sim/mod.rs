@@ -69,6 +69,9 @@ pub struct SimArguments {
     /// If an invariant is violated, minimise the schedule and write it to quorate-violation-SEED.json
     #[arg(long)]
     minimize: bool,
+    /// Maximum number of runs for `--minimize`
+    #[arg(long, value_name = "N", requires = "minimize", default_value_t = 3_000)]
+    minimize_runs: u32,
     /// Write the events to this file as JSON lines; requires --seeds 1 or --scenario
     #[arg(long, value_name = "FILE")]
     trace: Option<PathBuf>,
@@ -167,6 +170,11 @@ impl SimArguments {
         }
     }
 
+    /// Returns the number of runs for minimising a schedule, if that is requested.
+    fn budget_runs(&self) -> Option<u32> {
+        self.minimize.then_some(self.minimize_runs)
+    }
+
     fn schedule(&self, seed: u64) -> Schedule {
         self.with_bug(Schedule::swarm(seed, self.mode()))
     }
@@ -229,7 +237,7 @@ fn seeds(arguments: &SimArguments, out: &mut impl Write) -> Result<ExitCode, Sim
     };
     writeln!(out, "seeds {first} to {}, {mode}", first + (count - 1))?;
     out.flush()?;
-    report_seed_on_panic(arguments.replay_options());
+    report_seed_on_panic(arguments.clone());
     let stop = stop_on_interrupt();
     let threads = arguments.threads.unwrap_or_else(cores);
     let mut progress = Progress::new("seeds", count);
@@ -260,7 +268,7 @@ fn conclude(
     if let Some((seed, verdict)) = &outcome.broken {
         writeln!(out, "\nSeed {seed}")?;
         let schedule = arguments.schedule(*seed);
-        failure::report(&schedule, verdict, arguments.minimize, stop, &arguments.replay(*seed), out)?;
+        failure::report(&schedule, verdict, arguments.budget_runs(), stop, &arguments.replay(*seed), out)?;
         writeln!(
             out,
             "Replay in the playground of a running node: http://127.0.0.1:8080/playground#{}\n",
@@ -299,7 +307,7 @@ fn scenario(arguments: &SimArguments, path: &Path, out: &mut impl Write) -> Resu
     };
     let took = began.elapsed();
     let replay = format!("quorate sim --scenario {}{}", path.display(), arguments.replay_options());
-    failure::report(&schedule, &verdict, arguments.minimize, &stop_on_interrupt(), &replay, out)?;
+    failure::report(&schedule, &verdict, arguments.budget_runs(), &stop_on_interrupt(), &replay, out)?;
     writeln!(out, "{}", summary::table(&verdict.tally, verdict.simulated, took))?;
     let broken = verdict.violations.first().map(|first| summary::name(&first.invariant));
     let end = broken.as_ref().map_or_else(|| "every invariant held".to_owned(), |name| format!("it broke {name}"));
@@ -350,16 +358,18 @@ fn stop_on_interrupt() -> Arc<AtomicBool> {
 }
 
 /// Installs a panic hook that prints the current seed. A failed assertion in the core is a violation too, and ends the
-/// process.
-fn report_seed_on_panic(options: String) {
+/// process, so `--minimize` writes its schedule as it is.
+fn report_seed_on_panic(arguments: SimArguments) {
     let report = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         report(panic);
         if let Some(seed) = sweep::running() {
-            let _ = writeln!(
-                console::Stdout,
-                "seed {seed} broke an assertion, again with `quorate sim --seed {seed} --seeds 1{options}`"
-            );
+            let save = || failure::save(seed, arguments.schedule(seed), format!("assertion: {panic}"));
+            if let Some(Err(error)) = arguments.minimize.then(save) {
+                console::note(format_args!("quorate: {error}"));
+            }
+            let _ =
+                writeln!(console::Stdout, "seed {seed} broke an assertion, again with `{}`", arguments.replay(seed));
         }
         std::process::exit(BROKEN.into());
     }));
