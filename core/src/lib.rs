@@ -53,3 +53,11 @@ pub mod transaction;
 pub mod value;
 pub mod view;
 mod wire;
+
+/// The names of [`broadcast`] in the first release.
+#[doc(hidden)]
+pub mod gossip {
+    pub use crate::broadcast::{
+        Broadcast as Gossip, BroadcastError as GossipError, BroadcastMessage as GossipMessage, *,
+    };
+}

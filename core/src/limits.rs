@@ -123,6 +123,8 @@ pub const SURVEY_ROWS: u32 = 1_024;
 /// Most rows that one step of background work reads, so that requests are delayed by only a few milliseconds on a slow
 /// disk.
 pub const STEP_ROWS_MAX: u32 = 256;
+#[doc(hidden)]
+pub use self::STEP_ROWS_MAX as COLLECTION_ROWS_MAX;
 /// Rows that one step of background work reads and then writes or removes.
 pub const STEP_WRITES_MAX: u32 = 100;
 /// Most anti-entropy exchanges in progress per shard, with at most one per peer.

@@ -146,8 +146,7 @@ impl Phase<'_> {
 
         let names = nodes.all.iter().map(|node| (node.name.clone(), node.address)).collect();
         let clients = Clients::start(names, self.arguments.clients, length, self.seed);
-        // The older release has no strong keys.
-        let counters = self.arguments.older.is_none().then(|| Counters::start(&addresses, self.seed));
+        let counters = Counters::start(&addresses, self.seed);
         let tally = Arc::new(Mutex::new(Tally::default()));
         let nemesis = Nemesis {
             tally: tally.clone(),
@@ -164,10 +163,7 @@ impl Phase<'_> {
         };
         let mut nodes = self.watch(self.inject_faults(nemesis, nodes), progress).await?;
         let operations = clients.stop().await;
-        let counted = match counters {
-            Some(counters) => Some(counters.stop().await),
-            None => None,
-        };
+        let counted = counters.stop().await;
         network.heal();
         let mut tally = std::mem::take(&mut *tally.lock().unwrap_or_else(PoisonError::into_inner));
         self.log("all faults are healed");
@@ -177,10 +173,8 @@ impl Phase<'_> {
         let settled =
             self.watch(nodes.wait_settled(SETTLED_WITHIN), || "waiting for the cluster to settle".into()).await;
         tally.anomalies.extend(settled.err().map(|anomaly| format!("at the end: {anomaly}")));
-        if let Some(counted) = counted {
-            self.log(&format!("checking {} responses for strong keys", counted.responses()));
-            tally.anomalies.extend(counted.judge().await);
-        }
+        self.log(&format!("checking {} responses for strong keys", counted.responses()));
+        tally.anomalies.extend(counted.judge().await);
         let reading = self.read_all(&nodes, &operations, &mut tally);
         let left = self.watch(reading, || "reading every key at every node".into()).await;
         drop(nodes);

@@ -84,6 +84,9 @@ impl Counted {
     /// Reads the counter from every node after healing, and checks the history. Returns the violations.
     pub(crate) async fn judge(mut self) -> Vec<String> {
         let mut errors = Vec::new();
+        if !self.history.observed.iter().any(|observed| observed.is_increment) {
+            errors.push("no increment of the strong counter was acknowledged".into());
+        }
         for address in &self.addresses {
             let (deadline, mut session) = (Instant::now() + READ_WITHIN, Session::new(*address, REQUEST_TIMEOUT));
             let shown = loop {

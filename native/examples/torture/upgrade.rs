@@ -33,20 +33,28 @@ impl Nemesis {
     }
 
     async fn try_upgrade(&self, nodes: &mut Nodes, older: &Path, newer: &Path) -> Result<(), String> {
+        let older_version = cluster_version(nodes).await?;
         for (kind, executable) in [(Kind::Upgrade, newer), (Kind::Downgrade, older), (Kind::Upgrade, newer)] {
             for node in 0..nodes.all.len() {
                 self.restart_with(kind, executable, node, nodes).await?;
             }
         }
         finish(nodes).await?;
-        // A downgrade is no longer possible: the older binary must refuse to start.
-        nodes.stop(0)?;
-        nodes.binary = older.to_owned();
-        nodes.start(0).map_err(|error| error.to_string())?;
-        nodes.wait_for_exit(0, REFUSED_WITHIN)?;
-        nodes.binary = newer.to_owned();
-        nodes.start(0).map_err(|error| error.to_string())?;
-        nodes.wait_ready(&[0], READY_WITHIN).await
+        if older_version.is_none() || cluster_version(nodes).await? != older_version {
+            // A downgrade is no longer possible: the older binary must refuse to start.
+            nodes.stop(0)?;
+            nodes.binary = older.to_owned();
+            nodes.start(0).map_err(|error| error.to_string())?;
+            nodes.wait_for_exit(0, REFUSED_WITHIN)?;
+            nodes.binary = newer.to_owned();
+            nodes.start(0).map_err(|error| error.to_string())?;
+            nodes.wait_ready(&[0], READY_WITHIN).await?;
+        }
+        // Clients continue under the new cluster version, which may be the first with strong keys.
+        for node in 0..nodes.all.len() {
+            self.restart_with(Kind::Upgrade, newer, node, nodes).await?;
+        }
+        Ok(())
     }
 
     async fn restart_with(&self, kind: Kind, executable: &Path, node: usize, nodes: &mut Nodes) -> Result<(), String> {
@@ -62,6 +70,13 @@ impl Nemesis {
         sleep(PAUSE).await;
         Ok(())
     }
+}
+
+/// Returns `None` for the first release, which does not report its cluster version.
+async fn cluster_version(nodes: &Nodes) -> Result<Option<u64>, String> {
+    let response =
+        Session::new(nodes.all[0].address, READY_WITHIN).send(Method::GET, "/api/v1/upgrade", None, None).await;
+    Ok(response.map_err(|failure| format!("no cluster version: {failure:?}"))?.body["level"].as_u64())
 }
 
 async fn finish(nodes: &Nodes) -> Result<(), String> {

@@ -9,7 +9,7 @@ use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
 use quorate_local::Process;
 
-use crate::support::{Cluster, Node, TIMEOUT, eventually, quorate, run};
+use crate::support::{Cluster, Node, TIMEOUT, eventually, has_program, quorate, run};
 
 /// A script that ignores SIGTERM and has an orphaned child in another session. Prints both process ids.
 const STUBBORN: &str = "trap '' TERM; echo $$ $(setsid sleep 120 >/dev/null & echo $!); exec sleep 120";
@@ -96,6 +96,9 @@ fn signals_are_forwarded_and_leftover_processes_are_stopped() {
 
 #[test]
 fn ctrl_c_stops_the_workers_of_a_command_that_handles_it() {
+    if !has_program("script") {
+        return;
+    }
     let cluster = Cluster::start(1, &[]);
     let line = format!("exec {} lock job -- sh -c \"$WORK\"", env!("CARGO_BIN_EXE_quorate"));
     // `script` provides the terminal.

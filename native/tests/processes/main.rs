@@ -34,6 +34,7 @@ mod monitoring;
 mod operations;
 mod ownership;
 mod redis;
+mod releases;
 mod reload;
 mod replan;
 mod scenarios;
@@ -45,6 +46,7 @@ mod strong;
 mod strong_data;
 mod strong_prefix;
 mod strong_watch;
+#[cfg(target_os = "linux")]
 mod supervisor;
 mod support;
 mod traces;

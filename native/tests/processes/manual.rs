@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::support::{Cluster, Node, quorate, run, run_within};
+use crate::support::{Cluster, Node, has_program, quorate, run, run_within};
 
 /// Environment variable that rewrites the tables instead of comparing them.
 const UPDATE: &str = "UPDATE_DOCS";
@@ -195,6 +195,9 @@ fn commands(page: &str) -> String {
 
 /// Runs the commands of a page on other ports, in a temporary directory.
 fn try_page(page: &str, ports: [u16; 3]) {
+    if !has_program("curl") {
+        return;
+    }
     let root = tempfile::tempdir().expect("a directory");
     let ports = ports.map(|port| port.to_string());
     let mut script = format!("{PRELUDE}PORTS='{}'\n{}", ports.join(" "), commands(page));

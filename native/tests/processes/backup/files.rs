@@ -88,7 +88,7 @@ fn a_concurrent_backup_that_is_interrupted_leaves_the_other_intact() {
     let mut first = first.arg(&path).stderr(Stdio::null()).spawn().expect("the binary starts");
     eventually("the first backup has a temporary file", TIMEOUT, || names(directory.path()).pop());
     let second = backup(&cluster.nodes[0], &path);
-    assert!(run(Command::new("kill").arg(first.id().to_string())).status.success());
+    crate::support::send_signal(first.id(), "TERM");
     assert_eq!(first.wait().expect("the process exits").signal(), Some(15));
     second.and_then(|_| verify(&path)).expect("the second backup is intact");
     assert_eq!(names(directory.path()), ["nightly"]);

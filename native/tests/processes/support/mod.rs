@@ -5,7 +5,7 @@ pub(crate) mod http;
 pub(crate) mod socket;
 
 use std::fs::{self, File};
-use std::io::{BufRead as _, BufReader};
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Output, Stdio};
 use std::sync::mpsc;
@@ -138,8 +138,8 @@ impl Node {
 
     /// Sends the named signal without waiting for its effect.
     pub(crate) fn signal(&self, name: &str) {
-        let id = self.child.as_ref().expect("the process is running").id().to_string();
-        assert!(Command::new("kill").args([&format!("-{name}"), &id]).status().expect("kill runs").success());
+        let id = self.child.as_ref().expect("the process is running").id();
+        send_signal(id, name);
     }
 
     /// Waits for the process to exit after SIGTERM.
@@ -360,6 +360,26 @@ impl Cluster {
 pub(crate) fn skip(reason: &str) {
     assert!(!std::env::var("CI").is_ok_and(|value| value == "true"), "{reason}");
     eprintln!("skipped: {reason}");
+    if let Some(path) = std::env::var_os("SKIPPED_TESTS") {
+        let line = format!("{} {reason}\n", thread::current().name().unwrap_or("unnamed"));
+        File::options().append(true).open(path).and_then(|mut file| file.write_all(line.as_bytes())).expect("written");
+    }
+}
+
+/// Returns true if a program is installed. Otherwise, reports the test as skipped.
+#[track_caller]
+pub(crate) fn has_program(name: &str) -> bool {
+    let is_installed = Command::new(name).arg("--version").output().is_ok();
+    if !is_installed {
+        skip(&format!("{name} is not installed"));
+    }
+    is_installed
+}
+
+/// Sends a signal such as `TERM` to a process.
+pub(crate) fn send_signal(process: u32, name: &str) {
+    let signal: nix::sys::signal::Signal = format!("SIG{name}").parse().expect("a signal");
+    nix::sys::signal::kill(nix::unistd::Pid::from_raw(process.cast_signed()), signal).expect("the process exists");
 }
 
 /// Returns a command that runs the binary with these arguments in a clean environment.

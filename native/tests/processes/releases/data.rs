@@ -1,0 +1,100 @@
+//! Opens the data directories and backups that each release wrote. All nodes of a cluster have the same engine, so that a
+//! quorum cannot hide what one engine loses.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::support::{Cluster, Node, wait_until};
+
+const RELEASES: [&str; 3] = ["490d8f9", "6a3a325", "09c4ff0"];
+/// The fields of a read that a backup preserves.
+const CONTENT: [&str; 5] = ["key", "value", "value_base64", "content_type", "type"];
+/// The further fields that a data directory preserves.
+const VERSION: [&str; 4] = ["revision", "created_revision", "timestamp", "deadline_ms"];
+
+fn directory() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/processes/releases")
+}
+
+fn unpack(release: &str) -> TempDir {
+    let root = tempfile::tempdir().expect("a directory");
+    let file = File::open(directory().join(format!("v{release}/data.tar.gz"))).expect("a fixture");
+    tar::Archive::new(flate2::read::GzDecoder::new(file)).unpack(root.path()).expect("an archive");
+    root
+}
+
+/// Reduces a response to these fields of each sibling, and whether it has a TTL.
+fn versions(body: &Value, fields: &[&str]) -> Vec<String> {
+    let siblings = body["siblings"].as_array().map_or_else(|| vec![body], |siblings| siblings.iter().collect());
+    let describe = |one: &Value| {
+        json!([fields.iter().map(|field| &one[field]).collect::<Vec<_>>(), one["ttl_s"].is_u64()]).to_string()
+    };
+    let mut versions: Vec<String> = siblings.into_iter().map(describe).collect();
+    versions.sort();
+    versions
+}
+
+/// Reads every key, and compares it with the response of the release.
+fn assert_reads(node: &Node, fixture: &Path, fields: &[&str]) {
+    let text = fs::read(fixture.join("expected.json")).expect("recorded responses");
+    let expected: BTreeMap<String, (u16, Value)> = serde_json::from_slice(&text).expect("JSON");
+    assert!(expected.values().filter(|(status, _)| *status == 200).count() >= 15);
+    for (path, (status, body)) in expected {
+        wait_until(&format!("{path} is available"), || node.get(&path).status < 500);
+        let found = node.get(&path);
+        assert_eq!((found.status, versions(&found.json(), fields)), (status, versions(&body, fields)), "{path}");
+    }
+}
+
+fn opens_whole_and_upgrades(state: &str) {
+    let fields = [&CONTENT[..], &VERSION].concat();
+    for (release, root) in RELEASES.map(|release| (release, unpack(release))) {
+        for engine in ["lsm", "btree"] {
+            println!("release {release}, {engine}");
+            let fixture = root.path().join(format!("{state}-{engine}"));
+            let flags = ["--storage", engine, "--strategy", "last:=lww"];
+            let mut cluster = Cluster::start_with(3, &flags, |node| node.directory = fixture.join(&node.id));
+            let node = &cluster.nodes[0];
+            assert_reads(node, &fixture, &fields);
+            wait_until("the upgrade finishes", || node.cli(&["upgrade", "finish"]).is_ok());
+            wait_until("a strong key is written", || node.cli(&["strong", "put", "upgraded", "1"]).is_ok());
+            cluster.nodes.iter_mut().for_each(Node::kill);
+            cluster.restart_all();
+            assert_reads(&cluster.nodes[1], &fixture, &fields);
+            wait_until("the strong key is read", || cluster.nodes[2].get("/api/v1/strong/data/upgraded").status == 200);
+        }
+    }
+}
+
+#[test]
+fn stopped_clusters_open_whole_and_upgrade() {
+    opens_whole_and_upgrades("stopped");
+}
+
+#[test]
+fn killed_clusters_open_whole_and_upgrade() {
+    opens_whole_and_upgrades("killed");
+}
+
+#[test]
+fn backups_restore_whole() {
+    // The first release could not write backups.
+    for release in &RELEASES[1..] {
+        println!("release {release}");
+        let (root, cluster) = (unpack(release), Cluster::start(1, &[]));
+        let fixture = root.path().join("stopped-lsm");
+        cluster.wait_voters();
+        cluster.nodes[0].cli(&["restore", fixture.join("backup").to_str().expect("text")]).expect("it is restored");
+        assert_reads(&cluster.nodes[0], &fixture, &CONTENT);
+    }
+}
+
+#[test]
+fn every_release_in_the_changelog_is_tested() {
+    let commits = include_str!("../../../../CHANGELOG.md").split("Commit ").skip(1).map(|rest| &rest[..7]);
+    assert!(commits.eq(RELEASES.into_iter().rev()));
+}
