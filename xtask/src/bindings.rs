@@ -2,13 +2,12 @@
 //!
 //! Optimisation is left to `wasm-opt`.
 
-use std::fs;
+use std::env::consts::EXE_EXTENSION;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 
-use crate::progress::Progress;
 use crate::workspace::Workspace;
 use crate::{command, directory};
 
@@ -24,18 +23,7 @@ pub(crate) const PACKAGE: &[&str] = &[];
 /// Builds the `wasm-bindgen` tool and returns its path.
 pub(crate) fn tool(workspace: &Workspace) -> Result<PathBuf> {
     command::run(workspace.cargo().args(["build", "--quiet", "--package=xtask-bindgen"]))?;
-    Ok(workspace.target().join("debug/bindgen"))
-}
-
-/// Installs an optimised build as `wasm-bindgen` in `directory`, where Trunk looks for it.
-pub(crate) fn install(workspace: &Workspace, progress: &mut Progress, directory: &Path) -> Result<()> {
-    progress.part("wasm-bindgen", |_| {
-        command::run(workspace.cargo().args(["build", "--quiet", "--release", "--package=xtask-bindgen"]))?;
-        directory::create(directory)?;
-        let (built, installed) = (workspace.target().join("release/bindgen"), directory.join("wasm-bindgen"));
-        fs::copy(&built, &installed).with_context(|| format!("cannot write {}", installed.display()))?;
-        Ok(())
-    })
+    Ok(workspace.target().join("debug/bindgen").with_extension(EXE_EXTENSION))
 }
 
 /// Writes `NAME.js`, `NAME_bg.wasm` and their dependencies to `out`, which is emptied first.

@@ -2,13 +2,10 @@
 //!
 //! Commands never go through a shell.
 
-use std::os::unix::process::CommandExt as _;
 use std::path::Path;
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
-use nix::sys::signal::{Signal, killpg};
-use nix::unistd::Pid;
 
 /// Runs the command with inherited output. Its standard input is closed, so that it cannot wait for input in CI.
 pub(crate) fn run(command: &mut Command) -> Result<()> {
@@ -26,33 +23,6 @@ pub(crate) fn output(command: &mut Command) -> Result<String> {
         .with_context(|| format!("cannot start `{}`", line(command)))?;
     ensure!(output.status.success(), "`{}` failed ({})", line(command), output.status);
     String::from_utf8(output.stdout).with_context(|| format!("`{}` printed something that is not UTF-8", line(command)))
-}
-
-/// A background program and its children, as a process group. The group is terminated on drop.
-pub(crate) struct Group(Child);
-
-impl Group {
-    pub(crate) fn start(command: &mut Command) -> Result<Self> {
-        let started = command.stdin(Stdio::null()).process_group(0).spawn();
-        started.map(Self).with_context(|| format!("cannot start `{}`", line(command)))
-    }
-
-    /// Returns the program's exit status, or `None` while it is running.
-    pub(crate) fn ended(&mut self) -> Result<Option<ExitStatus>> {
-        Ok(self.0.try_wait()?)
-    }
-}
-
-impl Drop for Group {
-    fn drop(&mut self) {
-        if matches!(self.0.try_wait(), Ok(None)) {
-            if let Ok(group) = i32::try_from(self.0.id()) {
-                // An error means that it has just exited.
-                let _ = killpg(Pid::from_raw(group), Signal::SIGTERM);
-            }
-            let _ = self.0.wait();
-        }
-    }
 }
 
 /// Formats the command as a user would type it, without the program's directory.

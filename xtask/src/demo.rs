@@ -12,7 +12,7 @@ use anyhow::{Context, Result, bail};
 use clap::Args;
 
 use crate::cluster::{Cluster, Plan, SIZE};
-use crate::command::Group;
+use crate::process_group::Group;
 use crate::progress::Progress;
 use crate::workspace::{Workspace, this_binary};
 use crate::{server, tools};
@@ -135,7 +135,7 @@ fn print_usage(plan: &Plan) {
     }
     println!("\nThese nodes are not optimised. `cargo install --locked --path native` builds a release.");
     println!("Logs: {}/node-*.log. Ctrl-C stops all three.", plan.data.display());
-    println!("Building the web UI, which takes about three minutes the first time.\n");
+    println!("Building the web UI, which takes a few minutes the first time.\n");
 }
 
 fn show_page(plan: &Plan, built: bool) {

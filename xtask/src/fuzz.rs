@@ -39,12 +39,11 @@ pub(crate) struct Options {
 
 pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Options) -> Result<ExitCode> {
     let directory = workspace.target().join("fuzz");
-    let tools = workspace.target().join("tools");
     let fuzz = Tool { name: "cargo-fuzz", version: CARGO_FUZZ_VERSION, whole: true };
-    fuzz.ensure(workspace, progress, &tools)?;
+    let fuzz = fuzz.ensure(workspace, progress)?;
     // Use the workspace's dependency versions. Cargo adds those that only the fuzzer needs.
     fs::copy(workspace.root().join("Cargo.lock"), workspace.root().join("fuzz/Cargo.lock"))?;
-    let path = tools::path_with(&tools.join("bin"))?;
+    let path = tools::path_with(&fuzz.with_file_name(""))?;
     progress.part("build", |_| command::run(&mut cargo_fuzz(workspace, &path, "build", &directory)))?;
     let is_wanted = |target: &&str| options.targets.is_empty() || options.targets.iter().any(|named| named == *target);
     for target in TARGETS.into_iter().filter(is_wanted) {

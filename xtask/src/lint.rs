@@ -2,20 +2,24 @@
 //!
 //! None of them modifies a file.
 
+use std::path::Path;
 use std::process::{Command, ExitCode};
 
 use anyhow::Result;
 
 use crate::progress::{Outcome, Progress, again};
+use crate::tools::Tool;
 use crate::workspace::Workspace;
 use crate::{command, tools};
+
+const CARGO_DENY: Tool<'_> = Tool { name: "cargo-deny", version: "0.19.0", whole: true };
 
 pub(crate) fn run(workspace: &Workspace, progress: &mut Progress) -> Result<ExitCode> {
     progress.check("format", |_| format(workspace));
     progress.check("clippy", |_| clippy(workspace));
     progress.check("doc", |_| doc(workspace));
     progress.check("tidy", |_| tidy(workspace));
-    progress.check("deny", |_| deny(workspace));
+    progress.check("deny", |progress| deny(workspace, progress));
     progress.check("eslint", |progress| eslint(workspace, progress));
     Ok(progress.summary(again))
 }
@@ -50,22 +54,24 @@ pub(crate) fn tidy(workspace: &Workspace) -> Result<Outcome> {
 }
 
 /// Checks licences, banned and duplicate crates, and crate sources (`deny.toml`).
-pub(crate) fn deny(workspace: &Workspace) -> Result<Outcome> {
-    if tools::on_path("cargo-deny").is_none() {
-        return Ok(Outcome::Skipped("cargo-deny is not installed".to_owned()));
+pub(crate) fn deny(workspace: &Workspace, progress: &mut Progress) -> Result<Outcome> {
+    match CARGO_DENY.ensure(workspace, progress) {
+        Ok(tool) => run_deny(workspace, &tool, &["check", "--hide-inclusion-graph", "licenses", "bans", "sources"]),
+        Err(missing) => tools::skip_or_fail(progress, &missing),
     }
-    cargo(workspace, &["deny", "check", "--hide-inclusion-graph", "licenses", "bans", "sources"])
 }
 
 /// Checks the dependencies against the RustSec advisory database. It needs the network, so only a release runs it.
-pub(crate) fn advisories(workspace: &Workspace) -> Result<Outcome> {
-    if tools::on_path("cargo-deny").is_none() {
-        return Ok(Outcome::Skipped("advisories are NOT checked: run `cargo install --locked cargo-deny`".to_owned()));
+pub(crate) fn advisories(workspace: &Workspace, progress: &mut Progress) -> Result<Outcome> {
+    let tool = CARGO_DENY.ensure(workspace, progress)?;
+    match run_deny(workspace, &tool, &["fetch", "db"]) {
+        Ok(_) => run_deny(workspace, &tool, &["check", "--hide-inclusion-graph", "advisories"]),
+        Err(offline) => tools::skip_or_fail(progress, &offline),
     }
-    if let Err(error) = cargo(workspace, &["deny", "fetch", "db"]) {
-        return Ok(Outcome::Skipped(format!("advisories are NOT checked: {error:#}")));
-    }
-    cargo(workspace, &["deny", "check", "--hide-inclusion-graph", "advisories"])
+}
+
+fn run_deny(workspace: &Workspace, tool: &Path, arguments: &[&str]) -> Result<Outcome> {
+    command::run(Command::new(tool).args(arguments).current_dir(workspace.root())).map(|()| Outcome::Passed)
 }
 
 /// Lints the JavaScript of the web UI and the package, including their demos and tests.

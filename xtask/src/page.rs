@@ -1,7 +1,7 @@
 //! Builds the web UI from `index.html`, where each `<link data-trunk` line names a WebAssembly binary or an asset.
 //!
-//! Trunk reads the same links during UI development. This builder serves all other cases, so that `cargo install`, the
-//! demo and the tests do not need Trunk, which takes minutes to compile.
+//! Trunk reads the same links for `trunk serve`. This builder serves all other cases, because Trunk takes minutes to
+//! compile.
 
 mod manual;
 mod program;
@@ -83,6 +83,20 @@ pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Opti
         install(progress, quality)?;
     }
     build_into(workspace, progress, quality, &directory)
+}
+
+/// Runs `cargo xtask site`. The dashboard is left out, because only a node can serve it.
+pub(crate) fn site(workspace: &Workspace, progress: &mut Progress) -> Result<()> {
+    // The npm packages provide wasm-opt, without which the web UI is larger.
+    if tools::node().is_ok() {
+        tools::ensure_npm_packages(workspace, progress)?;
+    }
+    let (built, site) = (build(workspace, progress, Quality::Release)?, workspace.target().join("site"));
+    let names = list(&built)?.into_iter().filter(|name| !name.starts_with("dashboard"));
+    let files = names.map(|name| fs::read(built.join(&name)).map(|bytes| (name, bytes)));
+    write(&site, &files.collect::<io::Result<Files>>()?)?;
+    progress.say(&format!("the site is in {}: copy it to any web server, under any path", site.display()));
+    Ok(())
 }
 
 /// Runs `cargo xtask manual`, which Trunk calls after each build.

@@ -1,21 +1,23 @@
-//! `cargo xtask release`: builds, tests and measures the server, and packs it as an archive and a Debian package, both
-//! with licences and checksums.
+//! `cargo xtask archive` builds the server and packs it as an archive and a Debian package, both with licences and
+//! checksums. `cargo xtask release` also runs the checks that are too slow for CI.
 //!
-//! If `QUORATE_BINARY` is set, it only packs that binary, which takes seconds. Nothing is published.
+//! If `QUORATE_BINARY` is set, both only pack that binary, which takes seconds. Nothing is published.
 
 mod debian;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
+use std::time::Duration;
 use std::{env, fs};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
 use crate::page::{self, Quality};
 use crate::progress::{Outcome, Progress};
+use crate::sim::Sweep;
 use crate::workspace::Workspace;
 use crate::{browser, command, directory, lint, server, tools, trained, trunk};
 
@@ -35,20 +37,37 @@ const LICENCES: [&str; 5] = ["LICENSE", "LICENCE", "COPYING", "COPYRIGHT", "NOTI
 /// The environment variable that names a binary to pack instead of building one.
 const BINARY: &str = "QUORATE_BINARY";
 
-pub(crate) fn run(workspace: &Workspace, progress: &mut Progress) -> Result<ExitCode> {
+/// Runs `cargo xtask archive`.
+pub(crate) fn archives(workspace: &Workspace, progress: &mut Progress) -> Result<ExitCode> {
+    build_and_pack(workspace, progress)?;
+    Ok(progress.summary(|_| "cargo xtask archive".to_owned()))
+}
+
+/// Runs `cargo xtask release`.
+pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, sweep: &Sweep) -> Result<ExitCode> {
+    if let Some(binary) = build_and_pack(workspace, progress)? {
+        progress.check("advisories", |progress| lint::advisories(workspace, progress));
+        progress.check("trunk", |progress| trunk::check_release(workspace, progress));
+        progress.check("budgets", |progress| browser::budgets(workspace, progress).map(|()| Outcome::Passed));
+        progress.check("sweep", |_| sweep.run(workspace, &binary));
+    }
+    Ok(progress.summary(|_| "cargo xtask release".to_owned()))
+}
+
+/// Returns the binary if it was built here.
+fn build_and_pack(workspace: &Workspace, progress: &mut Progress) -> Result<Option<PathBuf>> {
     if let Some(binary) = env::var_os(BINARY) {
         pack(workspace, progress, Path::new(&binary));
-        return Ok(progress.summary(|_| "cargo xtask release".to_owned()));
+        progress.note("build and checks", Outcome::Skipped(format!("{BINARY} is set")), Duration::ZERO);
+        return Ok(None);
     }
+    ensure!(cfg!(target_os = "linux"), "packaging needs Linux: use `cargo install --locked --path native` here");
     // The npm packages provide wasm-opt, without which the web UI is larger.
     tools::ensure_npm_packages(workspace, progress)?;
     let binary = trained::server(workspace, progress)?;
-    progress.check("advisories", |_| lint::advisories(workspace));
     progress.check("smoke", |progress| smoke(workspace, progress, &binary));
     pack(workspace, progress, &binary);
-    progress.check("trunk", |progress| trunk::check(workspace, progress));
-    progress.check("budgets", |progress| browser::budgets(workspace, progress).map(|()| Outcome::Passed));
-    Ok(progress.summary(|_| "cargo xtask release".to_owned()))
+    Ok(Some(binary))
 }
 
 fn pack(workspace: &Workspace, progress: &mut Progress, binary: &Path) {
@@ -59,7 +78,7 @@ fn pack(workspace: &Workspace, progress: &mut Progress, binary: &Path) {
     });
     progress.check("package", |progress| {
         if Command::new("dpkg-deb").arg("--version").output().is_err() {
-            return Ok(Outcome::Skipped("dpkg-deb is not installed".to_owned()));
+            return tools::skip_or_fail(progress, &anyhow!("dpkg-deb is not installed"));
         }
         let directory = directory(workspace);
         let package = debian::package(workspace, binary, &server::version(binary)?, &licences(workspace)?, &directory)?;

@@ -21,11 +21,11 @@ pub(crate) fn cargo(workspace: &Workspace) -> Result<Command> {
     Ok(cargo)
 }
 
-/// Configures a command, and any Cargo it starts, to build for size. Without the standard library's source, the
-/// prebuilt library is used.
+/// Configures a command, and any Cargo it starts, to build for size. Without the standard library's source, or with
+/// another compiler than the pinned one, whose unstable flags may differ, the prebuilt library is used.
 pub(crate) fn prepare(workspace: &Workspace, command: &mut Command) -> Result<()> {
     command.env("CARGO_TARGET_DIR", workspace.target().join("small"));
-    if tools::has_std_source()? {
+    if tools::has_std_source()? && tools::has_pinned_compiler()? {
         command
             .env("RUSTC_BOOTSTRAP", "1")
             .env("CARGO_UNSTABLE_BUILD_STD", "std,panic_abort")

@@ -20,7 +20,8 @@ use crate::progress::{Outcome, Progress, again};
 use crate::server::{PROCESSES, TEST_PACKAGES};
 use crate::workspace::{Workspace, this_binary};
 use crate::{
-    command, components, demo_test, deploy, failover, generated, lint, package, page, server, sim, tools, torture,
+    command, components, cross, demo_test, deploy, failover, generated, lint, package, page, server, sim, tools,
+    torture, trunk,
 };
 
 #[derive(Args)]
@@ -28,6 +29,10 @@ pub(crate) struct Options {
     /// Run every check, as required before merging
     #[arg(long, conflicts_with = "only")]
     all: bool,
+
+    /// Run only the tests of the protocol and the server, which need neither root nor a browser
+    #[arg(long, conflicts_with_all = ["all", "only"])]
+    quick: bool,
 
     /// Run a single step
     #[arg(long, value_name = "STEP")]
@@ -64,12 +69,16 @@ enum Step {
     Torture,
     /// The demo, run twice on the same data
     Demo,
-    /// Simulator seeds, different for each version of the core
+    /// Fixed simulator seeds in every mode
     Sim,
     /// Compiler and clippy lints
     Clippy,
     /// Documentation build and its links
     Doc,
+    /// Type check for macOS and Windows
+    Cross,
+    /// The playground from `cargo xtask serve` and `trunk serve`, in headless Chromium
+    Serve,
     /// Validation of the Kubernetes, Prometheus and load balancer files in `deploy/`
     Deploy,
     /// Smoke test of the web UI in headless Chromium
@@ -93,21 +102,29 @@ pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Opti
     if options.all {
         run_all(workspace, progress)?;
     } else {
-        for step in Step::value_variants().iter().filter(|step| step.is_for_each_change()) {
-            step.check(workspace, progress);
+        let is_wanted = |step: &Step| QUICK.contains(step) || !options.quick && FOR_EACH_CHANGE.contains(step);
+        let (wanted, others): (Vec<Step>, Vec<Step>) = Step::value_variants().iter().copied().partition(is_wanted);
+        wanted.into_iter().for_each(|step| step.check(workspace, progress));
+        for step in others {
+            progress.note(&step.name(), Outcome::Skipped("`cargo xtask test --all` runs it".into()), Duration::ZERO);
         }
-        progress.say("before merging, run the remaining checks with `cargo xtask test --all`");
     }
     Ok(progress.summary(again))
 }
 
+/// The steps of `--quick`, which share one build.
+const QUICK: [Step; 3] = [Step::Protocol, Step::Packages, Step::Cluster];
+/// The further steps that catch what most changes break.
+const FOR_EACH_CHANGE: [Step; 6] = [Step::Format, Step::Tidy, Step::Unit, Step::Page, Step::Smoke, Step::Clippy];
 /// Steps that are CPU-bound, are never skipped, and share few build artefacts with the others. The one that can use all
 /// cores comes last, because it may end up running alone.
-const IN_BACKGROUND: [Step; 3] = [Step::Clippy, Step::Doc, Step::Unit];
+const IN_BACKGROUND: [Step; 4] = [Step::Clippy, Step::Doc, Step::Cross, Step::Unit];
 /// Steps that other load would make flaky.
 const UNDISTURBED: [Step; 2] = [Step::Smoke, Step::Browser];
 
 fn run_all(workspace: &Workspace, progress: &mut Progress) -> Result<()> {
+    // Two rustup processes must not run at once. A step that lacks its target reports that itself.
+    let _ = tools::ensure_wasm_target(progress).and_then(|()| cross::install(progress));
     let xtask = this_binary()?;
     let command = |step: Step| {
         let mut command = background::nice(&xtask);
@@ -136,25 +153,6 @@ impl Step {
         self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
     }
 
-    /// Returns true if the step is quick and catches what most changes break.
-    const fn is_for_each_change(self) -> bool {
-        match self {
-            Self::Format | Self::Tidy | Self::Unit | Self::Protocol | Self::Packages | Self::Page => true,
-            Self::Cluster | Self::Smoke | Self::Clippy => true,
-            Self::Deny
-            | Self::Eslint
-            | Self::Wasm
-            | Self::Browser
-            | Self::Generated
-            | Self::Failover
-            | Self::Torture
-            | Self::Demo
-            | Self::Sim
-            | Self::Doc
-            | Self::Deploy => false,
-        }
-    }
-
     /// Returns the typical duration from a fresh clone on two idle cores.
     fn usual(self) -> Duration {
         Duration::from_secs(match self {
@@ -177,6 +175,8 @@ impl Step {
             Self::Sim => 102,
             Self::Clippy => 187,
             Self::Doc => 42,
+            Self::Cross => 80,
+            Self::Serve => 40,
             Self::Deploy => 60,
         })
     }
@@ -187,10 +187,12 @@ impl Step {
             Self::Clippy => lint::clippy(workspace),
             Self::Doc => lint::doc(workspace),
             Self::Tidy => lint::tidy(workspace),
-            Self::Deny => lint::deny(workspace),
+            Self::Deny => lint::deny(workspace, progress),
+            Self::Cross => cross::check(workspace, progress),
+            Self::Serve => trunk::check_serve(workspace, progress),
             Self::Eslint => lint::eslint(workspace, progress),
             Self::Page => page::build(workspace, progress, Quality::Tested).map(|_| Outcome::Passed),
-            Self::Unit => unit(workspace),
+            Self::Unit => command::run(&mut core_units(workspace)).map(|()| Outcome::Passed),
             Self::Packages => packages(workspace),
             Self::Protocol => protocol(workspace),
             Self::Cluster => cluster(workspace, progress),
@@ -210,10 +212,11 @@ impl Step {
 /// Unit tests simulate little, so a less optimised core saves more build time than it costs in run time.
 const CORE_FOR_UNITS: &str = "--config=profile.test.package.quorate-core.opt-level=1";
 
-fn unit(workspace: &Workspace) -> Result<Outcome> {
+/// Returns the command that runs the core's unit tests.
+pub(crate) fn core_units(workspace: &Workspace) -> Command {
     let mut tests = workspace.cargo();
     tests.args(["test", CORE_FOR_UNITS, "--package=quorate-core", "--features=planted", "--lib"]);
-    command::run(&mut tests).map(|()| Outcome::Passed)
+    tests
 }
 
 /// Runs the unit tests of the other packages, reusing the core that the protocol tests built.
@@ -221,12 +224,19 @@ fn packages(workspace: &Workspace) -> Result<Outcome> {
     command::run(workspace.cargo().arg("test").args(TEST_PACKAGES).arg("--lib")).map(|()| Outcome::Passed)
 }
 
+/// Returns the command that runs the core's integration tests.
+pub(crate) fn protocol_tests(workspace: &Workspace) -> Command {
+    let mut tests = workspace.cargo();
+    tests.arg("test").args(TEST_PACKAGES).arg("--test=protocol");
+    tests
+}
+
 fn protocol(workspace: &Workspace) -> Result<Outcome> {
     // Also build the server's binaries, which later steps run.
     command::run(
         workspace.cargo().args(["test", "--no-run"]).args(TEST_PACKAGES).arg("--test=protocol").args(PROCESSES),
     )?;
-    command::run(workspace.cargo().arg("test").args(TEST_PACKAGES).arg("--test=protocol"))?;
+    command::run(&mut protocol_tests(workspace))?;
     Ok(Outcome::Passed)
 }
 
@@ -250,7 +260,13 @@ fn cluster(workspace: &Workspace, progress: &mut Progress) -> Result<Outcome> {
     tests.arg("test").args(TEST_PACKAGES).args(PROCESSES);
     // Nodes mostly wait for each other, so one test per core would leave the CPUs half idle.
     tests.arg("--").arg(format!("--test-threads={}", 2 * thread::available_parallelism()?.get()));
-    command::run(&mut tests).map(|()| Outcome::Passed)
+    // The test harness hides the output of a test that passes, so one that cannot run reports itself in this file.
+    let skipped = tempfile::NamedTempFile::new()?;
+    command::run(tests.env("SKIPPED_TESTS", skipped.path()))?;
+    for (test, reason) in fs::read_to_string(&skipped)?.lines().filter_map(|line| line.split_once(' ')) {
+        progress.note(test, Outcome::Skipped(reason.to_owned()), Duration::ZERO);
+    }
+    Ok(Outcome::Passed)
 }
 
 fn wasm(workspace: &Workspace, progress: &mut Progress) -> Result<Outcome> {

@@ -10,7 +10,6 @@ use std::process::Command;
 use std::time::SystemTime;
 
 use anyhow::{Context, Result, bail, ensure};
-use nix::unistd::Uid;
 
 use crate::progress::{Outcome, Progress};
 use crate::workspace::Workspace;
@@ -28,7 +27,9 @@ const WASM_TARGET: &str = "wasm32-unknown-unknown";
 /// Finds a program on the `PATH`.
 pub(crate) fn on_path(name: &str) -> Option<PathBuf> {
     let path = env::var_os("PATH")?;
-    env::split_paths(&path).map(|directory| directory.join(name)).find(|file| file.is_file())
+    env::split_paths(&path)
+        .map(|directory| directory.join(format!("{name}{}", env::consts::EXE_SUFFIX)))
+        .find(|file| file.is_file())
 }
 
 /// Returns the `PATH` with `directory` prepended.
@@ -38,7 +39,7 @@ pub(crate) fn path_with(directory: &Path) -> Result<OsString> {
     env::join_paths(directories).context("a directory with a colon cannot be on the PATH")
 }
 
-/// A tool that Cargo installs, at an exact version and with its own lock file.
+/// A tool from crates.io, at an exact version.
 pub(crate) struct Tool<'a> {
     /// The name of the package and of its binary.
     pub(crate) name: &'a str,
@@ -48,24 +49,40 @@ pub(crate) struct Tool<'a> {
 }
 
 impl Tool<'_> {
-    /// Installs the tool into `tools`, unless it is on the `PATH` or already installed. An unoptimised build is fast
-    /// enough, and compiles in half the time.
-    pub(crate) fn ensure(&self, workspace: &Workspace, progress: &mut Progress, tools: &Path) -> Result<()> {
-        let here = tools.join("bin").join(self.name);
-        if on_path(self.name).iter().chain([&here]).any(|file| self.fits(file)) {
-            return Ok(());
+    /// Returns the tool's binary. Unless it is on the `PATH`, it is installed below `target/tools`: prebuilt from
+    /// conda-forge if micromamba is there, and otherwise from source.
+    pub(crate) fn ensure(&self, workspace: &Workspace, progress: &mut Progress) -> Result<PathBuf> {
+        let root = workspace.target().join("tools").join(self.name);
+        let find =
+            || on_path(self.name).into_iter().chain([root.join("bin").join(self.name)]).find(|file| self.fits(file));
+        if find().is_none()
+            && let Some(micromamba) = on_path("micromamba")
+        {
+            directory::remove(&root)?;
+            let mut create = Command::new(micromamba);
+            create.args(["create", "--yes", "--quiet", "--override-channels", "--channel=conda-forge", "--prefix"]);
+            if let Err(error) = command::run(create.arg(&root).arg(format!("{}={}", self.name, self.version))) {
+                progress.say(&format!("{error:#}"));
+            }
         }
+        if find().is_none() {
+            self.compile(workspace, progress, &root)?;
+        }
+        find().with_context(|| format!("{} {} does not run", self.name, self.version))
+    }
+
+    /// An unoptimised build is fast enough, and compiles in half the time.
+    fn compile(&self, workspace: &Workspace, progress: &mut Progress, root: &Path) -> Result<()> {
         let package = format!("{}@{}", self.name, self.version);
         progress.part(&format!("cargo install {package} (takes minutes, once)"), |_| {
-            let build = tools.join("build");
+            let build = root.join("build");
             let mut cargo = workspace.cargo();
-            cargo.args(["install", "--debug", "--quiet", "--locked", &package, "--root"]).arg(tools);
+            cargo.args(["install", "--debug", "--quiet", "--locked", "--force", &package, "--root"]).arg(root);
             if !self.whole {
                 cargo.arg("--no-default-features");
             }
-            cargo.env("CARGO_TARGET_DIR", &build).env("CARGO_PROFILE_DEV_DEBUG", "false");
-            command::run(&mut cargo)?;
-            fs::remove_dir_all(&build).with_context(|| format!("cannot remove {}", build.display()))
+            command::run(cargo.env("CARGO_TARGET_DIR", &build).env("CARGO_PROFILE_DEV_DEBUG", "false"))?;
+            directory::remove(&build)
         })
     }
 
@@ -101,9 +118,10 @@ pub(crate) fn ensure_wasm_target(progress: &mut Progress) -> Result<()> {
     ensure_target(progress, WASM_TARGET)
 }
 
-fn ensure_target(progress: &mut Progress, target: &str) -> Result<()> {
+/// Installs a compiler target if it is missing.
+pub(crate) fn ensure_target(progress: &mut Progress, target: &str) -> Result<()> {
     let directory = command::output(rustc().args(["--print=target-libdir", "--target", target]))?;
-    if Path::new(directory.trim()).is_dir() {
+    if fs::read_dir(directory.trim()).is_ok_and(|mut files| files.next().is_some()) {
         return Ok(());
     }
     rustup_add(progress, "target", target).with_context(|| format!("the Rust target {target} is required"))
@@ -133,6 +151,11 @@ pub(crate) fn ensure_std_source(progress: &mut Progress) -> Result<()> {
 /// Returns true if the standard library's source is installed.
 pub(crate) fn has_std_source() -> Result<bool> {
     Ok(sysroot()?.join("lib/rustlib/src/rust/library/std").is_dir())
+}
+
+/// Returns true for the compiler that the workspace names. `cargo install --git` may use a newer one.
+pub(crate) fn has_pinned_compiler() -> Result<bool> {
+    Ok(command::output(rustc().arg("--version"))?.starts_with(concat!("rustc ", env!("CARGO_PKG_RUST_VERSION"), ".")))
 }
 
 /// Installs the compiler's LLVM tools if they are missing. A release needs them for profile-guided optimisation.
@@ -191,10 +214,12 @@ pub(crate) fn ensure_npm_packages(workspace: &Workspace, progress: &mut Progress
     if installed.is_some() && installed >= modified(&directory.join("package-lock.json")) {
         return Ok(());
     }
-    progress.part("npm ci", |_| command::run(Command::new("npm").arg("ci").current_dir(&directory)))
+    let npm = if cfg!(windows) { "npm.cmd" } else { "npm" };
+    progress.part("npm ci", |_| command::run(Command::new(npm).arg("ci").current_dir(&directory)))
 }
 
-fn modified(file: &Path) -> Option<SystemTime> {
+/// Returns the modification time of a file, if it exists.
+pub(crate) fn modified(file: &Path) -> Option<SystemTime> {
     fs::metadata(file).and_then(|metadata| metadata.modified()).ok()
 }
 
@@ -252,7 +277,8 @@ pub(crate) fn python_package(
 
 /// Installs packages when running as root on Debian, and does nothing otherwise. No service is started.
 pub(crate) fn install_from_debian(progress: &mut Progress, packages: &[&str]) -> Result<()> {
-    if !Uid::effective().is_root() || !Path::new("/etc/debian_version").exists() {
+    let is_root = cfg_select! { unix => nix::unistd::Uid::effective().is_root(), _ => false };
+    if !is_root || !Path::new("/etc/debian_version").exists() {
         return Ok(());
     }
     progress.part(&format!("apt-get install {}", packages.join(" ")), |_| {

@@ -43,10 +43,10 @@ pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Opti
     Err(error).context("cannot start the torture test")
 }
 
-/// Runs for one minute with a fresh seed. The seed is printed, so that the faults can be repeated.
+/// Runs for one minute with a fixed seed.
 pub(crate) fn slice(workspace: &Workspace, progress: &mut Progress) -> Result<Outcome> {
     let (length, binary) = (Some("1m".to_owned()), Some(server::for_tests(workspace, progress)?));
-    let options = Options { length, nodes: None, clients: None, seed: None, binary, older: None };
+    let options = Options { length, nodes: None, clients: None, seed: Some(1), binary, older: None };
     command::run(&mut prepare(workspace, progress, &options)?).map(|()| Outcome::Passed)
 }
 

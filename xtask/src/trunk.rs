@@ -1,94 +1,78 @@
-//! Runs Trunk for web UI development: `cargo xtask serve`. A release checks that the output of both `trunk build` and
-//! `trunk serve` loads in a browser.
+//! Checks that the playground loads in a browser from `trunk serve`, from its substitute `cargo xtask serve`, and from the
+//! output of `trunk build --release`.
 //!
 //! `Trunk.toml` directs the output to `target/trunk`, because servers read `dist/`.
 
-use std::env;
-use std::ffi::{OsStr, OsString};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
-use std::os::unix::process::CommandExt;
+use std::ffi::OsStr;
+use std::net::{Ipv4Addr, TcpStream};
 use std::process::Command;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use std::{env, fs};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
+use quorate_local::{Ports, poll};
 
-use crate::command::Group;
+use crate::process_group::Group;
 use crate::progress::{Outcome, Progress};
 use crate::tools::Tool;
-use crate::workspace::Workspace;
-use crate::{bindings, command, small, tools};
+use crate::workspace::{Workspace, this_binary};
+use crate::{bindings, command, directory, small, tools};
 
-/// Later versions need a newer compiler.
-const TRUNK_VERSION: &str = "0.21.14";
-/// As in `Trunk.toml`.
-const ADDRESS: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 3000);
-/// The first development build may have to compile everything.
-const SERVE_TIMEOUT: Duration = Duration::from_secs(600);
+/// Later versions need a newer compiler. Its default features download tools, which [`trunk`] provides instead.
+const TRUNK: Tool<'_> = Tool { name: "trunk", version: "0.21.14", whole: false };
+/// The first build may have to compile everything.
+const SERVE_TIMEOUT: Duration = Duration::from_secs(1_200);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Serves the web UI on port 3000 and rebuilds it whenever a source file changes, until Ctrl-C.
-pub(crate) fn serve(workspace: &Workspace, progress: &mut Progress) -> Result<()> {
-    tools::ensure_wasm_target(progress)?;
-    let path = install(workspace, progress)?;
-    progress.say(&format!("the web UI will be served at http://{ADDRESS}/ once it is built"));
-    // Replace this process, so that Trunk receives Ctrl-C and sets the exit code.
-    Err(trunk(workspace, &path).arg("serve").exec()).context("cannot start Trunk")
-}
-
-/// Checks that the output of `trunk build --release` and of `trunk serve` loads in a browser.
-pub(crate) fn check(workspace: &Workspace, progress: &mut Progress) -> Result<Outcome> {
-    let path = install(workspace, progress)?;
-    progress.part("trunk build --release", |progress| {
-        let mut trunk = trunk(workspace, &path);
-        small::prepare(workspace, &mut trunk)?;
-        command::run(trunk.args(["build", "--release"]))?;
-        load(workspace, progress, workspace.root().join("target/trunk").as_os_str())
-    })?;
-    progress.part("trunk serve", |progress| {
-        TcpListener::bind(ADDRESS).with_context(|| format!("Trunk's address {ADDRESS} is not available"))?;
-        let mut server = Group::start(trunk(workspace, &path).arg("serve"))?;
-        wait_for(&mut server)?;
-        load(workspace, progress, format!("http://{ADDRESS}/").as_ref())
-    })?;
+/// Checks both development servers, with the profile that the other tests have built.
+pub(crate) fn check_serve(workspace: &Workspace, progress: &mut Progress) -> Result<Outcome> {
+    if let Err(missing) = tools::node().and_then(|_| tools::chromium(progress)) {
+        return tools::skip_or_fail(progress, &missing);
+    }
+    tools::ensure_npm_packages(workspace, progress)?;
+    load_from(workspace, progress, Command::new(this_binary()?).args(["serve", "--tested"]))?;
+    let mut trunk = trunk(workspace, progress)?;
+    load_from(workspace, progress, trunk.args(["serve", "--cargo-profile=test"]))?;
+    ensure!(workspace.root().join("target/trunk/manual/index.html").is_file(), "Trunk's hook did not add the manual");
     Ok(Outcome::Passed)
 }
 
-/// Installs Trunk and its tools below `target/tools`, and returns a `PATH` that includes them.
-fn install(workspace: &Workspace, progress: &mut Progress) -> Result<OsString> {
-    let tools = workspace.target().join("tools");
-    // Disable the features that let Trunk download tools, because we provide them.
-    Tool { name: "trunk", version: TRUNK_VERSION, whole: false }.ensure(workspace, progress, &tools)?;
-    bindings::install(workspace, progress, &tools.join("bin"))?;
-
-    let mut directories = vec![tools.join("bin")];
-    directories.extend(env::split_paths(&env::var_os("PATH").unwrap_or_default()));
-    // For `wasm-opt`, which a release build needs.
-    directories.push(workspace.browser_tests().join("node_modules/.bin"));
-    env::join_paths(directories).context("a directory with a colon cannot be on the PATH")
+/// Checks the output of `trunk build --release`.
+pub(crate) fn check_release(workspace: &Workspace, progress: &mut Progress) -> Result<Outcome> {
+    let mut trunk = trunk(workspace, progress)?;
+    small::prepare(workspace, &mut trunk)?;
+    command::run(trunk.args(["build", "--release"]))?;
+    load(workspace, progress, workspace.root().join("target/trunk").as_os_str())?;
+    Ok(Outcome::Passed)
 }
 
-fn trunk(workspace: &Workspace, path: &OsString) -> Command {
-    let mut trunk = Command::new("trunk");
-    trunk.current_dir(workspace.root()).env("PATH", path).env("TRUNK_SKIP_VERSION_CHECK", "true");
+/// Installs Trunk, and returns a command that finds `wasm-bindgen` and `wasm-opt` without a download.
+fn trunk(workspace: &Workspace, progress: &mut Progress) -> Result<Command> {
+    // After a failed build, Trunk would serve the earlier one.
+    directory::remove(&workspace.root().join("target/trunk"))?;
+    let bin = workspace.target().join("tools/bin");
+    directory::create(&bin)?;
+    fs::copy(bindings::tool(workspace)?, bin.join("wasm-bindgen")).context("cannot install wasm-bindgen")?;
+    let (path, npm) = (tools::path_with(&bin)?, workspace.browser_tests().join("node_modules/.bin"));
+    let mut trunk = crate::workspace::without_package(TRUNK.ensure(workspace, progress)?);
+    trunk.current_dir(workspace.root()).env("PATH", env::join_paths(env::split_paths(&path).chain([npm]))?);
     // Share the target directory, so that Trunk reuses what Cargo has already built.
-    trunk.env("CARGO_TARGET_DIR", workspace.target());
+    trunk.env("CARGO_TARGET_DIR", workspace.target()).env("TRUNK_SKIP_VERSION_CHECK", "true");
     // Trunk treats the mere presence of this common variable as an error.
     trunk.env_remove("NO_COLOR");
-    trunk
+    Ok(trunk)
 }
 
-/// Waits until Trunk listens, which it does after its first build.
-fn wait_for(server: &mut Group) -> Result<()> {
-    let deadline = Instant::now() + SERVE_TIMEOUT;
-    while TcpStream::connect_timeout(&ADDRESS, POLL_INTERVAL).is_err() {
-        if let Some(status) = server.ended()? {
-            bail!("`trunk serve` exited with {status}");
-        }
-        ensure!(Instant::now() < deadline, "`trunk serve` is not listening after {} s", SERVE_TIMEOUT.as_secs());
-        thread::sleep(POLL_INTERVAL);
-    }
-    Ok(())
+/// Starts a server on a free port, and loads its page. Both servers listen only after their first build.
+fn load_from(workspace: &Workspace, progress: &mut Progress, server: &mut Command) -> Result<()> {
+    let port = Ports::XTASK.take(1)?;
+    let mut running = Group::start(server.arg(format!("--port={port}")))?;
+    let listens = poll(SERVE_TIMEOUT, POLL_INTERVAL, || match running.ended() {
+        Ok(None) => TcpStream::connect((Ipv4Addr::LOCALHOST, port)).is_ok().then_some(true),
+        _ => Some(false),
+    });
+    ensure!(listens == Some(true), "`{}` has exited, or does not listen", command::line(server));
+    load(workspace, progress, format!("http://127.0.0.1:{port}/").as_ref())
 }
 
 /// Loads a page in Chromium, from a URL or a directory.

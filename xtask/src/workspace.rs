@@ -65,15 +65,20 @@ impl Workspace {
     }
 }
 
-/// Returns a command for the Cargo that runs xtask. Cargo's variables for this package are removed, because build
-/// scripts that watch them would rerun every time.
+/// Returns a command for the Cargo that runs xtask.
 fn cargo() -> Command {
-    let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    without_package(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()).into())
+}
+
+/// Returns a command without Cargo's variables for this package, because build scripts that watch them would rerun every
+/// time.
+pub(crate) fn without_package(program: PathBuf) -> Command {
+    let mut command = Command::new(program);
     for (name, _) in env::vars_os() {
         let name = name.to_string_lossy();
         if name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_") {
-            cargo.env_remove(&*name);
+            command.env_remove(&*name);
         }
     }
-    cargo
+    command
 }
