@@ -11,14 +11,14 @@ use std::process::{Command, ExitCode};
 use std::thread;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{ensure, Context, Result};
 use clap::{Args, ValueEnum};
 
 use crate::background::{self, Background};
 use crate::page::Quality;
-use crate::progress::{Outcome, Progress, again};
+use crate::progress::{again, Outcome, Progress};
 use crate::server::{PROCESSES, TEST_PACKAGES};
-use crate::workspace::{Workspace, this_binary};
+use crate::workspace::{this_binary, Workspace};
 use crate::{
     command, components, cross, demo_test, deploy, failover, generated, lint, package, page, server, sim, tools,
     torture, trunk,
@@ -113,9 +113,10 @@ pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Opti
 }
 
 /// The steps of `--quick`, which share one build.
-const QUICK: [Step; 3] = [Step::Protocol, Step::Packages, Step::Cluster];
+const QUICK: [Step; 2] = [Step::Protocol, Step::Cluster];
 /// The further steps that catch what most changes break.
-const FOR_EACH_CHANGE: [Step; 6] = [Step::Format, Step::Tidy, Step::Unit, Step::Page, Step::Smoke, Step::Clippy];
+const FOR_EACH_CHANGE: [Step; 7] =
+    [Step::Format, Step::Tidy, Step::Unit, Step::Packages, Step::Page, Step::Smoke, Step::Clippy];
 /// Steps that are CPU-bound, are never skipped, and share few build artefacts with the others. The one that can use all
 /// cores comes last, because it may end up running alone.
 const IN_BACKGROUND: [Step; 4] = [Step::Clippy, Step::Doc, Step::Cross, Step::Unit];
