@@ -30,7 +30,7 @@ pub(crate) struct Options {
     #[arg(long, conflicts_with = "only")]
     all: bool,
 
-    /// Run only the tests of the protocol and the server, which need neither root nor a browser
+    /// Run only the protocol tests and a few of real nodes, which need neither root nor a browser
     #[arg(long, conflicts_with_all = ["all", "only"])]
     quick: bool,
 
@@ -102,21 +102,33 @@ pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Opti
     if options.all {
         run_all(workspace, progress)?;
     } else {
-        let is_wanted = |step: &Step| QUICK.contains(step) || !options.quick && FOR_EACH_CHANGE.contains(step);
-        let (wanted, others): (Vec<Step>, Vec<Step>) = Step::value_variants().iter().copied().partition(is_wanted);
-        wanted.into_iter().for_each(|step| step.check(workspace, progress));
-        for step in others {
-            progress.note(&step.name(), Outcome::Skipped("`cargo xtask test --all` runs it".into()), Duration::ZERO);
+        let wanted: &[Step] = if options.quick { &[Step::Protocol] } else { &FOR_EACH_CHANGE };
+        wanted.iter().for_each(|step| step.check(workspace, progress));
+        if options.quick {
+            progress.check("cluster", |progress| process_tests(workspace, progress, &QUICK_PROCESS_TESTS));
+        }
+        for step in Step::value_variants().iter().filter(|step| !wanted.contains(step)) {
+            let name = if *step == Step::Cluster { "most of cluster".into() } else { step.name() };
+            progress.note(&name, Outcome::Skipped("`cargo xtask test --all` runs it".into()), Duration::ZERO);
         }
     }
     Ok(progress.summary(again))
 }
 
-/// The steps of `--quick`, which share one build.
-const QUICK: [Step; 2] = [Step::Protocol, Step::Cluster];
-/// The further steps that catch what most changes break.
-const FOR_EACH_CHANGE: [Step; 7] =
-    [Step::Format, Step::Tidy, Step::Unit, Step::Packages, Step::Page, Step::Smoke, Step::Clippy];
+/// The process tests that `--quick` runs after the protocol tests, whose build they share.
+const QUICK_PROCESS_TESTS: [&str; 3] = ["cluster::", "releases::", "redis::transactions::"];
+/// The steps that catch what most changes break.
+const FOR_EACH_CHANGE: [Step; 9] = [
+    Step::Format,
+    Step::Tidy,
+    Step::Unit,
+    Step::Protocol,
+    Step::Packages,
+    Step::Page,
+    Step::Cluster,
+    Step::Smoke,
+    Step::Clippy,
+];
 /// Steps that are CPU-bound, are never skipped, and share few build artefacts with the others. The one that can use all
 /// cores comes last, because it may end up running alone.
 const IN_BACKGROUND: [Step; 4] = [Step::Clippy, Step::Doc, Step::Cross, Step::Unit];
@@ -158,27 +170,27 @@ impl Step {
     fn usual(self) -> Duration {
         Duration::from_secs(match self {
             Self::Format => 1,
-            Self::Deny => 4,
-            Self::Tidy => 11,
+            Self::Deny => 2,
+            Self::Tidy => 5,
             Self::Eslint => 6,
-            Self::Unit => 115,
-            Self::Protocol => 237,
-            Self::Packages => 81,
-            Self::Page => 148,
-            Self::Wasm => 73,
-            Self::Cluster => 86,
-            Self::Smoke => 5,
-            Self::Browser => 350,
-            Self::Generated => 40,
-            Self::Failover => 20,
+            Self::Unit => 209,
+            Self::Protocol => 344,
+            Self::Packages => 164,
+            Self::Page => 187,
+            Self::Wasm => 59,
+            Self::Cluster => 315,
+            Self::Smoke => 34,
+            Self::Browser => 613,
+            Self::Generated => 28,
+            Self::Failover => 12,
             Self::Torture => 85,
             Self::Demo => 3,
-            Self::Sim => 102,
+            Self::Sim => 80,
             Self::Clippy => 187,
-            Self::Doc => 42,
-            Self::Cross => 80,
-            Self::Serve => 40,
-            Self::Deploy => 60,
+            Self::Doc => 58,
+            Self::Cross => 107,
+            Self::Serve => 32,
+            Self::Deploy => 29,
         })
     }
 
@@ -257,10 +269,15 @@ fn cluster(workspace: &Workspace, progress: &mut Progress) -> Result<Outcome> {
     if !packages.is_empty() {
         tools::install_from_debian(progress, &packages)?;
     }
+    process_tests(workspace, progress, &[])
+}
+
+/// Runs the process tests whose names contain one of the filters, or all of them.
+fn process_tests(workspace: &Workspace, progress: &mut Progress, filters: &[&str]) -> Result<Outcome> {
     let mut tests = workspace.cargo();
     tests.arg("test").args(TEST_PACKAGES).args(PROCESSES);
     // Nodes mostly wait for each other, so one test per core would leave the CPUs half idle.
-    tests.arg("--").arg(format!("--test-threads={}", 2 * thread::available_parallelism()?.get()));
+    tests.arg("--").args(filters).arg(format!("--test-threads={}", 2 * thread::available_parallelism()?.get()));
     // The test harness hides the output of a test that passes, so one that cannot run reports itself in this file.
     let skipped = tempfile::NamedTempFile::new()?;
     command::run(tests.env("SKIPPED_TESTS", skipped.path()))?;
