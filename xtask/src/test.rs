@@ -11,14 +11,14 @@ use std::process::{Command, ExitCode};
 use std::thread;
 use std::time::Duration;
 
-use anyhow::{ensure, Context, Result};
+use anyhow::{Context, Result, ensure};
 use clap::{Args, ValueEnum};
 
 use crate::background::{self, Background};
 use crate::page::Quality;
-use crate::progress::{again, Outcome, Progress};
+use crate::progress::{Outcome, Progress, again};
 use crate::server::{PROCESSES, TEST_PACKAGES};
-use crate::workspace::{this_binary, Workspace};
+use crate::workspace::{Workspace, this_binary};
 use crate::{
     command, components, cross, demo_test, deploy, failover, generated, lint, package, page, server, sim, tools,
     torture, trunk,
