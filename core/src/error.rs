@@ -158,7 +158,8 @@ pub enum RequestError {
     },
     /// The counter has too many runs for this store to start another. Nothing was changed.
     #[error(
-        "the counter has outlived {} crashes or replacements of its nodes: continue it under a new key",
+        "the counter has outlived {} replacements of its nodes, or crashes while an owner was down: retry once all owners \
+         are up, or continue it under a new key",
         limits::COUNTER_RUNS_MAX
     )]
     CounterFull,
@@ -207,6 +208,13 @@ impl RequestError {
             Self::UpgradeUnfinished { .. } => "upgrade_unfinished",
             Self::ClockOff { .. } => "clock_off",
         }
+    }
+
+    /// Returns `true` if a write that failed with this error may have taken effect, or may still. After any other error,
+    /// it never will.
+    #[must_use]
+    pub const fn may_have_taken_effect(&self) -> bool {
+        matches!(self, Self::QuorumNotMet { write: true, .. } | Self::Timeout { .. } | Self::Storage(_))
     }
 
     /// Returns `true` if a retry of the same request may succeed.

@@ -35,8 +35,10 @@ impl Level {
     pub const CRDTS: Self = Self(11);
     /// Owners accept proposed writes, which need no read first.
     pub const PROPOSALS: Self = Self(12);
+    /// CRDTs have generations, so that expiry only hides values, and a TTL extension that an owner missed still counts.
+    pub const GENERATIONS: Self = Self(13);
     /// The highest version that this release supports.
-    pub const NEWEST: Self = Self::PROPOSALS;
+    pub const NEWEST: Self = Self::GENERATIONS;
 
     /// Creates a cluster version from its number.
     #[must_use]

@@ -22,23 +22,35 @@ pub const SIBLINGS_MAX: usize = 100;
 /// each read and write of the key, and delay the messages behind them.
 pub const SIBLING_BYTES_MAX: usize = 16 * 1_024 * 1_024;
 /// Most live versions in a decoded set. Repair may exceed [`SIBLINGS_MAX`], but no input may exceed this.
-pub const SIBLINGS_WIRE_MAX: usize = 10_000;
+pub const SIBLINGS_WIRE_MAX: usize = 30_000;
 /// Sibling count from which a key is reported: a client keeps writing without merging.
 pub const SIBLINGS_WARN: usize = 25;
 /// Most members of a set, or fields of a map. Concurrent additions may exceed it, and removals are always allowed.
 pub const CRDT_ENTRIES_MAX: usize = 1_000;
 /// Most bytes of the members of a set, or of the names and values of a map. The same exceptions apply.
 pub const CRDT_BYTES_MAX: usize = 64 * 1_024;
-/// The factor by which a restored set or map may exceed those limits, as concurrent additions on three owners can.
-pub const CRDT_RESTORE_FACTOR: usize = 3;
-/// Most runs of a counter. Each crash and each new store can add one; beyond the limit, such a store rejects increments.
+/// The factor by which a restored set or map may exceed those limits, as concurrent additions can.
+pub const CRDT_RESTORE_FACTOR: usize = 9;
+/// The same factor while earlier releases may be members, which decode only 10,000 versions.
+pub(crate) const CRDT_RESTORE_FACTOR_MIXED: usize = 3;
+/// Most expiry times whose data a key keeps while an owner cannot confirm that it has expired.
+pub(crate) const UNCONFIRMED_EXPIRIES_MAX: usize = 8;
+/// Most bytes of that data, besides what expired first. [`CRDT_ENTRIES_MAX`] limits its versions likewise.
+pub(crate) const UNCONFIRMED_BYTES_MAX: usize = 1_024 * 1_024;
+/// Most keys for which a shard remembers that it has issued a dot without storing it.
+pub(crate) const UNSTORED_KEYS_MAX: usize = 1_024;
+/// Most runs of a counter. Each new store can add one; beyond the limit, such a store rejects increments.
 pub const COUNTER_RUNS_MAX: usize = ACTORS_MAX;
 /// Most runs of a decoded counter. Concurrent increments may exceed [`COUNTER_RUNS_MAX`].
 pub const COUNTER_RUNS_WIRE_MAX: usize = 10_000;
-/// The number of runs at which the only node of a cluster merges them.
-pub const COUNTER_RUNS_ALONE_MAX: usize = 8;
+/// The number of runs from which a store that has restarted resumes an old run, if it can, instead of adding one.
+pub const COUNTER_RUNS_GROWN: usize = 16;
+#[doc(hidden)]
+pub use self::COUNTER_RUNS_GROWN as COUNTER_RUNS_ALONE_MAX;
 /// Most versions that combined changes to one key write.
 pub const COMBINED_VERSIONS_MAX: usize = 1_024;
+/// Most bytes of sets and maps that are built for the responses to combined changes. The rest share the final value.
+pub(crate) const COMBINED_RENDERED_BYTES_MAX: usize = 1_024 * 1_024;
 /// Most idempotency keys of superseded versions that a store retains per key. The oldest are evicted first.
 pub const REQUESTS_REMEMBERED_MAX: usize = 128;
 /// Most idempotency keys of superseded versions in a decoded set.
@@ -92,7 +104,7 @@ pub const STRONG_FORWARDED_MAX: usize = 16_384;
 pub const VALUE_BYTES_UNDER_WAY_MAX: u64 = 64 * 1_024 * 1_024;
 /// Most writes without a context that may queue on one key. Further writes are rejected as overloaded.
 pub const KEY_WAITERS_MAX: usize = 256;
-/// Like [`KEY_WAITERS_MAX`], for changes without an idempotency key.
+/// Like [`KEY_WAITERS_MAX`], for changes, which are combined.
 pub const KEY_CHANGES_MAX: usize = 2_048;
 /// Most times that a request is forwarded before it is rejected. A stable cluster needs one hop.
 pub const HOPS_MAX: u8 = 3;
@@ -234,5 +246,5 @@ const _: () = assert!(SPANS_GROWN < SPANS_PER_ACTOR_MAX);
 const _: () = assert!(REQUESTS_REMEMBERED_MAX < REQUESTS_WIRE_MAX);
 const _: () = assert!(SIBLINGS_MAX < SIBLINGS_WIRE_MAX);
 const _: () = assert!(3 * CRDT_RESTORE_FACTOR * CRDT_ENTRIES_MAX < SIBLINGS_WIRE_MAX);
-const _: () = assert!(((CRDT_RESTORE_FACTOR * CRDT_ENTRIES_MAX + COMBINED_VERSIONS_MAX) as u64) < DOT_LEASE);
+const _: () = assert!(((CRDT_RESTORE_FACTOR * CRDT_ENTRIES_MAX + SIBLINGS_MAX) as u64) < DOT_LEASE);
 const _: () = assert!(DOT_LEASE < COUNTER_MAX);

@@ -204,7 +204,8 @@ impl Request {
             return Err(RequestError::InvalidTtl { given, max: limits::TTL_S_MAX });
         }
         let (bytes, max) = (self.value_bytes(), u64::try_from(value_bytes_max).expect("a size fits 64 bits"));
-        if bytes > max {
+        // A CRDT grows by small changes beyond this limit, and must be restorable. It has limits of its own.
+        if bytes > max && !self.change().is_some_and(|change| change.replace) {
             return Err(RequestError::TooLarge { bytes, max });
         }
         if let Some(kind) = self.value().and_then(|value| CrdtType::of(&value.content_type)) {
@@ -220,8 +221,8 @@ pub struct Success {
     /// For a read, the merge of all responses received. For a write, the set as its coordinator stored it. It has no
     /// parts: a CRDT is one value, with the content type of its [`CrdtType`].
     pub set: SiblingSet,
-    /// The causal context for the client. For a read it covers the whole set; for a write, the write itself and what it
-    /// replaced.
+    /// The causal context for the client. For a read it covers the values that have not expired; for a write, the write
+    /// itself and what it replaced; for a change, the CRDT.
     pub context: String,
     /// The coordinator.
     pub coordinator: NodeId,

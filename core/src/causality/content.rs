@@ -54,6 +54,16 @@ impl Content {
         }
     }
 
+    /// Returns `true` if it is a changed TTL.
+    pub(crate) const fn is_ttl(&self) -> bool {
+        matches!(self, Self::Part(Part::Expiry(_)))
+    }
+
+    /// Returns the size of the client's data in it.
+    pub(crate) fn bytes(&self) -> usize {
+        self.part().map_or_else(|| self.value().map_or(0, |value| value.bytes.len()), Part::bytes)
+    }
+
     /// Returns the expiry time, if there is one.
     #[must_use]
     #[doc(alias = "expiry")]

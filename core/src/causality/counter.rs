@@ -13,12 +13,14 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Dot, FreshDot};
+use super::{Dot, FreshDot, Stamp};
 use crate::limits;
+use crate::time::WallTime;
 
-/// The first `count` increments of a run, and their sum. Of two prefixes, the longer one compares greater.
+/// The increments of a run up to one, and their sum. Of two prefixes, the longer one compares greater.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Prefix {
+    /// The counter of the last one's dot. Earlier releases wrote the number of increments, which is at most that.
     count: u64,
     sum: i128,
 }
@@ -29,6 +31,24 @@ struct Run {
     added: Prefix,
     /// The increments that have been deleted.
     reset: Prefix,
+    /// `None` if the run is reset, or predates generations. A sibling set encodes it separately.
+    #[serde(skip)]
+    latest: Option<Latest>,
+}
+
+/// The latest increment of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(crate) struct Latest {
+    /// The creation time of its generation, which all increments since the reset share.
+    pub(crate) created: WallTime,
+    pub(crate) stamp: Stamp,
+}
+
+impl Run {
+    /// Returns the creation time of its generation, or `None` if it is reset.
+    fn created(&self) -> Option<WallTime> {
+        (self.added != self.reset).then(|| self.latest.map(|latest| latest.created).unwrap_or_default())
+    }
 }
 
 /// The state of a counter: its runs, ordered by their first dots.
@@ -63,13 +83,15 @@ impl Counter {
     pub(crate) fn join(&mut self, other: &Self) {
         for run in &other.0 {
             let own = self.run_mut(run.first);
-            (own.added, own.reset) = (own.added.max(run.added), own.reset.max(run.reset));
+            (own.added, own.latest) = (own.added, own.latest).max((run.added, run.latest));
+            own.reset = own.reset.max(run.reset);
+            own.latest = own.latest.filter(|_| own.added != own.reset);
         }
     }
 
     /// Deletes every increment.
     pub(crate) fn reset(&mut self) {
-        self.0.iter_mut().for_each(|run| run.reset = run.added);
+        self.0.iter_mut().for_each(|run| (run.reset, run.latest) = (run.added, None));
     }
 
     /// Returns `true` if merging `other` would change nothing.
@@ -87,27 +109,47 @@ impl Counter {
         self.0.retain(|run| keeps(run.first));
     }
 
-    /// Returns the name of the run that an increment under this dot belongs to.
-    pub(crate) fn run_for(&self, fresh: FreshDot) -> Dot {
-        self.last_run_of(fresh.dot())
-            .filter(|first| first.counter > fresh.remembered_after())
-            .unwrap_or_else(|| fresh.dot())
+    /// Returns the runs whose generations are selected by their creation times. A run that is reset has none.
+    pub(crate) fn select(&self, is_selected: impl Fn(Option<WallTime>) -> bool) -> Self {
+        Self(self.0.iter().filter(|run| is_selected(run.created())).copied().collect())
     }
 
-    /// Returns the name of the last run of the dot's actor.
-    pub(crate) fn last_run_of(&self, dot: Dot) -> Option<Dot> {
-        self.0.iter().map(|run| run.first).rfind(|first| first.actor == dot.actor)
+    /// Yields the name, the generation's creation time and the latest timestamp of each run that is not reset.
+    pub(crate) fn generations(&self) -> impl Iterator<Item = (Dot, WallTime, Option<Stamp>)> {
+        self.0.iter().filter_map(|run| Some((run.first, run.created()?, run.latest.map(|latest| latest.stamp))))
     }
 
-    /// Appends an increment to a run, which may be new.
-    pub(crate) fn add(&mut self, run: Dot, amount: i128) {
-        let added = &mut self.run_mut(run).added;
-        *added = Prefix { count: added.count.saturating_add(1), sum: added.sum.wrapping_add(amount) };
+    pub(super) fn latest(&self) -> impl Iterator<Item = Option<Latest>> {
+        self.0.iter().map(|run| run.latest)
+    }
+
+    /// Adds what [`Self::latest`] has returned to a decoded counter.
+    pub(super) fn with_latest(mut self, latest: Vec<Option<Latest>>) -> Self {
+        self.0.iter_mut().zip(latest).for_each(|(run, latest)| run.latest = latest);
+        self
+    }
+
+    /// Returns the name of a run of the dot's store, if that store certainly has all its increments.
+    pub(crate) fn complete_run(&self, fresh: FreshDot) -> Option<Dot> {
+        let mut own = self.0.iter().filter(|run| run.first.actor == fresh.dot().actor);
+        own.rfind(|run| run.first.counter.max(run.added.count) > fresh.remembered_after()).map(|run| run.first)
+    }
+
+    /// Returns the last name of a run that is selected.
+    pub(crate) fn last_run(&self, is_selected: impl Fn(&Dot) -> bool) -> Option<Dot> {
+        self.0.iter().map(|run| run.first).rfind(is_selected)
+    }
+
+    /// Appends the increment with this dot to a run, which may be new.
+    pub(crate) fn add(&mut self, run: Dot, dot: Dot, amount: i64, latest: Option<Latest>) {
+        let run = self.run_mut(run);
+        let count = run.added.count.saturating_add(1).max(dot.counter);
+        (run.added, run.latest) = (Prefix { count, sum: run.added.sum.wrapping_add(amount.into()) }, latest);
     }
 
     fn run_mut(&mut self, first: Dot) -> &mut Run {
         let index = self.0.binary_search_by_key(&first, |run| run.first).unwrap_or_else(|index| {
-            self.0.insert(index, Run { first, added: Prefix::default(), reset: Prefix::default() });
+            self.0.insert(index, Run { first, added: Prefix::default(), reset: Prefix::default(), latest: None });
             index
         });
         &mut self.0[index]

@@ -58,7 +58,7 @@ impl SiblingSet {
     /// idempotency key here. History above the floor is kept, because those versions may still be live at another
     /// owner.
     pub fn forget(&mut self, actors: &[ActorId], floor: &Floor) {
-        let Self { known, live, past } = self;
+        let Self { known, live, past, .. } = self;
         let is_referenced = |actor| live.keys().chain(past.keys()).any(|dot| dot.actor == actor);
         forget_below(known, floor, |actor| !actors.contains(&actor) || is_referenced(actor));
         self.assert_consistent();

@@ -54,6 +54,11 @@ impl SiblingSet {
         dots.max_by_key(|dot| (self.contains(*dot), *dot))
     }
 
+    /// Yields the idempotency keys of the live and superseded writes, each with a dot.
+    pub(crate) fn requests(&self) -> impl Iterator<Item = (RequestKey, Dot)> {
+        self.named().map(|(dot, named)| (named.name.key, dot))
+    }
+
     /// Returns the number of remembered idempotency keys of superseded versions.
     #[must_use]
     pub fn requests_remembered(&self) -> usize {
@@ -211,6 +216,7 @@ impl SiblingSet {
             .collect();
         for (dot, remembered) in moved {
             self.live.remove(dot);
+            self.scopes.remove(dot);
             self.past.insert(dot, remembered);
         }
     }

@@ -165,7 +165,7 @@ impl Issuer {
     ///
     /// Dots up to `floor` are ignored, because they are pruned on purpose.
     pub fn observe(&mut self, known: &VersionVector, incoming: &VersionVector, floor: u64) -> bool {
-        let forgotten = !known.descends_above(self.actor, floor, incoming);
+        let forgotten = !known.descends_above(self.actor, floor.max(self.remembered_after), incoming);
         if forgotten {
             self.forgot();
         }

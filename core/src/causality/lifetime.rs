@@ -1,10 +1,13 @@
 //! How long each version of a sibling set matters, and so when a whole key is deleted or has expired.
 //!
-//! A plain value has its own expiry time, unless a newer [`Part::Expiry`] overrides it. Members and fields follow the
-//! newest such part. A counter follows the plain value that it counts from, if there is one.
+//! Each [`Generation`] has the expiry time of the newest TTL that applies to it. That depends on the set alone, and on
+//! no clock, so a TTL change that arrives late can still extend what a replica has treated as expired.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 
 use super::counter::Counter;
-use super::{Content, Dot, Part, SiblingSet, Stamp, Version};
+use super::{Content, CrdtType, Dot, Generation, Part, Scope, SiblingSet, Stamp, Version};
 use crate::time::WallTime;
 
 /// The time for which a version matters. Longer lifetimes compare greater.
@@ -17,7 +20,7 @@ pub(crate) enum Lifetime {
 }
 
 impl Lifetime {
-    fn of(expiry: Option<WallTime>) -> Self {
+    pub(super) fn of(expiry: Option<WallTime>) -> Self {
         expiry.map_or(Self::Forever, Self::Until)
     }
 
@@ -30,6 +33,157 @@ impl Lifetime {
 
     pub(crate) fn has_expired(self, at: WallTime) -> bool {
         self.expiry().is_some_and(|expiry| expiry <= at)
+    }
+}
+
+/// The life of one generation.
+#[derive(Clone, Debug)]
+pub(crate) struct Life {
+    pub(crate) generation: Generation,
+    pub(crate) created: WallTime,
+    pub(crate) lifetime: Lifetime,
+    /// Its newest version.
+    pub(crate) newest: (Stamp, Dot),
+    /// The timestamps and versions of the TTLs that apply to it. The last one decides.
+    pub(crate) ttls: Vec<(Stamp, Dot)>,
+}
+
+impl Life {
+    pub(crate) fn is_live(&self, at: WallTime) -> bool {
+        !self.lifetime.has_expired(at)
+    }
+
+    /// Applies those of the sorted TTLs that concern it.
+    fn apply(&mut self, ttls: &[Ttl<'_>]) {
+        for ttl in ttls {
+            if ttl.applies_to(self) {
+                self.lifetime = Lifetime::of(ttl.expiry);
+                self.ttls.push((ttl.stamp, ttl.dot));
+            }
+        }
+    }
+}
+
+/// A TTL change, or the TTL of a plain value as it concerns a counter. See [`super::TtlScope`].
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Ttl<'a> {
+    stamp: Stamp,
+    expiry: Option<WallTime>,
+    is_change: bool,
+    dot: Dot,
+    since: Option<WallTime>,
+    live: &'a [Generation],
+    expired: &'a [Generation],
+}
+
+impl<'a> Ttl<'a> {
+    fn of_change(dot: Dot, version: &Version, scope: Option<&'a Scope>) -> Option<Self> {
+        let Content::Part(Part::Expiry(expiry)) = version.value else { return None };
+        let (since, live, expired) = match scope {
+            Some(Scope::Ttl(scope)) => (scope.since, &scope.live[..], &scope.expired[..]),
+            _ => (Some(WallTime::default()), &[][..], &[][..]),
+        };
+        Some(Self { stamp: version.stamp, expiry, is_change: true, dot, since, live, expired })
+    }
+
+    fn of_value(value: &Life, changes: &[Self]) -> Self {
+        let change = changes.iter().find(|change| value.ttls.last() == Some(&(change.stamp, change.dot)));
+        let (stamp, expired) = change.map_or((value.newest.0, &[][..]), |change| (change.stamp, change.expired));
+        let (expiry, dot, since) = (value.lifetime.expiry(), value.newest.1, Some(value.created));
+        Self { stamp, expiry, is_change: false, dot, since, live: &[], expired }
+    }
+
+    fn applies_to(&self, life: &Life) -> bool {
+        let began_in_time = match life.generation {
+            Generation::Value(_) => life.newest.0 < self.stamp,
+            Generation::Crdt(_, created) => created.0 == 0 || self.expiry.is_none_or(|at| created < at),
+        };
+        let overlaps = began_in_time && self.since.is_some_and(|since| life.is_live(since));
+        self.live.contains(&life.generation) || overlaps && !self.expired.contains(&life.generation)
+    }
+}
+
+/// The generations of a set.
+#[derive(Debug, Default)]
+pub(crate) struct Timeline {
+    lives: BTreeMap<Generation, Life>,
+    /// The merged state of the counter.
+    pub(crate) counter: Counter,
+    /// The expiry time of the newest TTL change.
+    newest_expiry: Option<WallTime>,
+}
+
+impl Timeline {
+    pub(crate) fn of(set: &SiblingSet) -> Self {
+        let (mut timeline, counter) = (Self::default(), set.counter());
+        for (dot, version) in set.live() {
+            if let Some(generation) = set.generation(dot, version) {
+                timeline.add(generation, (version.stamp, dot), version.value.deadline());
+            }
+        }
+        let states = set.live().filter(|(_, version)| matches!(version.value, Content::Part(Part::Counter(_))));
+        if let Some((newest, dot)) = states.map(|(dot, version)| (version.stamp, dot)).max() {
+            for (_, created, stamp) in counter.generations() {
+                timeline.add(Generation::Crdt(CrdtType::Counter, created), (stamp.unwrap_or(newest), dot), None);
+            }
+        }
+        let mut ttls: Vec<_> = set.live().filter_map(|(dot, one)| Ttl::of_change(dot, one, set.scope(dot))).collect();
+        ttls.sort_unstable();
+        let newest_expiry = ttls.last().and_then(|ttl| ttl.expiry);
+        let is_counter = |life: &&mut Life| life.generation.crdt_type() == Some(CrdtType::Counter);
+        timeline.lives.values_mut().filter(|life| !is_counter(life)).for_each(|life| life.apply(&ttls));
+        // A counter may count from a plain value, so it expires with it.
+        let of_values: Vec<_> = timeline.of_type(None).map(|value| Ttl::of_value(value, &ttls)).collect();
+        ttls.extend(of_values);
+        ttls.sort_unstable();
+        timeline.lives.values_mut().filter(is_counter).for_each(|life| life.apply(&ttls));
+        Self { counter, newest_expiry, ..timeline }
+    }
+
+    fn add(&mut self, generation: Generation, version: (Stamp, Dot), expiry: Option<WallTime>) {
+        let created = match generation {
+            Generation::Crdt(_, created) => created,
+            // Its timestamp may come from a faster clock than its expiry time.
+            Generation::Value(_) => {
+                WallTime(version.0.wall_ms.min(expiry.map_or(u64::MAX, |at| at.0.saturating_sub(1))))
+            }
+        };
+        let new = || Life { generation, created, lifetime: Lifetime::of(expiry), newest: version, ttls: Vec::new() };
+        let life = self.lives.entry(generation).or_insert_with(new);
+        life.newest = life.newest.max(version);
+    }
+
+    pub(crate) fn lives(&self) -> impl Iterator<Item = &Life> + Clone {
+        self.lives.values()
+    }
+
+    /// Yields the generations of one type of CRDT, or the plain values.
+    pub(crate) fn of_type(&self, kind: Option<CrdtType>) -> impl Iterator<Item = &Life> + Clone {
+        self.lives().filter(move |life| life.generation.crdt_type() == kind)
+    }
+
+    pub(crate) fn get(&self, generation: Generation) -> Option<&Life> {
+        self.lives.get(&generation)
+    }
+
+    /// Returns the selected runs of the counter. A run that is reset belongs to no generation.
+    pub(crate) fn runs(&self, is_selected: impl Fn(Option<&Life>) -> bool) -> Counter {
+        let life = |created| self.get(Generation::Crdt(CrdtType::Counter, created));
+        self.counter.select(|created| is_selected(created.and_then(life)))
+    }
+
+    pub(super) fn lifetime(&self, set: &SiblingSet, dot: Dot, version: &Version) -> Lifetime {
+        let of = |generation| self.get(generation).map(|life| life.lifetime);
+        let lifetime = match &version.value {
+            Content::Part(Part::Counter(state)) => {
+                let runs = self.counter.generations().filter(|(first, ..)| state.has_run(*first));
+                runs.filter_map(|(_, created, _)| of(Generation::Crdt(CrdtType::Counter, created))).max()
+            }
+            // It must outlast concurrent additions that have not arrived yet.
+            Content::Part(Part::Expiry(_)) => self.newest_expiry.map(Lifetime::Until),
+            _ => set.generation(dot, version).and_then(of),
+        };
+        lifetime.unwrap_or(Lifetime::Over)
     }
 }
 
@@ -60,38 +214,28 @@ impl SiblingSet {
         self.live().filter(|(_, version)| version.value.part().is_none()).max_by_key(|&(dot, version)| (version, dot))
     }
 
-    fn newest_expiry(&self) -> Option<(Stamp, Option<WallTime>)> {
-        let expiry = |version: &Version| match version.value {
-            Content::Part(Part::Expiry(at)) => Some((version.stamp, at)),
-            _ => None,
-        };
-        self.live.values().filter_map(expiry).max()
+    /// Returns the generation of a plain value, member or field.
+    pub(crate) fn generation(&self, dot: Dot, version: &Version) -> Option<Generation> {
+        match (&version.value, self.scope(dot)) {
+            (Content::Deleted, _) => None,
+            (Content::Part(part), Some(Scope::Entry(created))) => Some(Generation::Crdt(part.entry()?.0, *created)),
+            (Content::Part(part), _) => Some(Generation::Crdt(part.entry()?.0, WallTime::default())),
+            _ => Some(Generation::Value(dot)),
+        }
+    }
+
+    /// Returns `true` if it has only tombstones and plain values that are live at `at`, as most keys do.
+    pub(crate) fn is_plain_and_live(&self, at: WallTime) -> bool {
+        self.live.values().all(|one| one.value.part().is_none() && one.value.deadline().is_none_or(|end| end > at))
     }
 
     /// Returns the live versions with their lifetimes.
     pub(crate) fn lifetimes(&self) -> impl Iterator<Item = (Dot, &Version, Lifetime)> {
-        let newest = self.newest_expiry();
-        let expiry = newest.and_then(|(_, at)| at);
-        let of_value = move |version: &Version| {
-            let is_overridden = newest.is_some_and(|(stamp, _)| stamp > version.stamp);
-            Lifetime::of(if is_overridden { expiry } else { version.value.deadline() })
-        };
-        let of_counter = if self.counter().is_reset() {
-            Lifetime::Over
-        } else {
-            let base = self.newest_plain().filter(|(_, version)| version.value != Content::Deleted);
-            base.map_or_else(|| Lifetime::of(expiry), |(_, version)| of_value(version))
-        };
-        self.live().map(move |(dot, version)| {
-            let lifetime = match &version.value {
-                Content::Deleted => Lifetime::Over,
-                Content::Value(_) | Content::Until(..) | Content::Ended(_) => of_value(version),
-                Content::Part(Part::Counter(_)) => of_counter,
-                Content::Part(Part::Member(_) | Part::Field(..)) => Lifetime::of(expiry),
-                // It must outlast concurrent additions that have not arrived yet.
-                Content::Part(Part::Expiry(_)) => expiry.map_or(Lifetime::Over, Lifetime::Until),
-            };
-            (dot, version, lifetime)
+        let timeline = self.has_parts().then(|| Timeline::of(self));
+        self.live().map(move |(dot, version)| match (&timeline, &version.value) {
+            (Some(timeline), _) => (dot, version, timeline.lifetime(self, dot, version)),
+            (None, Content::Deleted) => (dot, version, Lifetime::Over),
+            (None, content) => (dot, version, Lifetime::of(content.deadline())),
         })
     }
 

@@ -7,12 +7,10 @@ use alloc::vec::Vec;
 use core::fmt::Write;
 
 use super::by_dot::ByDot;
-use super::lifetime::Lifetime;
-use super::{Content, CrdtType, Dot, Part, SiblingSet, Stamp, Version};
+use super::lifetime::{Life, Lifetime, Timeline};
+use super::{Content, CrdtType, Dot, Generation, Part, Scope, SiblingSet, Stamp, Version};
 use crate::time::WallTime;
 use crate::value::Value;
-
-type Timed<'a> = (Dot, &'a Version, Lifetime);
 
 impl SiblingSet {
     /// Returns the set without parts, and without the values that have expired by `at`. CRDTs of different types, which
@@ -20,7 +18,7 @@ impl SiblingSet {
     /// checked, so if it has expired, no older version reappears.
     #[must_use]
     pub fn resolved(self, at: WallTime, last_writer_wins: bool) -> Self {
-        let mut set = if self.has_parts() { self.with_merged_parts(last_writer_wins) } else { self };
+        let mut set = if self.has_parts() { self.with_merged_parts(at, last_writer_wins) } else { self };
         if last_writer_wins {
             set = set.collapsed();
         }
@@ -28,51 +26,129 @@ impl SiblingSet {
         set
     }
 
-    fn with_merged_parts(&self, last_writer_wins: bool) -> Self {
-        let versions: Vec<Timed<'_>> = self.lifetimes().collect();
-        let newest_plain = self.newest_plain().map(|(dot, _)| dot);
-        let is_shown = |dot| !last_writer_wins || Some(dot) == newest_plain;
-        let plain = versions.iter().filter(|(dot, version, _)| version.value.part().is_none() && is_shown(*dot));
-        let mut live: ByDot<Version> =
-            plain.map(|(dot, version, lifetime)| (*dot, with_lifetime(version, *lifetime))).collect();
-        let counter = self.merged_counter(&versions, &mut live);
-        let mut known = self.known.clone();
-        if counter.is_none() {
-            // A write with this context must not replace a reset: its coordinator may not hold the reset to carry it over.
-            self.counters().for_each(|(dot, _)| _ = known.remove(dot));
-        }
-        let collections = [CrdtType::Set, CrdtType::Map].map(|kind| merged_collection(&versions, kind));
-        let merged: Vec<(Dot, Version)> = collections.into_iter().chain([counter]).flatten().collect();
-        if !merged.is_empty() {
-            live.retain(|_, version| version.value != Content::Deleted);
-        }
-        merged.into_iter().for_each(|(dot, version)| live.insert(dot, version));
-        let mut past = self.past.clone();
-        past.retain(|dot, _| known.covers(dot));
-        Self { known, live, past }
+    /// Returns the one value of a resolved set for a client that cannot handle siblings: the newest, or `None` if that
+    /// has expired or was deleted. So a value that a newer one has hidden does not return.
+    #[must_use]
+    pub fn newest_value(&self) -> Option<(Dot, &Version)> {
+        let deleted = self.deleted_upto();
+        let is_crdt =
+            |version: &Version| version.value.value().is_some_and(|one| CrdtType::of(&one.content_type).is_some());
+        let values = self.live().filter(|(_, version)| version.value != Content::Deleted);
+        let values = values.filter(|(_, version)| Some(version.stamp) > deleted || is_crdt(version));
+        values.max_by_key(|&(dot, version)| (version, dot)).filter(|(_, version)| version.value.value().is_some())
     }
 
-    /// Returns the counter as one version, and removes from `plain` the number that it counts from.
-    fn merged_counter(&self, versions: &[Timed<'_>], plain: &mut ByDot<Version>) -> Option<(Dot, Version)> {
-        let is_counter = |(_, version, lifetime): &&Timed<'_>| {
-            matches!(version.value, Content::Part(Part::Counter(_))) && *lifetime != Lifetime::Over
+    /// Returns the timestamp up to which tombstones hide plain values from [`Self::newest_value`].
+    fn deleted_upto(&self) -> Option<Stamp> {
+        self.scopes
+            .values()
+            .filter_map(|scope| if let Scope::Tombstone(upto) = scope { Some(*upto) } else { None })
+            .max()
+    }
+
+    /// Returns the newest plain value that is live. If it is an integer, the counter counts from it.
+    fn base(&self, timeline: &Timeline, at: WallTime, last_writer_wins: bool) -> Option<(Dot, &Version)> {
+        let deleted = self.deleted_upto();
+        let is_live = |(dot, version): &(Dot, &Version)| {
+            timeline.get(Generation::Value(*dot)).is_some_and(|life| life.is_live(at)) && Some(version.stamp) > deleted
         };
-        let &(dot, newest, lifetime) =
-            versions.iter().filter(is_counter).max_by_key(|(dot, one, _)| (one.stamp, *dot))?;
-        let (mut stamp, mut sum) = (newest.stamp, self.counter().sum());
-        if let Some((_, base)) = self.newest_plain() {
-            if let Content::Ended(_) = base.value {
-                return Some((dot, Version { stamp, value: base.value.clone(), request: None }));
-            }
-            if let Some(number) = base.value.value().and_then(Value::integer) {
-                (stamp, sum) = (stamp.max(base.stamp), sum.saturating_add(number.into()));
-                plain.retain(|_, other| other.value.value() != base.value.value());
+        match last_writer_wins {
+            true => self.newest_plain().filter(is_live),
+            false => self.live().filter(is_live).max_by_key(|&(dot, version)| (version, dot)),
+        }
+    }
+
+    /// Returns `true` if a generation contributes to the resolved value with this dot and type.
+    pub(crate) fn is_part_of(
+        &self,
+        life: &Life,
+        (dot, kind): (Dot, Option<CrdtType>),
+        timeline: &Timeline,
+        (at, last_writer_wins): (WallTime, bool),
+    ) -> bool {
+        let is_integer = |version: &Version| version.value.value().and_then(Value::integer).is_some();
+        match life.generation {
+            Generation::Crdt(own, _) => Some(own) == kind && life.is_live(at),
+            Generation::Value(own) if kind == Some(CrdtType::Counter) => self
+                .base(timeline, at, last_writer_wins)
+                .is_some_and(|(base, version)| base == own && is_integer(version)),
+            Generation::Value(own) => own == dot,
+        }
+    }
+
+    fn with_merged_parts(&self, at: WallTime, last_writer_wins: bool) -> Self {
+        let (timeline, newest_plain) = (Timeline::of(self), self.newest_plain().map(|(dot, _)| dot));
+        let is_shown = |dot| !last_writer_wins || Some(dot) == newest_plain;
+        let plain = self.live().filter(|(dot, version)| version.value.part().is_none() && is_shown(*dot));
+        let mut live: ByDot<Version> =
+            plain.map(|(dot, version)| (dot, with_lifetime(version, timeline.lifetime(self, dot, version)))).collect();
+        for kind in [CrdtType::Counter, CrdtType::Set, CrdtType::Map] {
+            let (shown, expired): (Vec<&Life>, _) = timeline.of_type(Some(kind)).partition(|life| life.is_live(at));
+            let lives =
+                if shown.is_empty() { &expired } else { &shown }.iter().map(|life| (life.newest, life.lifetime));
+            let Some(((stamp, dot), lifetime)) = lives.reduce(|one, next| (one.0.max(next.0), one.1.max(next.1)))
+            else {
+                continue;
+            };
+            let version = if kind == CrdtType::Counter {
+                let base = self.base(&timeline, at, last_writer_wins).filter(|_| !shown.is_empty());
+                let sum = timeline.runs(|life| life.is_some_and(|life| life.is_live(at))).sum();
+                merged_counter((sum, stamp, lifetime), base.map(|(dot, _)| dot), &mut live)
+            } else {
+                merged_version(kind, self.collection_json(kind, &shown), stamp, lifetime)
+            };
+            live.retain(|dot, other| other.value != Content::Deleted || self.scope(dot).is_some() && !last_writer_wins);
+            live.insert(dot, version);
+        }
+        let scopes =
+            self.scopes.iter().filter(|(dot, scope)| matches!(scope, Scope::Tombstone(_)) && live.contains_key(*dot));
+        let scopes = scopes.map(|(dot, scope)| (dot, scope.clone())).collect();
+        Self { known: self.known.clone(), live, past: self.past.clone(), scopes }
+    }
+
+    /// Returns these generations of a set or map. Of the concurrent values of a field, the newest is shown.
+    fn collection_json(&self, kind: CrdtType, shown: &[&Life]) -> String {
+        let mut entries: BTreeMap<&str, (Stamp, &Part)> = BTreeMap::new();
+        for (dot, version) in self.live() {
+            let generation = self.generation(dot, version);
+            let part = version.value.part().filter(|_| shown.iter().any(|life| Some(life.generation) == generation));
+            let Some((part, (_, name))) = part.zip(part.and_then(Part::entry)) else { continue };
+            let entry = entries.entry(name).or_insert((version.stamp, part));
+            *entry = (version.stamp, part).max(*entry);
+        }
+        let (open, close) = if kind == CrdtType::Set { ('[', ']') } else { ('{', '}') };
+        let mut json = String::from(open);
+        for (index, (name, (_, part))) in entries.into_iter().enumerate() {
+            json.extend((index > 0).then_some(','));
+            push_json_string(&mut json, name);
+            if let Part::Field(_, value) = part {
+                json.extend([":", value]);
             }
         }
-        // Concurrent increments may exceed the range that each of them checked.
-        let number = sum.clamp(i64::MIN.into(), i64::MAX.into());
-        Some((dot, merged_version(CrdtType::Counter, number.to_string(), stamp, lifetime)))
+        json.push(close);
+        json
     }
+}
+
+/// Returns the increments as one version, and removes from `plain` the number that they count from.
+fn merged_counter(
+    (mut sum, mut stamp, mut lifetime): (i128, Stamp, Lifetime),
+    base: Option<Dot>,
+    plain: &mut ByDot<Version>,
+) -> Version {
+    if let Some(base) = base.and_then(|dot| plain.get(dot)).cloned() {
+        if let Content::Ended(_) = base.value {
+            return Version { stamp, value: base.value, request: None };
+        }
+        if let Some(number) = base.value.value().and_then(Value::integer) {
+            (stamp, sum) = (stamp.max(base.stamp), sum.saturating_add(number.into()));
+            lifetime = lifetime.max(Lifetime::of(base.value.deadline()));
+            plain.retain(|_, other| other.value.value() != base.value.value() || other.stamp > base.stamp);
+        }
+    }
+    // Concurrent increments may exceed the range that each of them checked.
+    let number = sum.clamp(i64::MIN.into(), i64::MAX.into());
+    merged_version(CrdtType::Counter, number.to_string(), stamp, lifetime)
 }
 
 fn with_lifetime(version: &Version, lifetime: Lifetime) -> Version {
@@ -83,31 +159,6 @@ fn with_lifetime(version: &Version, lifetime: Lifetime) -> Version {
 fn merged_version(kind: CrdtType, json: String, stamp: Stamp, lifetime: Lifetime) -> Version {
     let value = Value { content_type: kind.content_type(), bytes: json.into() };
     Version { stamp, value: Content::new(value, lifetime.expiry()), request: None }
-}
-
-/// Returns a set or map as one version. Of the concurrent values of a field, the newest is shown.
-fn merged_collection(versions: &[Timed<'_>], kind: CrdtType) -> Option<(Dot, Version)> {
-    let mut entries: BTreeMap<&str, (Stamp, &Part)> = BTreeMap::new();
-    let mut newest = None;
-    for (dot, version, lifetime) in versions {
-        let Some(part) = version.value.part() else { continue };
-        let Some((_, name)) = part.entry().filter(|(of, _)| *of == kind) else { continue };
-        let entry = entries.entry(name).or_insert((version.stamp, part));
-        *entry = (version.stamp, part).max(*entry);
-        newest = newest.max(Some((version.stamp, *dot, *lifetime)));
-    }
-    let (stamp, dot, lifetime) = newest?;
-    let (open, close) = if kind == CrdtType::Set { ('[', ']') } else { ('{', '}') };
-    let mut json = String::new();
-    for (name, (_, part)) in entries {
-        json.push(if json.is_empty() { open } else { ',' });
-        push_json_string(&mut json, name);
-        if let Part::Field(_, value) = part {
-            json.extend([":", value]);
-        }
-    }
-    json.push(close);
-    Some((dot, merged_version(kind, json, stamp, lifetime)))
 }
 
 fn push_json_string(json: &mut String, text: &str) {

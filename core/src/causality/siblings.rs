@@ -10,13 +10,13 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::cmp::{Ordering, Reverse};
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::by_dot::ByDot;
 use super::content::Content;
 use super::request_name::{Remembered, RequestName};
-use super::{Dot, DotSpan, FreshDot, Malformed, Part, Stamp, VersionVector};
+use super::{Dot, DotSpan, FreshDot, Scope, Stamp, VersionVector};
 use crate::limits;
 use crate::time::WallTime;
 use crate::value::Value;
@@ -95,13 +95,15 @@ pub struct SiblingSet {
     pub(super) live: ByDot<Version>,
     /// The idempotency keys of superseded versions. Their dots are in `known` and not in `live`.
     pub(super) past: ByDot<Remembered>,
+    /// The scopes of the live versions that have one.
+    pub(super) scopes: ByDot<Scope>,
 }
 
 impl SiblingSet {
     /// Creates the set of a key that was never written.
     #[must_use]
     pub const fn new() -> Self {
-        Self { known: VersionVector::new(), live: ByDot::new(), past: ByDot::new() }
+        Self { known: VersionVector::new(), live: ByDot::new(), past: ByDot::new(), scopes: ByDot::new() }
     }
 
     /// Reconstructs a set from the versions and context of a read response. For checking responses, not for storage.
@@ -112,7 +114,33 @@ impl SiblingSet {
             known.insert(dot);
             live.insert(dot, version);
         }
-        Self { known, live, past: ByDot::new() }
+        Self { known, live, ..Self::new() }
+    }
+
+    /// Returns a set of only these versions. For planning a write, not for storage.
+    pub(crate) fn excerpt(versions: impl Iterator<Item = (Dot, Version, Option<Scope>)>) -> Self {
+        let mut set = Self::new();
+        for (dot, version, scope) in versions {
+            set.known.insert(dot);
+            set.live.insert(dot, version);
+            set.set_scope(dot, scope);
+        }
+        set
+    }
+
+    pub(crate) fn scope(&self, dot: Dot) -> Option<&Scope> {
+        self.scopes.get(dot)
+    }
+
+    /// Sets the scope of a version that has just been written.
+    pub(crate) fn set_scope(&mut self, dot: Dot, scope: Option<Scope>) {
+        if let Some(scope) = scope.filter(|_| self.contains(dot)) {
+            self.scopes.insert(dot, scope);
+        }
+    }
+
+    pub(super) fn drop_superseded_scopes(&mut self) {
+        self.scopes.retain(|dot, _| self.live.contains_key(dot));
     }
 
     /// Merges all sets, skipping any that would exceed a [`SetLimit`].
@@ -160,6 +188,13 @@ impl SiblingSet {
                 None => {}
             }
         }
+        self.drop_superseded_scopes();
+        for (dot, scope) in other.scopes.iter() {
+            if self.contains(dot) && self.scope(dot) < Some(scope) {
+                self.scopes.insert(dot, scope.clone());
+                changed = true;
+            }
+        }
         changed |= self.known.merge(&other.known);
         let past_before = core::mem::replace(&mut self.past, past);
         self.settle_duplicates();
@@ -183,23 +218,28 @@ impl SiblingSet {
         self.insert(context, fresh, version)
     }
 
-    /// Like [`Self::update`], for a write of several versions with increasing dots. It may repeat an idempotency key.
+    /// Adds versions with increasing dots, and then supersedes the `replaced` ones, which must be live. The versions may
+    /// repeat an idempotency key.
     pub(crate) fn update_all(
         &mut self,
-        context: &VersionVector,
-        versions: Vec<(FreshDot, Version)>,
+        replaced: &VersionVector,
+        versions: Vec<(FreshDot, Version, Option<Scope>)>,
     ) -> Result<(), UpdateError> {
-        let mut versions = versions.into_iter();
-        let Some((first, version)) = versions.next() else { return Ok(()) };
-        self.insert(context, first, version)?;
-        let mut last = first.dot();
-        for (fresh, version) in versions {
+        let mut last: Option<Dot> = None;
+        for (fresh, version, scope) in versions {
             let dot = fresh.dot();
-            assert!(dot.actor == last.actor && dot.counter > last.counter, "{dot:?} does not follow {last:?}");
-            self.known.cover(DotSpan { actor: dot.actor, after: last.counter, upto: dot.counter });
-            self.live.insert(dot, version);
-            last = dot;
+            if let Some(last) = last.replace(dot) {
+                assert!(dot.actor == last.actor && dot.counter > last.counter, "{dot:?} does not follow {last:?}");
+                self.known.cover(DotSpan { actor: dot.actor, after: last.counter, upto: dot.counter });
+                self.live.insert(dot, version);
+            } else {
+                self.insert(&VersionVector::new(), fresh, version)?;
+            }
+            self.set_scope(dot, scope);
         }
+        self.remember_overwritten(replaced, None);
+        self.bury(|dot| replaced.covers(dot));
+        self.settle_duplicates();
         Ok(())
     }
 
@@ -220,7 +260,7 @@ impl SiblingSet {
 
         self.known = known;
         self.remember_overwritten(context, version.request.map(|name| name.key));
-        self.live.retain(|live, _| !context.covers(live));
+        self.bury(|live| context.covers(live));
         self.live.insert(dot, version);
         self.settle_duplicates();
         self.assert_consistent();
@@ -244,6 +284,7 @@ impl SiblingSet {
     pub fn bury(&mut self, is_dead: impl Fn(Dot) -> bool) -> bool {
         let before = self.live.len();
         self.live.retain(|dot, _| !is_dead(dot));
+        self.drop_superseded_scopes();
         self.live.len() < before
     }
 
@@ -297,10 +338,7 @@ impl SiblingSet {
     /// Returns the total size of the live values, members and fields, in bytes.
     #[must_use]
     pub fn value_bytes(&self) -> u64 {
-        let bytes = self.live.values().map(|version| match &version.value {
-            Content::Part(part) => part.bytes(),
-            content => content.value().map_or(0, |value| value.bytes.len()),
-        });
+        let bytes = self.live.values().map(|version| version.value.bytes());
         u64::try_from(bytes.sum::<usize>()).unwrap_or(u64::MAX)
     }
 
@@ -365,7 +403,7 @@ impl SiblingSet {
     #[must_use]
     pub fn collapsed(&self) -> Self {
         let live = self.newest().map(|(dot, version)| (dot, version.clone())).into_iter().collect();
-        Self { known: self.known.clone(), live, past: ByDot::new() }
+        Self { known: self.known.clone(), live, ..Self::new() }
     }
 
     /// Returns `true` if merging `other` would change neither the history nor the live versions. The idempotency keys
@@ -416,127 +454,14 @@ impl SiblingSet {
     }
 }
 
-#[cfg(test)]
-impl SiblingSet {
-    /// Returns a set with every kind of content and both states of a superseded version.
-    pub(crate) fn example() -> Self {
-        use super::request_name::Fate;
-        use crate::id::{ActorId, RequestKey};
-
-        let mut known = VersionVector::new();
-        known.cover(DotSpan { actor: ActorId(1), after: 0, upto: 10 });
-        let name = |counter| RequestName::new(RequestKey(u128::from(counter)), &VersionVector::new());
-        let stamp = Stamp { wall_ms: 1, logical: 1 };
-        let version = |counter, value| (0, counter, Version { stamp, value, request: Some(name(counter)) });
-        let (value, deadline) = (Value::json("1"), WallTime(1));
-        let mut counter = super::Counter::default();
-        counter.add(Dot { actor: ActorId(1), counter: 1 }, -1);
-        let contents = [
-            Content::Value(value.clone()),
-            Content::Deleted,
-            Content::Until(value, deadline),
-            Content::Ended(deadline),
-            Content::Part(Part::Counter(counter)),
-            Content::Part(Part::Member("a".into())),
-            Content::Part(Part::Field("a".into(), "1".into())),
-            Content::Part(Part::Expiry(Some(deadline))),
-        ];
-        let live = (3..).zip(contents).map(|(counter, value)| version(counter, value)).collect();
-        let past = [(1, Fate::Superseded), (2, Fate::Overwritten)].map(|(counter, fate)| {
-            (Dot { actor: ActorId(1), counter }, Remembered { name: name(counter), fate, noticed_ms: 1 })
-        });
-        Self::try_from(Wire { known, live, past: Vec::from(past) }).expect("a valid set")
-    }
-}
-
 fn check_spans(known: &VersionVector) -> Result<(), SetLimit> {
     if known.len() > limits::ACTORS_MAX { Err(SetLimit::Spans { found: known.len() }) } else { Ok(()) }
 }
 
-/// The storage and wire format of a set. A live dot is encoded as the index of its span and its offset in that span.
-#[derive(Serialize, Deserialize)]
-struct Wire<K = VersionVector, L = Vec<(u32, u64, Version)>, P = Vec<(Dot, Remembered)>> {
-    known: K,
-    live: L,
-    past: P,
-}
-
-/// Serialises the live versions of a set without an intermediate vector.
-struct Live<'a>(&'a SiblingSet);
-
-impl Serialize for Live<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut spans = self.0.known.iter().zip(0_u32..).peekable();
-        serializer.collect_seq(self.0.live.iter().map(|(dot, version)| {
-            // Both are sorted, so the span is the previous dot's or a later one.
-            while spans.next_if(|(span, _)| (span.actor, span.upto) < (dot.actor, dot.counter)).is_some() {}
-            let (span, index) = spans.peek().filter(|(span, _)| span.actor == dot.actor).expect("a live dot is known");
-            (*index, dot.counter - span.after, version)
-        }))
-    }
-}
-
-impl Serialize for SiblingSet {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        Wire { known: &self.known, live: Live(self), past: self.past.as_slice() }.serialize(serializer)
-    }
-}
-
-impl<'de> Deserialize<'de> for SiblingSet {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let wire: Wire = Wire::deserialize(deserializer)?;
-        Self::try_from(wire).map_err(serde::de::Error::custom)
-    }
-}
-
-impl TryFrom<Wire> for SiblingSet {
-    type Error = Malformed;
-
-    fn try_from(wire: Wire) -> Result<Self, Malformed> {
-        if wire.live.len() > limits::SIBLINGS_WIRE_MAX {
-            return Err(Malformed::SiblingCount { found: wire.live.len() });
-        }
-        if wire.past.len() > limits::REQUESTS_WIRE_MAX {
-            return Err(Malformed::RequestCount { found: wire.past.len() });
-        }
-        let mut live = ByDot::with_capacity(wire.live.len());
-        for (index, offset, version) in wire.live {
-            let span = usize::try_from(index).ok().and_then(|index| wire.known.iter().nth(index));
-            let Some(span) = span.filter(|span| 0 < offset && offset <= span.upto - span.after) else {
-                return Err(Malformed::UnknownDot { span: index, offset });
-            };
-            let dot = Dot { actor: span.actor, counter: span.after + offset };
-            if live.keys().next_back().is_some_and(|last| last >= dot) {
-                return Err(Malformed::DotOrder { dot });
-            }
-            if let Some(value) = version.value.value()
-                && value.bytes.len() > limits::VALUE_BYTES_MAX
-            {
-                return Err(Malformed::ValueLength { length: value.bytes.len() });
-            }
-            if matches!(version.value.part(), Some(Part::Counter(counter)) if !counter.is_well_formed()) {
-                return Err(Malformed::Counter { dot });
-            }
-            live.insert(dot, version);
-        }
-        let mut past = ByDot::with_capacity(wire.past.len());
-        for (dot, remembered) in wire.past {
-            if !wire.known.covers(dot) || live.contains_key(dot) {
-                return Err(Malformed::NotSuperseded { dot });
-            }
-            if past.keys().next_back().is_some_and(|last| last >= dot) {
-                return Err(Malformed::DotOrder { dot });
-            }
-            past.insert(dot, remembered);
-        }
-        let mut set = Self { known: wire.known, live, past };
-        set.settle_duplicates();
-        Ok(set)
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use crate::causality::Malformed;
+    use crate::causality::encoding::Wire;
     use alloc::string::ToString;
     use alloc::vec;
 
@@ -561,7 +486,7 @@ mod tests {
             vector.cover(DotSpan { actor, after, upto });
         }
         let live = live.into_iter().filter(|(dot, _)| vector.covers(*dot)).collect();
-        SiblingSet { known: vector, live, past: ByDot::new() }
+        SiblingSet { known: vector, live, ..SiblingSet::new() }
     }
 
     fn dot(actor: ActorId, counter: u64) -> Dot {
@@ -707,7 +632,7 @@ mod tests {
     fn malformed_sets_are_rejected() {
         let known = set(&[(A, 4, 6), (B, 0, 1)], Vec::new()).known;
         let live = |dots: &[(u32, u64)]| {
-            let live = dots.iter().map(|&(span, offset)| (span, offset, version(1, None))).collect();
+            let live = dots.iter().map(|&(span, offset)| (span, offset, version(1, None).into())).collect();
             SiblingSet::try_from(Wire { known: known.clone(), live, past: Vec::new() })
         };
         assert_eq!(
@@ -733,7 +658,7 @@ mod tests {
             let name = RequestName::new(RequestKey(1), &VersionVector::new());
             let remembered = Remembered { name, fate: Fate::Superseded, noticed_ms: 0 };
             let past = dots.iter().map(|counter| (dot(A, *counter), remembered)).collect();
-            SiblingSet::try_from(Wire { known: known.clone(), live: vec![(0, 3, version(1, None))], past })
+            SiblingSet::try_from(Wire { known: known.clone(), live: vec![(0, 3, version(1, None).into())], past })
         };
         assert!(past(&[1, 2, 4]).is_ok());
         assert_eq!(past(&[2, 1]), Err(Malformed::DotOrder { dot: dot(A, 1) }));
@@ -748,15 +673,15 @@ mod tests {
     #[test]
     fn decoded_sets_are_bounded() {
         let mut known = VersionVector::new();
-        known.cover(DotSpan { actor: A, after: 0, upto: 20_000 });
-        let live = |count| (1..=count).map(|offset| (0, offset, version(1, None))).collect();
-        assert!(SiblingSet::try_from(Wire { known: known.clone(), live: live(10_000), past: Vec::new() }).is_ok());
-        let many = SiblingSet::try_from(Wire { known: known.clone(), live: live(10_001), past: Vec::new() });
-        assert_eq!(many, Err(Malformed::SiblingCount { found: 10_001 }));
+        known.cover(DotSpan { actor: A, after: 0, upto: 40_000 });
+        let live = |count| (1..=count).map(|offset| (0, offset, version(1, None).into())).collect();
+        assert!(SiblingSet::try_from(Wire { known: known.clone(), live: live(30_000), past: Vec::new() }).is_ok());
+        let many = SiblingSet::try_from(Wire { known: known.clone(), live: live(30_001), past: Vec::new() });
+        assert_eq!(many, Err(Malformed::SiblingCount { found: 30_001 }));
 
         let bytes = vec![0; limits::VALUE_BYTES_MAX + 1];
         let large = Version { value: Content::Value(Value::json(bytes)), ..version(1, None) };
-        let large = SiblingSet::try_from(Wire { known, live: vec![(0, 1, large)], past: Vec::new() });
+        let large = SiblingSet::try_from(Wire { known, live: vec![(0, 1, large.into())], past: Vec::new() });
         assert_eq!(large, Err(Malformed::ValueLength { length: limits::VALUE_BYTES_MAX + 1 }));
     }
 

@@ -26,7 +26,7 @@ const FORMAT_WITH_REQUESTS: u8 = 2;
 /// The format of a context that also has idempotency keys and a counter.
 const FORMAT_WITH_COUNTER: u8 = 3;
 /// The most runs of a counter in a context, which must fit an HTTP header.
-const RUNS_MAX: usize = 48;
+pub(super) const RUNS_MAX: usize = 48;
 /// Maximum encoded size of an idempotency key: a span index, a counter and the name, all as varints.
 const REQUEST_BYTES_MAX: usize = 2 + 9 + 19 + 10;
 /// Length of the truncated MAC, in bytes.
@@ -104,7 +104,8 @@ pub(crate) struct ClientContext {
     pub(crate) versions: VersionVector,
     /// The idempotency keys of the latest ones.
     requests: Vec<(Dot, RequestName)>,
-    /// The counter that the client has read. It has no runs if they did not fit, and then stands for all increments.
+    /// The counter that the client has read. It has no runs if they did not fit, and is then valid only while the
+    /// counter is unchanged.
     pub(crate) counter: Option<Counter>,
 }
 

@@ -1,7 +1,10 @@
 //! Changes to CRDTs, and to the TTL of any eventual key. Unlike a write, a change replaces only the versions that it
 //! concerns, so concurrent changes merge. `plan` works out those versions; [`crate::causality::Part`] describes them.
 
+mod draft;
+mod overwrite;
 mod plan;
+mod removal;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -12,7 +15,10 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 pub use smol_str::SmolStr as Text;
 
-pub(crate) use self::plan::Plan;
+pub(crate) use self::draft::Draft;
+pub(crate) use self::overwrite::{Overwrite, tombstone_scope};
+pub(crate) use self::plan::{Increment, NewVersion, Plan};
+pub(crate) use self::removal::{Resolution, Rules};
 pub use crate::causality::CrdtType;
 use crate::causality::Dot;
 use crate::error::RequestError;
@@ -128,7 +134,7 @@ impl Change {
     /// Runs the checks that do not depend on the key's value.
     pub(crate) fn validate(&self) -> Result<(), RequestError> {
         let (count, bytes) = self.edit.written().fold((0, 0), |(count, bytes), (_, size)| (count + 1, bytes + size));
-        check_size(count, bytes, self.replace)?;
+        check_size(count, bytes, if self.replace { limits::CRDT_RESTORE_FACTOR } else { 1 })?;
         let Some(removed) = self.edit.removed() else { return Ok(()) };
         if removed.len() > limits::SIBLINGS_WIRE_MAX {
             let reason = format!("it removes more than {} members or fields: split it", limits::SIBLINGS_WIRE_MAX);
@@ -164,9 +170,8 @@ impl fmt::Display for Change {
     }
 }
 
-/// Rejects additions that leave a set or map beyond its limits.
-const fn check_size(entries: usize, bytes: usize, is_replacement: bool) -> Result<(), RequestError> {
-    let factor = if is_replacement { limits::CRDT_RESTORE_FACTOR } else { 1 };
+/// Rejects additions that leave a set or map beyond a multiple of its limits.
+const fn check_size(entries: usize, bytes: usize, factor: usize) -> Result<(), RequestError> {
     if entries > factor * limits::CRDT_ENTRIES_MAX || bytes > factor * limits::CRDT_BYTES_MAX {
         return Err(RequestError::CrdtFull { entries: entries as u64, bytes: bytes as u64 });
     }

@@ -1,13 +1,19 @@
 //! Works out which versions of a key a change replaces, and which it writes.
 
+use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::ToString;
 use alloc::vec::Vec;
 
-use super::{Change, Edit, Expiry, Text, check_size};
-use crate::causality::{Content, Counter, CrdtType, Dot, Part, SiblingSet, Version};
+use super::draft::{Draft, largest};
+use super::removal::ttl_dots;
+use super::{Change, Edit, Expiry, Resolution, Rules, check_size};
+use crate::causality::{
+    Content, Counter, CrdtType, Dot, Generation, Life, Part, Scope, SiblingSet, Stamp, Timeline, TtlScope,
+};
 use crate::error::RequestError;
-use crate::planted::{Planted, PlantedBug};
+use crate::limits;
+use crate::planted::PlantedBug;
 use crate::time::WallTime;
 use crate::value::Value;
 
@@ -16,149 +22,274 @@ use crate::value::Value;
 pub(crate) struct Plan {
     /// The live versions that it replaces.
     pub(crate) replaced: BTreeSet<Dot>,
-    /// The state of the counter, and the amount to add to it. An increment needs its dot, so the caller adds it.
-    pub(crate) increment: Option<(Counter, i64)>,
+    /// An increment needs its dot, so the caller adds it.
+    pub(crate) increment: Option<Increment>,
     /// The other versions that it writes.
-    pub(crate) contents: Vec<Content>,
+    pub(crate) versions: Vec<NewVersion>,
+    /// A timestamp that they must exceed, although its writer's clock may have been far ahead.
+    pub(crate) after: Stamp,
     /// See [`super::Changed::count`].
     pub(crate) count: u32,
 }
 
+#[derive(Debug)]
+pub(crate) struct Increment {
+    pub(crate) state: Counter,
+    pub(crate) amount: i64,
+    /// The creation time of its generation.
+    pub(crate) created: WallTime,
+}
+
+/// A version that has no dot yet.
+#[derive(Debug)]
+pub(crate) struct NewVersion {
+    pub(crate) content: Content,
+    pub(crate) scope: Option<Scope>,
+    /// The timestamp of the original, if it is a copy.
+    pub(crate) stamp: Option<Stamp>,
+}
+
+impl From<Content> for NewVersion {
+    fn from(content: Content) -> Self {
+        Self { content, scope: None, stamp: None }
+    }
+}
+
 impl Plan {
-    /// Plans a change at time `now`. Returns `None` if there is nothing to change.
-    pub(crate) fn of(
-        change: &Change,
-        set: &SiblingSet,
-        (now, last_writer_wins): (WallTime, bool),
-        bugs: Planted,
-    ) -> Result<Option<Self>, RequestError> {
-        let resolved = if change.replace { SiblingSet::new() } else { set.clone().resolved(now, last_writer_wins) };
-        let shown = resolved.values().first().map(|(_, version)| &version.value);
-        let value = shown.and_then(Content::value);
-        // An earlier release may have stored a plain value under the content type of a CRDT.
-        let is_plain = resolved
-            .values()
-            .first()
-            .is_some_and(|(dot, _)| set.live().any(|(own, version)| own == *dot && version.value.part().is_none()));
-        let found = value.map(|value| CrdtType::of(&value.content_type).filter(|_| !is_plain));
-        let mut plan = Self { replaced: obsolete(set, shown.is_none(), now, last_writer_wins), ..Self::default() };
+    /// Plans the removal of expired data, which precedes the changes. It includes values that were dropped before their
+    /// expiry time, so the caller must know that no owner has them.
+    pub(crate) fn cleanup(draft: &mut Draft, rules: &Rules) -> Option<Self> {
+        let (set, timeline) = (draft.committed(), Timeline::of(draft.committed()));
+        let mut expired = rules.removable(set, &timeline);
+        if set.lacks_value(rules.now) {
+            let dropped = set.live().filter(|(_, version)| matches!(version.value, Content::Ended(_)));
+            expired.extend(dropped.map(|(dot, _)| Generation::Value(dot)));
+            expired.extend(timeline.of_type(Some(CrdtType::Counter)).map(|life| life.generation));
+        }
+        if expired.is_empty() {
+            return None;
+        }
+        let mut planner = Planner::new(draft, rules);
+        planner.removed.append(&mut expired);
+        planner.remove(false);
+        if rules.bugs.has(PlantedBug::ExpiredCounterIsNotReset) {
+            planner.plan.versions.clear();
+        }
+        Some(planner.plan)
+    }
+
+    /// Plans a change. Returns `None` if there is nothing to change.
+    pub(crate) fn of(change: &Change, draft: &mut Draft, rules: &Rules) -> Result<Option<Self>, RequestError> {
+        let mut planner = Planner::new(draft, rules);
+        if change.replace {
+            (planner.shown, planner.removed) = (None, planner.timeline.lives().map(|life| life.generation).collect());
+        }
         let exists = match &change.edit {
-            Edit::Keep => shown.is_some(),
-            Edit::Add(amount) => plan.add(*amount, value, change.replace).map(|()| true)?,
-            _ => plan.edit_entries(change, set, found, bugs)?,
+            Edit::Keep => planner.shown.is_some(),
+            Edit::Add(amount) => planner.add(*amount, change.replace).map(|()| true)?,
+            _ => planner.edit_entries(change)?,
         };
         let expiry = match change.expiry {
             Expiry::At(at) => Some(Some(at)),
-            Expiry::Never => resolved.ends_at().or_else(|| shown?.deadline()).map(|_| None),
-            Expiry::Keep if plan.increment.is_some() && bugs.has(PlantedBug::IncrementCarriesExpiry) => {
-                Some(shown.and_then(Content::deadline))
+            // Even if this node sees no TTL, another owner may have one.
+            Expiry::Never => Some(None),
+            Expiry::Keep if planner.plan.increment.is_some() && rules.bugs.has(PlantedBug::IncrementCarriesExpiry) => {
+                Some(planner.shown.as_ref().and_then(|shown| shown.expiry))
             }
             Expiry::Keep => None,
         };
         let expiry = expiry.filter(|_| exists);
         if change.edit == Edit::Keep {
-            plan.count = u32::from(expiry.is_some());
+            let had_ttl = planner.live().any(|life| life.lifetime.expiry().is_some());
+            planner.plan.count = u32::from(expiry.is_some_and(|at| at.is_some() || had_ttl));
         }
-        if plan.count == 0 && plan.contents.is_empty() && expiry.is_none() && !change.replace {
+        if planner.target.is_none() && planner.plan.replaced.is_empty() && expiry.is_none() && !change.replace {
             return Ok(None);
         }
-        if expiry.is_some() || !exists {
-            plan.replace_all(set, |content| matches!(content, Content::Part(Part::Expiry(_))));
-        }
-        match (expiry, value) {
-            (Some(at), Some(value)) if bugs.has(PlantedBug::ExpireRewritesValue) && is_plain => {
-                plan.replace_all(set, |content| content.value().is_some());
-                plan.contents.push(Content::new(value.clone(), at));
-            }
-            _ => plan.contents.extend(expiry.map(|at| Content::Part(Part::Expiry(at)))),
-        }
-        plan.carry_counter(set, bugs);
-        if plan.contents.is_empty() && plan.increment.is_none() {
-            plan.replace_all(set, |content| *content == Content::Deleted);
-            plan.contents.push(Content::Deleted);
-        }
-        Ok(Some(plan))
+        expiry.into_iter().for_each(|at| planner.set_ttl(at));
+        planner.replace_tombstones();
+        planner.remove(expiry.is_some());
+        Ok(Some(planner.plan))
     }
+}
 
-    fn replace_all(&mut self, set: &SiblingSet, is_replaced: impl Fn(&Content) -> bool) {
-        self.replaced.extend(set.live().filter(|(_, version)| is_replaced(&version.value)).map(|(dot, _)| dot));
-    }
+/// The value to which a change applies.
+struct Shown {
+    dot: Dot,
+    kind: Option<CrdtType>,
+    value: Value,
+    expiry: Option<WallTime>,
+}
 
-    fn add(&mut self, amount: i64, shown: Option<&Value>, is_replacement: bool) -> Result<(), RequestError> {
-        let wrong_type = |value: &Value| RequestError::WrongType {
-            found: CrdtType::of(&value.content_type),
-            needed: Some(CrdtType::Counter),
+struct Planner<'a> {
+    draft: &'a mut Draft,
+    rules: &'a Rules,
+    outline: SiblingSet,
+    timeline: Timeline,
+    shown: Option<Shown>,
+    /// The generation to which the change adds.
+    target: Option<(CrdtType, WallTime)>,
+    /// The generations of which it leaves nothing.
+    removed: BTreeSet<Generation>,
+    plan: Plan,
+}
+
+impl<'a> Planner<'a> {
+    fn new(draft: &'a mut Draft, rules: &'a Rules) -> Self {
+        let (outline, last_writer_wins) = (draft.outline(), rules.resolution == Resolution::LastWriterWins);
+        let (timeline, resolved) = (Timeline::of(&outline), outline.clone().resolved(rules.now, last_writer_wins));
+        let has_siblings = rules.resolution == Resolution::Siblings;
+        let newest = if has_siblings { resolved.values().first().copied() } else { resolved.newest_value() };
+        let shown = newest.and_then(|(dot, version)| {
+            let value = version.value.value()?.clone();
+            // An earlier release may have stored a plain value under the content type of a CRDT.
+            let kind = CrdtType::of(&value.content_type).filter(|_| timeline.get(Generation::Value(dot)).is_none());
+            Some(Shown { dot, kind, value, expiry: version.value.deadline() })
+        });
+        // The values that the newest one hides must not reappear after the change.
+        let is_shown = |life: &Life| {
+            shown.as_ref().is_some_and(|shown| {
+                outline.is_part_of(life, (shown.dot, shown.kind), &timeline, (rules.now, last_writer_wins))
+            })
         };
-        let number = shown.map_or(Ok(0), |value| value.integer().ok_or_else(|| wrong_type(value)))?;
+        let hidden = timeline.lives().filter(|life| !has_siblings && life.is_live(rules.now) && !is_shown(life));
+        let removed = hidden.map(|life| life.generation).collect();
+        let after = timeline.lives().filter(|life| !life.is_live(rules.now)).map(|life| life.newest.0).max();
+        let plan = Plan { after: after.unwrap_or_default(), ..Plan::default() };
+        Self { draft, rules, outline, timeline, shown, target: None, removed, plan }
+    }
+
+    /// Yields the generations that are live and stay.
+    fn live(&self) -> impl Iterator<Item = &Life> {
+        self.timeline.lives().filter(|life| life.is_live(self.rules.now) && !self.removed.contains(&life.generation))
+    }
+
+    /// Chooses the generation to add to: the one that lives longest, or else a new one. Returns its creation time.
+    fn choose_target(&mut self, kind: CrdtType) -> WallTime {
+        let of_kind = self.live().filter(|life| life.generation.crdt_type() == Some(kind));
+        let longest = of_kind.map(|life| (life.lifetime, life.created)).max().map(|(_, created)| created);
+        let is_unused = |created: &WallTime| self.timeline.get(Generation::Crdt(kind, *created)).is_none();
+        let created = longest.or_else(|| (self.rules.now.0..u64::MAX).map(WallTime).find(is_unused));
+        let created = created.filter(|_| self.rules.has_scopes).unwrap_or_default();
+        self.target = Some((kind, created));
+        created
+    }
+
+    fn add(&mut self, amount: i64, is_replacement: bool) -> Result<(), RequestError> {
+        let wrong_type = |shown: &Shown| RequestError::WrongType { found: shown.kind, needed: Some(CrdtType::Counter) };
+        let number =
+            self.shown.as_ref().map_or(Ok(0), |shown| shown.value.integer().ok_or_else(|| wrong_type(shown)))?;
         number.checked_add(amount).ok_or(RequestError::Overflow)?;
         // A replacement counts from a plain value, so that a concurrent retry does not double it.
-        self.contents.extend(is_replacement.then(|| Content::Value(Value::json(amount.to_string()))));
-        self.increment = Some((Counter::default(), if is_replacement { 0 } else { amount }));
-        self.count = 1;
+        self.plan.versions.extend(is_replacement.then(|| Content::Value(Value::json(amount.to_string())).into()));
+        // Expired runs stay under their old dots, so that they are garbage-collected together with their TTL.
+        let state = self.timeline.runs(|life| life.is_none_or(|life| life.is_live(self.rules.now)));
+        let (amount, created) = (if is_replacement { 0 } else { amount }, self.choose_target(CrdtType::Counter));
+        (self.plan.increment, self.plan.count) = (Some(Increment { state, amount, created }), 1);
         Ok(())
     }
 
     /// Plans the change of a set or map. Returns true if it has a member or field afterwards.
-    fn edit_entries(
-        &mut self,
-        Change { edit, replace, .. }: &Change,
-        set: &SiblingSet,
-        found: Option<Option<CrdtType>>,
-        bugs: Planted,
-    ) -> Result<bool, RequestError> {
-        let Some(kind) = collection_type(edit, found)? else { return Ok(false) };
-        let written: BTreeMap<&Text, usize> = edit.written().collect();
-        let is_removed = |name: &Text| edit.removed().is_some_and(|removed| removed.contains(name));
-        let mut sizes: BTreeMap<&Text, usize> = BTreeMap::new();
-        for (dot, part) in set.live().filter_map(|(dot, version)| Some((dot, version.value.part()?))) {
-            let Some((_, name)) = part.entry().filter(|(of, _)| *of == kind && !self.replaced.contains(&dot)) else {
-                continue;
-            };
-            let size = sizes.entry(name).or_default();
-            *size = part.bytes().max(*size);
-            if written.contains_key(name) || is_removed(name) {
-                self.replaced.insert(dot);
+    fn edit_entries(&mut self, Change { edit, replace, .. }: &Change) -> Result<bool, RequestError> {
+        let kind = collection_type(edit, self.shown.as_ref().map(|shown| shown.kind))?;
+        let is_edited = |generation: &Generation| kind.is_none() || generation.crdt_type() == kind;
+        let live: Vec<Generation> = self.live().map(|life| life.generation).filter(is_edited).collect();
+        let ((mut names, mut bytes), mut replaced) = (self.draft.size(&live), BTreeMap::<Generation, usize>::new());
+        let removed = edit.removed().into_iter().flatten().map(|name| (name, None));
+        for (name, after) in edit.written().map(|(name, bytes)| (name, Some(bytes))).chain(removed) {
+            let before = largest(self.draft.named(name), &live);
+            names = names + usize::from(after.is_some()) - usize::from(before.is_some());
+            bytes = bytes + after.unwrap_or(0) - before.unwrap_or(0);
+            self.plan.count += u32::from(before.is_some() != after.is_some());
+            for entry in self.draft.named(name).iter().filter(|entry| is_edited(&entry.generation)) {
+                self.plan.replaced.insert(entry.dot);
+                *replaced.entry(entry.generation).or_default() += 1;
             }
         }
-        let (before, adds) = (sizes.len(), !written.is_empty());
-        sizes.retain(|name, _| !is_removed(name));
-        let kept = sizes.len();
-        sizes.extend(written);
+        let adds = kind.filter(|_| edit.written().next().is_some());
         // Even an addition that replaces as much is rejected: concurrent ones would make the key grow without bound.
-        if adds || bugs.has(PlantedBug::FullSetRejectsRemoval) {
-            check_size(sizes.len(), sizes.values().sum(), *replace)?;
+        if adds.is_some() || self.rules.bugs.has(PlantedBug::FullSetRejectsRemoval) {
+            let factor =
+                if self.rules.has_scopes { limits::CRDT_RESTORE_FACTOR } else { limits::CRDT_RESTORE_FACTOR_MIXED };
+            check_size(names, bytes, if *replace { factor } else { 1 })?;
         }
-        self.count = u32::try_from((before - kept) + (sizes.len() - kept)).unwrap_or(u32::MAX);
-        // A member that exists already gets a new dot too, so that it survives a concurrent removal.
-        match edit {
-            Edit::Set { insert, .. } => {
-                self.contents.extend(insert.iter().cloned().map(Part::Member).map(Content::Part));
-            }
-            Edit::Map { set, .. } => {
-                self.contents
-                    .extend(set.iter().map(|(name, value)| Content::Part(Part::Field(name.clone(), value.clone()))));
-            }
-            Edit::Keep | Edit::Add(_) | Edit::Remove(_) => {}
+        if let Some(kind) = adds {
+            let created = self.choose_target(kind);
+            replaced.remove(&Generation::Crdt(kind, created));
+            self.write_entries(edit, created);
         }
-        Ok(!sizes.is_empty())
+        let emptied =
+            replaced.into_iter().filter(|(generation, count)| self.draft.dots_of(*generation).nth(*count).is_none());
+        self.removed.extend(emptied.map(|(generation, _)| generation));
+        Ok(names > 0)
     }
 
-    /// Carries the counter's state over to a new version if the change increments or deletes it. Without a record of the
-    /// deleted increments, a concurrent state would bring them back.
-    fn carry_counter(&mut self, set: &SiblingSet, bugs: Planted) {
-        let mut counter = set.counter();
-        let is_deleted = !counter.is_reset() && set.counters().any(|(dot, _)| self.replaced.contains(&dot));
-        if is_deleted && bugs.has(PlantedBug::ExpiredCounterIsNotReset) {
-            counter = Counter::default();
-        } else if is_deleted {
-            counter.reset();
+    /// A member that exists already gets a new dot too, so that it survives a concurrent removal.
+    fn write_entries(&mut self, edit: &Edit, created: WallTime) {
+        let parts: Vec<Part> = match edit {
+            Edit::Set { insert, .. } => insert.iter().cloned().map(Part::Member).collect(),
+            Edit::Map { set, .. } => set.iter().map(|(name, value)| Part::Field(name.clone(), value.clone())).collect(),
+            Edit::Keep | Edit::Add(_) | Edit::Remove(_) => Vec::new(),
+        };
+        let scope = self.rules.has_scopes.then_some(Scope::Entry(created));
+        let version = |part| NewVersion { content: Content::Part(part), scope: scope.clone(), stamp: None };
+        self.plan.versions.extend(parts.into_iter().map(version));
+    }
+
+    fn set_ttl(&mut self, expiry: Option<WallTime>) {
+        if let Some(Shown { dot, kind: None, value, .. }) = &self.shown
+            && self.rules.bugs.has(PlantedBug::ExpireRewritesValue)
+        {
+            self.removed.insert(Generation::Value(*dot));
+            return self.plan.versions.push(Content::new(value.clone(), expiry).into());
         }
-        match &mut self.increment {
-            Some((state, _)) => *state = counter,
-            None if is_deleted => self.contents.push(Content::Part(Part::Counter(counter))),
-            None => return set.counters().for_each(|(dot, _)| _ = self.replaced.remove(&dot)),
+        let target = self.target.map(|(kind, created)| (Generation::Crdt(kind, created), created));
+        let live: BTreeMap<_, _> = self.live().map(|life| (life.generation, life.created)).chain(target).collect();
+        let expired = self.timeline.lives().filter(|life| !life.is_live(self.rules.now)).map(|life| life.generation);
+        let scope = TtlScope {
+            since: live.values().min().copied(),
+            live: live.into_keys().collect(),
+            expired: expired.collect(),
+        };
+        let scope = self.rules.has_scopes.then(|| Scope::Ttl(Box::new(scope)));
+        self.plan.versions.push(NewVersion { content: Content::Part(Part::Expiry(expiry)), scope, stamp: None });
+        self.plan.after = self.outline.live().map(|(_, version)| version.stamp).max().unwrap_or_default();
+    }
+
+    /// Replaces the tombstones, except those that must keep hiding older values which arrive late. Writes a new one if the
+    /// change needs a version to carry its dot.
+    fn replace_tombstones(&mut self) {
+        let is_removal = self.plan.versions.is_empty() && self.plan.increment.is_none();
+        let keeps_newest = self.rules.resolution == Resolution::LastWriterWins && !is_removal;
+        let newest = self.outline.newest_plain().map(|(dot, _)| dot).filter(|_| keeps_newest);
+        let tombstones =
+            self.outline.live().filter(|(_, version)| version.value == Content::Deleted).map(|(dot, _)| dot);
+        self.plan.replaced.extend(tombstones.filter(|dot| Some(*dot) != newest && self.outline.scope(*dot).is_none()));
+        self.plan.versions.extend(is_removal.then(|| Content::Deleted.into()));
+    }
+
+    /// Replaces the removed generations, and the TTLs and states of the counter that are no longer needed.
+    fn remove(&mut self, sets_ttl: bool) {
+        let Self { draft, rules, outline, timeline, removed, plan, .. } = self;
+        plan.replaced.extend(removed.iter().flat_map(|generation| draft.dots_of(*generation)));
+        let keeps_ttl = |life: &Life| !sets_ttl || !life.is_live(rules.now);
+        let (needed, copies) = rules.needed_ttls(timeline, keeps_ttl, |generation| removed.contains(&generation));
+        plan.replaced.extend(ttl_dots(outline).filter(|dot| !needed.contains(dot)));
+        plan.versions.extend(copies);
+
+        // Without a record of the deleted increments, a concurrent state would bring them back.
+        let mut state = timeline.runs(|life| life.is_none_or(|life| removed.contains(&life.generation)));
+        let deletes = !state.is_reset();
+        state.reset();
+        match &mut plan.increment {
+            Some(increment) => {
+                state.join(&increment.state);
+                increment.state.clone_from(&state);
+            }
+            None if deletes => plan.versions.push(Content::Part(Part::Counter(state.clone())).into()),
+            None => return,
         }
-        self.replaced.extend(set.counters().map(|(dot, _)| dot));
+        plan.replaced.extend(outline.counters().filter(|(_, old)| state.includes(old)).map(|(dot, _)| dot));
     }
 }
 
@@ -175,21 +306,4 @@ fn collection_type(edit: &Edit, found: Option<Option<CrdtType>>) -> Result<Optio
         found @ Some(CrdtType::Set | CrdtType::Map) if needed.is_none() || found == needed => Ok(found),
         found => Err(RequestError::WrongType { found, needed }),
     }
-}
-
-/// Returns the versions that no reader sees. Every change replaces them, so that it makes none of them visible again.
-fn obsolete(set: &SiblingSet, is_absent: bool, now: WallTime, last_writer_wins: bool) -> BTreeSet<Dot> {
-    let winner = set.newest_plain().map(|(dot, _)| dot).filter(|_| last_writer_wins);
-    let is_obsolete = |dot: Dot, version: &Version| match version.value {
-        // It must keep hiding older values that arrive late.
-        Content::Deleted => Some(dot) != winner,
-        Content::Ended(_) => true,
-        Content::Value(_) | Content::Until(..) => is_absent || winner.is_some_and(|winner| winner != dot),
-        Content::Part(_) => is_absent,
-    };
-    let versions = set.lifetimes();
-    versions
-        .filter(|(dot, version, lifetime)| lifetime.has_expired(now) || is_obsolete(*dot, version))
-        .map(|(dot, ..)| dot)
-        .collect()
 }

@@ -125,6 +125,12 @@ impl Clocks {
         WallTime(self.wall(now).0.saturating_add_signed(self.correction_ms))
     }
 
+    /// Returns the earliest time by which a member may judge expiry in a write. One that is far behind uses the median.
+    pub(super) fn slowest(&self, now: Time) -> WallTime {
+        let own = self.corrected(now);
+        self.reports(now).fold(own, WallTime::min).max(own.before(limits::CLOCK_DRIFT_MAX))
+    }
+
     /// Returns the earlier of the local and the corrected time.
     pub(super) fn cautious(&self, now: Time) -> WallTime {
         self.wall(now).min(self.corrected(now))

@@ -145,7 +145,7 @@ impl<S: Storage> Context<S> {
             if self.has_bug(PlantedBug::AcknowledgeCovered) {
                 return Ok(Answer::Written);
             }
-            self.note_stored_dot(slice, fresh);
+            self.note_stored_dot(key, fresh);
             return Err(Refusal::CoveredDot(held));
         }
         if set.contains(fresh) && !held.contains(fresh) && self.is_sealed(slice, fresh) {
@@ -153,7 +153,7 @@ impl<S: Storage> Context<S> {
             return Err(Refusal::Sealed);
         }
         self.merge_into(key, held, set).map_err(Refusal::Storage)?;
-        self.note_stored_dot(slice, fresh);
+        self.note_stored_dot(key, fresh);
         Ok(Answer::Written)
     }
 

@@ -11,7 +11,7 @@ use serde::ser::{
 use crate::level::Level;
 
 /// The extended enums of messages and rows: the previous number of variants, and the cluster version that added more.
-pub(super) const GROWN: [(&str, u32, Level); 25] = [
+pub(super) const GROWN: [(&str, u32, Level); 26] = [
     ("Terms", 2, Level::LAYOUT_TERMS),
     ("Terms", 3, Level::STRONG_KEYS),
     ("Message", 2, Level::STRONG_KEYS),
@@ -37,6 +37,7 @@ pub(super) const GROWN: [(&str, u32, Level); 25] = [
     ("ShardMessage", 15, Level::CRDTS),
     ("ShardMessage", 16, Level::PROPOSALS),
     ("Answer", 2, Level::PROPOSALS),
+    ("Content", 5, Level::GENERATIONS),
 ];
 
 /// Returns the lowest cluster version that can decode a value.

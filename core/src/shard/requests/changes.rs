@@ -5,6 +5,7 @@
 //! of them would start a new run of the counter.
 
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -13,9 +14,10 @@ use core::{iter, mem};
 use super::coordinator::Coordinator;
 use super::mint::{MintError, Minted};
 use super::operation::{AppliedChange, Coordination, Write};
-use crate::causality::{Content, Counter, Dot, FreshDot, Part, RequestName, SiblingSet, Stamp, Version, VersionVector};
-use crate::change::{Change, Changed, Plan};
-use crate::config::Strategy;
+use crate::causality::{
+    Content, Counter, Dot, FreshDot, Latest, Part, RequestName, SiblingSet, Version, VersionVector,
+};
+use crate::change::{Change, Changed, Draft, Edit, Increment, NewVersion, Plan, Rules};
 use crate::error::RequestError;
 use crate::id::RequestKey;
 use crate::limits;
@@ -27,20 +29,27 @@ use crate::storage::Storage;
 /// The largest difference between the deadlines of combined changes, which all end with the first one.
 const DEADLINES_WITHIN: Duration = Duration::from_millis(250);
 
-/// A sibling set while changes are applied to it.
-struct Draft {
-    set: SiblingSet,
-    /// The new dots, each with the versions that it replaces.
-    minted: Vec<(Dot, VersionVector)>,
+/// The changes to one key that share a write.
+struct Batch {
+    draft: Draft,
+    rules: Rules,
+    /// The new dots, each with the versions that it replaces and its idempotency key.
+    minted: Vec<(Dot, VersionVector, Option<RequestKey>)>,
     /// The counter up to which the set may lack dots of this store, or 0 if it has all that the store has.
     incomplete_upto: u64,
+}
+
+impl Batch {
+    fn commit(&mut self) -> Result<&SiblingSet, RequestError> {
+        self.draft.commit().map_err(|error| RequestError::InvalidChange(error.to_string()))
+    }
 }
 
 impl Coordination {
     /// Returns true if a waiting request can share the rounds of this one.
     pub(super) fn can_combine(&self, other: &Self) -> bool {
         let options = |request: &Request| match &request.operation {
-            Operation::Change { change: Change { replace: false, .. }, request_key: None } => {
+            Operation::Change { change: Change { replace: false, .. }, .. } => {
                 Some((request.quorum, request.primaries, request.sloppy))
             }
             _ => None,
@@ -58,20 +67,16 @@ impl<S: Storage> Coordinator<'_, S> {
         let is_rewrite = !self.operation.applied.is_empty();
         if !self.picture.rings.will_own(&self.picture.me, self.at()) {
             let reason = String::from("it no longer owns the key");
-            return Err(if is_rewrite { self.unknown_outcome() } else { RequestError::NotReady { reason } }.into());
+            return Err(RequestError::NotReady { reason }.into());
         }
-        let mut draft = self.draft(seen)?;
-        self.observe_stamps(&draft.set);
-        let request_key = self.operation.request.request_key();
+        let mut batch = self.batch(seen)?;
         if is_rewrite && !self.context.has_bug(PlantedBug::RepeatSealedChange) {
-            self.rewrite(&mut draft)?;
-        } else if let Some(dot) = request_key.and_then(|key| draft.set.find_request(key)).filter(|_| !is_rewrite) {
-            self.operation.applied = Vec::from([Ok(self.applied(&draft.set, Changed { count: 0, dot: Some(dot) }))]);
-            self.operation.written = Vec::from([dot]);
+            self.rewrite(&mut batch)?;
         } else {
-            self.apply_all(&mut draft)?;
+            self.remove_expired(&mut batch)?;
+            self.apply_all(&mut batch, is_rewrite)?;
         }
-        self.store_draft(draft, request_key)
+        self.store_batch(batch)
     }
 
     /// Returns true if the local store may hold versions that the synced owners have deleted and collected. A change must
@@ -80,163 +85,193 @@ impl<S: Storage> Coordinator<'_, S> {
         !self.context.has_seen_all(self.at()) && !self.context.has_bug(PlantedBug::ChangeFromUnsyncedStore)
     }
 
-    fn draft(&mut self, seen: Option<&SiblingSet>) -> Result<Draft, RequestError> {
-        let (set, seen) = self.prepare_to_mint(seen)?;
-        let Some(seen) = seen.filter(|_| self.may_hold_dead_versions()) else {
-            return Ok(Draft { set, minted: Vec::new(), incomplete_upto: 0 });
-        };
-        let issuer = self.context.issuer(self.at().slice());
-        let is_complete = seen.context().descends_for(issuer.actor(), set.context());
-        let incomplete_upto = if is_complete { 0 } else { issuer.issued() };
-        let mut set = seen.into_owned();
-        self.context.forget_requests(&mut set);
-        Ok(Draft { set, minted: Vec::new(), incomplete_upto })
-    }
-
-    fn next_dot_of(&mut self, draft: &Draft) -> Result<FreshDot, MintError> {
-        Ok(self.next_dot(&draft.set, &VersionVector::new())?.forgetting(draft.incomplete_upto))
-    }
-
-    fn apply_all(&mut self, draft: &mut Draft) -> Result<(), MintError> {
-        let operation = &*self.operation;
-        let requests = iter::once(&operation.request).chain(operation.combined.iter().map(|other| &other.request));
-        let changes: Vec<Change> = requests.filter_map(Request::change).cloned().collect();
-        let mut applied = Vec::with_capacity(changes.len());
-        for change in &changes {
-            applied.push(match self.apply(change, draft) {
-                Ok(changed) => Ok(self.applied(&draft.set, changed)),
-                Err(MintError::Failed(error)) => Err(error),
-                Err(lease) => return Err(lease),
-            });
+    fn batch(&mut self, seen: Option<&SiblingSet>) -> Result<Batch, RequestError> {
+        let ((mut set, seen), mut incomplete_upto) = (self.prepare_to_mint(seen)?, 0);
+        if let Some(seen) = seen.filter(|_| self.may_hold_dead_versions()) {
+            let issuer = self.context.issuer(self.at().slice());
+            if !seen.context().descends_for(issuer.actor(), set.context()) {
+                incomplete_upto = issuer.issued();
+            }
+            set = seen.into_owned();
+            self.context.forget_requests(&mut set);
         }
-        self.operation.applied = applied;
+        self.observe_stamps(&set);
+        Ok(Batch { rules: self.rules(&set), draft: Draft::of(set), minted: Vec::new(), incomplete_upto })
+    }
+
+    fn remove_expired(&mut self, batch: &mut Batch) -> Result<(), MintError> {
+        let (set, rules) = (batch.draft.committed(), &batch.rules);
+        let not_ready = |reason: &str| Err(RequestError::NotReady { reason: reason.into() }.into());
+        let now = rules.now.max(rules.confirmed);
+        if self.context.is_clock_unchecked() && set.lifetimes().any(|(.., lifetime)| lifetime.has_expired(now)) {
+            return not_ready(clocks::UNCHECKED);
+        }
+        if set.lacks_value(now) && !self.has_read_all_owners()? {
+            return not_ready("it has dropped the value before its expiry time, and an owner that may have it is down");
+        }
+        self.confirm_expired(set, rules)?;
+        if let Some(plan) = Plan::cleanup(&mut batch.draft, rules) {
+            self.execute(plan, None, batch)?;
+        }
         Ok(())
     }
 
-    /// Applies one change to the draft. An error leaves the draft unchanged.
-    fn apply(&mut self, change: &Change, draft: &mut Draft) -> Result<Changed, MintError> {
-        let now = self.context.changing_time(self.at().slice(), &draft.set);
-        if self.context.is_clock_unchecked() && draft.set.lifetimes().any(|(.., lifetime)| lifetime.has_expired(now)) {
-            return Err(RequestError::NotReady { reason: String::from(clocks::UNCHECKED) }.into());
+    fn apply_all(&mut self, batch: &mut Batch, is_rewrite: bool) -> Result<(), MintError> {
+        let operation = &*self.operation;
+        let requests = iter::once(&operation.request).chain(operation.combined.iter().map(|other| &other.request));
+        let changes: Vec<_> = requests.filter_map(|one| Some((one.change()?.clone(), one.request_key()))).collect();
+        let mut done: BTreeMap<RequestKey, Dot> = BTreeMap::new();
+        for (key, dot) in batch.draft.committed().requests().filter(|_| !is_rewrite) {
+            done.entry(key).or_insert(dot);
         }
-        let last_writer_wins = self.picture.config.strategies.of(&self.operation.request.key) == Strategy::Lww;
-        let Some(plan) = Plan::of(change, &draft.set, (now, last_writer_wins), self.context.bugs())? else {
-            return Ok(Changed::default());
-        };
-        let mut versions = Vec::with_capacity(plan.contents.len() + 1);
-        if let Some((counter, amount)) = plan.increment {
-            let fresh = self.next_dot_of(draft)?;
-            let value = Content::Part(Part::Counter(self.incremented(counter, amount, fresh)?));
-            versions.push((fresh, Version { stamp: self.stamp(&value), value, request: None }));
-        }
-        for value in plan.contents {
-            let mut stamp = self.stamp(&value);
-            if let Content::Part(Part::Expiry(_)) = value {
-                // It applies only to older values, and their writers' clocks may have been far ahead.
-                let newest = draft.set.live().map(|(_, version)| version.stamp).max();
-                stamp = stamp.max(newest.map(Stamp::next).unwrap_or_default());
+        let (mut applied, mut retried) = (Vec::with_capacity(changes.len()), Vec::new());
+        let mut rendered = 0;
+        for (change, key) in &changes {
+            let earlier = key.and_then(|key| done.get(&key).copied());
+            retried.extend(earlier);
+            let result = if earlier.is_some() {
+                Ok(Changed { count: 0, dot: earlier })
+            } else {
+                self.apply(change, *key, batch)
+            };
+            let mut result = match result {
+                Ok(changed) => Ok(AppliedChange { changed, ..AppliedChange::default() }),
+                Err(MintError::Failed(error)) => Err(error),
+                Err(interruption) => return Err(interruption),
+            };
+            if let Ok(own) = &mut result {
+                done.extend(key.zip(own.changed.dot));
+                // Each increment needs its own number.
+                if rendered < limits::COMBINED_RENDERED_BYTES_MAX || matches!(change.edit, Edit::Add(_)) {
+                    (own.set, own.context) = self.render(batch)?;
+                    rendered += rendering_cost(batch.draft.committed());
+                }
             }
-            versions.push((self.next_dot_of(draft)?, Version { stamp, value, request: None }));
+            applied.push(result);
         }
-        let dot = versions.first().map(|(fresh, _)| fresh.dot());
-        self.insert(draft, plan.replaced, versions)?;
+        let mut unrendered = applied.iter_mut().flatten().filter(|own| own.context.is_empty()).peekable();
+        if unrendered.peek().is_some() {
+            let last = self.render(batch)?;
+            unrendered.for_each(|own| (own.set, own.context) = last.clone());
+        }
+        (self.operation.applied, self.operation.written) = (applied, retried);
+        Ok(())
+    }
+
+    /// Returns a client's view of the key after the changes so far, and its context.
+    fn render(&self, batch: &mut Batch) -> Result<(SiblingSet, String), RequestError> {
+        let now = batch.rules.now;
+        Ok(self.context.resolve_change(&self.operation.request.key, batch.commit()?, now))
+    }
+
+    /// Applies one change. An error leaves the batch unchanged.
+    fn apply(&mut self, change: &Change, key: Option<RequestKey>, batch: &mut Batch) -> Result<Changed, MintError> {
+        let plan = Plan::of(change, &mut batch.draft, &batch.rules)?;
+        plan.map_or_else(|| Ok(Changed::default()), |plan| self.execute(plan, key, batch))
+    }
+
+    /// Gives the versions of a plan their dots and timestamps. The first one carries the idempotency key.
+    fn execute(&mut self, plan: Plan, mut key: Option<RequestKey>, batch: &mut Batch) -> Result<Changed, MintError> {
+        let (mut versions, mut last) = (Vec::with_capacity(plan.versions.len() + 1), plan.after);
+        if let Some(increment) = plan.increment {
+            let fresh = self.next_dot_of(batch)?;
+            last = self.shared.clock.now(self.context.wall_now()).max(last.next());
+            let latest = batch.rules.has_scopes.then_some(Latest { created: increment.created, stamp: last });
+            let value = Content::Part(Part::Counter(self.incremented(increment, fresh, latest)?));
+            versions.push((fresh, Version { stamp: last, value, request: None }, None));
+        }
+        for NewVersion { content, scope, stamp } in plan.versions {
+            last = self.stamp(&content).max(last.next());
+            let version = Version { stamp: stamp.unwrap_or(last), value: content, request: None };
+            versions.push((self.next_dot_of(batch)?, version, scope));
+        }
+        let (dot, mut replaces) = (versions.first().map(|(fresh, ..)| fresh.dot()), VersionVector::new());
+        for dot in plan.replaced {
+            batch.draft.replace(dot);
+            // A trace event must stay decodable.
+            _ = replaces.len() < limits::ACTORS_MAX && replaces.insert(dot);
+        }
+        for (fresh, version, scope) in versions {
+            let request = key.map(|key| RequestName::unique(key, fresh.dot()));
+            batch.draft.add(fresh, Version { request, ..version }, scope);
+            batch.minted.push((fresh.dot(), mem::take(&mut replaces), key.take()));
+        }
         Ok(Changed { count: plan.count, dot })
     }
 
-    fn incremented(&self, mut counter: Counter, amount: i64, fresh: FreshDot) -> Result<Counter, RequestError> {
-        let mut amount = i128::from(amount);
-        // A single node gets a new actor at each start. It can merge the runs, because no other state of them exists.
-        if counter.runs() >= limits::COUNTER_RUNS_ALONE_MAX && self.context.decides_alone(self.at().slice()) {
-            amount = amount.wrapping_add(mem::take(&mut counter).sum());
-        }
-        let planted =
-            counter.last_run_of(fresh.dot()).filter(|_| self.context.has_bug(PlantedBug::ContinueRunAfterCrash));
-        let run = planted.unwrap_or_else(|| counter.run_for(fresh));
-        if run == fresh.dot() && counter.runs() >= limits::COUNTER_RUNS_MAX {
-            return Err(RequestError::CounterFull);
-        }
-        counter.add(run, amount);
-        Ok(counter)
+    fn next_dot_of(&mut self, batch: &Batch) -> Result<FreshDot, MintError> {
+        Ok(self.next_dot(batch.draft.committed(), &VersionVector::new())?.forgetting(batch.incomplete_upto))
+    }
+
+    fn incremented(&self, increment: Increment, fresh: FreshDot, latest: Option<Latest>) -> Result<Counter, MintError> {
+        let (Increment { mut state, amount, created }, dot) = (increment, fresh.dot());
+        let usable = state.select(|generation| generation.is_none_or(|own| own == created));
+        // A single node gets a new actor at each start, and no other store continues the runs of its former ones.
+        let earlier =
+            usable.last_run(|first| first.actor == dot.actor || self.context.decides_alone(self.at().slice()));
+        let run = match (usable.complete_run(fresh), earlier) {
+            (Some(run), _) => run,
+            (None, Some(run)) if self.context.has_bug(PlantedBug::ContinueRunAfterCrash) => run,
+            (None, Some(run)) if state.runs() >= limits::COUNTER_RUNS_GROWN && self.has_read_all_owners()? => run,
+            _ if state.runs() >= limits::COUNTER_RUNS_MAX => return Err(RequestError::CounterFull.into()),
+            _ => dot,
+        };
+        state.add(run, dot, amount, latest);
+        Ok(state)
     }
 
     /// Writes the versions of the changes again under new dots, because an owner has sealed the first ones. Applying the
     /// changes again would count an increment twice.
-    fn rewrite(&mut self, draft: &mut Draft) -> Result<(), MintError> {
-        let live = draft.set.live().filter(|(dot, _)| self.operation.written.contains(dot));
-        let (replaced, old): (Vec<Dot>, Vec<Version>) = live.map(|(dot, version)| (dot, version.clone())).unzip();
-        let mut versions = Vec::with_capacity(old.len());
-        for version in old {
-            versions.push((self.next_dot_of(draft)?, version));
+    fn rewrite(&mut self, batch: &mut Batch) -> Result<(), MintError> {
+        let (set, mut moved) = (batch.draft.committed().clone(), BTreeMap::new());
+        for (dot, version) in set.live() {
+            if self.operation.written.contains(&dot) {
+                let copy = NewVersion {
+                    content: version.value.clone(),
+                    scope: set.scope(dot).cloned(),
+                    stamp: Some(version.stamp),
+                };
+                let plan = Plan { replaced: [dot].into(), versions: Vec::from([copy]), ..Plan::default() };
+                moved
+                    .extend(self.execute(plan, version.request.map(|name| name.key), batch)?.dot.map(|new| (dot, new)));
+            }
         }
-        if let Some((fresh, _)) = versions.first() {
-            let changes = self.operation.applied.iter_mut().flatten().map(|applied| &mut applied.changed);
-            changes.filter_map(|changed| changed.dot.as_mut()).for_each(|dot| *dot = fresh.dot());
+        for dot in self.operation.applied.iter_mut().flatten().filter_map(|applied| applied.changed.dot.as_mut()) {
+            *dot = moved.get(dot).or_else(|| moved.values().next()).copied().unwrap_or(*dot);
         }
-        self.insert(draft, replaced, versions)
-    }
-
-    /// Adds the versions of one change to the draft. The first one carries the idempotency key.
-    fn insert(
-        &self,
-        draft: &mut Draft,
-        replaced: impl IntoIterator<Item = Dot>,
-        mut versions: Vec<(FreshDot, Version)>,
-    ) -> Result<(), MintError> {
-        let mut replaces = VersionVector::new();
-        replaced.into_iter().for_each(|dot| _ = replaces.insert(dot));
-        if let (Some((fresh, version)), Some(key)) = (versions.first_mut(), self.operation.request.request_key()) {
-            version.request = Some(RequestName::unique(key, fresh.dot()));
-        }
-        let dots: Vec<Dot> = versions.iter().map(|(fresh, _)| fresh.dot()).collect();
-        draft.set.update_all(&replaces, versions).map_err(|error| RequestError::InvalidChange(error.to_string()))?;
-        // A trace event must stay decodable.
-        let replaces = if replaces.len() > limits::ACTORS_MAX { VersionVector::new() } else { replaces };
-        let mut replaces = Some(replaces);
-        draft.minted.extend(dots.into_iter().map(|dot| (dot, replaces.take().unwrap_or_default())));
         Ok(())
     }
 
-    fn store_draft(
-        &mut self,
-        Draft { set, minted, .. }: Draft,
-        request_key: Option<RequestKey>,
-    ) -> Result<Minted, MintError> {
-        let (slice, again) = (self.at().slice(), minted.is_empty());
+    fn store_batch(&mut self, mut batch: Batch) -> Result<Minted, MintError> {
+        let (mut set, again) = (batch.commit()?.clone(), batch.minted.is_empty());
         if !again {
-            self.operation.written = minted.iter().map(|(dot, _)| *dot).filter(|dot| set.contains(*dot)).collect();
+            self.operation.written =
+                batch.minted.iter().map(|(dot, ..)| *dot).filter(|dot| set.contains(*dot)).collect();
         }
         let fresh = match self.operation.written.first() {
+            _ if set.is_empty() => return Ok(Minted::Nothing),
             Some(dot) => *dot,
-            None if set.is_empty() || self.operation.applied.iter().all(Result::is_err) => return Ok(Minted::Nothing),
+            None if self.operation.applied.iter().all(Result::is_err) => return Ok(Minted::Nothing),
             // A change that is in effect already is acknowledged once a write quorum has that state. No version has this dot.
             None => Dot { actor: self.context.start.actor, counter: 0 },
         };
         if !again {
-            for (index, (dot, replaces)) in minted.into_iter().enumerate() {
-                self.note_minted(dot, replaces, request_key.filter(|_| index == 0));
-            }
-            self.context.note_minted(slice, fresh);
+            let key = &self.operation.request.key;
+            self.context.note_minted(self.at().slice(), key, fresh);
             let held = self.held.take().expect("the set was just loaded");
-            let stored = self.context.merge_into(&self.operation.request.key, held, &set);
+            let stored = self.context.merge_into(key, held, &set);
             // If that failed, no other node gets the dots either.
-            self.context.note_stored_dot(slice, fresh);
+            self.context.note_stored_dot(key, fresh);
             self.held = Some(stored.map_err(RequestError::Storage)?);
+            batch.minted.into_iter().for_each(|(dot, replaces, key)| self.note_minted(dot, replaces, key));
         }
-        let mut set = set;
         if self.context.has_bug(PlantedBug::SendOnlyChangedParts) {
             set.bury(|dot| !self.operation.written.contains(&dot));
         }
         Ok(Minted::Fresh(Box::new(Write { set, fresh, seen: VersionVector::new(), again })))
     }
 
-    /// Returns a change's view of the key just after it.
-    fn applied(&self, set: &SiblingSet, changed: Changed) -> AppliedChange {
-        let (key, now) = (&self.operation.request.key, self.context.changing_time(self.at().slice(), set));
-        let (set, context) = self.context.resolve(key, set.clone(), now);
-        AppliedChange { set, context, changed }
-    }
-
-    /// Replies to the request and to those combined with it. Each gets the value just after its own change.
+    /// Replies to the request and to those combined with it.
     pub(super) fn reply_to_changes(&mut self, reply: &Reply) {
         let cause = self.context.effects.cause;
         let Coordination { origin, request, combined, applied, .. } = &mut *self.operation;
@@ -255,4 +290,9 @@ impl<S: Storage> Coordinator<'_, S> {
         }
         self.context.effects.cause = cause;
     }
+}
+
+/// Returns the cost of merging the parts of a set, in bytes. Small members cost more than their size.
+fn rendering_cost(set: &SiblingSet) -> usize {
+    set.live().filter_map(|(_, version)| version.value.part()).map(|part| part.bytes().max(64)).sum()
 }

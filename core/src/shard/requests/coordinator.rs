@@ -76,14 +76,8 @@ impl<S: Storage> Coordinator<'_, S> {
             return false;
         }
         let Some(error) = self.clock_error() else { return true };
-        let is_stored = matches!(self.operation.stage, Stage::Writing { .. });
-        self.end(Err(if is_stored { self.unknown_outcome() } else { error }));
+        self.end(Err(error));
         false
-    }
-
-    /// Returns true if the write may be stored already: as a proposal, or under a dot that an owner has sealed.
-    const fn has_minted(&self) -> bool {
-        self.operation.replacing.is_some() || self.operation.proposal.is_some()
     }
 
     /// Returns the error for a write that may be stored, but cannot be acknowledged.
@@ -142,7 +136,6 @@ impl<S: Storage> Coordinator<'_, S> {
         match &self.operation.stage {
             Stage::Forwarded(_) => self.forward_timed_out(),
             Stage::CheckingClock => self.end(Err(RequestError::NotReady { reason: String::from(clocks::UNCHECKED) })),
-            Stage::Leasing { .. } if self.has_minted() => self.end(Err(self.unknown_outcome())),
             Stage::Queued | Stage::Leasing { .. } => self.end(Err(RequestError::Overloaded)),
             Stage::Reading(_) | Stage::Writing { .. } => self.miss(),
             Stage::Over => {}
@@ -159,7 +152,6 @@ impl<S: Storage> Coordinator<'_, S> {
                 self.close();
             }
             Stage::Reading(_) | Stage::Writing { .. } => self.miss(),
-            Stage::Leasing { .. } if self.has_minted() => self.end(Err(self.unknown_outcome())),
             Stage::CheckingClock | Stage::Queued | Stage::Leasing { .. } => {
                 let reason = String::from("it is entering another cluster");
                 self.end(Err(RequestError::NotReady { reason }));
@@ -199,8 +191,10 @@ impl<S: Storage> Coordinator<'_, S> {
         self.shared.value_bytes += bytes;
     }
 
-    /// Ends the request and sends the reply.
+    /// Ends the request and sends the reply. A write that may be stored never gets an error that promises otherwise.
     pub(super) fn end(&mut self, reply: Reply) {
+        let is_untrue = |error: &RequestError| self.operation.may_be_stored && !error.may_have_taken_effect();
+        let reply = reply.map_err(|error| if is_untrue(&error) { self.unknown_outcome() } else { error });
         if !matches!(self.close(), Stage::Over) {
             self.reply(reply);
         }

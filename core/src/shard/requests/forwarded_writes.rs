@@ -117,7 +117,13 @@ impl ForwardedWrites {
             }
             Some(_) => Lookup::Known,
             None if may_have_run => Lookup::Forgotten,
-            None if self.known.len() >= limits::FORWARDS_MAX => Lookup::Full,
+            None if self.known.len() >= limits::FORWARDS_MAX => {
+                // The rejection promises that the write has no effect, so a retransmission must not execute it.
+                if repeated == Idempotence::Write {
+                    self.note_forgotten(&name, now + timeout + GRACE, now);
+                }
+                Lookup::Full
+            }
             None => {
                 let end = now + timeout + GRACE;
                 self.by_end.insert((end, name.clone()));

@@ -1,5 +1,5 @@
-//! Forwards requests for keys that this node does not own to an owner, and relays the reply. It never coordinates a
-//! request itself.
+//! Forwards requests to an owner if this node does not own their key or has a full disk, and relays the reply. It never
+//! coordinates a request itself.
 //!
 //! An unanswered request is retransmitted to the same node under the same id, which that node uses for deduplication. A
 //! slow read is also hedged to another owner, and the first response wins. A write goes to a second node only if it has
@@ -18,7 +18,7 @@ use core::time::Duration;
 
 use super::coordinator::Coordinator;
 use super::forwarded_writes::{Arrival, Idempotence, Lookup};
-use super::operation::{Forwarded, Origin, Stage};
+use super::operation::{CombinedChange, Coordination, Forwarded, Origin, Stage};
 use super::retry::Retry;
 use super::shared_state::SharedState;
 use crate::error::RequestError;
@@ -40,17 +40,32 @@ const FORWARD_RETRY: Duration = Duration::from_millis(500);
 /// The hop count that marks a retransmission under the same id. A first attempt never has it.
 const RETRANSMISSION: u8 = 0;
 /// The time for which an unresponsive owner is chosen last.
-const UNRESPONSIVE_PENALTY: Duration = Duration::from_secs(2);
+pub(super) const UNRESPONSIVE_PENALTY: Duration = Duration::from_secs(2);
 
 impl<S: Storage> Coordinator<'_, S> {
+    fn first_target(&self) -> Option<NodeId> {
+        let is_exhausted = matches!(self.operation.origin, Origin::Peer { hops, .. } if hops >= limits::HOPS_MAX);
+        self.next_owner(&SortedMap::new()).filter(|_| !is_exhausted)
+    }
+
+    pub(super) fn can_forward(&self) -> bool {
+        self.first_target().is_some()
+    }
+
+    /// Forwards a write that has had its turn here without effect, and separately each change that was combined with it.
+    pub(super) fn forward_with_combined(&mut self) {
+        self.dequeue();
+        self.operation.applied.clear();
+        for CombinedChange { origin, request, cause } in core::mem::take(&mut self.operation.combined) {
+            let id = self.context.new_request();
+            self.shared.to_forward.push(Coordination::new(id, origin, request, cause, self.operation.deadline));
+        }
+        self.forward_request();
+    }
+
     pub(super) fn forward_request(&mut self) {
         let now = self.context.effects.now;
-        let hops = match self.operation.origin {
-            Origin::Client(_) => 0,
-            Origin::Peer { hops, .. } => hops,
-        };
-        let target = self.next_owner(&SortedMap::new());
-        let (Some(to), true) = (target, hops < limits::HOPS_MAX) else {
+        let Some(to) = self.first_target() else {
             let reason = String::from("no owner of the key can be reached");
             return self.end(Err(RequestError::NotReady { reason }));
         };
@@ -83,6 +98,10 @@ impl<S: Storage> Coordinator<'_, S> {
 
     fn send_forward(&mut self, to: NodeId, again: bool) {
         let now = self.context.effects.now;
+        // A rejection of this attempt says nothing about the earlier ones, which only their idempotency key links to it.
+        let is_repeated = again || matches!(&self.operation.stage, Stage::Forwarded(sent) if sent.tried.len() > 1);
+        self.operation.may_be_stored |=
+            is_repeated && matches!(self.operation.request.operation, Operation::Write { request_key: Some(_), .. });
         let operation = &*self.operation;
         let hops = match operation.origin {
             _ if again => RETRANSMISSION,
@@ -175,19 +194,25 @@ impl<S: Storage> Coordinator<'_, S> {
         }
     }
 
-    /// Returns the first owner that is up and has not been tried. An owner that was recently unresponsive, or whose
-    /// clock is far ahead and would expire values early, is a last resort.
+    /// Returns the first other owner that is up and has not been tried. The sender of the request, an owner that was
+    /// recently unresponsive, or one whose clock is far ahead and would expire values early, is a last resort.
     fn next_owner(&self, tried: &SortedMap<NodeId, Time>) -> Option<NodeId> {
         let (picture, now) = (self.picture, self.context.effects.now);
         let primaries = picture.rings.ring().preference_list(self.at()).primaries();
-        let mut able = primaries.iter().filter(|node| !picture.down.contains(*node) && !tried.contains_key(node));
-        let is_silent = |node: &NodeId| self.shared.silent.get(node).is_some_and(|until| *until > now);
+        let able = primaries
+            .iter()
+            .filter(|node| **node != picture.me && !picture.down.contains(*node) && !tried.contains_key(node));
+        let is_sender = |owner: &NodeId| matches!(&self.operation.origin, Origin::Peer { node, .. } if node == owner);
         let is_ahead = |node: &NodeId| self.context.clocks.is_ahead(node, now);
-        able.clone().find(|node| !is_silent(node) && !is_ahead(node)).or_else(|| able.next()).cloned()
+        able.min_by_key(|node| (is_sender(node), self.shared.is_unresponsive(node, now) || is_ahead(node))).cloned()
     }
 }
 
 impl SharedState {
+    pub(super) fn is_unresponsive(&self, node: &NodeId, now: Time) -> bool {
+        self.silent.get(node).is_some_and(|until| *until > now)
+    }
+
     /// Returns true if a forwarded request is new. Otherwise resends its reply, if there is one.
     pub(super) fn is_new<S: Storage>(
         &mut self,

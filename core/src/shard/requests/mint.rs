@@ -4,16 +4,17 @@
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
 use alloc::string::ToString;
+use alloc::vec::Vec;
 
 use super::coordinator::Coordinator;
 use super::operation::Write;
 use crate::causality::{
-    Content, Counter, Dot, FreshDot, IssueError, Part, RequestName, SiblingSet, Stamp, UpdateError, Version,
-    VersionVector,
+    Content, Counter, Dot, FreshDot, IssueError, RequestName, SiblingSet, Stamp, UpdateError, Version, VersionVector,
 };
+use crate::change::{NewVersion, Overwrite, Resolution, tombstone_scope};
 use crate::config::Strategy;
 use crate::error::RequestError;
-use crate::event::EventKind;
+use crate::event::{EventKind, OperationKind};
 use crate::hash::Slice;
 use crate::id::RequestKey;
 use crate::limits;
@@ -32,7 +33,12 @@ pub(super) enum Minted {
 
 /// The reason why no dot was minted. No state changes.
 pub(super) enum MintError {
-    LeaseNeeded { slice: Slice, upto: u64 },
+    LeaseNeeded {
+        slice: Slice,
+        upto: u64,
+    },
+    /// The write should read all owners first.
+    ConfirmationNeeded,
     Failed(RequestError),
 }
 
@@ -62,28 +68,33 @@ impl<S: Storage> Coordinator<'_, S> {
         }
         let is_rewrite = again.is_some();
         let mut replaces = self.replaces(&set, seen.as_deref(), again);
-        let reset = self.replace_parts(&set, &mut replaces, is_rewrite).map(Part::Counter).map(Content::Part);
-        check_siblings(&set, &replaces)?;
+        let parts = self.replace_parts(&mut set, &mut replaces, is_rewrite)?;
+        check_siblings(&set, &replaces, self.context.has_scopes().then(|| self.context.wall_now()))?;
+        let scope = self.writes_scoped_tombstone().then(|| tombstone_scope(&set, &replaces)).flatten();
         let proposed = self.operation.proposal.as_ref().map(|proposal| proposal.fresh);
         let fresh = proposed.map_or_else(|| self.next_dot(&set, &replaces), Ok)?;
-        let reset = reset.map(|reset| self.next_dot(&set, &replaces).map(|fresh| (fresh, reset))).transpose()?;
+        let part_dots: Vec<FreshDot> =
+            parts.iter().map(|_| self.next_dot(&set, &replaces)).collect::<Result<_, _>>()?;
         let version = self.version(&set, &replaces);
         let stamp = version.stamp;
         let unknown = self.operation.context.as_ref().map(|context| context.requests_unknown_to(&set, request_key));
         // The dots are above all covered ones, so this fails only if the context has more actors than a key may have.
         let invalid = |error: UpdateError| RequestError::InvalidContext(error.to_string());
         set.update(&replaces, fresh, version).map_err(invalid)?;
+        set.set_scope(fresh.dot(), scope);
         set.remember_replaced(&replaces, unknown.unwrap_or_default());
         match self.decide() {
             Some(proposal) => {
                 rows::merge(&mut set, &proposal.write.set).map_err(|_| self.unknown_outcome())?;
                 self.operation.is_widened = replaces != proposal.replaces;
             }
-            None => self.context.note_minted(self.at().slice(), fresh.dot()),
+            None => self.context.note_minted(self.at().slice(), &self.operation.request.key, fresh.dot()),
         }
         self.note_minted(fresh.dot(), replaces, request_key);
-        if let Some((fresh, value)) = reset {
-            set.update(&VersionVector::new(), fresh, Version { stamp, value, request: None }).map_err(invalid)?;
+        for (fresh, part) in part_dots.into_iter().zip(parts) {
+            let version = Version { stamp: part.stamp.unwrap_or(stamp), value: part.content, request: None };
+            set.update(&VersionVector::new(), fresh, version).map_err(invalid)?;
+            set.set_scope(fresh.dot(), part.scope);
             self.note_minted(fresh.dot(), VersionVector::new(), None);
         }
         self.note_siblings(&set);
@@ -103,7 +114,15 @@ impl<S: Storage> Coordinator<'_, S> {
         };
         let (value, request) = (value.clone(), request_key.map(|name| RequestName::new(name, replaces)));
         self.observe_stamps(set);
-        Version { stamp: self.stamp(&value), value, request }
+        let mut stamp = self.stamp(&value);
+        if set.has_parts() {
+            // With a clock that is behind, the value would seem to overlap an expired counter, and extend it.
+            stamp.wall_ms = stamp.wall_ms.max(self.context.clocks.corrected(self.context.effects.now).0);
+            // A TTL that stays must not apply to the value, however far ahead its writer's clock was.
+            let left = set.live().filter(|(dot, version)| !replaces.covers(*dot) && version.value.is_ttl());
+            stamp = left.map(|(_, ttl)| ttl.stamp.next()).fold(stamp, Stamp::max);
+        }
+        Version { stamp, value, request }
     }
 
     /// Like [`Self::held_and_seen`], and first brings the store's records of its dots and idempotency keys up to date.
@@ -142,36 +161,61 @@ impl<S: Storage> Coordinator<'_, S> {
         stamp
     }
 
-    /// Adjusts what a plain write replaces in a key with parts. Returns the reset of the counter, if it deletes any
-    /// increments: without that record, a concurrent state would bring them back.
-    fn replace_parts(&self, set: &SiblingSet, replaces: &mut VersionVector, is_rewrite: bool) -> Option<Counter> {
+    pub(super) fn writes_scoped_tombstone(&self) -> bool {
+        let request = &self.operation.request;
+        request.kind() == OperationKind::Delete
+            && Resolution::of(&self.picture.config.strategies, &request.key) == Resolution::Newest
+            && self.context.has_scopes()
+            && self.operation.proposal.is_none()
+    }
+
+    /// Adjusts what a plain write replaces in a key with parts or expired values. Returns the parts that it writes too.
+    fn replace_parts(
+        &self,
+        set: &mut SiblingSet,
+        replaces: &mut VersionVector,
+        is_rewrite: bool,
+    ) -> Result<Vec<NewVersion>, MintError> {
+        let (rules, context) = (self.rules(set), self.operation.context.as_ref());
+        let replaces_all = context.is_none() || rules.resolution == Resolution::LastWriterWins;
+        let leaves_expired =
+            !replaces_all && rules.has_scopes && !set.is_plain_and_live(rules.now.max(rules.confirmed));
+        let has_parts = set.has_parts() || context.is_some_and(|context| context.counter.is_some());
+        if !has_parts && !leaves_expired || self.context.has_bug(PlantedBug::DeletedCounterIsNotReset) {
+            return Ok(Vec::new());
+        }
+        let is_put = self.operation.request.kind() == OperationKind::Put;
+        let cleans_up = (is_put || !rules.has_scopes) && !is_rewrite && !self.may_hold_dead_versions();
+        if cleans_up && leaves_expired {
+            let mut left = set.clone();
+            left.bury(|dot| replaces.covers(dot) && !has_parts);
+            self.confirm_expired(&left, &rules)?;
+        }
+        let increments = self.deleted_increments(set, replaces, replaces_all, is_rewrite)?;
+        Ok(Overwrite { increments, cleans_up, is_rewrite }.plan(set, replaces, &rules))
+    }
+
+    fn deleted_increments(
+        &self,
+        set: &SiblingSet,
+        replaces: &VersionVector,
+        replaces_all: bool,
+        is_rewrite: bool,
+    ) -> Result<Counter, RequestError> {
         let read = self.operation.context.as_ref().and_then(|context| context.counter.as_ref());
-        if !set.has_parts() && read.is_none() || self.context.has_bug(PlantedBug::DeletedCounterIsNotReset) {
-            return None;
-        }
-        let (slice, is_trusted) = (self.at().slice(), !self.may_hold_dead_versions());
-        let now = if is_trusted { self.context.changing_time(slice, set) } else { WallTime::default() };
-        let is_lww = self.picture.config.strategies.of(&self.operation.request.key) == Strategy::Lww;
-        let mut resets_all =
-            !is_rewrite && (self.operation.context.is_none() || is_lww || read.is_some_and(Counter::is_reset));
-        // Whatever has expired would reappear if the write replaced only its expiry time.
-        for (dot, version, _) in set.lifetimes().filter(|(.., lifetime)| lifetime.has_expired(now)) {
-            resets_all |= matches!(version.value, Content::Part(Part::Counter(_)));
-            replaces.insert(dot);
-        }
-        let (held, floor, mut reset) = (set.counter(), self.context.floor(slice), read.cloned().unwrap_or_default());
+        let (held, floor, mut deleted) =
+            (set.counter(), self.context.floor(self.at().slice()), read.cloned().unwrap_or_default());
         // A run that has been collected must not come back shorter, or its store would continue it from there.
-        reset.retain_runs(|first| held.has_run(first) || !(is_trusted && floor.covers(first)));
-        // An earlier reset may be this write's own, under a sealed dot.
-        set.counters()
-            .filter(|(_, counter)| resets_all || counter.is_reset())
-            .for_each(|(_, counter)| reset.join(counter));
-        reset.reset();
-        let is_needed = !held.includes(&reset) || is_rewrite && reset.runs() > 0;
-        for (dot, counter) in set.counters() {
-            _ = if is_needed && reset.includes(counter) { replaces.insert(dot) } else { replaces.remove(dot) };
+        deleted.retain_runs(|first| held.has_run(first) || self.may_hold_dead_versions() || !floor.covers(first));
+        if !is_rewrite && (replaces_all || read.is_some_and(|read| read.runs() == 0)) {
+            if !replaces_all && set.counters().any(|(dot, state)| !replaces.covers(dot) && !state.is_reset()) {
+                let reason =
+                    "the counter did not fit into it, and has changed since: read it again, or send no context";
+                return Err(RequestError::InvalidContext(reason.into()));
+            }
+            deleted.join(&held);
         }
-        is_needed.then_some(reset)
+        Ok(deleted)
     }
 
     /// Returns the local set merged with `seen`, and `seen` stripped of dead versions.
@@ -227,7 +271,7 @@ impl<S: Storage> Coordinator<'_, S> {
     }
 
     fn note_siblings(&mut self, set: &SiblingSet) {
-        let siblings = set.value_count();
+        let siblings = self.context.sibling_count(set);
         if siblings > 1 {
             let key = &self.operation.request.key;
             let siblings = u32::try_from(siblings).unwrap_or(u32::MAX);
@@ -237,10 +281,11 @@ impl<S: Storage> Coordinator<'_, S> {
 }
 
 /// Rejects a write that would add a sibling to a key at its sibling count or size limit. A write that replaces siblings
-/// is allowed.
-fn check_siblings(set: &SiblingSet, replaces: &VersionVector) -> Result<(), RequestError> {
-    let left = set.live().filter(|(dot, version)| !replaces.covers(*dot) && version.value.part().is_none());
-    let sizes = left.map(|(_, version)| version.value.value().map_or(0, |value| value.bytes.len()));
+/// is allowed. Values that have expired by `now` do not count, because no context covers them.
+fn check_siblings(set: &SiblingSet, replaces: &VersionVector, now: Option<WallTime>) -> Result<(), RequestError> {
+    let live = set.lifetimes().filter(|(.., lifetime)| !now.is_some_and(|now| lifetime.has_expired(now)));
+    let left = live.filter(|(dot, version, _)| !replaces.covers(*dot) && version.value.part().is_none());
+    let sizes = left.map(|(_, version, _)| version.value.bytes());
     let (left, bytes) = sizes.fold((0, 0), |(count, bytes), size| (count + 1, bytes + size));
     // Two values of the maximum size may always coexist.
     if left >= limits::SIBLINGS_MAX || left > 1 && bytes > limits::SIBLING_BYTES_MAX {

@@ -6,6 +6,7 @@
 //! place.
 
 mod changes;
+mod confirmation;
 mod coordinator;
 mod forwarded_writes;
 mod forwarding;
@@ -99,25 +100,8 @@ impl Requests {
         let timeout = request.timeout.unwrap_or(context.start.config.request_timeout);
         let deadline = context.effects.now + timeout;
         let operation = Box::new(Coordination {
-            id,
-            origin,
-            value_bytes: request.value_bytes(),
-            request,
             context: seen,
-            cause: context.effects.cause,
-            deadline,
-            due: deadline,
-            stage: Stage::Queued,
-            replacing: None,
-            proposal: None,
-            is_widened: false,
-            has_late_owners: false,
-            has_unchecked_expiry: false,
-            disk_full: false,
-            read_fallbacks: Vec::new(),
-            combined: Vec::new(),
-            applied: Vec::new(),
-            written: Vec::new(),
+            ..Coordination::new(id, origin, request, context.effects.cause, deadline)
         });
         self.shared.open(&operation);
         self.operations.insert(id, operation);
@@ -158,6 +142,16 @@ impl Requests {
         if matches!(operation.stage, Stage::Over) {
             self.operations.remove(&id);
         }
+        for operation in mem::take(&mut self.shared.to_forward) {
+            let id = operation.id;
+            self.shared.open(&operation);
+            self.operations.insert(id, Box::new(operation));
+            self.forward(context, id);
+        }
+    }
+
+    fn forward<S: Storage>(&mut self, context: &mut Context<S>, id: RequestId) {
+        self.with(context, id, |coordinator| coordinator.forward_request());
     }
 
     /// Calls [`Self::with`] for each selected in-flight request in turn.

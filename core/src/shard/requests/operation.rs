@@ -4,6 +4,7 @@ use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use super::confirmation::Confirmation;
 use super::quorum::{Requirements, Round, RoundKind};
 use super::retry::Retry;
 use crate::causality::{ClientContext, Content, Dot, FreshDot, SiblingSet, VersionVector};
@@ -27,6 +28,7 @@ pub(super) enum Origin {
 
 /// An in-flight request.
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(super) struct Coordination {
     pub(super) id: RequestId,
     pub(super) origin: Origin,
@@ -55,6 +57,9 @@ pub(super) struct Coordination {
     pub(super) has_unchecked_expiry: bool,
     /// True if a replica rejected it for lack of space.
     pub(super) disk_full: bool,
+    /// True once some node may have stored the write.
+    pub(super) may_be_stored: bool,
+    pub(super) confirmation: Confirmation,
     /// The fallbacks that responded to the read before a write.
     pub(super) read_fallbacks: Vec<StandIn>,
     /// The changes that share the rounds of this one.
@@ -74,7 +79,7 @@ pub(super) struct CombinedChange {
 }
 
 /// A client's view of a key just after its change.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct AppliedChange {
     pub(super) set: SiblingSet,
     pub(super) context: String,
@@ -148,6 +153,32 @@ impl Forwarded {
 }
 
 impl Coordination {
+    pub(super) fn new(id: RequestId, origin: Origin, request: Request, cause: Option<EventId>, deadline: Time) -> Self {
+        Self {
+            id,
+            origin,
+            value_bytes: request.value_bytes(),
+            request,
+            context: None,
+            cause,
+            deadline,
+            due: deadline,
+            stage: Stage::Queued,
+            replacing: None,
+            proposal: None,
+            is_widened: false,
+            has_late_owners: false,
+            has_unchecked_expiry: false,
+            disk_full: false,
+            may_be_stored: false,
+            confirmation: Confirmation::NotTried,
+            read_fallbacks: Vec::new(),
+            combined: Vec::new(),
+            applied: Vec::new(),
+            written: Vec::new(),
+        }
+    }
+
     /// Returns the request's quorum: the client's choice, or else the cluster default.
     pub(super) fn needs(&self, replication: Replication) -> Requirements {
         let is_read = self.request.kind() == OperationKind::Get;
@@ -159,7 +190,8 @@ impl Coordination {
         };
         Requirements {
             votes,
-            primaries: self.request.primaries.unwrap_or(0),
+            // A read of all owners must find every acknowledged change, so hints alone are not enough.
+            primaries: self.request.primaries.unwrap_or_else(|| self.request.change().is_some().into()),
             kind: if is_read { RoundKind::Read } else { RoundKind::Write },
             sloppy: self.request.sloppy,
         }

@@ -58,6 +58,7 @@ impl<S: Storage> Coordinator<'_, S> {
             && self.context.is_synced_under(slice, picture.rings.reads_under(slice))
             && self.context.takes_proposals(slice)
             && !self.operation.has_unchecked_expiry
+            && !self.writes_scoped_tombstone()
     }
 
     /// Returns true while the round is that of an undecided proposal.

@@ -65,16 +65,22 @@ impl<S: Storage> Coordinator<'_, S> {
                     self.fail(RequestError::Storage(error));
                 }
             }
+            Err(MintError::ConfirmationNeeded) => self.begin_confirming(seen),
             Err(MintError::Failed(error)) => self.fail(error),
         }
     }
 
-    /// Ends a write that cannot get its dot. Only if it was not proposed is it certain to have no effect.
+    /// Ends a write that cannot get its dot. If the local disk is full, another owner coordinates it instead.
     fn fail(&mut self, error: RequestError) {
-        self.end(Err(if self.operation.proposal.is_some() { self.unknown_outcome() } else { error }));
+        if error == RequestError::Storage(StorageError::Full) && !self.operation.may_be_stored && self.can_forward() {
+            self.enter(Stage::Queued);
+            return self.forward_with_combined();
+        }
+        self.end(Err(error));
     }
 
     pub(super) fn replicate(&mut self, write: Box<Write>) {
+        self.operation.may_be_stored = true;
         let mut needs = self.operation.needs(self.picture.config.replication);
         if self.context.has_bug(PlantedBug::AcknowledgeEarly) {
             needs.votes = needs.votes.saturating_sub(1).max(1);
@@ -82,7 +88,7 @@ impl<S: Storage> Coordinator<'_, S> {
         self.begin_round(needs, |round| Stage::Writing { round, write });
     }
 
-    fn begin_round(&mut self, needs: Requirements, stage: impl FnOnce(Box<Round>) -> Stage) {
+    pub(super) fn begin_round(&mut self, needs: Requirements, stage: impl FnOnce(Box<Round>) -> Stage) {
         let name = self.context.new_request();
         let is_write = needs.kind == RoundKind::Write;
         let hedge_delay = match (is_write, &self.operation.proposal) {
@@ -356,6 +362,12 @@ impl<S: Storage> Coordinator<'_, S> {
             return;
         }
         let state = round.quorum_state(view);
+        if self.is_confirming() {
+            if complete {
+                self.end_confirming(state == QuorumState::Met);
+            }
+            return;
+        }
         if state == QuorumState::Met && !self.confirm_expiry() {
             return;
         }
@@ -394,6 +406,9 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Restarts the round after the routing of the key's slice has changed, unless the quorum is already met.
     pub(super) fn restart_round(&mut self) {
+        if self.is_confirming() {
+            return self.end_confirming(false);
+        }
         let replication = self.picture.config.replication;
         match &mut self.operation.stage {
             Stage::Writing { .. } if self.operation.proposal.is_some() => self.begin_reading(),
@@ -430,7 +445,7 @@ impl<S: Storage> Coordinator<'_, S> {
         if round.retry.is_due(now, transfer_time) {
             let silent: Vec<NodeId> = round.waiting(view).cloned().collect();
             silent.into_iter().for_each(|node| self.context.tell(FromShard::NoAnswer(node)));
-            return self.ask();
+            return if self.is_confirming() { self.end_confirming(false) } else { self.ask() };
         }
         self.advance();
     }

@@ -3,6 +3,7 @@
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::string::{String, ToString};
+use alloc::vec::Vec;
 
 use super::forwarded_writes::ForwardedWrites;
 use super::latency::Latency;
@@ -40,7 +41,9 @@ pub(super) struct SharedState {
     write_queues: BTreeMap<Key, VecDeque<RequestId>>,
     /// Writes that other nodes have forwarded to this one.
     pub(super) forwarded: ForwardedWrites,
-    /// Owners that did not respond to a forwarded request, and until when they are deprioritised.
+    /// Changes that were combined with one that has just been forwarded, and must follow it.
+    pub(super) to_forward: Vec<Coordination>,
+    /// Owners that did not respond to a request, and until when they are deprioritised.
     pub(super) silent: SortedMap<NodeId, Time>,
     pub(super) replica_latency: Latency,
     pub(super) forward_latency: Latency,
@@ -82,8 +85,8 @@ impl SharedState {
     /// Queues a write for its key. Returns its position, from 0, or `None` if the queue is full.
     pub(super) fn queue(&mut self, id: RequestId, request: &Request) -> Option<usize> {
         let queue = self.write_queues.entry(request.key.clone()).or_default();
-        // Such changes are combined, so many more of them finish in time.
-        let is_combined = request.change().is_some() && request.request_key().is_none();
+        // Changes are combined, so many more of them finish in time.
+        let is_combined = request.change().is_some();
         if queue.len() > if is_combined { limits::KEY_CHANGES_MAX } else { limits::KEY_WAITERS_MAX } {
             return None;
         }

@@ -52,7 +52,9 @@ pub(in crate::shard) struct Context<S> {
     /// Dot leases that are not durable yet, by slice.
     pub(super) leasing: SortedMap<Slice, u64>,
     /// The most recently minted dot, until its write is stored locally.
-    pub(super) unstored: Option<(Slice, Dot)>,
+    pub(super) unstored: Option<(Key, Dot)>,
+    /// The keys whose rows may lack dots of this store that other nodes have, each with a counter above those dots.
+    pub(super) incomplete: BTreeMap<Key, u64>,
     /// The contexts of this store's undecided proposals, by key.
     pub(in crate::shard) proposed: BTreeMap<Key, VersionVector>,
     /// The last time at which the store may have lost a proposal that it had accepted: by a restart or by corruption.
@@ -92,6 +94,7 @@ impl<S: Storage> Context<S> {
             issuers: rows.issuers,
             leasing: SortedMap::new(),
             unstored: None,
+            incomplete: BTreeMap::new(),
             proposed: BTreeMap::new(),
             lost_rows_at: (start.boot > 1).then_some(now),
             synced: rows.synced,

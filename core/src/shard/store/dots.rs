@@ -32,23 +32,23 @@ impl<S: Storage> Context<S> {
         let sealed = self.sealed_upto(slice);
         let issuer = self.issuers.get_mut(slice).expect("requests are routed to the shard of their slice");
         let known = set.context().get(issuer.actor()).max(replaces.get(issuer.actor()));
-        let fresh = issuer.next(known.max(sealed))?;
+        let fresh = issuer.next(known.max(sealed))?.forgetting(self.incomplete.get(key).copied().unwrap_or(0));
         let proposed = self.proposed.get(key).filter(|_| !self.has_bug(PlantedBug::CoverProposedDot));
         Ok(proposed.map_or(fresh, |context| fresh.skipping(context.get(fresh.dot().actor))))
     }
 
     /// Records a minted dot. Renews the lease once half of it is used, so that no write has to wait for it.
-    pub(in crate::shard) fn note_minted(&mut self, slice: Slice, dot: Dot) {
+    pub(in crate::shard) fn note_minted(&mut self, slice: Slice, key: &Key, dot: Dot) {
         if let Some(upto) = self.issuers[slice].lease_due() {
             // The current lease still has dots, and the next write retries. The failure is already traced.
             let _ = self.lease(slice, upto);
         }
-        self.unstored = Some((slice, dot));
+        self.unstored = Some((key.clone(), dot));
     }
 
     /// Records a minted dot whose write stays out of the store until it is decided, and the write's context.
     pub(in crate::shard) fn note_proposed(&mut self, key: &Key, dot: Dot, context: VersionVector) {
-        self.note_minted(Position::of(key).slice(), dot);
+        self.note_minted(Position::of(key).slice(), key, dot);
         self.unstored = None;
         self.proposed.insert(key.clone(), context);
     }
@@ -71,30 +71,44 @@ impl<S: Storage> Context<S> {
     pub(in crate::shard) fn note_decided(&mut self, key: &Key, dot: Dot) {
         self.notice_unstored();
         self.proposed.remove(key);
-        self.unstored = Some((Position::of(key).slice(), dot));
+        self.unstored = Some((key.clone(), dot));
     }
 
     /// Records that the write of a minted dot is stored locally.
-    pub(in crate::shard) fn note_stored_dot(&mut self, slice: Slice, dot: Dot) {
-        self.unstored = self.unstored.filter(|minted| *minted != (slice, dot));
+    pub(in crate::shard) fn note_stored_dot(&mut self, key: &Key, dot: Dot) {
+        self.unstored.take_if(|(of, minted)| *minted == dot && of == key);
     }
 
     /// Checks that the write of the last minted dot was stored locally. If not, other nodes may still hold it, so the
-    /// dot counts as forgotten. That happens if the disk rejects the write, or the node no longer owns the key.
+    /// key's history is incomplete. That happens if a proposal times out, the disk rejects the write, or the node no
+    /// longer owns the key.
     pub(in crate::shard) fn notice_unstored(&mut self) {
-        if let Some((slice, _)) = self.unstored.take()
-            && !self.has_bug(PlantedBug::RememberRefused)
-            && let Some(issuer) = self.issuers.get_mut(slice)
-        {
-            issuer.forgot();
+        let Some((key, _)) = self.unstored.take().filter(|_| !self.has_bug(PlantedBug::RememberRefused)) else {
+            return;
+        };
+        let issued = self.issuers[Position::of(&key).slice()].issued();
+        self.incomplete.insert(key, issued);
+        if self.incomplete.len() > limits::UNSTORED_KEYS_MAX {
+            self.distrust_incomplete_slices();
+        }
+    }
+
+    /// Forgets which keys are incomplete, and treats all keys of their slices as such.
+    fn distrust_incomplete_slices(&mut self) {
+        for key in core::mem::take(&mut self.incomplete).keys() {
+            self.issuers.get_mut(Position::of(key).slice()).into_iter().for_each(Issuer::forgot);
         }
     }
 
     /// Compares this store's dots in a peer's set with the local ones. If the peer has more, the store has forgotten
     /// some. Dots below the floor do not count, because the store drops those deliberately.
     pub(in crate::shard) fn observe(&mut self, slice: Slice, key: &Key, held: &SiblingSet, set: &SiblingSet) {
+        if self.unstored.as_ref().is_some_and(|(of, _)| of == key) && !self.has_bug(PlantedBug::ObserveOwnWrite) {
+            self.notice_unstored();
+        }
         let Some(issuer) = self.issuers.get_mut(slice) else { return };
         let floor = self.marks.get(slice).map_or(0, |marks| marks.floor.get(issuer.actor()));
+        let floor = floor.max(self.incomplete.get(key).copied().unwrap_or(0));
         let mut known = Cow::Borrowed(held.context());
         self.proposed.get(key).into_iter().for_each(|proposed| _ = known.to_mut().merge(proposed));
         issuer.observe(&known, set.context(), floor);
@@ -137,6 +151,7 @@ impl<S: Storage> Context<S> {
     /// no run to a counter. The record follows those writes in the log, and the next lease overwrites it.
     pub(in crate::shard) fn close_leases(&mut self) {
         self.notice_unstored();
+        self.distrust_incomplete_slices();
         for key in self.proposed.keys() {
             self.issuers.get_mut(Position::of(key).slice()).into_iter().for_each(Issuer::forgot);
         }
@@ -168,6 +183,7 @@ impl<S: Storage> Context<S> {
             assert!(issuer.actor() != actor, "a new actor has issued nothing in {slice:?}");
             *issuer = Issuer::new(actor);
         }
+        self.incomplete.clear();
         self.leasing.clear();
         self.barrier.forget_leases();
         self.unsync();

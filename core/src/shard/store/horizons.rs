@@ -61,11 +61,6 @@ impl<S: Storage> Context<S> {
         self.wall_now().max(self.horizon_of(slice, sets))
     }
 
-    /// Like [`Self::reading_time`], for a request that deletes what has expired. One wrong clock must not decide that.
-    pub(in crate::shard) fn changing_time(&self, slice: Slice, set: &SiblingSet) -> WallTime {
-        self.clocks.corrected(self.effects.now).max(self.horizon_of(slice, [set]))
-    }
-
     /// Returns true if the cluster version supports expiry.
     pub(in crate::shard) fn supports_expiry(&self) -> bool {
         self.picture.as_ref().is_some_and(|picture| picture.rings.layout().level() >= Level::DEADLINES)

@@ -5,7 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::{Context, rows};
-use crate::causality::{self, ClientContext, Counter, SiblingSet, VersionVector};
+use crate::causality::{self, ClientContext, Counter, CrdtType, Life, SiblingSet, Timeline, VersionVector};
 use crate::config::Strategy;
 use crate::hash::{Position, Slice};
 use crate::id::Key;
@@ -175,7 +175,7 @@ impl<S: Storage> Context<S> {
         let slice = Position::of(key).slice();
         let set = self.strip(Position::of(key), &before, set);
         // A write that was just minted here always has dots that the stored set lacks.
-        let is_own = self.unstored.is_some_and(|(of, minted)| of == slice && set.contains(minted))
+        let is_own = self.unstored.as_ref().is_some_and(|(of, minted)| of == key && set.contains(*minted))
             && !self.has_bug(PlantedBug::ObserveOwnWrite);
         if !set.is_empty() && !is_own {
             self.observe(slice, key, &before, &set);
@@ -233,12 +233,44 @@ impl<S: Storage> Context<S> {
         }
     }
 
+    /// Returns true if the cluster version supports the scopes of versions.
+    pub(in crate::shard) fn has_scopes(&self) -> bool {
+        self.routing().rings.layout().level() >= Level::GENERATIONS
+    }
+
     /// Returns a reader's view of a set at time `now`, and its context.
     pub(in crate::shard) fn resolve(&self, key: &Key, set: SiblingSet, now: WallTime) -> (SiblingSet, String) {
-        let counter = Some(set.counter()).filter(|counter| !counter.is_reset());
+        // Earlier releases remove an expired sibling only if a context covers it.
+        let is_shown = |life: &Life| life.is_live(now) || !self.has_scopes();
+        let coverage =
+            (!set.is_plain_and_live(now)).then(|| set.coverage(&Timeline::of(&set), is_shown, self.has_scopes()));
         let set = self.resolve_values(key, set, now);
-        let context = self.context_text(key, &set, set.context(), counter);
+        let context = match coverage {
+            Some((versions, counter)) => self.context_text(key, &set, &versions, counter),
+            None => self.context_text(key, &set, set.context(), None),
+        };
         (set, context)
+    }
+
+    /// Like [`Self::resolve`], for the response to a change. That shows only the newest value, and only if it is a CRDT.
+    pub(in crate::shard) fn resolve_change(&self, key: &Key, set: &SiblingSet, now: WallTime) -> (SiblingSet, String) {
+        let (resolved, timeline) = (self.resolve_values(key, set.clone(), now), Timeline::of(set));
+        let newest = resolved.values().first().copied();
+        let crdt = newest.and_then(|(dot, version)| Some((dot, CrdtType::of(&version.value.value()?.content_type)?)));
+        let view = (now, self.routing().config.strategies.of(key) == Strategy::Lww);
+        let is_shown =
+            |life: &Life| crdt.is_some_and(|(dot, kind)| set.is_part_of(life, (dot, Some(kind)), &timeline, view));
+        let (versions, counter) = set.coverage(&timeline, is_shown, self.has_scopes());
+        let context = self.context_text(key, &resolved, &versions, counter);
+        (resolved, context)
+    }
+
+    /// Returns the number of different plain values that have not expired, if there may be several.
+    pub(in crate::shard) fn sibling_count(&self, set: &SiblingSet) -> usize {
+        match set.value_count() {
+            count @ ..2 => count,
+            count => count.min(set.clone().resolved(self.wall_now(), false).value_count()),
+        }
     }
 
     /// Like [`Self::resolve`], without the context.
@@ -282,7 +314,7 @@ impl<S: Storage> Context<S> {
             return;
         }
         let picture = self.routing();
-        let siblings = merged.value_count();
+        let siblings = self.sibling_count(merged);
         let primaries = picture.rings.ring().preference_list(Position::of(key)).primaries();
         let reporter = primaries.iter().find(|owner| !picture.down.contains(*owner));
         if siblings > 1 && reporter == Some(&self.start.node) && picture.config.strategies.of(key) == Strategy::Siblings

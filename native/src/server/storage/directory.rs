@@ -432,15 +432,15 @@ mod tests {
             (Level::LAYOUT_TERMS, "format 5"),
             (Level::DEADLINES, "format 6"),
             (Level::STRONG_BOUNDS, "format 10"),
-            (Level::NEWEST, "format 14"),
-            (Level::FIRST, "format 14"),
+            (Level::NEWEST, "format 15"),
+            (Level::FIRST, "format 15"),
         ] {
             directory.need(level).expect("written");
             assert!(format().contains(part), "{}", format());
         }
         drop(directory);
         open(root.path()).expect("this binary reads it").need(Level::FIRST).expect("nothing to do");
-        assert!(format().contains("format 14"));
+        assert!(format().contains("format 15"));
     }
 
     #[test]

@@ -1,0 +1,60 @@
+//! What the context of a response covers: the values that it shows. An expired value is not among them, because another
+//! owner may have extended its TTL.
+
+use alloc::vec::Vec;
+
+use super::token::RUNS_MAX;
+use super::{Content, Counter, Dot, DotSpan, Life, Part, SiblingSet, Timeline, Version, VersionVector};
+use crate::limits;
+
+impl SiblingSet {
+    /// Returns the versions and increments that a response with these generations covers. `may_carry_reset` is false while
+    /// an earlier release may get the context, which would take a counter that is reset to stand for all increments.
+    pub(crate) fn coverage(
+        &self,
+        timeline: &Timeline,
+        is_shown: impl Fn(&Life) -> bool,
+        may_carry_reset: bool,
+    ) -> (VersionVector, Option<Counter>) {
+        let if_any = |counter: Counter| Some(counter).filter(|counter| counter.runs() > 0);
+        let (mut hidden, counter) = (timeline.lives().filter(|life| !is_shown(life)), &timeline.counter);
+        if !self.has_parts() {
+            let mut covered = self.known.clone();
+            for (dot, version) in hidden.filter_map(|life| Some((life.newest.1, self.live.get(life.newest.1)?))) {
+                self.earlier_dots(version).chain([dot]).for_each(|dot| _ = covered.remove(dot));
+            }
+            return (covered, None);
+        }
+        let fits = counter.runs() == 0 || counter.runs() <= RUNS_MAX && (may_carry_reset || !counter.is_reset());
+        if fits && hidden.next().is_none() {
+            return (self.known.clone(), if_any(counter.clone()));
+        }
+        // The history stays out: a replica would lose a counter or a TTL whose successor it does not have yet.
+        let runs = timeline.runs(|life| life.is_some_and(&is_shown));
+        let is_covered = |dot: Dot, version: &Version| match version.value {
+            Content::Deleted => true,
+            Content::Part(Part::Counter(_)) => runs.runs() > RUNS_MAX,
+            _ => self.generation(dot, version).and_then(|generation| timeline.get(generation)).is_some_and(&is_shown),
+        };
+        (self.cover(is_covered), if_any(runs))
+    }
+
+    /// Returns a vector of the selected versions. If they are many, it also covers the superseded dots between them.
+    fn cover(&self, is_selected: impl Fn(Dot, &Version) -> bool) -> VersionVector {
+        let dots: Vec<Option<Dot>> =
+            self.live().map(|(dot, version)| is_selected(dot, version).then_some(dot)).collect();
+        let are_many = dots.iter().flatten().count() > limits::SPANS_GROWN;
+        let (mut covered, mut last) = (VersionVector::new(), None::<Dot>);
+        for dot in dots {
+            let before = core::mem::replace(&mut last, dot);
+            let Some(dot) = dot else { continue };
+            let spans_both = |before: &Dot| {
+                self.known.spans_of(dot.actor).any(|span| span.after < before.counter && dot.counter <= span.upto)
+            };
+            let before = before.filter(|before| are_many && before.actor == dot.actor && spans_both(before));
+            covered
+                .cover(DotSpan { after: before.map_or(dot.counter - 1, |before| before.counter), ..DotSpan::of(dot) });
+        }
+        covered
+    }
+}

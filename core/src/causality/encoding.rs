@@ -1,0 +1,198 @@
+//! The storage and wire format of a sibling set, and the validation of decoded ones.
+
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use super::by_dot::ByDot;
+use super::request_name::{Remembered, RequestName};
+use super::{Content, Counter, Dot, Latest, Malformed, Part, Scope, SiblingSet, Stamp, Version, VersionVector};
+use crate::limits;
+use crate::time::WallTime;
+use crate::value::Value;
+
+/// A [`Version`] with its scope. Without one, the two are encoded alike.
+#[derive(Serialize, Deserialize)]
+pub(super) struct StoredVersion<V = Value, P = Part, S = Scope, C = Counter> {
+    stamp: Stamp,
+    value: StoredContent<V, P, S, C>,
+    request: Option<RequestName>,
+}
+
+/// The variants of [`Content`], followed by those that a released enum cannot gain.
+#[derive(Serialize, Deserialize)]
+#[serde(rename = "Content")]
+enum StoredContent<V, P, S, C> {
+    Deleted,
+    Value(V),
+    Until(V, WallTime),
+    Ended(WallTime),
+    Part(P),
+    /// A part, or else a tombstone.
+    Scoped(S, Option<P>),
+    Runs(C, Vec<Option<Latest>>),
+}
+
+impl<'a> StoredVersion<&'a Value, &'a Part, &'a Scope, &'a Counter> {
+    fn of(version: &'a Version, scope: Option<&'a Scope>) -> Self {
+        let value = match (&version.value, scope) {
+            (Content::Value(value), _) => StoredContent::Value(value),
+            (Content::Until(value, at), _) => StoredContent::Until(value, *at),
+            (Content::Ended(at), _) => StoredContent::Ended(*at),
+            (Content::Part(Part::Counter(counter)), _) if counter.latest().any(|latest| latest.is_some()) => {
+                StoredContent::Runs(counter, counter.latest().collect())
+            }
+            (content, Some(scope)) => StoredContent::Scoped(scope, content.part()),
+            (Content::Deleted, None) => StoredContent::Deleted,
+            (Content::Part(part), None) => StoredContent::Part(part),
+        };
+        Self { stamp: version.stamp, value, request: version.request }
+    }
+}
+
+impl StoredVersion {
+    fn split(self) -> (Version, Option<Scope>) {
+        let (value, scope) = match self.value {
+            StoredContent::Deleted => (Content::Deleted, None),
+            StoredContent::Value(value) => (Content::Value(value), None),
+            StoredContent::Until(value, at) => (Content::Until(value, at), None),
+            StoredContent::Ended(at) => (Content::Ended(at), None),
+            StoredContent::Part(part) => (Content::Part(part), None),
+            StoredContent::Scoped(scope, part) => (part.map_or(Content::Deleted, Content::Part), Some(scope)),
+            StoredContent::Runs(counter, latest) => (Content::Part(Part::Counter(counter.with_latest(latest))), None),
+        };
+        (Version { stamp: self.stamp, value, request: self.request }, scope)
+    }
+}
+
+/// A set. A live dot is encoded as the index of its span and its offset in that span.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Wire<K = VersionVector, L = Vec<(u32, u64, StoredVersion)>, P = Vec<(Dot, Remembered)>> {
+    pub(super) known: K,
+    pub(super) live: L,
+    pub(super) past: P,
+}
+
+/// Serialises the live versions of a set without an intermediate vector.
+struct Live<'a>(&'a SiblingSet);
+
+impl Serialize for Live<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut spans = self.0.known.iter().zip(0_u32..).peekable();
+        serializer.collect_seq(self.0.live.iter().map(|(dot, version)| {
+            // Both are sorted, so the span is the previous dot's or a later one.
+            while spans.next_if(|(span, _)| (span.actor, span.upto) < (dot.actor, dot.counter)).is_some() {}
+            let (span, index) = spans.peek().filter(|(span, _)| span.actor == dot.actor).expect("a live dot is known");
+            (*index, dot.counter - span.after, StoredVersion::of(version, self.0.scope(dot)))
+        }))
+    }
+}
+
+impl Serialize for SiblingSet {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        Wire { known: &self.known, live: Live(self), past: self.past.as_slice() }.serialize(serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for SiblingSet {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let wire: Wire = Wire::deserialize(deserializer)?;
+        Self::try_from(wire).map_err(serde::de::Error::custom)
+    }
+}
+
+impl TryFrom<Wire> for SiblingSet {
+    type Error = Malformed;
+
+    fn try_from(wire: Wire) -> Result<Self, Malformed> {
+        if wire.live.len() > limits::SIBLINGS_WIRE_MAX {
+            return Err(Malformed::SiblingCount { found: wire.live.len() });
+        }
+        if wire.past.len() > limits::REQUESTS_WIRE_MAX {
+            return Err(Malformed::RequestCount { found: wire.past.len() });
+        }
+        let (mut live, mut scopes) = (ByDot::with_capacity(wire.live.len()), ByDot::new());
+        for (index, offset, stored) in wire.live {
+            let (version, scope) = stored.split();
+            let span = usize::try_from(index).ok().and_then(|index| wire.known.iter().nth(index));
+            let Some(span) = span.filter(|span| 0 < offset && offset <= span.upto - span.after) else {
+                return Err(Malformed::UnknownDot { span: index, offset });
+            };
+            let dot = Dot { actor: span.actor, counter: span.after + offset };
+            if live.keys().next_back().is_some_and(|last| last >= dot) {
+                return Err(Malformed::DotOrder { dot });
+            }
+            if let Some(value) = version.value.value()
+                && value.bytes.len() > limits::VALUE_BYTES_MAX
+            {
+                return Err(Malformed::ValueLength { length: value.bytes.len() });
+            }
+            if matches!(version.value.part(), Some(Part::Counter(counter)) if !counter.is_well_formed()) {
+                return Err(Malformed::Counter { dot });
+            }
+            live.insert(dot, version);
+            scope.into_iter().for_each(|scope| scopes.insert(dot, scope));
+        }
+        let mut past = ByDot::with_capacity(wire.past.len());
+        for (dot, remembered) in wire.past {
+            if !wire.known.covers(dot) || live.contains_key(dot) {
+                return Err(Malformed::NotSuperseded { dot });
+            }
+            if past.keys().next_back().is_some_and(|last| last >= dot) {
+                return Err(Malformed::DotOrder { dot });
+            }
+            past.insert(dot, remembered);
+        }
+        let mut set = Self { known: wire.known, live, past, scopes };
+        set.settle_duplicates();
+        Ok(set)
+    }
+}
+
+#[cfg(test)]
+impl From<Version> for StoredVersion {
+    fn from(version: Version) -> Self {
+        postcard::from_bytes(&crate::wire::encode(&StoredVersion::of(&version, None))).expect("it was just encoded")
+    }
+}
+
+#[cfg(test)]
+impl SiblingSet {
+    /// Returns a set with every kind of content and both states of a superseded version.
+    pub(crate) fn example() -> Self {
+        use super::request_name::Fate;
+        use super::{CrdtType, DotSpan, Generation, TtlScope};
+        use crate::id::{ActorId, RequestKey};
+
+        let mut known = VersionVector::new();
+        known.cover(DotSpan { actor: ActorId(1), after: 0, upto: 10 });
+        let name = |counter| RequestName::new(RequestKey(u128::from(counter)), &VersionVector::new());
+        let stamp = Stamp { wall_ms: 1, logical: 1 };
+        let version = |counter, value| (0, counter, Version { stamp, value, request: Some(name(counter)) }.into());
+        let (value, deadline) = (Value::json("1"), WallTime(1));
+        let (mut counter, dot) = (Counter::default(), |counter| Dot { actor: ActorId(1), counter });
+        counter.add(dot(1), dot(1), -1, Some(Latest { created: deadline, stamp }));
+        let contents = [
+            Content::Value(value.clone()),
+            Content::Deleted,
+            Content::Until(value, deadline),
+            Content::Ended(deadline),
+            Content::Part(Part::Counter(counter)),
+            Content::Part(Part::Member("a".into())),
+            Content::Part(Part::Field("a".into(), "1".into())),
+            Content::Part(Part::Expiry(Some(deadline))),
+        ];
+        let live = (3..).zip(contents).map(|(counter, value)| version(counter, value)).collect();
+        let past = [(1, Fate::Superseded), (2, Fate::Overwritten)]
+            .map(|(counter, fate)| (dot(counter), Remembered { name: name(counter), fate, noticed_ms: 1 }));
+        let mut set = Self::try_from(Wire { known, live, past: Vec::from(past) }).expect("a valid set");
+        let expired = [CrdtType::Counter, CrdtType::Set, CrdtType::Map].map(|kind| Generation::Crdt(kind, deadline));
+        let ttl = TtlScope { live: [Generation::Value(dot(3))].into(), expired: expired.into(), since: Some(deadline) };
+        for (counter, scope) in
+            [(4, Scope::Tombstone(stamp)), (8, Scope::Entry(deadline)), (10, Scope::Ttl(ttl.into()))]
+        {
+            set.set_scope(dot(counter), Some(scope));
+        }
+        set
+    }
+}

@@ -1,0 +1,66 @@
+//! Works out what a put or delete does to the parts and the expired values of a key.
+
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+
+use super::removal::ttl_dots;
+use super::{NewVersion, Rules};
+use crate::causality::{Content, Counter, CrdtType, Dot, Generation, Part, Scope, SiblingSet, Timeline, VersionVector};
+
+/// A put or delete.
+pub(crate) struct Overwrite {
+    /// The increments that it deletes.
+    pub(crate) increments: Counter,
+    /// True if it also removes what `removal` describes. A delete need not, because it adds no data.
+    pub(crate) cleans_up: bool,
+    /// True if an owner has sealed its first dots, among which may be its reset of the counter.
+    pub(crate) is_rewrite: bool,
+}
+
+impl Overwrite {
+    /// Adjusts the versions that the write replaces. Returns the parts that it must write too.
+    pub(crate) fn plan(self, set: &mut SiblingSet, replaces: &mut VersionVector, rules: &Rules) -> Vec<NewVersion> {
+        let timeline = Timeline::of(set);
+        let expired = if self.cleans_up { rules.removable(set, &timeline) } else { BTreeSet::new() };
+        let (mut left, mut expired_entries) = (BTreeSet::new(), BTreeSet::<Dot>::new());
+        for (dot, generation) in set.live().filter_map(|(dot, version)| Some((dot, set.generation(dot, version)?))) {
+            _ = match generation {
+                Generation::Value(_) if expired.contains(&generation) => replaces.insert(dot),
+                // Each would take a span of the vector.
+                Generation::Crdt(..) if expired.contains(&generation) => expired_entries.insert(dot),
+                _ => !replaces.covers(dot) && left.insert(generation),
+            };
+        }
+        // Without a record of the deleted increments, a concurrent state would bring them back.
+        let mut reset = self.increments;
+        reset.join(&timeline.runs(|life| life.is_none_or(|life| expired.contains(&life.generation))));
+        set.counters().filter(|(_, state)| state.is_reset()).for_each(|(_, state)| reset.join(state));
+        reset.reset();
+        let mut counter = timeline.counter.clone();
+        counter.join(&reset);
+        let resets = counter != timeline.counter || self.is_rewrite && reset.runs() > 0;
+        for (dot, state) in set.counters() {
+            _ = if resets && reset.includes(state) { replaces.insert(dot) } else { replaces.remove(dot) };
+        }
+        left.extend(counter.generations().map(|(_, created, _)| Generation::Crdt(CrdtType::Counter, created)));
+
+        let is_removed = |generation| timeline.get(generation).is_some() && !left.contains(&generation);
+        let (needed, mut parts) = rules.needed_ttls(&timeline, |_| true, is_removed);
+        for dot in ttl_dots(set) {
+            _ = if needed.contains(&dot) { replaces.remove(dot) } else { self.cleans_up && replaces.insert(dot) };
+        }
+        set.bury(|dot| expired_entries.contains(&dot));
+        parts.extend(resets.then(|| Content::Part(Part::Counter(reset)).into()));
+        parts
+    }
+}
+
+/// Returns the scope with which a tombstone keeps hiding what the plain values and tombstones that it replaces did.
+pub(crate) fn tombstone_scope(set: &SiblingSet, replaces: &VersionVector) -> Option<Scope> {
+    let replaced = set.live().filter(|(dot, version)| replaces.covers(*dot) && version.value.part().is_none());
+    let scopes = replaced.filter_map(|(dot, version)| match version.value {
+        Content::Deleted => set.scope(dot).cloned(),
+        _ => Some(Scope::Tombstone(version.stamp)),
+    });
+    scopes.max()
+}

@@ -1,0 +1,100 @@
+//! What any write removes besides its target: data whose expiry all owners have confirmed, and TTLs that no longer apply
+//! to anything. Neither changes what a read returns.
+
+use alloc::boxed::Box;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+
+use super::NewVersion;
+use crate::causality::{Content, Dot, Generation, Life, Lifetime, Part, Scope, SiblingSet, Timeline, TtlScope};
+use crate::config::{Strategies, Strategy};
+use crate::id::Key;
+use crate::limits;
+use crate::planted::Planted;
+use crate::time::WallTime;
+
+/// The prefix of the keys that the Redis port serves.
+const REDIS_PREFIX: &str = "redis/";
+
+/// How the clients of a key see concurrent values.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Resolution {
+    Siblings,
+    /// The key keeps siblings, but the Redis port shows only [`SiblingSet::newest_value`].
+    Newest,
+    LastWriterWins,
+}
+
+impl Resolution {
+    pub(crate) fn of(strategies: &Strategies, key: &Key) -> Self {
+        match strategies.of(key) {
+            Strategy::Lww => Self::LastWriterWins,
+            Strategy::Siblings if key.as_str().starts_with(REDIS_PREFIX) => Self::Newest,
+            Strategy::Siblings => Self::Siblings,
+        }
+    }
+}
+
+/// The circumstances of a write.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Rules {
+    pub(crate) now: WallTime,
+    /// No owner has extended, or can still extend, what has expired by this time.
+    pub(crate) confirmed: WallTime,
+    pub(crate) resolution: Resolution,
+    /// False while earlier releases may be members, which cannot decode a scope.
+    pub(crate) has_scopes: bool,
+    pub(crate) bugs: Planted,
+}
+
+impl Rules {
+    /// Returns the expired generations to remove: the confirmed ones, and those beyond the limits. The earliest stay,
+    /// because an owner that has been unreachable since cannot have seen, and extended, the later ones.
+    pub(super) fn removable(&self, set: &SiblingSet, timeline: &Timeline) -> BTreeSet<Generation> {
+        let is_unconfirmed = |life: &&Life| !life.is_live(self.now) && life.is_live(self.confirmed);
+        let mut sizes: BTreeMap<Lifetime, (usize, usize)> =
+            timeline.lives().filter(is_unconfirmed).map(|life| (life.lifetime, (0, 0))).collect();
+        for (dot, version) in set.live() {
+            let life = set.generation(dot, version).and_then(|generation| timeline.get(generation));
+            if let Some((versions, bytes)) = life.and_then(|life| sizes.get_mut(&life.lifetime)) {
+                (*versions, *bytes) = (*versions + 1, *bytes + version.value.bytes());
+            }
+        }
+        let (mut versions, mut bytes) = (0, 0);
+        let excess = sizes.into_iter().enumerate().skip(1).find_map(|(index, (lifetime, size))| {
+            (versions, bytes) = (versions + size.0, bytes + size.1);
+            let is_large = versions > limits::CRDT_ENTRIES_MAX || bytes > limits::UNCONFIRMED_BYTES_MAX;
+            (is_large || index >= limits::UNCONFIRMED_EXPIRIES_MAX).then_some(lifetime)
+        });
+        let is_excess = |life: &&Life| is_unconfirmed(life) && excess.is_some_and(|from| life.lifetime >= from);
+        let removable = timeline.lives().filter(|life| !life.is_live(self.confirmed) || is_excess(life));
+        removable.map(|life| life.generation).collect()
+    }
+
+    /// Returns the TTLs that must stay, so that the generations for which `keeps_ttl` holds expire as before. A counter
+    /// that has its TTL from a plain value which `is_removed` gets a copy.
+    pub(super) fn needed_ttls(
+        &self,
+        timeline: &Timeline,
+        keeps_ttl: impl Fn(&Life) -> bool,
+        is_removed: impl Fn(Generation) -> bool,
+    ) -> (BTreeSet<Dot>, Vec<NewVersion>) {
+        let (mut needed, mut copies) = (BTreeSet::new(), Vec::new());
+        for life in timeline.lives().filter(|life| keeps_ttl(life) && !is_removed(life.generation)) {
+            let Some(&(stamp, _)) = life.ttls.last() else { continue };
+            // An overridden TTL of expired data may still be running, and must not apply to the next generation.
+            let ttls = if life.is_live(self.now) { &life.ttls[..] } else { &life.ttls[life.ttls.len() - 1..] };
+            needed.extend(ttls.iter().map(|(_, dot)| *dot));
+            if self.has_scopes && ttls.iter().any(|(_, dot)| is_removed(Generation::Value(*dot))) {
+                let scope = TtlScope { live: Vec::from([life.generation]), ..TtlScope::default() };
+                let content = Content::Part(Part::Expiry(life.lifetime.expiry()));
+                copies.push(NewVersion { content, scope: Some(Scope::Ttl(Box::new(scope))), stamp: Some(stamp) });
+            }
+        }
+        (needed, copies)
+    }
+}
+
+pub(super) fn ttl_dots(set: &SiblingSet) -> impl Iterator<Item = Dot> {
+    set.live().filter(|(_, version)| version.value.is_ttl()).map(|(dot, _)| dot)
+}

@@ -1,0 +1,108 @@
+//! A read of all owners before a write. Only that shows that no owner has extended a TTL, or holds increments that this
+//! store has lost. It is an optional step: without it, the write keeps expired data hidden, or adds a run to a counter.
+
+use alloc::boxed::Box;
+use core::time::Duration;
+
+use super::coordinator::Coordinator;
+use super::forwarding::UNRESPONSIVE_PENALTY;
+use super::mint::MintError;
+use super::operation::Stage;
+use super::quorum::{Requirements, RoundKind};
+use crate::causality::{SiblingSet, Timeline};
+use crate::change::{Resolution, Rules};
+use crate::planted::PlantedBug;
+use crate::storage::Storage;
+use crate::time::WallTime;
+
+/// The error allowed for in the estimates of the other members' clocks.
+const CLOCK_MARGIN: Duration = Duration::from_secs(1);
+
+/// The state of a write's read of all owners.
+#[derive(Clone, Debug, Default)]
+pub(super) enum Confirmation {
+    #[default]
+    NotTried,
+    /// In progress, with the result of the preceding read, and a time that all clocks had passed when it began.
+    Reading(Option<Box<SiblingSet>>, WallTime),
+    /// All owners have responded after this time.
+    Complete(WallTime),
+    Failed,
+}
+
+impl<S: Storage> Coordinator<'_, S> {
+    /// Returns the circumstances of a write to this set.
+    pub(super) fn rules(&self, set: &SiblingSet) -> Rules {
+        let (context, slice) = (&self.context, self.at().slice());
+        let (now, has_scopes) = (context.clocks.corrected(context.effects.now), context.has_scopes());
+        let confirmed = match self.operation.confirmation {
+            Confirmation::Complete(passed) => passed,
+            _ if !has_scopes || context.decides_alone(slice) => now,
+            _ if context.has_bug(PlantedBug::ExpiredCounterIsNotReset) => now,
+            _ => WallTime::default(),
+        };
+        let confirmed = confirmed.max(context.horizon_of(slice, [set]));
+        let resolution = Resolution::of(&self.picture.config.strategies, &self.operation.request.key);
+        Rules { now, confirmed, resolution, has_scopes, bugs: context.bugs() }
+    }
+
+    fn passed_everywhere(&self) -> WallTime {
+        self.context.clocks.slowest(self.context.effects.now).before(CLOCK_MARGIN)
+    }
+
+    /// Interrupts the write for a read of all owners if that would allow it to remove expired data.
+    pub(super) fn confirm_expired(&self, set: &SiblingSet, rules: &Rules) -> Result<(), MintError> {
+        let passed = self.passed_everywhere();
+        if Timeline::of(set).lives().any(|life| !life.is_live(passed) && life.is_live(rules.confirmed)) {
+            self.has_read_all_owners()?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the write has seen the replicas of all owners. Interrupts it if they are worth reading.
+    pub(super) fn has_read_all_owners(&self) -> Result<bool, MintError> {
+        let (picture, slice, now) = (self.picture, self.at().slice(), self.context.effects.now);
+        let is_responsive = |owner| !picture.down.contains(owner) && !self.shared.is_unresponsive(owner, now);
+        let may_read = || {
+            picture.rings.ring().preference_list(self.at()).primaries().iter().all(is_responsive)
+                && self.context.may_collect(slice)
+                && !self.context.is_clock_unchecked()
+                && !self.operation.may_be_stored
+        };
+        match self.operation.confirmation {
+            _ if self.context.decides_alone(slice) => Ok(true),
+            Confirmation::Complete(_) => Ok(true),
+            Confirmation::NotTried if may_read() => Err(MintError::ConfirmationNeeded),
+            _ => Ok(false),
+        }
+    }
+
+    pub(super) fn begin_confirming(&mut self, seen: Option<SiblingSet>) {
+        self.operation.confirmation = Confirmation::Reading(seen.map(Box::new), self.passed_everywhere());
+        let (all, now) = (self.picture.config.replication.n.get(), self.context.effects.now);
+        let needs = Requirements { votes: all, primaries: all, kind: RoundKind::ReadToWrite, sloppy: false };
+        self.begin_round(needs, Stage::Reading);
+        // It ends when its first retry is due, which must leave time for the write.
+        let latest = now + self.operation.deadline.since(now) / 4;
+        self.operation.round().into_iter().for_each(|round| round.retry.hurry(latest));
+        self.reschedule();
+    }
+
+    pub(super) const fn is_confirming(&self) -> bool {
+        matches!(self.operation.confirmation, Confirmation::Reading(..))
+    }
+
+    /// Continues the write with the responses that have arrived.
+    pub(super) fn end_confirming(&mut self, is_complete: bool) {
+        let state = core::mem::replace(&mut self.operation.confirmation, Confirmation::Failed);
+        let (Confirmation::Reading(seen, passed), Some(round)) = (state, self.operation.round()) else { return };
+        let seen = SiblingSet::merged([&round.merged()].into_iter().chain(seen.as_deref()));
+        for owner in round.waiting(self.view) {
+            self.shared.silent.insert(owner.clone(), self.context.effects.now + UNRESPONSIVE_PENALTY);
+        }
+        if is_complete {
+            self.operation.confirmation = Confirmation::Complete(passed);
+        }
+        self.begin_writing(Some(seen));
+    }
+}
