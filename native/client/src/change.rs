@@ -69,10 +69,6 @@ impl Change {
         Self { ttl: Some(None), ..self }
     }
 
-    pub(crate) const fn is_increment(&self) -> bool {
-        self.add.is_some()
-    }
-
     /// Returns the body of its request.
     pub(crate) fn into_json(self) -> Result<String, Error> {
         let Self { add, insert, set: fields, remove, ttl } = self;
@@ -97,7 +93,7 @@ pub(crate) fn whole_seconds(ttl: Duration) -> u64 {
 #[non_exhaustive]
 pub struct Changed {
     /// The number of members or fields that were created or removed. It is 1 for an increment, or if only the TTL
-    /// changed. A retry does not count what an earlier attempt has done.
+    /// changed.
     pub count: u32,
     /// The CRDT just after the change. `None` if the key is absent or has a plain value, and for the sets and maps of a
     /// batch beyond the first MiB.
@@ -108,7 +104,8 @@ pub struct Changed {
 
 impl Changed {
     pub(crate) fn parse(body: &[u8]) -> Result<Self, Error> {
-        let WriteResponse { crdt_type, value, changed, ttl_s, .. } = parse(body)?;
+        let WriteResponse { crdt_type, value, changed, ttl_s, .. } =
+            parse(body).map_err(Error::with_unknown_outcome)?;
         let value = crdt_type.zip(value).map(|(kind, json)| Value::of_crdt(kind, json.get()));
         Ok(Self { count: changed.unwrap_or(0), value, ttl: ttl_s.map(Duration::from_secs) })
     }

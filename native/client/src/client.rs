@@ -25,8 +25,8 @@ use crate::transport::{Access, Connection, ConnectionError, Endpoint, Response, 
 pub const TRY_MAX: Duration = Duration::from_secs(2);
 /// The minimum timeout of one attempt.
 pub(crate) const TRY_MIN: Duration = Duration::from_millis(100);
-/// The timeout of an increment. It exceeds the timeout of a connect, after which another node can safely be tried.
-const INCREMENT_TRY_MAX: Duration = Duration::from_secs(5);
+/// The timeout of a change. It exceeds the timeout of a connect, after which another node can safely be tried.
+const CHANGE_TRY_MAX: Duration = Duration::from_secs(5);
 /// The initial backoff after a round in which every node failed. It doubles with each round.
 pub(crate) const PAUSE_MIN: Duration = Duration::from_millis(10);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
@@ -57,8 +57,8 @@ impl Default for ClientOptions {
 /// change. Connections are pooled.
 ///
 /// After a transient failure, a request is retried immediately on the next node, and with exponential backoff once all
-/// nodes have been tried, until its timeout expires. Each write carries an idempotency key, so retries are safe.
-/// An increment is retried only if it certainly was not applied.
+/// nodes have been tried, until its timeout expires. Each plain write carries an idempotency key, so retries are safe.
+/// A [`Change`](crate::Change), or a put of a CRDT, is retried only if it certainly was not applied.
 ///
 /// See the [crate documentation](crate) for examples.
 #[derive(Clone, Debug)]
@@ -148,7 +148,7 @@ impl Client {
                 if let (true, Some(failure)) = (left.is_zero(), &failure) {
                     return Err(failure.clone());
                 }
-                let limit = attempt_limit(left, attempt_timeout, request.is_increment);
+                let limit = attempt_limit(left, attempt_timeout, request.is_change);
                 let tried = self.try_at(&endpoint, &request, limit).await;
                 match tried.map_err(|error| request.failed(error)) {
                     Ok(response) => return Ok(response),
@@ -288,8 +288,8 @@ impl Shared {
 
 /// Returns the timeout of one attempt. An unresponsive node must leave time to try another one, unless a timeout ends
 /// the request anyway.
-pub(crate) fn attempt_limit(left: Duration, attempt_timeout: Duration, is_increment: bool) -> Duration {
-    if is_increment { left.clamp(TRY_MIN, INCREMENT_TRY_MAX) } else { (left / 2).clamp(TRY_MIN, attempt_timeout) }
+pub(crate) fn attempt_limit(left: Duration, attempt_timeout: Duration, is_change: bool) -> Duration {
+    if is_change { left.clamp(TRY_MIN, CHANGE_TRY_MAX) } else { (left / 2).clamp(TRY_MIN, attempt_timeout) }
 }
 
 async fn refresh_group(shared: Arc<Shared>) {

@@ -14,13 +14,12 @@ use crate::transport::Response;
 use crate::value::Value;
 
 impl Client {
-    /// Applies a change to a key. An increment is retried only after an error that guarantees that nothing was changed.
-    /// Other changes are safe to repeat, and are retried like writes.
+    /// Applies a change to a key. It is retried only after an error that guarantees that nothing was changed.
     ///
     /// # Errors
     /// [`ErrorKind::WrongType`] if the key has another type, [`ErrorKind::TooLarge`] if the CRDT is full, and
     /// [`ErrorKind::NotFound`] if only the TTL was to change and the key is absent. If [`Error::may_appear`] is true, the
-    /// change may have been applied, and repeating an increment may count it twice.
+    /// change may have been applied, and repeating it may count twice or undo a later change.
     pub async fn change(&self, key: &str, change: Change) -> Result<Changed, Error> {
         self.change_with(key, change, WriteOptions::default()).await
     }

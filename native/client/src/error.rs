@@ -118,14 +118,27 @@ impl Error {
         Self { may_appear: false, ..self }
     }
 
-    /// Adapts the error to a change. An increment that may have been applied must not be retried.
-    pub(crate) fn of_a_change(mut self, is_increment: bool) -> Self {
+    /// Sets `may_appear`, for a failure after a node has accepted the write.
+    pub(crate) fn with_unknown_outcome(self) -> Self {
+        Self { may_appear: true, ..self }
+    }
+
+    /// Adapts the error to a write. A node's own message already says if the outcome is unknown.
+    pub(crate) fn of_a_write(mut self) -> Self {
+        if self.may_appear && self.details.is_none() {
+            self.message += "; the write may have been applied";
+        }
+        self
+    }
+
+    /// Adapts the error to a change. One that may have been applied must not be retried.
+    pub(crate) fn of_a_change(mut self) -> Self {
         if self.code() == Some("not_found") {
             self.kind = ErrorKind::NotFound;
         }
-        if is_increment && self.may_appear {
+        if self.may_appear {
             self.is_retryable = false;
-            self.message += "; the increment may have been applied, so it was not retried";
+            self.message += "; the change may have been applied, so it was not retried";
         }
         self
     }

@@ -7,7 +7,7 @@ use crate::client::Client;
 use crate::error::Error;
 use crate::keys::Keys;
 use crate::request::{ReadOptions, Request, WriteOptions};
-use crate::response::{context_of, found, parse};
+use crate::response::{found, parse, written_context};
 use crate::transport::Response;
 use crate::value::{Context, Found, Value};
 
@@ -41,7 +41,7 @@ impl Client {
     /// # Errors
     /// As [`Self::put`].
     pub async fn put_with(&self, key: &str, value: impl Into<Value>, options: WriteOptions) -> Result<Context, Error> {
-        context_of(&self.write_in_full(key, Some(value.into()), None, options).await?)
+        written_context(&self.write_in_full(key, Some(value.into()), None, options).await?)
     }
 
     /// As [`Self::put_with`], with a TTL, rounded up to whole seconds. Once the value has expired, the key is absent.
@@ -56,7 +56,7 @@ impl Client {
         ttl: Duration,
         options: WriteOptions,
     ) -> Result<Context, Error> {
-        context_of(&self.write_in_full(key, Some(value.into()), Some(ttl), options).await?)
+        written_context(&self.write_in_full(key, Some(value.into()), Some(ttl), options).await?)
     }
 
     /// Deletes a key. Succeeds even if the key does not exist.
@@ -72,7 +72,7 @@ impl Client {
     /// # Errors
     /// As [`Self::put`].
     pub async fn delete_with(&self, key: &str, options: WriteOptions) -> Result<Context, Error> {
-        context_of(&self.write_in_full(key, None, None, options).await?)
+        written_context(&self.write_in_full(key, None, None, options).await?)
     }
 
     /// Lists the keys with a prefix, in no particular order. An empty prefix lists all keys.

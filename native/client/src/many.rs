@@ -7,12 +7,12 @@ use futures_util::stream::{self, StreamExt as _};
 use hyper::header::CONTENT_TYPE;
 use hyper::{Method, StatusCode};
 
-use crate::api::{BATCH, BatchResponse, LAYOUT};
+use crate::api::{BATCH, LAYOUT};
 use crate::change::{Change, Changed};
 use crate::client::{Client, PAUSE_MIN, TRY_MAX, attempt_limit};
 use crate::error::Error;
 use crate::request::{ReadOptions, Request, WriteOptions};
-use crate::response::{context_of, document, found, reply_of};
+use crate::response::{batch_results, document, found, reply_of, written_context};
 use crate::transport::{Endpoint, Response};
 use crate::value::{Context, Found, Value};
 
@@ -137,7 +137,7 @@ impl Client {
             Request::write(key.as_ref(), value, WriteOptions { context, ..options.clone() })
         });
         let responses = self.execute_all(requests.collect(), options.timeout).await;
-        let context = |(Reply::Alone(response) | Reply::InBatch(response))| context_of(&response);
+        let context = |(Reply::Alone(response) | Reply::InBatch(response))| written_context(&response);
         responses.into_iter().map(|reply| reply.and_then(context)).collect()
     }
 
@@ -217,8 +217,8 @@ impl Client {
         attempt_timeout: Duration,
     ) -> Vec<(Item, Result<Reply, Error>)> {
         let Batch { endpoint, mut items, .. } = batch;
-        let has_increment = items.iter().any(|item| item.request.is_increment);
-        let limit = attempt_limit(deadline.saturating_duration_since(Instant::now()), attempt_timeout, has_increment);
+        let has_change = items.iter().any(|item| item.request.is_change);
+        let limit = attempt_limit(deadline.saturating_duration_since(Instant::now()), attempt_timeout, has_change);
         if let [Item { request, operation: None, .. }] = &items[..] {
             let reply = self.try_at(&endpoint, request, limit).await.map(Reply::Alone);
             return items.pop().map(|item| (item, reply)).into_iter().collect();
@@ -250,7 +250,7 @@ impl Client {
         if response.status != StatusCode::OK {
             return Err(Error::of_response(&response));
         }
-        let outcomes = BatchResponse::parse(&response.body, items.len()).map_err(Error::not_understood)?.results;
+        let outcomes = batch_results(&response, items.len())?;
         Ok(outcomes.iter().map(|outcome| reply_of(outcome, &response.body).map(Reply::InBatch)).collect())
     }
 }

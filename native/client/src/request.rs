@@ -86,10 +86,9 @@ pub struct Request {
     pub(crate) is_strong: bool,
     /// The number of operations if it is a batch, else 0.
     pub(crate) batched: usize,
-    /// True if the body is a change. It has no idempotency key, which the CRDT would have to store.
-    is_change: bool,
-    /// True if executing it twice would count twice.
-    pub(crate) is_increment: bool,
+    /// True for a change, or a put of a CRDT. It is resent only if it certainly had no effect, because a node recognises
+    /// an idempotency key only if its quorum has seen the first attempt.
+    pub(crate) is_change: bool,
 }
 
 impl Request {
@@ -114,6 +113,7 @@ impl Request {
         request.context = options.context.map(|context| header(context.as_str(), "context")).transpose()?;
         if let Some(value) = value {
             request.content_type = Some(header(&value.content_type, "content type")?);
+            request.is_change = value.crdt_type().is_some();
             request.is_json = value.is_json();
             request.body =
                 if value.is_json() { [PUT_START, &value.bytes[..], b"}"].concat().into() } else { value.bytes };
@@ -126,10 +126,10 @@ impl Request {
         if options.context.is_some() {
             return Err(Error::invalid("a change merges without a context: remove it from the options"));
         }
-        let (is_increment, body) = (change.is_increment(), change.into_json()?.into());
+        let body = change.into_json()?.into();
         let content_type = Some(HeaderValue::from_static("application/json"));
         let request = Self::write(key, None, options)?.in_full();
-        Ok(Self { method: Method::POST, content_type, body, is_change: true, is_increment, ..request })
+        Ok(Self { method: Method::POST, content_type, body, is_change: true, ..request })
     }
 
     /// Sets the TTL of the written value, rounded up to whole seconds.
@@ -203,12 +203,16 @@ impl Request {
         self.method == Method::GET
     }
 
+    fn has_idempotency_key(&self) -> bool {
+        !self.is_read() && !self.is_change
+    }
+
     /// Adapts the error of an attempt to the kind of request.
     pub(crate) fn failed(&self, error: Error) -> Error {
         match (self.is_read(), self.is_change) {
             (true, _) => error.of_a_read(),
-            (false, true) => error.of_a_change(self.is_increment),
-            (false, false) => error,
+            (false, true) => error.of_a_change(),
+            (false, false) => error.of_a_write(),
         }
     }
 
@@ -222,7 +226,7 @@ impl Request {
     pub(crate) fn operation(&self) -> Option<String> {
         let (key, mut operation) = (Some(self.key.clone()?), BatchOperation::default());
         let text = |header: &HeaderValue| header.to_str().unwrap_or_default().to_owned();
-        if self.is_change {
+        if self.method == Method::POST {
             (operation.post, operation.change) = (key, Some(serde_json::from_slice(&self.body).ok()?));
             return serde_json::to_string(&operation).ok();
         }
@@ -231,7 +235,7 @@ impl Request {
             Method::PUT => operation.put = key,
             _ => operation.delete = key,
         }
-        operation.idempotency_key = (!self.is_read()).then(|| text(&self.name));
+        operation.idempotency_key = self.has_idempotency_key().then(|| text(&self.name));
         (operation.context, operation.ttl_s) = (self.context.as_ref().map(text), self.ttl_s);
         if self.is_json {
             operation.value =
@@ -264,7 +268,6 @@ impl Request {
             is_strong: false,
             batched: 0,
             is_change: false,
-            is_increment: false,
         }
     }
 
@@ -298,7 +301,7 @@ impl Request {
             .header("x-request-id", &self.name);
         head = match &self.session {
             Some((id, number)) => head.header("idempotency-key", id).header("idempotency-number", *number),
-            None if self.method != Method::GET && !self.is_change => head.header("idempotency-key", &self.name),
+            None if self.has_idempotency_key() => head.header("idempotency-key", &self.name),
             None => head,
         };
         for (name, value) in [(CONTENT_TYPE.as_str(), &self.content_type), (CONTEXT, &self.context)] {

@@ -43,6 +43,11 @@ pub fn context_of(response: &Response) -> Result<Context, Error> {
         .ok_or_else(|| Error::not_understood(format!("response without a context: {}", response.summary())))
 }
 
+/// Returns the causal context of the response to a write.
+pub(crate) fn written_context(response: &Response) -> Result<Context, Error> {
+    context_of(response).map_err(Error::with_unknown_outcome)
+}
+
 /// Parses the response to a read.
 pub(crate) fn found(response: &Response) -> Result<Found, Error> {
     let context = context_of(response)?;
@@ -90,9 +95,20 @@ pub(crate) fn document(response: &Response) -> Result<Found, Error> {
 
 /// Returns the batch response if all its operations succeeded, else the first error.
 pub(crate) fn all_succeeded(response: Response, operations: usize) -> Result<Response, Error> {
-    let outcomes = BatchResponse::parse(&response.body, operations).map_err(Error::not_understood)?.results;
-    outcomes.iter().try_for_each(|outcome| reply_of(outcome, &response.body).map(drop))?;
-    Ok(response)
+    let outcomes = batch_results(&response, operations)?;
+    let errors: Vec<Error> = outcomes.iter().filter_map(|outcome| reply_of(outcome, &response.body).err()).collect();
+    let is_rejected = errors.len() == operations && !errors.iter().any(Error::may_appear);
+    match errors.into_iter().next() {
+        None => Ok(response),
+        Some(error) if is_rejected => Err(error),
+        Some(error) => Err(error.with_unknown_outcome()),
+    }
+}
+
+/// Parses the results of a batch that a node has executed.
+pub(crate) fn batch_results(response: &Response, operations: usize) -> Result<Vec<BatchResult<'_>>, Error> {
+    let malformed = |reason| Error::not_understood(reason).with_unknown_outcome();
+    Ok(BatchResponse::parse(&response.body, operations).map_err(malformed)?.results)
 }
 
 /// Converts an outcome to the response of a single-key request. `all` is the body of the batch response.

@@ -1,5 +1,5 @@
 //! The command line: its arguments, each command with its output, and the exit codes, which are 0 for success, 1 for a
-//! failed command, 2 for a usage error and 3 for an increment of unknown outcome.
+//! failed command, 2 for a usage error and 3 for a change of unknown outcome.
 //! Commands may use [`crate::server`], which never uses them.
 
 mod backup;
@@ -38,8 +38,8 @@ use crate::server::storage::{self, OpenError};
 
 /// The exit code for a usage error.
 const USAGE: u8 = 2;
-/// The exit code for an increment whose outcome is unknown, which a script must not simply repeat.
-const UNKNOWN_INCREMENT: u8 = 3;
+/// The exit code for a change whose outcome is unknown, which a script must not simply repeat.
+const UNKNOWN_CHANGE: u8 = 3;
 /// The exit code for a corrupt store that needs an operator: `EX_DATAERR` in sysexits.h.
 const CORRUPT: u8 = 65;
 
@@ -309,7 +309,7 @@ fn run_client(command: ClientCommand) -> ExitCode {
     runtime.shutdown_background();
     match result {
         Ok(()) => ExitCode::SUCCESS,
-        Err(error @ ClientError::UnknownIncrement(_)) => fail(&error, UNKNOWN_INCREMENT),
+        Err(error @ ClientError::UnknownIncrement(_)) => fail(&error, UNKNOWN_CHANGE),
         Err(error) => fail(&error, 1),
     }
 }

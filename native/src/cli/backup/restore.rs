@@ -3,7 +3,7 @@
 use std::io::BufRead;
 use std::thread;
 
-use quorate_client::{Client, Error};
+use quorate_client::{Client, Error, ErrorKind};
 use quorate_core::id::Key;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -95,7 +95,9 @@ impl<F: FnMut(String)> Restore<F> {
         let (key, is_strong, result) = joined.expect("a restore does not panic");
         let timeouts = &mut self.timeouts[usize::from(is_strong)];
         match &result {
-            Err(error) if error.is_retryable() => *timeouts += 1,
+            Err(error) if error.is_retryable() || error.may_appear() && error.kind() != ErrorKind::TooLarge => {
+                *timeouts += 1
+            }
             // It needed no request.
             Ok(Outcome::Expired) => {}
             _ => *timeouts = 0,

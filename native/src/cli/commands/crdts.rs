@@ -120,10 +120,7 @@ pub(super) async fn run(command: CrdtCommand, out: &mut impl io::Write) -> Resul
     let (no_members, no_fields) = (Change::insert([""; 0]), Change::set_fields([("", ""); 0]));
     match command {
         CrdtCommand::Counter(CounterCommand::Add { edit, amount }) => {
-            edit.apply(Change::increment(amount), "0", out).await.map_err(|error| match error {
-                ClientError::Failed(error) if error.may_appear() => ClientError::UnknownIncrement(error),
-                error => error,
-            })
+            edit.apply(Change::increment(amount), "0", out).await
         }
         CrdtCommand::Set(SetCommand::Add(Names { edit, names })) => edit.apply(Change::insert(names), "[]", out).await,
         CrdtCommand::Set(SetCommand::Remove(Names { edit, names })) => {
@@ -157,7 +154,9 @@ impl Target {
         out: &mut impl io::Write,
     ) -> Result<(), ClientError> {
         let options = WriteOptions { w: self.w, ..WriteOptions::default() };
-        let answer = self.client.connect().await?.change_in_full(&self.key, change, options).await?;
+        let answer = self.client.connect().await?.change_in_full(&self.key, change, options).await;
+        let answer = answer
+            .map_err(|error| if error.may_appear() { ClientError::UnknownIncrement(error) } else { error.into() })?;
         show_body(answer, &self.client, out, |body| Ok(text(&serde_json::from_slice(body)?) + "\n"))
     }
 }

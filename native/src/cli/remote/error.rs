@@ -29,7 +29,7 @@ pub enum ClientError {
     /// A failed request.
     #[error(transparent)]
     Failed(#[from] quorate_client::Error),
-    /// An increment that may have been applied.
+    /// An increment, or another change, that may have been applied.
     #[error(transparent)]
     UnknownIncrement(quorate_client::Error),
     /// No value, or several, where `--raw` needs exactly one.

@@ -3,6 +3,7 @@
 mod clients;
 mod http;
 mod partition;
+mod retries;
 
 use crate::support::Node;
 use crate::support::http::Response;
