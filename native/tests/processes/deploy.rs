@@ -6,7 +6,7 @@ use std::process::Command;
 
 use crate::support::{Node, into_result, quorate, run, write_file};
 
-fn read(name: &str) -> String {
+pub(crate) fn read(name: &str) -> String {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace root");
     fs::read_to_string(root.join("deploy").join(name)).expect(name)
 }
