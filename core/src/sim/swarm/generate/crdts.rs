@@ -145,6 +145,72 @@ impl Draw {
                 _ => self.seal_during_an_increment(at, &nodes, requests, &mut rng),
             }
         }
+        self.race_features();
+    }
+
+    /// Draws one race in which a CRDT meets a changed TTL, a context or a full disk.
+    fn race_features(&mut self) {
+        let rng = &mut Rng::labelled(self.setting.seed, "crdt features");
+        let (at, slice, kind) = (self.any_time(rng), Position(rng.u64()).slice(), rng.below(5));
+        let mut nodes = self.nodes.clone();
+        rng.shuffle(&mut nodes);
+        let requests = Requests::new("features", (kind == 4).then_some(Type::Counter), slice, rng);
+        match kind {
+            0 | 1 => self.miss_an_extension(at, &nodes, requests, rng),
+            2 | 3 => self.change_ttls_concurrently(at, &nodes, requests, rng),
+            _ => self.increment_on_a_full_disk(at, &nodes, requests, rng),
+        }
+    }
+
+    /// Cuts the links between the first node and the others for a while.
+    fn isolate_first(&mut self, nodes: &[NodeId], begin: Time, end: Time) {
+        for (from, to) in nodes[1..].iter().flat_map(|other| [(&nodes[0], other), (other, &nodes[0])]) {
+            for (at, cut) in [(begin, true), (end, false)] {
+                let (from, to) = (from.clone(), to.clone());
+                self.at(at, Action::Link { from, to, cut, loss_per_million: 0, latency: Duration::ZERO });
+            }
+        }
+    }
+
+    /// Sets a TTL, or removes it.
+    fn change_ttl(&mut self, at: Time, node: &NodeId, requests: &Requests, ttl_s: Option<u64>) {
+        let expiry = if ttl_s.is_some() { Expiry::Keep } else { Expiry::Never };
+        let operation = requests.change(Change { expiry, ..Change::default() });
+        self.send(at, node, operation, RequestOptions { ttl_s, ..quorum(1) });
+    }
+
+    /// An isolated owner misses the extension of a TTL, and accepts an addition after the old expiry time.
+    fn miss_an_extension(&mut self, at: Time, nodes: &[NodeId], mut requests: Requests, rng: &mut Rng) {
+        self.send(at, &nodes[1], requests.add(rng), ttl(4));
+        self.isolate_first(nodes, at + ms(500), at + ms(5_000));
+        self.change_ttl(at + ms(600), &nodes[1], &requests, rng.chance(500_000).then_some(100_000));
+        self.send(at + ms(4_300), &nodes[0], requests.add(rng), quorum(1));
+    }
+
+    /// One side of a partition sets a short TTL, and the other a long one or none, in either order.
+    fn change_ttls_concurrently(&mut self, at: Time, nodes: &[NodeId], mut requests: Requests, rng: &mut Rng) {
+        self.send(at, &nodes[1], requests.add(rng), RequestOptions::default());
+        self.isolate_first(nodes, at + ms(500), at + ms(4_000));
+        let mut ttls = [Some(8), rng.chance(300_000).then_some(100_000)];
+        rng.shuffle(&mut ttls);
+        self.change_ttl(at + ms(600), &nodes[1], &requests, ttls[0]);
+        self.change_ttl(at + ms(3_500), &nodes[0], &requests, ttls[1]);
+    }
+
+    /// Every node gets increments while one disk is full. Another client deletes those that it has read halfway.
+    fn increment_on_a_full_disk(&mut self, at: Time, nodes: &[NodeId], mut requests: Requests, rng: &mut Rng) {
+        for (at, fault) in [(at, DiskFault::Full), (at + ms(1_500), DiskFault::Healthy)] {
+            self.at(at, Action::Disk { node: nodes[0].clone(), fault });
+        }
+        for (number, node) in (0..20).zip(nodes.iter().cycle()) {
+            self.send(at + ms(number * 100), node, requests.add(rng), RequestOptions::default());
+        }
+        for (after, operation) in
+            [(700, ClientOperation::Get { key: requests.key.clone() }), (2_500, requests.delete(true))]
+        {
+            let (node, options) = (nodes[1].clone(), RequestOptions::default());
+            self.at(at + ms(after), Action::Client { client: "bob".into(), node, operation, options });
+        }
     }
 
     fn any_time(&self, rng: &mut Rng) -> Time {

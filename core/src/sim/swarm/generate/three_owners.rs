@@ -34,6 +34,7 @@ pub(super) fn schedule(seed: u64, mode: Mode) -> Option<Schedule> {
     if mode == Mode::Crdt {
         setting.repair.collect_after = Duration::from_secs(1);
         setting.repair.collect_interval = Duration::from_secs(3);
+        script.fill_one_disk(&nodes);
         script.restore_after_collection(&nodes);
     } else {
         script.propose_in_a_circle(&nodes);
@@ -82,6 +83,18 @@ impl Script {
         self.wait(100).restart(a, DiskFate::Lost);
         self.wait(500).act(Action::Heal);
         self.wait(2_000).get(c, &key, 3);
+    }
+
+    /// Every node gets increments while one disk is full. As the first fault of the run, that must fail none of them.
+    fn fill_one_disk(&mut self, nodes: &[NodeId; 3]) {
+        let key = Key::new(&format!("{CRDT_PREFIX}full")).expect("a valid key");
+        self.act(Action::Disk { node: nodes[0].clone(), fault: DiskFault::Full });
+        for (power, node) in (0..12).zip(nodes.iter().cycle()) {
+            let change = Edit::Add(4_i64.pow(power)).into();
+            self.request(node, ClientOperation::Change { key: key.clone(), change }, 2);
+            self.now = self.now + Duration::from_millis(100);
+        }
+        self.act(Action::Disk { node: nodes[0].clone(), fault: DiskFault::Healthy });
     }
 
     /// A node is restored from a copy that has deleted counters, and increments them before it has synced.
