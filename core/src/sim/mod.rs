@@ -16,6 +16,7 @@ mod schedule;
 mod swarm;
 mod world;
 
+pub use check::exemption::Excused;
 pub use check::guarantee::{Finding, Guarantee, Judgement};
 pub use check::history::{History, Seen, Write};
 pub use check::invariant::Invariant;

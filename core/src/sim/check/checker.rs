@@ -7,9 +7,12 @@ use alloc::vec::Vec;
 
 use super::clocks::ClockHistory;
 use super::crdt::CrdtHistories;
+use super::exemption::Excuses;
+use super::growth::Growth;
 use super::invariant::Invariant;
 use super::loss_budget::Losses;
 use super::oracle::Oracle;
+use super::rejections::Rejections;
 use super::sessions::Sessions;
 use super::verdict::{Fault, Mark, Tally, Violation};
 use crate::config::Replication;
@@ -27,6 +30,9 @@ pub(crate) struct Checker {
     pub(crate) tally: Tally,
     pub(crate) oracle: Oracle,
     pub(super) crdts: CrdtHistories,
+    pub(super) excuses: Excuses,
+    pub(super) growth: Growth,
+    pub(super) rejections: Rejections,
     pub(crate) losses: Losses,
     /// The session histories of the clients, if they are tracked.
     pub(crate) sessions: Option<Box<Sessions>>,
@@ -54,6 +60,9 @@ impl Checker {
             tally: Tally::default(),
             oracle: Oracle::default(),
             crdts: CrdtHistories::default(),
+            excuses: Excuses::default(),
+            growth: Growth::default(),
+            rejections: Rejections::default(),
             losses: Losses::new(replication),
             sessions: watched.then(Box::default),
             replication,

@@ -37,12 +37,10 @@ impl ClockHistory {
         changes.iter().map(|(_, ahead_ms)| *ahead_ms).zip(ends).filter(move |(_, until)| *until >= since)
     }
 
-    /// Returns true if no clock has ever been wrong.
-    pub(super) fn were_right(&self) -> bool {
-        self.offsets
-            .iter()
-            .flatten()
-            .all(|(_, ahead_ms)| Duration::from_millis(ahead_ms.unsigned_abs()) < RIGHT_WITHIN / 2)
+    /// Returns an upper bound on the difference between any two clocks so far.
+    pub(super) fn skew(&self) -> Duration {
+        let offset_ms = self.offsets.iter().flatten().map(|(_, ahead_ms)| ahead_ms.unsigned_abs()).max();
+        RIGHT_WITHIN + 2 * Duration::from_millis(offset_ms.unwrap_or(0))
     }
 
     /// Returns an upper bound on a clock's readings since a time.

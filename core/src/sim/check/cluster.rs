@@ -71,6 +71,7 @@ impl Checker {
             EventKind::HintDelivered { .. } => Some(Mark::HintDelivered),
             EventKind::DotRefused { key } => {
                 self.oracle.refuse(key);
+                self.crdts.refuse(key);
                 Some(Mark::DotRefused)
             }
             EventKind::Conflict { .. } => Some(Mark::Conflict),
@@ -145,12 +146,13 @@ impl Checker {
 
     /// Checks a write that got its dot on this node. The store has it by now, unless it rejected it or no longer owns
     /// the key.
-    fn check_mint(&mut self, cluster: &mut Cluster, host: HostIndex, key: &Key, dot: Dot, is_named: bool) {
+    fn check_mint(&mut self, cluster: &Cluster, host: HostIndex, key: &Key, dot: Dot, is_named: bool) {
         let stored = shard::held(cluster.hosts[host].store_of(Position::of(key).slice()).memory(), key);
-        let Ok(set) = stored else { return };
-        cluster.hosts[host].forgot_writes |= !set.context().covers(dot);
-        let whole = !cluster.hosts[host].forgot_writes && !self.oracle.has_undecided(key, dot.actor);
-        let spans = self.oracle.check_spans(cluster.now, key, dot, &set, whole);
+        let Some(set) = stored.ok().filter(|set| set.context().covers(dot)) else {
+            return self.growth.note_unstored(key, dot);
+        };
+        self.check_growth(cluster.now, &cluster.hosts[host], key, dot, &set);
+        self.check_rejections(cluster.now, key, &set);
         let written = set.live().find(|(live, _)| *live == dot);
         written.into_iter().for_each(|(_, version)| self.oracle.know_version(key, dot, version));
         // Under last-writer-wins a write supersedes all existing versions, whenever it was sent.
@@ -158,7 +160,7 @@ impl Checker {
         let effect = written
             .filter(|_| is_judged)
             .and_then(|(_, version)| self.oracle.check_effect(cluster.now, key, dot, version.value.value()));
-        self.report(spans.into_iter().chain(effect));
+        self.report(effect);
     }
 
     /// Records that a node has left the cluster. The current owners take over responsibility for its data.

@@ -24,7 +24,9 @@ impl Checker {
 
     fn check_final_state_of(&mut self, cluster: &Cluster, key: &Key) {
         if let Some(set) = cluster.held(key).into_iter().find_map(|(_, set)| set.ok()) {
-            self.report(self.oracle.check_end(cluster.now, key, &set));
+            let found = self.oracle.check_end(cluster.now, key, &set, &mut self.excuses);
+            self.report(found);
+            self.check_rejections(cluster.now, key, &set);
             let set = set.resolved(true_wall(cluster.now), cluster.setting.strategies.of(key) == Strategy::Lww);
             self.check_crdt(cluster, key, &set, None, cluster.now);
         }
@@ -40,6 +42,9 @@ impl Checker {
         self.oracle.settle(cluster.now);
         self.oracle.prune(&gone, before);
         self.crdts.prune(&gone);
+        self.growth.prune(&gone);
+        self.excuses.prune(&gone);
+        self.rejections.prune(before);
         self.losses.prune(|key, dot| self.oracle.minted_at(key, dot).is_some());
         gone
     }

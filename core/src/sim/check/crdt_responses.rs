@@ -4,7 +4,7 @@ use alloc::format;
 use alloc::sync::Arc;
 
 use super::checker::Checker;
-use super::crdt::{Acknowledgement, Reading};
+use super::crdt::{Acknowledgement, Reading, changes_expiry};
 use super::invariant::Invariant;
 use crate::causality::{self, Dot, SiblingSet, VersionVector};
 use crate::change::Edit;
@@ -12,31 +12,48 @@ use crate::config::Strategy;
 use crate::error::RequestError;
 use crate::hash::Position;
 use crate::id::{Key, Token};
-use crate::request::Success;
+use crate::request::{Operation, Request, Success};
 use crate::shard::Shard;
-use crate::sim::ClientOperation;
 use crate::sim::clients::{Attempt, ClientCall};
 use crate::sim::world::Cluster;
+use crate::sim::{ClientOperation, Fault};
+use crate::storage::StorageError;
 use crate::time::Time;
 
 impl Checker {
     /// Records that a client sends a write. The oracle of plain values does not check a key with changes.
-    pub(crate) fn begin_write(&mut self, token: Token, call: &Arc<ClientCall>, now: Time) {
+    pub(crate) fn begin_write(&mut self, token: Token, call: &Arc<ClientCall>, request: &Request, now: Time) {
         self.losses.begin(token, call.key().clone());
-        if self.crdts.begin(token, call, now) {
+        let has_context = matches!(request.operation, Operation::Write { context: Some(_), .. });
+        if self.crdts.begin(token, call, has_context, now) {
             self.oracle.exempt(call.key());
+        } else {
+            self.rejections.begin(call, now);
         }
     }
 
-    pub(super) fn check_crdt_error(&mut self, now: Time, token: Token, open: &Attempt, error: &RequestError) {
-        if !matches!(error, RequestError::QuorumNotMet { .. } | RequestError::Timeout { .. } | RequestError::Storage(_))
-        {
-            self.crdts.cancel(open.asked.key(), token);
+    /// Checks that a full set rejects no removal, and that a single full disk fails no change.
+    pub(super) fn check_crdt_error(&mut self, cluster: &Cluster, open: &Attempt, error: &RequestError) {
+        let ClientOperation::Change { key, change } = &open.asked.operation else { return };
+        if matches!((&change.edit, error), (Edit::Remove(_), RequestError::CrdtFull { .. })) {
+            self.breaks(Invariant::FullSetsShrink, cluster.now, format!("a removal from {key:?} failed: {error}"));
         }
-        if let (ClientOperation::Change { key, change }, RequestError::CrdtFull { .. }) = (&open.asked.operation, error)
-            && matches!(change.edit, Edit::Remove(_))
+        let faults = self.tally.faults.iter().filter(|(fault, _)| **fault != Fault::Reordering);
+        let quorum = usize::from(open.asked.options.quorum.unwrap_or(self.replication.w.get()));
+        if *error == RequestError::Storage(StorageError::Full)
+            && faults.eq([(&Fault::DiskFull, &1)])
+            && quorum < cluster.owners_of(key).len()
         {
-            self.breaks(Invariant::FullSetsShrink, now, format!("a removal from {key:?} failed: {error}"));
+            let detail = format!("a change of {key:?} failed, although the only fault is one full disk: {error}");
+            self.breaks(Invariant::HealedCoreProgresses, cluster.now, detail);
+        }
+    }
+
+    /// Checks a change that was acknowledged without a write. It must not be a TTL change of a key that exists.
+    pub(super) fn check_unwritten_change(&mut self, now: Time, open: &Attempt, success: &Success) {
+        if changes_expiry(&open.asked) && !success.set.values().is_empty() {
+            let detail = format!("a change of the TTL of {:?} was acknowledged, but not written", open.asked.key());
+            self.breaks(Invariant::AcknowledgedIsKept, now, detail);
         }
     }
 
@@ -78,11 +95,10 @@ impl Checker {
         began: Time,
     ) {
         if self.crdts.has(key) {
-            let (are_clocks_right, has_refused_dots) = (self.clocks.were_right(), self.oracle.has_refused_dots(key));
             let last_writer_wins = cluster.setting.strategies.of(key) == Strategy::Lww;
-            let reading =
-                Reading { after, began, now: cluster.now, are_clocks_right, last_writer_wins, has_refused_dots };
-            self.report(self.crdts.check(key, set, reading));
+            let reading = Reading { after, began, now: cluster.now, skew: self.clocks.skew(), last_writer_wins };
+            let found = self.crdts.check(key, set, reading, &mut self.excuses);
+            self.report(found);
         }
     }
 }

@@ -7,6 +7,7 @@ use core::time::Duration;
 
 use super::checker::Checker;
 use super::clocks::RIGHT_WITHIN;
+use super::exemption::Exemption;
 use super::invariant::Invariant;
 use super::verdict::Violation;
 use crate::causality::{Content, Dot, SiblingSet, Version};
@@ -41,6 +42,9 @@ impl Checker {
 
     /// Returns true if a listing may omit a value: it expires soon, or more than one clock was ahead.
     pub(super) fn may_expire_in_lists(&self, cluster: &Cluster, key: &Key, dot: Dot, deadline: WallTime) -> bool {
+        if deadline > true_wall(cluster.now).after(self.clocks.skew()) {
+            return false;
+        }
         let has_passed = |host: HostIndex| cluster.hosts[host].latest_wall(cluster.now).after(CLEARLY_OFF) >= deadline;
         // With a read quorum of one, a partitioned node has no other clock to compare with.
         let is_compared = cluster.setting.replication.r.get() > 1 && cluster.owners_of(key).len() > 1;
@@ -78,8 +82,9 @@ impl Checker {
     /// nodes. A former owner never had the newer values, and treats none as gone.
     pub(super) fn check_collection(&mut self, cluster: &Cluster, host: HostIndex, key: &Key) {
         self.note_passed(cluster);
-        // If none of the initial hosts remain, there is no way to tell what had expired, so allow anything.
-        let passed = passed_by_all(cluster).map_or(WallTime(u64::MAX), |_| self.passed);
+        // If none of the initial hosts remain, only the fastest clock bounds what had expired.
+        let fastest = || cluster.hosts().map(|host| host.latest_wall(cluster.now)).max().unwrap_or_default();
+        let passed = passed_by_all(cluster).map_or_else(fastest, |_| self.passed);
         let long_ago = passed.before(cluster.setting.repair.collect_after);
         let (slice, is_owner) = (Position::of(key).slice(), cluster.owners_of(key).contains(&host));
         let is_gone = |dot: Dot| is_owner && cluster.hosts[host].has_forgotten(slice, dot);
@@ -91,13 +96,10 @@ impl Checker {
         self.oracle.collect(key, long_ago);
     }
 
-    /// Checks a read whose coordinator had a correct clock throughout: it must return no expired value, and hide none
-    /// before its expiry time.
+    /// Checks that a read returns no expired value, and hides none before its expiry time.
     pub(super) fn check_expiry(&mut self, cluster: &Cluster, open: &Attempt, success: &Success) {
         let Some(coordinator) = cluster.index(&success.coordinator) else { return };
-        if !cluster.hosts[coordinator].clock_is_right(open.began, cluster.now, RIGHT_WITHIN) {
-            return;
-        }
+        let is_off = !cluster.hosts[coordinator].clock_is_right(open.began, cluster.now, RIGHT_WITHIN);
         let began = true_wall(open.began).before(RIGHT_WITHIN);
         let now = true_wall(cluster.now).after(RIGHT_WITHIN);
         // If the clocks of most owners are ahead, they may already have dropped the value. Such an owner counts as
@@ -107,8 +109,7 @@ impl Checker {
             let written = self.oracle.minted_at(open.asked.key(), dot).unwrap_or(Time::ZERO);
             let has_passed = |host: HostIndex| self.latest_since(cluster, host, written) >= deadline;
             let ahead = owners.iter().filter(|owner| has_passed(**owner)).count();
-            deadline <= now
-                || 2 * ahead > owners.len()
+            2 * ahead > owners.len()
                 // A write that failed may have reached only one owner.
                 || (ahead > 0 && !self.oracle.is_acknowledged(open.asked.key(), dot))
                 || self.losses.is_beyond(open.asked.key(), dot, has_passed)
@@ -116,16 +117,24 @@ impl Checker {
         let mut found = Vec::new();
         for (dot, version) in success.set.live() {
             let Some(deadline) = self.oracle.deadline(open.asked.key(), dot) else { continue };
-            let detail = match &version.value {
-                Content::Value(_) | Content::Until(..) if deadline <= began => "is returned after its expiry time",
-                Content::Ended(_) if !is_passed(dot, deadline) => "is hidden before its expiry time",
+            let (detail, is_skewed) = match &version.value {
+                Content::Value(_) | Content::Until(..) if deadline <= began => {
+                    ("is returned after its expiry time", is_off)
+                }
+                Content::Ended(_) if deadline > now => {
+                    ("is hidden before its expiry time", is_off || is_passed(dot, deadline))
+                }
                 _ => continue,
             };
             let (key, dot) = (Some(open.asked.key().clone()), Some(dot));
             let detail = format!("a value of {:?} {detail}", open.asked.key());
-            found.push(Violation { invariant: Invariant::DeadlinesAreKept, at: cluster.now, key, dot, detail });
+            found.push((
+                Violation { invariant: Invariant::DeadlinesAreKept, at: cluster.now, key, dot, detail },
+                is_skewed,
+            ));
         }
-        self.report(found);
+        found.retain(|(_, is_skewed)| !self.excuses.excuse(open.asked.key(), &[(Exemption::ClockSkew, *is_skewed)]));
+        self.report(found.into_iter().map(|(violation, _)| violation));
     }
 
     /// Describes the first key that an owner still stores although all of its versions expire by the given time.

@@ -3,6 +3,7 @@
 
 use alloc::vec::Vec;
 
+use super::exemption::Excuses;
 use super::oracle::{Oracle, ReadResult, WRITES_MAX};
 use crate::causality::{Content, Dot, SiblingSet, Stamp, Version, VersionVector};
 use crate::id::Key;
@@ -81,15 +82,19 @@ impl History {
         let set = set_of(seen);
         let mut found = self.oracle.check_set(at, &seen.key, &set);
         let shown = ReadResult { key: &seen.key, set: &set, strict, before };
-        // Clients cannot tell whether every owner has seen a superseded or deleted write.
-        found.extend(self.oracle.check_read(at, shown, |_| true));
+        // A context need not cover a write that may have been collected, together with all that it superseded.
+        let may_be_collected = |dot| {
+            self.oracle.is_obsolete_at(&seen.key, dot, at)
+                && !seen.values.iter().any(|(older, _)| self.oracle.is_past(&seen.key, *older, dot))
+        };
+        found.extend(self.oracle.check_read(at, shown, may_be_collected));
         found
     }
 
     /// Checks the final state of a key, after all faults are healed.
     #[must_use]
     pub fn end(&self, at: Time, seen: &Seen) -> Vec<Violation> {
-        self.oracle.check_end(at, &seen.key, &set_of(seen))
+        self.oracle.check_end(at, &seen.key, &set_of(seen), &mut Excuses::default())
     }
 }
 
@@ -180,6 +185,8 @@ mod tests {
         assert_eq!(kinds(&two.read(Time::ZERO, &seen(&[1], &[]), true, 1)), []);
         assert_eq!(kinds(&two.read(Time::ZERO, &seen(&[1], &[]), true, 2)), [Invariant::StrictReadsAreFresh]);
         assert_eq!(kinds(&two.read(Time::ZERO, &seen(&[1], &[]), false, 2)), [], "sloppy reads have no guarantee");
+        let deleted = history(&[put(1, &[]), delete(2, &[1])], &[1, 2]);
+        assert_eq!(kinds(&deleted.read(Time::ZERO, &seen(&[1], &[]), true, 2)), [Invariant::StrictReadsAreFresh]);
         let (_, found) = History::new(alloc::vec![put(1, &[]), put(1, &[])]);
         assert_eq!(kinds(&found), [Invariant::DotsAreUnique]);
     }

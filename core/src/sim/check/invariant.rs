@@ -176,7 +176,9 @@ impl Invariant {
             Self::HealedCoreProgresses => {
                 "Requests succeed once enough nodes are healed, even if the others never recover."
             }
-            Self::OneEffect => "A write that its client sends once never supersedes a later write.",
+            Self::OneEffect => {
+                "A write that its client sends once never supersedes a later write, and a rejected one has no effect."
+            }
             Self::OneSpanEach => {
                 "Without restarts or disk errors, a key's version vector has one range of dots per node."
             }

@@ -4,6 +4,7 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use super::checker::Checker;
+use super::exemption::Exemption;
 use super::invariant::Invariant;
 use super::oracle::ReadResult;
 use super::verdict::Mark;
@@ -13,7 +14,7 @@ use crate::hash::Position;
 use crate::id::Key;
 use crate::listing::{ListPage, ListedKey};
 use crate::sim::clients::{ListingOptions, OpenListing};
-use crate::sim::world::Cluster;
+use crate::sim::world::{Cluster, true_wall};
 use crate::time::Time;
 
 impl Checker {
@@ -50,6 +51,12 @@ impl Checker {
                 match shown(key) {
                     false if oracle.stands(key, listing.before, last_writer_wins, may_expire) => {
                         broken.push(format!("{key:?} is missing"));
+                    }
+                    false
+                        if oracle
+                            .stands(key, listing.before, last_writer_wins, |_, at| at <= true_wall(cluster.now)) =>
+                    {
+                        self.excuses.note(Exemption::ClockSkew, key);
                     }
                     true if oracle.is_gone(key, listing.before) => broken.push(format!("{key:?} had been deleted")),
                     _ => {}

@@ -3,7 +3,8 @@
 //!
 //! A new invariant gets a variant in `invariant`, and a check next to those of its kind: `cluster` for events and
 //! periodic inspection, `responses`, `listing` and `expiry` for eventual keys, `crdt` for those with changes, `strong`
-//! for strong keys, and `convergence` for the state after all faults are healed.
+//! for strong keys, and `convergence` for the state after all faults are healed. A check that tolerates a violation
+//! needs an entry in `exemption`.
 
 mod checker;
 mod clocks;
@@ -12,9 +13,11 @@ mod convergence;
 mod crdt;
 mod crdt_responses;
 mod durability;
+pub(super) mod exemption;
 mod expiry;
 #[cfg(test)]
 mod fixtures;
+mod growth;
 pub(super) mod guarantee;
 pub(super) mod history;
 pub(super) mod invariant;
@@ -23,6 +26,7 @@ mod liveness;
 mod loss_budget;
 mod oracle;
 mod preference_lists;
+mod rejections;
 mod responses;
 mod sessions;
 pub(super) mod strong;
@@ -38,6 +42,7 @@ pub(super) use self::crdt::CRDT_PREFIX;
 pub(super) use self::durability::{are_writes_kept, has_converged};
 pub(super) use self::liveness::{HealedCore, can_pull_among, can_settle_among, healed_core, unsettled_among};
 pub(super) use self::loss_budget::Scope;
+pub(super) use self::rejections::Outcome;
 pub(super) use self::strong::StrongChecker;
 pub(super) use self::strong::costs::check_message;
 pub(super) use self::strong::membership::{voters_for, wrong_number_of_voters};

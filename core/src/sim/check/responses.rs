@@ -3,8 +3,10 @@
 use alloc::format;
 
 use super::checker::Checker;
+use super::exemption::Exemption;
 use super::invariant::Invariant;
 use super::oracle::ReadResult;
+use super::rejections::Outcome;
 use super::sessions::Facts;
 use super::verdict::{Mark, Violation};
 use crate::causality::{self, ContextSecret, Dot};
@@ -43,13 +45,18 @@ impl Checker {
             open.asked.operation,
             ClientOperation::Delete { informed: false, .. } | ClientOperation::Put { informed: false, .. }
         );
-        // A retry with an idempotency key may return an earlier attempt.
-        let is_judged = is_blind && open.asked.options.request_key.is_none() && success.answers.stand_ins.is_empty();
-        let (key, strict) = (open.asked.key(), is_judged && self.overlapping());
+        let exemptions = [
+            (Exemption::SloppyQuorum, !success.answers.stand_ins.is_empty()),
+            // The response may be that of an earlier attempt.
+            (Exemption::Retry, open.asked.options.request_key.is_some()),
+        ];
+        let (key, strict) = (open.asked.key(), is_blind && self.overlapping());
         let shown = ReadResult { key, set: &success.set, strict, before: open.before };
         let slice = Position::of(key).slice();
         let missed = self.oracle.check_read(cluster.now, shown, |dot| cluster.has_forgotten(slice, dot));
-        if let Some(found) = missed.or_else(|| self.oracle.check_replaced(cluster.now, shown)) {
+        if let Some(found) = missed.or_else(|| self.oracle.check_replaced(cluster.now, shown))
+            && !self.excuses.excuse(key, &exemptions)
+        {
             let detail = format!("a write without a context left an earlier write as a sibling: {}", found.detail);
             self.report([Violation { invariant: Invariant::SiblingsFollowHistory, detail, ..found }]);
         }
@@ -57,11 +64,16 @@ impl Checker {
 
     /// Checks a response to a client.
     pub(crate) fn check_reply(&mut self, cluster: &Cluster, token: Token, open: &Attempt, reply: &Reply) {
+        self.end_write(
+            token,
+            &open.asked,
+            reply.as_ref().map_or_else(Outcome::of, |_| Outcome::Acknowledged),
+            cluster.now,
+        );
         let success = match reply {
             Ok(success) => success,
             Err(error) => {
-                self.losses.give_up(token);
-                self.check_crdt_error(cluster.now, token, open, error);
+                self.check_crdt_error(cluster, open, error);
                 return self.count(error.code());
             }
         };
@@ -72,11 +84,14 @@ impl Checker {
             OperationKind::Put | OperationKind::Delete => "written",
         });
         self.report(self.oracle.check_set(cluster.now, open.asked.key(), &success.set));
+        self.check_rejections(cluster.now, open.asked.key(), &success.set);
+        self.crdts.note_context(&open.asked, &success.set);
         if kind == OperationKind::Get {
             self.check_read(cluster, token, open, success);
             return self.check_expiry(cluster, open, success);
         }
         if success.changed.is_some_and(|changed| changed.dot.is_none()) {
+            self.check_unwritten_change(cluster.now, open, success);
             self.crdts.cancel(open.asked.key(), token);
             return self.losses.give_up(token);
         }
@@ -95,7 +110,9 @@ impl Checker {
         let forgotten = |dot| cluster.has_forgotten(slice, dot);
         let strict = self.overlapping() && has_quorum(success, self.replication.r.get());
         let read = ReadResult { key, set: &success.set, strict, before: open.before };
-        self.report(self.oracle.check_read(now, read, forgotten));
+        let stale = self.oracle.check_read(now, ReadResult { strict: self.overlapping(), ..read }, forgotten);
+        let stale = stale.filter(|_| !self.excuses.excuse(key, &[(Exemption::SloppyQuorum, !strict)]));
+        self.report(stale);
         self.check_crdt(cluster, key, &success.set, Some(if strict { open.before } else { 0 }), open.began);
         if cluster.setting.strategies.of(key) == Strategy::Lww {
             self.report(self.oracle.check_newest(now, read));
@@ -112,7 +129,10 @@ impl Checker {
         let slice = Position::of(key).slice();
         let routing = cluster.hosts[open.host].shards().iter().find_map(Shard::picture);
         let dot = routing.and_then(|routing| dot_of(key, success, open.asked.options.request_key, &routing.secret));
-        let Some(dot) = dot else { return self.losses.give_up(token) };
+        let Some(dot) = dot else {
+            self.excuses.note(Exemption::Unchecked, key);
+            return self.losses.give_up(token);
+        };
         if open.tries > 0 && self.oracle.minted_at(key, dot).is_some_and(|at| at < open.began) {
             self.mark(Mark::RetryRecognised);
         }

@@ -279,7 +279,7 @@ pub(crate) const fn reads_the_past(query: &StrongQuery) -> bool {
 
 /// Returns true if an error guarantees that nothing was changed.
 pub(crate) const fn is_rejection(error: &StrongError) -> bool {
-    !matches!(error, StrongError::NoMajority { write: true } | StrongError::Superseded)
+    !matches!(error, StrongError::NoMajority { write: true })
 }
 
 pub(crate) fn key(name: &str) -> StrongKey {

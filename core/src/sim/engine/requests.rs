@@ -14,6 +14,7 @@ use crate::event::{Event, EventKind};
 use crate::id::{NodeId, Token};
 use crate::request::Operation;
 use crate::shard::{Reply, Request};
+use crate::sim::check::Outcome;
 use crate::sim::clients::{Attempt, ClientCall, ClientReply, ClientRequest, Clock, WorkloadDriver};
 use crate::sim::world::{HostIndex, HostOutput, true_wall};
 use crate::sim::{ClientOperation, Invariant, RequestOptions, Workload};
@@ -48,7 +49,7 @@ impl World {
         let open = Attempt { asked: asked.clone(), host, tries, began: self.cluster.now, before, replied: false };
         let (token, request) = self.clients.begin(self.cluster.now, &self.cluster.hosts[host].node, open);
         if !matches!(asked.operation, ClientOperation::Get { .. }) {
-            self.checker.begin_write(token, &asked, self.cluster.now);
+            self.checker.begin_write(token, &asked, &request, self.cluster.now);
             if asked.options.request_key.is_none() {
                 // A client with retries may send the write once per attempt.
                 let sent = 1 + asked.options.retry.len();
@@ -69,7 +70,7 @@ impl World {
             return;
         }
         if !self.cluster.hosts[host].is_running() {
-            return self.fail(token, "connection refused: the node is down");
+            return self.fail_with(token, Outcome::Rejected("unreachable"), "connection refused: the node is down");
         }
         let outputs = self.cluster.hosts[host].request(self.cluster.now, token, arrived.request.clone());
         if let Some(event) = outputs.iter().find_map(requested) {
@@ -98,8 +99,12 @@ impl World {
 
     /// Fails a request whose connection closed without a response.
     pub(super) fn fail(&mut self, token: Token, message: &str) {
+        self.fail_with(token, Outcome::Unknown, message);
+    }
+
+    fn fail_with(&mut self, token: Token, outcome: Outcome, message: &str) {
         let Some(open) = self.clients.fail(self.cluster.now, token, message) else { return };
-        self.checker.losses.give_up(token);
+        self.checker.end_write(token, &open.asked, outcome, self.cluster.now);
         self.checker.count("unreachable");
         self.schedule_retry(open);
     }
@@ -148,7 +153,7 @@ impl World {
         let open = Attempt { asked: asked.clone(), host, tries: 0, began: self.cluster.now, before, replied: false };
         let (token, _) = self.clients.begin(self.cluster.now, node, open);
         if request.operation != Operation::Get {
-            self.checker.begin_write(token, &asked, self.cluster.now);
+            self.checker.begin_write(token, &asked, &request, self.cluster.now);
         }
         let sent_at = self.cluster.now;
         self.put(sent_at, Item::Request(Arc::new(ClientRequest { asked, host, token, request, sent_at })));

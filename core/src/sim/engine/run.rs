@@ -1,8 +1,10 @@
 //! Runs whole schedules.
 
+use alloc::vec::Vec;
+
 use super::World;
 use crate::event::Event;
-use crate::sim::{Invariant, Schedule, Verdict, Violation};
+use crate::sim::{Excused, Invariant, Schedule, Verdict, Violation};
 use crate::time::Time;
 
 impl Schedule {
@@ -21,6 +23,14 @@ impl Schedule {
         let mut world = World::unrecorded(&self.setting);
         self.play(&mut world);
         world.conclude()
+    }
+
+    /// Like [`Self::judge`], but also returns how many histories each exemption of the checks has excused.
+    #[must_use]
+    pub fn judge_with_exemptions(&self) -> (Verdict, Vec<Excused>) {
+        let mut world = World::unrecorded(&self.setting);
+        self.play(&mut world);
+        (world.conclude(), world.checker.excused())
     }
 
     /// Like [`Self::judge`], but also passes every event to `see`, oldest first.

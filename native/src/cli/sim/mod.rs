@@ -2,6 +2,7 @@
 //! reproduce it. The invariants are checked in `quorate_core::sim`.
 
 mod bench;
+mod exemptions;
 mod failure;
 mod file;
 mod gossip;
@@ -31,7 +32,7 @@ use sweep::{Outcome, Seeds, sweep};
 
 use crate::cli::console;
 
-/// The exit code if an invariant was violated, or a thorough sweep had insufficient coverage.
+/// The exit code if an invariant was violated, or a sweep excused too much or had insufficient coverage.
 const BROKEN: u8 = 1;
 /// The conventional exit code for Ctrl-C.
 const INTERRUPTED: u8 = 130;
@@ -250,7 +251,13 @@ fn seeds(arguments: &SimArguments, out: &mut impl Write) -> Result<ExitCode, Sim
             outcome.add(first, trace(&arguments.schedule(first), path)?);
             outcome
         }
-        None => sweep(Seeds { first, count }, threads, &stop, |seed| arguments.schedule(seed).judge(), on_progress),
+        None => sweep(
+            Seeds { first, count },
+            threads,
+            &stop,
+            |seed| arguments.schedule(seed).judge_with_exemptions(),
+            on_progress,
+        ),
     };
     progress.end();
     conclude(arguments, &outcome, first, progress.elapsed(), &stop, out)
@@ -276,19 +283,21 @@ fn conclude(
         )?;
     }
     writeln!(out, "{}", summary::table(&outcome.tally, outcome.simulated, took))?;
+    write!(out, "{}", outcome.exemptions)?;
     let unseen = summary::unseen(arguments.mode(), outcome.seeds, &outcome.tally);
     for sentence in &unseen {
         writeln!(out, "{sentence}")?;
     }
     let is_interrupted = outcome.broken.is_none() && outcome.seeds < arguments.seeds;
-    let (end, code) = match &outcome.broken {
-        Some((seed, verdict)) => {
+    let (end, code) = match (&outcome.broken, outcome.exemptions.excessive()) {
+        (Some((seed, verdict)), _) => {
             let broken = verdict.violations.first().map(|first| summary::name(&first.invariant)).unwrap_or_default();
             (format!("seed {seed} broke {broken}, again with `{}`", arguments.replay(*seed)), BROKEN)
         }
-        None if !unseen.is_empty() => ("insufficient coverage".to_owned(), BROKEN),
-        None if is_interrupted => ("interrupted, every invariant held so far".to_owned(), INTERRUPTED),
-        None => ("every invariant held".to_owned(), 0),
+        (None, Some(excessive)) => (excessive, BROKEN),
+        _ if !unseen.is_empty() => ("insufficient coverage".to_owned(), BROKEN),
+        _ if is_interrupted => ("interrupted, every invariant held so far".to_owned(), INTERRUPTED),
+        _ => ("every invariant held".to_owned(), 0),
     };
     writeln!(out, "{} seeds from {first}: {end}; hash {:016x}", outcome.seeds, outcome.hash())?;
     Ok(ExitCode::from(code))

@@ -9,7 +9,9 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use quorate_core::hash::StableHasher;
-use quorate_core::sim::{Tally, Verdict};
+use quorate_core::sim::{Excused, Tally, Verdict};
+
+use super::exemptions::Exemptions;
 
 /// The interval between progress updates.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
@@ -43,6 +45,7 @@ pub(super) struct Outcome {
     pub(super) seeds: u64,
     pub(super) simulated: Duration,
     pub(super) tally: Tally,
+    pub(super) exemptions: Exemptions,
     /// The seed that violated an invariant, and its verdict.
     pub(super) broken: Option<(u64, Verdict)>,
     hasher: StableHasher,
@@ -51,7 +54,7 @@ pub(super) struct Outcome {
 impl Outcome {
     pub(super) fn new() -> Self {
         let (tally, hasher) = (Tally::default(), StableHasher::new());
-        Self { seeds: 0, simulated: Duration::ZERO, tally, broken: None, hasher }
+        Self { seeds: 0, simulated: Duration::ZERO, tally, exemptions: Exemptions::default(), broken: None, hasher }
     }
 
     /// Adds the next seed.
@@ -77,7 +80,7 @@ pub(super) fn sweep(
     seeds: Seeds,
     threads: NonZeroUsize,
     stop: &AtomicBool,
-    judge: impl Fn(u64) -> Verdict + Sync,
+    judge: impl Fn(u64) -> (Verdict, Vec<Excused>) + Sync,
     mut on_progress: impl FnMut(&Outcome),
 ) -> Outcome {
     let mut outcome = Outcome::new();
@@ -112,8 +115,9 @@ pub(super) fn sweep(
                 Err(mpsc::RecvTimeoutError::Disconnected) => break,
             };
             while outcome.broken.is_none()
-                && let Some(verdict) = early.remove(&(seeds.first + outcome.seeds))
+                && let Some((verdict, excused)) = early.remove(&(seeds.first + outcome.seeds))
             {
+                outcome.exemptions.add(&excused);
                 outcome.add(seeds.first + outcome.seeds, verdict);
             }
             on_progress(&outcome);
@@ -151,7 +155,7 @@ mod tests {
             if seed % 3 == 0 {
                 std::thread::yield_now();
             }
-            verdict(seed, broken_from)
+            (verdict(seed, broken_from), Vec::new())
         };
         sweep(Seeds { first: 100, count }, threads, &AtomicBool::new(false), judge, |_| {})
     }
@@ -184,7 +188,7 @@ mod tests {
             if seed == 20 {
                 stop.store(true, Ordering::Relaxed);
             }
-            verdict(seed, u64::MAX)
+            (verdict(seed, u64::MAX), Vec::new())
         };
         let outcome = sweep(Seeds { first: 0, count: u64::MAX }, NonZeroUsize::MIN, &stop, judge, |_| {});
         assert_eq!((outcome.seeds, outcome.broken), (21, None));

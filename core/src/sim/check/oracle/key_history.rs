@@ -152,17 +152,31 @@ impl History {
             && others().any(|other| self.minted[other].deletes == Some(true) || self.is_deletion(*other))
     }
 
-    /// Returns the acknowledged delete that a live duplicate has undone, for a key to which only that one value was
-    /// written.
-    pub(super) fn undone_by(&self, dot: Dot) -> Option<Dot> {
+    /// Returns the acknowledged writes that are neither live, nor superseded by a live version or a collected delete.
+    pub(super) fn lost(&self, live: &[Dot], deletes: impl Fn(Dot) -> bool) -> Vec<&Acknowledged> {
+        let forgotten =
+            self.minted.keys().filter(|dot| self.collected && deletes(**dot) || self.is_deleted_duplicate(**dot));
+        let reached = self.reaches(live.iter().chain(forgotten).copied());
+        self.acknowledged.iter().filter(|write| !self.dots_of(write.dot).any(|dot| reached.contains(&dot))).collect()
+    }
+
+    /// Returns true if a store or an acknowledgement has shown whether a write is a delete.
+    pub(super) fn is_revealed(&self, dot: Dot) -> bool {
+        self.minted[&dot].deletes.is_some() || self.acknowledged.iter().any(|write| write.dot == dot)
+    }
+
+    /// Returns the acknowledged delete that a live duplicate has undone, and whether the stores had to recognise the
+    /// duplicate: it came soon, and no other value was written to the key.
+    pub(super) fn undone_by(&self, dot: Dot) -> Option<(Dot, bool)> {
         let late = self.minted.get(&dot).filter(|late| late.deletes != Some(true))?;
         let is_alone =
             self.minted.values().all(|minted| minted.request == late.request || minted.deletes == Some(true));
-        let is_soon = |first: &Dot| self.minted[first].at + DUPLICATE_WITHIN >= late.at;
-        let deletes = |write: &&Acknowledged| {
-            write.value.is_none() && self.duplicates_of(dot).filter(is_soon).any(|first| self.is_past(first, write.dot))
-        };
-        self.acknowledged.iter().find(deletes).filter(|_| is_alone).map(|write| write.dot)
+        let undone = self.duplicates_of(dot).filter_map(|first| {
+            let delete =
+                self.acknowledged.iter().find(|write| write.value.is_none() && self.is_past(first, write.dot))?;
+            Some((delete.dot, is_alone && self.minted[&first].at + DUPLICATE_WITHIN >= late.at))
+        });
+        undone.max_by_key(|(_, is_recognisable)| *is_recognisable)
     }
 
     /// Returns true if a write may be garbage-collected once every owner has seen it: it is a delete, or was superseded

@@ -18,6 +18,7 @@ use alloc::vec::Vec;
 
 pub(crate) use self::key_history::Acknowledged;
 use self::key_history::{History, Minted, PRUNED_AFTER};
+use super::exemption::{Excuses, Exemption};
 use crate::causality::{Content, Dot, SiblingSet, Version, VersionVector};
 use crate::hash::{Position, Slice, StableHasher};
 use crate::id::{ActorId, Key, NodeId, RequestKey};
@@ -49,8 +50,8 @@ pub(crate) struct Oracle {
     /// Counters are per slice, so a dot may occur once in each.
     dots: BTreeMap<Slice, VersionVector>,
     /// The proposed writes that have not been decided, and may never be.
-    /// Each has its key and its coordinator for as long as that process runs.
-    undecided: BTreeMap<(Slice, Dot), Option<(Key, NodeId)>>,
+    /// Each has its key, and its coordinator for as long as that process runs.
+    undecided: BTreeMap<(Slice, Dot), (Key, Option<NodeId>)>,
     writes: u64,
     /// The number of writes that are tracked individually.
     remembered: usize,
@@ -79,6 +80,24 @@ impl Oracle {
     /// Returns the number of writes that are tracked individually.
     pub(crate) const fn remembered(&self) -> usize {
         self.remembered
+    }
+
+    /// Returns true if the history has overflowed, and is no longer checked.
+    pub(super) const fn is_full(&self) -> bool {
+        self.remembered >= WRITES_MAX
+    }
+
+    /// Returns the time at which a write got its dot, and its idempotency key.
+    pub(super) fn origin(&self, key: &Key, dot: Dot) -> Option<(Time, Option<RequestKey>)> {
+        self.keys.get(key)?.minted.get(&dot).map(|minted| (minted.at, minted.request))
+    }
+
+    /// Returns true if a write is a delete, or was superseded by one that got its dot by the given time.
+    pub(super) fn is_obsolete_at(&self, key: &Key, dot: Dot, at: Time) -> bool {
+        self.keys.get(key).is_some_and(|history| {
+            history.is_deletion(dot)
+                || history.minted.iter().any(|(newer, minted)| minted.at <= at && history.is_past(dot, *newer))
+        })
     }
 
     /// Returns the keys that were written.
@@ -121,7 +140,7 @@ impl Oracle {
         }
         self.writes += 1;
         let place = (Position::of(key).slice(), dot);
-        if matches!(self.undecided.get(&place), Some(Some((proposed, _))) if proposed == key) {
+        if matches!(self.undecided.get(&place), Some((proposed, Some(_))) if proposed == key) {
             self.undecided.remove(&place);
             return self.decide(now, key, dot, replaces);
         }
@@ -148,7 +167,7 @@ impl Oracle {
 
     /// Records that a node has restarted, and can no longer decide its proposals.
     pub(super) fn abandon_proposals(&mut self, node: &NodeId) {
-        self.undecided.values_mut().for_each(|open| _ = open.take_if(|(_, coordinator)| coordinator == node));
+        self.undecided.values_mut().for_each(|(_, open)| _ = open.take_if(|coordinator| coordinator == node));
     }
 
     /// Records that a shard has proposed a write. [`Self::mint`] decides it.
@@ -164,14 +183,14 @@ impl Oracle {
         // A second proposal with this dot is not a decision.
         self.undecided.remove(&place);
         let found = self.mint(now, key, dot, replaces, None);
-        self.undecided.insert(place, Some((key.clone(), node.clone())));
+        self.undecided.insert(place, (key.clone(), Some(node.clone())));
         found
     }
 
-    /// Returns true if an actor has proposed a write in the key's slice that it has not stored.
+    /// Returns true if an actor has proposed a write of the key that it has not stored.
     pub(super) fn has_undecided(&self, key: &Key, actor: ActorId) -> bool {
         let place = |counter| (Position::of(key).slice(), Dot { actor, counter });
-        self.undecided.range(place(0)..=place(u64::MAX)).next().is_some()
+        self.undecided.range(place(0)..=place(u64::MAX)).any(|(_, (proposed, _))| proposed == key)
     }
 
     /// Records that a client sends a write without an idempotency key, at most `times` times.
@@ -256,20 +275,12 @@ impl Oracle {
         }
     }
 
-    /// Checks the dot ranges in the store of a dot's actor just after the write. `whole` is true if that store has
-    /// every dot that the actor issued.
-    pub(super) fn check_spans(
-        &self,
-        now: Time,
-        key: &Key,
-        dot: Dot,
-        set: &SiblingSet,
-        whole: bool,
-    ) -> Option<Violation> {
-        let history = self.history(key).filter(|history| whole && !history.refused && !history.collected)?;
+    /// Checks the dot ranges in the store of a dot's actor just after the write.
+    pub(super) fn check_spans(&self, now: Time, key: &Key, dot: Dot, set: &SiblingSet) -> Option<Violation> {
+        let history = self.history(key)?;
         let spans = set.context().spans_of(dot.actor).count();
-        let detail = format!("its actor has {spans} dot ranges after {} writes", history.minted.len());
-        (spans > 1).then(|| violation(Invariant::OneSpanEach, now, key, dot, &detail))
+        let detail = || format!("its actor has {spans} dot ranges after {} writes", history.minted.len());
+        (spans > 1).then(|| violation(Invariant::OneSpanEach, now, key, dot, &detail()))
     }
 
     /// Records whether a write is a delete, even if it is never acknowledged.
@@ -284,7 +295,7 @@ impl Oracle {
         if let Some(minted) = self.keys.get_mut(key).and_then(|history| history.minted.get_mut(&dot)) {
             let minted = Arc::make_mut(minted);
             (minted.stamp, minted.deadline) = (Some(version.stamp), version.value.deadline());
-            minted.deletes = minted.deletes.or((version.value == Content::Deleted).then_some(true));
+            minted.deletes = minted.deletes.or(Some(version.value == Content::Deleted));
         }
     }
 
@@ -401,21 +412,23 @@ impl Oracle {
     }
 
     /// Checks the final state of a key, after all faults are healed.
-    pub(super) fn check_end(&self, now: Time, key: &Key, set: &SiblingSet) -> Vec<Violation> {
+    pub(super) fn check_end(&self, now: Time, key: &Key, set: &SiblingSet, excuses: &mut Excuses) -> Vec<Violation> {
         let Some(history) = self.history(key) else { return Vec::new() };
         let mut found = self.check_set(now, key, set);
         let live: Vec<Dot> = set.live().map(|(dot, _)| dot).collect();
-        let minted = history.minted.keys().copied();
-        let forgotten = minted
-            .filter(|dot| history.collected && history.may_be_deletion(*dot) || history.is_deleted_duplicate(*dot));
-        let reached = history.reaches(live.iter().copied().chain(forgotten));
-        let is_kept = |write: &&Acknowledged| history.dots_of(write.dot).any(|dot| reached.contains(&dot));
-        for write in history.acknowledged.iter().filter(|write| !is_kept(write)) {
+        let mut lost = history.lost(&live, |dot| history.is_revealed(dot) && history.may_be_deletion(dot));
+        if !lost.is_empty() {
+            excuses.note(Exemption::UnknownOutcome, key);
+            lost = history.lost(&live, |dot| history.may_be_deletion(dot));
+        }
+        for write in lost {
             let detail = format!("acknowledged at {} but lost: no remaining version supersedes it", write.at);
             found.push(violation(Invariant::AcknowledgedIsKept, now, key, write.dot, &detail));
         }
         for dot in live {
-            if let Some(deletion) = history.undone_by(dot).filter(|_| !self.forgets_requests) {
+            if let Some((deletion, is_recognisable)) = history.undone_by(dot)
+                && !excuses.excuse(key, &[(Exemption::LateDuplicate, !is_recognisable || self.forgets_requests)])
+            {
                 let detail = format!("it is a late duplicate of the write that {deletion} deleted");
                 found.push(violation(Invariant::DeletedStaysDeleted, now, key, dot, &detail));
             }
@@ -489,13 +502,13 @@ impl Oracle {
     }
 }
 
-fn hash_of(value: &Value) -> u64 {
+pub(super) fn hash_of(value: &Value) -> u64 {
     let mut hasher = StableHasher::new();
     hasher.bytes(&value.bytes);
     hasher.finish()
 }
 
-fn violation(invariant: Invariant, at: Time, key: &Key, dot: Dot, detail: &str) -> Violation {
+pub(super) fn violation(invariant: Invariant, at: Time, key: &Key, dot: Dot, detail: &str) -> Violation {
     let detail = format!("{dot} of {key:?}: {detail}");
     Violation { invariant, at, key: Some(key.clone()), dot: Some(dot), detail }
 }

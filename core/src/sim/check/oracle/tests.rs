@@ -51,7 +51,7 @@ impl Fixture {
     }
 
     fn end(&self, live: &[u64]) -> Vec<Invariant> {
-        let found = self.oracle.check_end(Time::ZERO, &self.key, &set(live, &[]));
+        let found = self.oracle.check_end(Time::ZERO, &self.key, &set(live, &[]), &mut Excuses::default());
         found.into_iter().map(|violation| violation.invariant).collect()
     }
 
@@ -85,13 +85,12 @@ fn a_request_that_was_sent_once_supersedes_nothing_newer_under_a_second_dot() {
 #[test]
 fn a_store_that_has_every_write_of_its_actor_has_one_dot_range() {
     let fixture = Fixture::new().write(1, &[]).write(3, &[1]);
-    let check = |known: &[u64], whole| {
-        let found = fixture.oracle.check_spans(Time::ZERO, &fixture.key, dot(3), &set(&[3], known), whole);
+    let check = |known: &[u64]| {
+        let found = fixture.oracle.check_spans(Time::ZERO, &fixture.key, dot(3), &set(&[3], known));
         found.map(|violation| violation.invariant)
     };
-    assert_eq!(check(&[1, 2], true), None);
-    assert_eq!(check(&[1], true), Some(Invariant::OneSpanEach));
-    assert_eq!(check(&[1], false), None, "it may have lost the dot in between");
+    assert_eq!(check(&[1, 2]), None);
+    assert_eq!(check(&[1]), Some(Invariant::OneSpanEach));
 }
 
 #[test]

@@ -143,6 +143,14 @@ impl Conditions {
         side.is_some_and(|side| !self.majorities(cluster, log, &side, Room::None).contains(&true))
     }
 
+    /// Returns true if the running nodes that this one can send to are a majority with enough free space.
+    pub(super) fn reaches_majority(&self, cluster: &Cluster, log: &Log, host: HostIndex, room: Room) -> bool {
+        let is_reached =
+            |other: &HostIndex| cluster.hosts[*other].is_running() && !cluster.network.is_cut(host, *other);
+        let side: Vec<HostIndex> = (0..cluster.hosts.len()).filter(is_reached).collect();
+        !self.majorities(cluster, log, &side, room).contains(&false)
+    }
+
     /// Returns true if a request must succeed, given its node, the time it was sent, and its space requirement.
     pub(super) fn must_serve(&self, cluster: &Cluster, log: &Log, host: HostIndex, sent_at: Time, room: Room) -> bool {
         let Self { disturbed_at, reconfigured_at, .. } = *self;

@@ -9,6 +9,7 @@ use core::time::Duration;
 use super::conditions::Conditions;
 use super::log::Log;
 use crate::sim::check::checker::Checker;
+use crate::sim::check::exemption::Exemption;
 use crate::sim::check::invariant::Invariant;
 use crate::sim::clients::StrongClients;
 use crate::sim::world::{Cluster, Host, HostIndex, StepCost};
@@ -73,9 +74,9 @@ impl Costs {
             // A compaction may remove these before the next period's first sample, but after a scan.
             let now = cluster.hosts[host].strong().map_or(0, |strong| strong.storage().tombstones());
             self.tombstones.insert(host, (0, now));
-            if is_steady
-                && walked > WALKS_MAX * most + TOMBSTONES_FREE
-                && !conditions.has_suspect_replica(cluster, host)
+            let rescans = !is_steady || conditions.has_suspect_replica(cluster, host);
+            if walked > WALKS_MAX * most + TOMBSTONES_FREE
+                && !checker.excuses.excuse_strong(&[(Exemption::Rescan, rescans)])
             {
                 let what = format!("has {most} tombstones, and its scans walked over {walked} in {PERIOD:?}");
                 exceeds(cluster, checker, host, &what);

@@ -9,6 +9,7 @@ use core::time::Duration;
 
 use super::responses::ResponseContext;
 use crate::sim::ProgramCommand;
+use crate::sim::check::exemption::{Excuses, Exemption};
 use crate::sim::clients::{put, reads_the_past};
 use crate::sim::world::{Receipt, Script};
 use crate::time::Time;
@@ -91,10 +92,10 @@ impl Leases {
     }
 
     /// Describes a wrong TTL in a response, if there is one. Records the TTLs that the response grants.
-    pub(super) fn check_ttls(&mut self, context: ResponseContext<'_>) -> Option<String> {
+    pub(super) fn check_ttls(&mut self, context: ResponseContext<'_>, excuses: &mut Excuses) -> Option<String> {
         let ResponseContext { cluster, asked, reply, .. } = context;
         let answer = reply.as_ref().ok().filter(|_| asked.epoch == context.clients.epoch)?;
-        let check = |(key, stored)| self.check_ttl_of(context, key, stored, answer.clock_ms);
+        let check = |(key, stored)| self.check_ttl_of(context, key, stored, answer.clock_ms, excuses);
         let fault = shown(&asked.query, &answer.found).into_iter().find_map(check);
         if let Found::Outcome(outcome) = &answer.found {
             let (sent_at, acknowledged_at, leaderless) = (asked.sent.first_at, cluster.now, asked.sent.leaderless);
@@ -116,6 +117,7 @@ impl Leases {
         key: &StrongKey,
         stored: Option<&Stored>,
         clock_ms: u64,
+        excuses: &mut Excuses,
     ) -> Option<String> {
         let ResponseContext { cluster, conditions, asked, .. } = context;
         let asked_at = asked.sent.first_at;
@@ -128,9 +130,11 @@ impl Leases {
             None => Duration::ZERO,
         };
         let leaderless = conditions.leaderless(cluster.now).saturating_sub(lease.leaderless);
-        let latest = lease.acknowledged_at + lease.ttl + LATE_MAX + leaderless + cluster.hop() * LATE_HOPS;
+        let latest = lease.acknowledged_at + lease.ttl + LATE_MAX + cluster.hop() * LATE_HOPS;
         let is_early = cluster.now + left + ROUNDING < lease.sent_at + lease.ttl;
-        let is_late = stored.is_some() && asked_at + left > latest;
+        let is_late = stored.is_some()
+            && asked_at + left > latest
+            && !excuses.excuse_strong(&[(Exemption::Leaderless, asked_at + left <= latest + leaderless)]);
         (is_early || is_late).then(|| {
             let state = if stored.is_some() { format!("has {left:?} left") } else { "has expired".into() };
             let (ttl, at) = (lease.ttl, lease.acknowledged_at);

@@ -12,6 +12,7 @@ use super::programs::{AppliedEntry, Programs};
 use crate::id::GroupId;
 use crate::raft::{Entry, Index, Payload, Seats};
 use crate::sim::check::checker::Checker;
+use crate::sim::check::exemption::Exemption;
 use crate::sim::check::invariant::Invariant;
 use crate::sim::check::verdict::Fault;
 use crate::sim::clients::{StrongInFlight, reads_the_past, watched};
@@ -51,7 +52,7 @@ pub(crate) struct Log {
 impl Log {
     /// Returns true if a revision must be readable: the log has not compacted it, or has done so sooner than
     /// documented. A force or a restore makes the revision jump, and compacts everything before it.
-    pub(super) fn is_in_history(&self, cluster: &Cluster, checker: &Checker, revision: Revision) -> bool {
+    pub(super) fn is_in_history(&self, cluster: &Cluster, checker: &mut Checker, revision: Revision) -> bool {
         let model = &self.model;
         let is_unbroken = || model.maps.range(revision..).map(|(at, _)| at.0).eq(revision.0..=model.revision().0);
         let is_recent = if checker.tally.faults.contains_key(&Fault::DiskFull) {
@@ -59,7 +60,9 @@ impl Log {
         } else {
             cluster.now < Time::ZERO + HISTORY
         };
-        revision >= model.floor || is_recent && is_unbroken()
+        let is_early = is_recent || cluster.now < Time::ZERO + HISTORY;
+        revision >= model.floor
+            || is_early && is_unbroken() && !checker.excuses.excuse_strong(&[(Exemption::ShortHistory, !is_recent)])
     }
 
     /// Returns true if the Raft group keeps a majority without this node's state, and no other replica is corrupt.

@@ -14,6 +14,7 @@ use crate::layout::Rings;
 use crate::node::Node;
 use crate::raft::{Entry, Index, Seats};
 use crate::sim::check::checker::Checker;
+use crate::sim::check::exemption::Exemption;
 use crate::sim::check::invariant::Invariant;
 use crate::sim::world::{Cluster, Host, HostIndex};
 use crate::strong::Strong;
@@ -69,7 +70,7 @@ impl Members {
         let before = former.voters().count();
         let voters = log.seats.voters().count();
         let is_recent = |at: Time| cluster.now.since(at) < IN_FLIGHT_FOR;
-        if voters >= before || self.forced_at.is_some_and(is_recent) {
+        if voters >= before {
             return;
         }
         let recent = self.owners.iter().filter(|(_, at)| is_recent(**at)).map(|(owners, _)| *owners);
@@ -81,7 +82,9 @@ impl Members {
         };
         let is_shrinking = former.voters().any(|(_, node)| has_departed(node));
         let fewest = |owners: usize| if is_shrinking { owners.min(3) } else { voters_for(owners) };
-        if let Some(owners) = recent.chain(known).min().filter(|owners| voters < fewest(*owners)) {
+        if let Some(owners) = recent.chain(known).min().filter(|owners| voters < fewest(*owners))
+            && !checker.excuses.excuse_strong(&[(Exemption::ForcedRecovery, self.forced_at.is_some_and(is_recent))])
+        {
             let detail =
                 format!("the voters dropped from {before} to {voters}, although the cluster has {owners} owners");
             checker.breaks(Invariant::StrongVotersAreEnough, cluster.now, detail);
@@ -109,7 +112,11 @@ impl Members {
         let Some((_, group, seat)) = before.filter(|(of, ..)| *of == life) else { return };
         let is_replaced = self.was_forced && strong.status().group != Some(group);
         let is_needed = log.group == Some(group) && log.seats.node(seat).is_some();
-        if is_needed && !is_replaced && !conditions.doubtful.contains(&seat) {
+        let exemptions = [
+            (Exemption::ForcedRecovery, is_replaced),
+            (Exemption::SuspectReplica, conditions.doubtful.contains(&seat)),
+        ];
+        if is_needed && !checker.excuses.excuse_strong(&exemptions) {
             let detail =
                 format!("{} dropped its replica, although no committed entry removed it", cluster.host_name(host));
             checker.breaks(Invariant::StrongReplicasAreKept, cluster.now, detail);

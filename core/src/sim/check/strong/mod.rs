@@ -26,6 +26,7 @@ use self::membership::Members;
 use self::responses::{ResponseContext, Responses, check_failure};
 use self::watches::check_watch;
 use super::checker::Checker;
+use super::exemption::Exemption;
 use super::invariant::Invariant;
 use crate::id::GroupId;
 use crate::raft::{Entry, Index, Payload};
@@ -59,9 +60,9 @@ impl StrongChecker {
         response: &StrongResponse,
     ) {
         let reply = &response.reply;
+        checker.excuses.strong_requests += 1;
         let broken = match reply {
-            // By forcing, the operator has accepted that the state seen by this request may be lost.
-            _ if asked.epoch != clients.epoch => None,
+            _ if checker.excuses.excuse_strong(&[(Exemption::ForcedRecovery, asked.epoch != clients.epoch)]) => None,
             Ok(answer) => self.log.mismatch(asked, answer).or_else(|| list_anomaly(&clients.appended, asked, answer)),
             Err(StrongError::Compacted { revision, .. }) if self.log.is_in_history(cluster, checker, *revision) => {
                 Some(format!("with `compacted` for revision {revision}, which must still be in the history"))
@@ -108,6 +109,9 @@ impl StrongChecker {
             if let Some(detail) = self.log.compare(group, index, entry) {
                 let detail = format!("{}: {detail}", cluster.host_name(host));
                 checker.breaks(Invariant::StrongOrderIsOne, cluster.now, detail);
+            }
+            for _ in 0..core::mem::take(&mut self.log.programs.excused_aborts) {
+                checker.excuses.excuse_strong(&[(Exemption::AbsentWatchedKey, true)]);
             }
             if let Some(detail) = self.log.wrong_program.take() {
                 checker.breaks(Invariant::StrongProgramsAreAtomic, cluster.now, detail);
@@ -170,10 +174,10 @@ fn check_guarantees(
     let faults = [
         (Invariant::StrongCostsAreBounded, reply.as_ref().ok().and_then(oversized)),
         (Invariant::StrongResponsesAreTrue, responses.check_write(context)),
-        (Invariant::StrongMajorityServes, check_failure(context)),
-        (Invariant::StrongWatchesKeepUp, check_watch(context)),
+        (Invariant::StrongMajorityServes, check_failure(context, &mut checker.excuses)),
+        (Invariant::StrongWatchesKeepUp, check_watch(context, &mut checker.excuses)),
         (Invariant::StrongRevisionsGrow, responses.check_after_force(context)),
-        (Invariant::StrongTtlsAreKept, leases.check_ttls(context)),
+        (Invariant::StrongTtlsAreKept, leases.check_ttls(context, &mut checker.excuses)),
     ];
     for (invariant, fault) in faults {
         if let Some(fault) = fault.filter(|_| !cluster.setting.blind_leaders) {

@@ -20,6 +20,8 @@ pub(crate) struct Programs {
     applied: BTreeMap<u64, (Revision, Bytes)>,
     /// The last entry in which a program wrote or deleted each key.
     modified_in: BTreeMap<StrongKey, Index>,
+    /// The aborts without a certain change of a watched key that have not been counted yet.
+    pub(super) excused_aborts: usize,
 }
 
 /// One entry whose programs have taken effect.
@@ -76,6 +78,7 @@ impl Programs {
                 entry.has_changed(watched) || is_modified(&watched.key) || written.contains(&watched.key)
             });
             let may_abort = script.watched.iter().any(|watched| entry.may_have_changed(watched));
+            self.excused_aborts += usize::from(!must_abort && may_abort && found.is_none());
             let (expected, writes) =
                 script.clone().run(&mut items, *clock_ms, must_abort || may_abort && found.is_none());
             if expected != receipt || *clock_ms > entry.model.clock_ms {

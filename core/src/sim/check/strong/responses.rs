@@ -10,6 +10,7 @@ use super::log::Log;
 use crate::level::Level;
 use crate::sim::ProgramCommand;
 use crate::sim::check::checker::Checker;
+use crate::sim::check::exemption::{Excuses, Exemption};
 use crate::sim::check::invariant::Invariant;
 use crate::sim::clients::{StrongClients, StrongInFlight, is_rejection, watched};
 use crate::sim::world::{Cluster, Host, HostIndex, Script};
@@ -132,7 +133,7 @@ fn room_for(query: &StrongQuery) -> Room {
 }
 
 /// Checks that a request fails for lack of a majority, capacity or free space only if that is really lacking.
-pub(super) fn check_failure(context: ResponseContext<'_>) -> Option<String> {
+pub(super) fn check_failure(context: ResponseContext<'_>, excuses: &mut Excuses) -> Option<String> {
     let ResponseContext { cluster, clients, log, conditions, host, asked, reply, .. } = context;
     let error = reply.as_ref().err().filter(|error| error.is_retryable())?;
     let is_alike =
@@ -142,9 +143,14 @@ pub(super) fn check_failure(context: ResponseContext<'_>) -> Option<String> {
     let needs_upgrade = matches!(asked.query, StrongQuery::Read { .. } | StrongQuery::Run { .. })
         && matches!(error, StrongError::NotFounded { .. })
         && cluster.hosts.iter().any(is_old);
-    let is_excused =
-        needs_upgrade || is_crowded() || conditions.may_wait_too_long(cluster, &asked.query, asked.sent.at);
-    let is_wrong = !is_excused && conditions.must_serve(cluster, log, host, asked.sent.at, room_for(&asked.query));
+    let room = room_for(&asked.query);
+    let is_wrong = conditions.reaches_majority(cluster, log, host, room)
+        && !excuses.excuse_strong(&[
+            (Exemption::Upgrade, needs_upgrade),
+            (Exemption::RecentFault, !conditions.must_serve(cluster, log, host, asked.sent.at, room)),
+            (Exemption::Overload, is_crowded()),
+            (Exemption::SlowPrograms, conditions.may_wait_too_long(cluster, &asked.query, asked.sent.at)),
+        ]);
     let since = conditions.disturbed_at;
     is_wrong.then(|| format!("it failed with `{}`, although a majority has been up since {since}", error.code()))
 }

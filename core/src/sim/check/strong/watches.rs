@@ -5,6 +5,7 @@ use alloc::string::String;
 use core::time::Duration;
 
 use super::responses::ResponseContext;
+use crate::sim::check::exemption::{Excuses, Exemption};
 use crate::sim::clients::watched;
 use crate::storage::Room;
 use crate::time::Time;
@@ -18,7 +19,7 @@ const DELIVERED_WITHIN: Duration = Duration::from_millis(500);
 const DELIVERY_HOPS: u32 = 6;
 
 /// Describes a late response to a watch, if it is one.
-pub(super) fn check_watch(context: ResponseContext<'_>) -> Option<String> {
+pub(super) fn check_watch(context: ResponseContext<'_>, excuses: &mut Excuses) -> Option<String> {
     let ResponseContext { cluster, clients, log, conditions, host, asked, reply, replied_at } = context;
     let (range, since) = watched(&asked.query)?;
     let unchanged_since = conditions.disturbed_at.max(conditions.reconfigured_at);
@@ -34,7 +35,8 @@ pub(super) fn check_watch(context: ResponseContext<'_>) -> Option<String> {
     let due = clients.revisions.newest_at(due_before).filter(|_| asked.sent.at < due_before)?;
     let since = since.filter(|since| *since < due && *since >= log.model.floor)?;
     let (revision, _) = log.changes(range, since, due).into_iter().next()?;
-    conditions.must_serve(cluster, log, host, asked.sent.at, Room::Tombstones).then(|| {
+    let must_serve = conditions.must_serve(cluster, log, host, asked.sent.at, Room::Tombstones);
+    (!excuses.excuse_strong(&[(Exemption::RecentFault, !must_serve)])).then(|| {
         format!("the watch from revision {since} waited until {replied_at}, though revision {revision} was due")
     })
 }

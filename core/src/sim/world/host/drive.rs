@@ -68,7 +68,7 @@ impl Host {
 
     pub(crate) fn set_drive(&mut self, unreadable: bool, full: bool) {
         (self.drive.unreadable, self.drive.full) = (unreadable, full);
-        self.forgot_writes |= unreadable || full;
+        self.forgot_writes |= unreadable;
         for store in self.stores_mut() {
             store.unreadable = unreadable;
             store.set_capacity(full.then_some(0));

@@ -217,7 +217,7 @@ pub(crate) struct Host {
     pub(crate) ending: bool,
     /// True if the disk was restored from an old backup since the last process exited.
     pub(crate) restored: bool,
-    /// True if its store may lack some of its own writes: a process exited, or the disk rejected, lost or dropped data.
+    /// True if its stores may have lost their own writes other than in a crash: by corruption, or to new owners.
     pub(crate) forgot_writes: bool,
     /// The highest cost of a step since the last check.
     cost: StepCost,
@@ -404,7 +404,6 @@ impl Host {
     pub(crate) fn crash(&mut self, now: Time, state: ProcessState) -> bool {
         self.enter(now, state);
         let Some(process) = self.process.take() else { return false };
-        self.forgot_writes = true;
         let shards = process.shards.into_iter().map(Shard::into_storage);
         let strong = process.strong.map(|strong| strong.into_storage());
         self.disks = core::iter::once(process.node.into_storage()).chain(shards).chain(strong).collect();

@@ -1,0 +1,80 @@
+//! Checks that routine events do not make a key grow: its version vector has one range of dots per store, and its
+//! counter one run per process.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+
+use super::checker::Checker;
+use super::exemption::Exemption;
+use super::invariant::Invariant;
+use super::oracle::violation;
+use crate::causality::{Dot, SiblingSet};
+use crate::id::{ActorId, Key};
+use crate::sim::world::Host;
+use crate::sorted::SortedSet;
+use crate::time::Time;
+
+/// The number of keys with unstored dots from which a store no longer tells them apart.
+const UNSTORED_KEYS_MAX: usize = 1_024;
+
+/// The events that may have made one key grow.
+#[derive(Clone, Debug, Default)]
+struct Causes {
+    /// The stores that have written it, each with the numbers of the processes that did.
+    writers: SortedSet<(ActorId, u64)>,
+    /// The writes that may have started another run, and the last reason for that.
+    extra_runs: usize,
+    reason: Option<Exemption>,
+}
+
+/// The events that may have made keys grow.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Growth {
+    keys: BTreeMap<Key, Causes>,
+    /// The keys for which a store has issued a dot without storing it.
+    unstored: BTreeSet<(ActorId, Key)>,
+}
+
+impl Growth {
+    pub(super) fn note_unstored(&mut self, key: &Key, dot: Dot) {
+        self.unstored.insert((dot.actor, key.clone()));
+    }
+
+    pub(super) fn prune(&mut self, gone: &BTreeSet<Key>) {
+        self.keys.retain(|key, _| !gone.contains(key));
+    }
+}
+
+impl Checker {
+    /// Checks the set in a host's store just after it has issued a dot.
+    pub(super) fn check_growth(&mut self, now: Time, host: &Host, key: &Key, dot: Dot, set: &SiblingSet) {
+        let Growth { keys, unstored } = &mut self.growth;
+        let causes = keys.entry(key.clone()).or_default();
+        causes.writers.insert((dot.actor, host.life));
+        let has_lost_write = host.forgot_writes
+            || unstored.len() >= UNSTORED_KEYS_MAX
+            || unstored.contains(&(dot.actor, key.clone()))
+            || self.oracle.has_undecided(key, dot.actor);
+        let exemptions = [
+            (Exemption::Restart, causes.writers.iter().any(|(actor, life)| *actor == dot.actor && *life != host.life)),
+            (Exemption::Collected, self.oracle.is_collected(key)),
+            (Exemption::LostWrite, has_lost_write),
+            (Exemption::SecondDot, self.oracle.has_refused_dots(key)),
+        ];
+        let spans = self.oracle.check_spans(now, key, dot, set).filter(|_| !self.excuses.excuse(key, &exemptions));
+        // `writers` has counted the restarts.
+        if let Some((reason, _)) = exemptions[1..].iter().find(|(_, applies)| *applies) {
+            (causes.extra_runs, causes.reason) = (causes.extra_runs + 1, Some(*reason));
+        }
+        // Each expiry may start a generation, with runs of its own.
+        let (runs, expected) = (set.counter().runs(), causes.writers.len() * (1 + self.crdts.ttls(key)));
+        let is_explained = runs <= expected + causes.extra_runs;
+        let has_too_many =
+            runs > expected && !causes.reason.is_some_and(|reason| self.excuses.excuse(key, &[(reason, is_explained)]));
+        let runs = has_too_many.then(|| {
+            let detail = format!("its counter has {runs} runs, but restarts and expiries explain only {expected}");
+            violation(Invariant::OneSpanEach, now, key, dot, &detail)
+        });
+        self.report(spans.into_iter().chain(runs));
+    }
+}
