@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use crate::history::{Action, Operation, Outcome};
-use crate::http::{RequestError, Response, Session};
+use crate::http::{RequestError, Response, Session, may_have_taken_effect};
 
 /// The number of hot keys, and the share of operations that go to them.
 const HOT_KEYS: u64 = 16;
@@ -182,6 +182,7 @@ pub(crate) async fn execute(session: &mut Session, key: &str, action: &Action) -
 
 /// Classifies the result of a request.
 pub(crate) fn outcome(action: &Action, received: Result<Response, RequestError>) -> Outcome {
+    let is_indeterminate = !matches!(action, Action::Get { .. }) && may_have_taken_effect(&received);
     let response = match received {
         Ok(response) => response,
         Err(RequestError::NotReached(why)) => return Outcome::Failed(why),
@@ -193,12 +194,9 @@ pub(crate) fn outcome(action: &Action, received: Result<Response, RequestError>)
             let coordinator = response.body["responsible_node"].as_str().unwrap_or_default().to_owned();
             Outcome::Acknowledged { context, coordinator, strict: is_strict(&response.body) }
         }
-        (action, status, _) => {
+        (_, status, _) => {
             let code = response.body["error"]["code"].as_str().unwrap_or("no code");
             let why = format!("{status} {code}");
-            // After these errors the write may still take effect.
-            let is_indeterminate =
-                !matches!(action, Action::Get { .. }) && matches!(code, "quorum_not_met" | "timeout" | "no code");
             if is_indeterminate { Outcome::Unknown(why) } else { Outcome::Failed(why) }
         }
     }

@@ -32,6 +32,17 @@ pub(crate) enum RequestError {
     NoResponse(String),
 }
 
+/// Returns true unless a failed write promises that it had no effect (`docs/api.md`, "Errors").
+pub(crate) fn may_have_taken_effect(failed: &Result<Response, RequestError>) -> bool {
+    match failed {
+        Ok(response) => matches!(
+            response.body["error"]["code"].as_str(),
+            None | Some("quorum_not_met" | "timeout" | "disk_full" | "storage_failed")
+        ),
+        Err(error) => matches!(error, RequestError::NoResponse(_)),
+    }
+}
+
 impl Session {
     /// Creates a session with a node and a timeout for each request.
     pub(crate) fn new(address: SocketAddr, request_timeout: Duration) -> Self {

@@ -147,13 +147,15 @@ impl Checker<'_> {
         let mut shown = Vec::new();
         for value in values {
             let Some(dotted) = self.values.get(value.as_str()).and_then(|index| self.dotted_writes.get(index)) else {
-                verdict.violations.push(format!("{key} has {value:?}, which no client wrote"));
+                let why = if self.values.contains_key(value.as_str()) { "was rejected" } else { "no client wrote" };
+                verdict.violations.push(format!("{key} has {value:?}, which {why}"));
                 return None;
             };
             shown.push((dotted.dot, json(value)));
         }
         shown.sort_by_key(|(dot, _)| *dot);
-        Some(Seen { key: key_of(key), values: shown, context: unproven(context).ok()? })
+        let context = unproven(context).map_err(|error| verdict.violations.push(format!("{key}: {error}"))).ok()?;
+        Some(Seen { key: key_of(key), values: shown, context })
     }
 
     fn describe(&self, violation: &Violation) -> String {
@@ -177,6 +179,7 @@ fn dotted_writes(operations: &[Operation]) -> BTreeMap<usize, DottedWrite> {
     let mut open = Vec::new();
     for (index, operation) in operations.iter().enumerate() {
         let given = match &operation.action {
+            _ if matches!(operation.outcome, Outcome::Failed(_)) => continue,
             Action::Get { .. } => continue,
             Action::Put { context, .. } => context.as_deref(),
             Action::Delete { context } => Some(context.as_str()),
@@ -227,11 +230,7 @@ fn overtaken(operations: &[Operation], dotted_writes: &BTreeMap<usize, DottedWri
         let later = &others[others.partition_point(|(_, other, _)| other.returned_us < own.invoked_us)..];
         let near = later.iter().take_while(|(_, other, _)| other.returned_us <= own.returned_us + longest_us);
         let mut concurrent = near.filter(|(_, other, _)| other.key == own.key && other.invoked_us <= own.returned_us);
-        write.acknowledged
-            && concurrent.any(|(_, other, other_write)| {
-                let has_unknown_dot = !other_write.acknowledged && !matches!(other.outcome, Outcome::Failed(_));
-                has_unknown_dot || other_write.dot == write.dot
-            })
+        write.acknowledged && concurrent.any(|(.., other)| !other.acknowledged || other.dot == write.dot)
     };
     blind.into_iter().filter(is_overtaken).map(|(index, ..)| index).collect()
 }
@@ -406,6 +405,14 @@ mod tests {
             check(&writes, &[2], &[1, 2], &[]);
             check(&writes, &[], &[1, 2], &["AcknowledgedIsKept"]);
         }
+    }
+
+    #[test]
+    fn a_rejected_write_must_have_no_effect() {
+        let rejected =
+            |write| [put(1, None, &[1]), Operation { outcome: Outcome::Failed("not_ready".into()), ..write }];
+        check(&rejected(put(2, None, &[])), &[2], &[1, 2], &["cart has \"2\", which was rejected"]);
+        check(&rejected(delete(2, &[1], &[])), &[], &[1, 2], &["AcknowledgedIsKept"]);
     }
 
     #[test]

@@ -2,6 +2,7 @@
 //! the simulator's oracle then checks their history. `cargo xtask torture` builds and runs it. It is not shipped.
 
 mod clients;
+mod crdts;
 mod faults;
 mod history;
 mod http;
@@ -26,6 +27,7 @@ use quorate_core::rng::Rng;
 use tokio::time::{Instant, sleep};
 
 use clients::{Clients, execute, outcome};
+use crdts::Changers;
 use faults::{Nemesis, Tally};
 use history::{Action, Operation, Outcome};
 use judge::FinalState;
@@ -147,6 +149,7 @@ impl Phase<'_> {
         let names = nodes.all.iter().map(|node| (node.name.clone(), node.address)).collect();
         let clients = Clients::start(names, self.arguments.clients, length, self.seed);
         let counters = Counters::start(&addresses, self.seed);
+        let changers = Changers::start(&addresses, self.seed);
         let tally = Arc::new(Mutex::new(Tally::default()));
         let nemesis = Nemesis {
             tally: tally.clone(),
@@ -162,8 +165,7 @@ impl Phase<'_> {
             format!("{faults} faults, {} operations acknowledged", clients.acknowledged().load(Ordering::Relaxed))
         };
         let mut nodes = self.watch(self.inject_faults(nemesis, nodes), progress).await?;
-        let operations = clients.stop().await;
-        let counted = counters.stop().await;
+        let (operations, counted, changed) = tokio::join!(clients.stop(), counters.stop(), changers.stop());
         network.heal();
         let mut tally = std::mem::take(&mut *tally.lock().unwrap_or_else(PoisonError::into_inner));
         self.log("all faults are healed");
@@ -174,9 +176,12 @@ impl Phase<'_> {
             self.watch(nodes.wait_settled(SETTLED_WITHIN), || "waiting for the cluster to settle".into()).await;
         tally.anomalies.extend(settled.err().map(|anomaly| format!("at the end: {anomaly}")));
         self.log(&format!("checking {} responses for strong keys", counted.responses()));
+        report.excuse("strong increments, unknown", counted.increments());
+        report.excuse("CRDT items, unknown", changed.items().map(|stays| stays.is_none()));
         tally.anomalies.extend(counted.judge().await);
         let reading = self.read_all(&nodes, &operations, &mut tally);
         let left = self.watch(reading, || "reading every key at every node".into()).await;
+        tally.anomalies.extend(self.watch(changed.judge(&addresses), || "reading the CRDTs".into()).await);
         drop(nodes);
 
         self.log(&format!("checking {} operations", operations.len()));

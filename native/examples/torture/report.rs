@@ -5,13 +5,17 @@ use std::fmt;
 use std::time::Duration;
 
 use crate::faults::{Kind, Tally};
-use crate::history::{Operation, Outcome};
+use crate::history::{Action, Operation, Outcome};
 use crate::judge::Verdict;
 
 /// The length of a full run, and the minimum counts that it must reach. They are scaled down for shorter runs.
 const FULL: Duration = Duration::from_secs(600);
 const FAULTS_MIN: u64 = 100;
 const ACKNOWLEDGED_MIN: u64 = 100_000;
+/// The share of writes whose loss the checks may be unable to detect: nine in ten must be checked.
+const EXCUSED_PERCENT_MAX: usize = 10;
+/// The number allowed in addition, because a single fault can last for most of a short run.
+const EXCUSED_FREE: usize = 200;
 /// The maximum number of violations printed.
 const SHOWN_MAX: usize = 20;
 
@@ -26,6 +30,10 @@ fn share(of: u64, length: Duration) -> u64 {
     u64::try_from(share).expect("no more than the whole")
 }
 
+const fn excused_max(writes: usize) -> usize {
+    writes * EXCUSED_PERCENT_MAX / 100 + EXCUSED_FREE
+}
+
 /// The combined results of all phases.
 #[derive(Default)]
 pub(crate) struct Report {
@@ -35,7 +43,8 @@ pub(crate) struct Report {
     unknown: u64,
     /// The number of failed and indeterminate operations, by reason.
     reasons: BTreeMap<String, u64>,
-    unknown_dots: usize,
+    /// For each exemption, the number of writes that it excuses, and the number of all writes of their kind.
+    excused: BTreeMap<&'static str, (usize, usize)>,
     counts: BTreeMap<Kind, u64>,
     recoveries: BTreeMap<Kind, Vec<Duration>>,
     violations: Vec<String>,
@@ -61,7 +70,12 @@ impl Report {
                 }
             }
         }
-        self.unknown_dots += verdict.unknown_dots;
+        let writes = operations.iter().filter(|operation| !matches!(operation.action, Action::Get { .. }));
+        let outcomes = writes.map(|write| &write.outcome).filter(|outcome| !matches!(outcome, Outcome::Failed(_)));
+        let unknown = outcomes.map(|outcome| matches!(outcome, Outcome::Unknown(_)));
+        let acknowledged = unknown.clone().filter(|is_unknown| !is_unknown).count();
+        self.excuse("writes, unknown", unknown);
+        self.excuse("acknowledged, dot unknown", (0..acknowledged).map(|index| index < verdict.unknown_dots));
         for (kind, count) in &tally.counts {
             *self.counts.entry(*kind).or_default() += count;
         }
@@ -72,15 +86,23 @@ impl Report {
         self.violations.extend(tally.anomalies.iter().cloned());
     }
 
+    /// Counts, for each write of one kind, whether an exemption excuses it.
+    pub(crate) fn excuse(&mut self, exemption: &'static str, writes: impl Iterator<Item = bool>) {
+        let (count, total) = self.excused.entry(exemption).or_default();
+        writes.for_each(|is_excused| (*count, *total) = (*count + usize::from(is_excused), *total + 1));
+    }
+
     fn faults(&self) -> u64 {
         self.counts.values().sum()
     }
 
-    /// Returns whether the run had no violations, and enough faults and operations.
+    /// Returns whether the run had no violations, few exemptions, and enough faults and operations.
     pub(crate) fn is_good(&self) -> bool {
         let enough =
             self.faults() >= share(FAULTS_MIN, self.length) && self.acknowledged >= acknowledged_min(self.length);
-        self.violations.is_empty() && enough
+        self.violations.is_empty()
+            && enough
+            && self.excused.values().all(|(count, total)| *count <= excused_max(*total))
     }
 }
 
@@ -93,8 +115,9 @@ impl fmt::Display for Report {
         for (why, count) in &self.reasons {
             writeln!(f, "  {why:.60}: {count}")?;
         }
-        if self.unknown_dots > 0 {
-            writeln!(f, "{:<28}{:>9}", "acknowledged, dot unknown", self.unknown_dots)?;
+        writeln!(f, "\n{:<28}{:>9}{:>14}{:>14}", "EXEMPTIONS", "", "OF", "LIMIT")?;
+        for (exemption, (count, total)) in &self.excused {
+            writeln!(f, "{exemption:<28}{count:>9}{total:>14}{:>14}", excused_max(*total))?;
         }
         writeln!(f, "\n{:<28}{:>9}{:>14}{:>14}", "FAULTS", "", "RECOVERY P50", "LONGEST")?;
         for (kind, count) in &self.counts {

@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use crate::clients::random_index;
-use crate::http::Session;
+use crate::http::{Session, may_have_taken_effect};
 
 /// The number of clients, in addition to those of the eventual keys.
 const CLIENTS: u64 = 6;
@@ -81,6 +81,12 @@ impl Counted {
         self.history.observed.len()
     }
 
+    /// Returns, for each increment that was not rejected, whether its outcome is unknown.
+    pub(crate) fn increments(&self) -> impl Iterator<Item = bool> {
+        let acknowledged = self.history.observed.iter().filter(|observed| observed.is_increment);
+        acknowledged.map(|_| false).chain((0..self.history.unknown).map(|_| true))
+    }
+
     /// Reads the counter from every node after healing, and checks the history. Returns the violations.
     pub(crate) async fn judge(mut self) -> Vec<String> {
         let mut errors = Vec::new();
@@ -90,7 +96,7 @@ impl Counted {
         for address in &self.addresses {
             let (deadline, mut session) = (Instant::now() + READ_WITHIN, Session::new(*address, REQUEST_TIMEOUT));
             let shown = loop {
-                let observed = execute(&mut session, false).await;
+                let observed = execute(&mut session, false).await.ok();
                 if observed.is_some() || Instant::now() > deadline {
                     break observed;
                 }
@@ -112,9 +118,9 @@ async fn count(addresses: Vec<SocketAddr>, mut rng: Rng, stop: Arc<AtomicBool>) 
     while !stop.load(Ordering::Relaxed) {
         let is_increment = rng.chance(600_000);
         match execute(&mut session, is_increment).await {
-            Some(observed) => history.observed.push(observed),
-            None => {
-                history.unknown += i64::from(is_increment);
+            Ok(observed) => history.observed.push(observed),
+            Err(is_unknown) => {
+                history.unknown += i64::from(is_increment && is_unknown);
                 session = Session::new(addresses[random_index(&mut rng, addresses.len())], REQUEST_TIMEOUT);
             }
         }
@@ -123,18 +129,20 @@ async fn count(addresses: Vec<SocketAddr>, mut rng: Rng, stop: Arc<AtomicBool>) 
     history
 }
 
-/// Increments or reads the counter. Returns `None` on an error or without a response.
-async fn execute(session: &mut Session, is_increment: bool) -> Option<Observation> {
+/// Increments or reads the counter. On failure, returns whether the request may have taken effect.
+async fn execute(session: &mut Session, is_increment: bool) -> Result<Observation, bool> {
     let step = if is_increment { json!({ "add": "count" }) } else { json!({ "get": "count" }) };
     let invoked = Instant::now();
     let body = json!({ "then": [step] }).to_string();
-    let response = session.send(Method::POST, "/api/v1/strong/transaction", None, Some(body)).await.ok()?;
-    let sum = match &response.body["results"][0] {
-        _ if response.status != 200 => return None,
-        Value::Null => 0,
-        result => result["sum"].as_i64().or_else(|| result["value"].as_i64())?,
+    let response = match session.send(Method::POST, "/api/v1/strong/transaction", None, Some(body)).await {
+        Ok(response) if response.status == 200 => response,
+        failed => return Err(may_have_taken_effect(&failed)),
     };
-    Some(Observation { invoked, returned: Instant::now(), sum, is_increment })
+    let sum = match &response.body["results"][0] {
+        Value::Null => 0,
+        result => result["sum"].as_i64().or_else(|| result["value"].as_i64()).ok_or(true)?,
+    };
+    Ok(Observation { invoked, returned: Instant::now(), sum, is_increment })
 }
 
 /// Checks that the observations are consistent with a single order of all increments.
