@@ -185,11 +185,17 @@ impl Error {
             (_, StatusCode::GATEWAY_TIMEOUT | StatusCode::REQUEST_TIMEOUT) => ErrorKind::Unreachable,
             _ => ErrorKind::NotUnderstood,
         };
-        // With these codes, the write has started and its outcome is unknown.
-        let may_appear = matches!(code, "quorum_not_met" | "timeout" | "disk_full" | "storage_failed" | "internal");
+        // Nodes of earlier releases do not state the outcome. With these codes, the write may have started.
+        let has_started = matches!(code, "quorum_not_met" | "timeout" | "disk_full" | "storage_failed" | "internal");
+        let may_appear = stated_outcome(&response.body).unwrap_or(has_started);
         let message = format!("{} ({code})", body.message);
         Self { kind, message, may_appear, is_retryable: body.retryable, details: Some(Box::new(body)) }
     }
+}
+
+/// Returns the field `may_have_taken_effect` of an error response.
+fn stated_outcome(body: &[u8]) -> Option<bool> {
+    serde_json::from_slice::<serde_json::Value>(body).ok()?["error"]["may_have_taken_effect"].as_bool()
 }
 
 impl From<ConnectionError> for Error {
@@ -216,6 +222,17 @@ mod tests {
         };
         let status = StatusCode::from_u16(status).expect("a status");
         Error::of_response(&Response { status, headers: hyper::HeaderMap::new(), body })
+    }
+
+    #[test]
+    fn the_outcome_that_a_node_states_overrides_its_code() {
+        for (code, stated) in [("disk_full", false), ("timeout", false), ("shutting_down", true)] {
+            let error =
+                serde_json::json!({ "code": code, "message": "", "retryable": true, "may_have_taken_effect": stated });
+            let (status, body) = (StatusCode::SERVICE_UNAVAILABLE, format!(r#"{{"error":{error}}}"#).into());
+            let error = Error::of_response(&Response { status, headers: hyper::HeaderMap::new(), body }).of_a_change();
+            assert_eq!((error.may_appear(), error.is_retryable()), (stated, !stated), "{code}");
+        }
     }
 
     #[test]

@@ -25,7 +25,7 @@ pub struct ErrorBody {
     pub code: String,
     /// A description for humans, which may change in any release.
     pub message: String,
-    /// True if the same request may succeed later, or on another node.
+    /// True if the same request may succeed later, or on another node. False for a change whose outcome is unknown.
     pub retryable: bool,
     /// For `siblings`: the concurrent values, newest first.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -115,6 +115,7 @@ struct Submitted {
     kind: OperationKind,
     key: Key,
     value: Option<Value>,
+    is_change: bool,
     is_ttl_change: bool,
 }
 
@@ -124,6 +125,7 @@ impl Submitted {
             kind: request.kind(),
             key: request.key.clone(),
             value: request.value().cloned(),
+            is_change: request.change().is_some(),
             is_ttl_change: crdt::is_ttl_change(request),
         }
     }
@@ -147,6 +149,9 @@ impl App {
                         Ok(_) => RequestError::Overloaded.into(),
                         Err(exhausted) => (*exhausted).into(),
                     }),
+                    Err(error) if submitted.kind != OperationKind::Get => {
+                        Err(ApiError::of_write(error, submitted.is_change))
+                    }
                     reply => Ok((submitted, reply?)),
                 }
             });
@@ -192,7 +197,7 @@ impl App {
 
     /// Adds the outcome of an operation that succeeded.
     fn add_success(&self, submitted: &Submitted, success: &Success, outcomes: &mut Outcomes) {
-        let Submitted { kind, key, value, is_ttl_change } = submitted;
+        let Submitted { kind, key, value, is_ttl_change, .. } = submitted;
         match kind {
             OperationKind::Get if outcomes.is_full() => {
                 outcomes.add_error(&ApiError::batch_response_too_large(BATCH_RESPONSE_BYTES_MAX));

@@ -214,13 +214,14 @@ pub(super) fn write_request(
 }
 
 impl App {
-    /// Executes a request, and records its result in the metrics and logs.
-    pub(super) async fn execute(&self, request: CoreRequest, head: &Parts) -> Reply {
+    /// Executes a write, and records its result in the metrics and logs.
+    pub(super) async fn execute(&self, request: CoreRequest, head: &Parts) -> Result<Success, ApiError> {
+        let is_change = request.change().is_some();
         let (kind, key, begun) = (request.kind(), request.key.clone(), Instant::now());
         audit::begin(&request);
         let reply = self.runtime.request_for(request, Some(Account::current())).await;
         self.count(head, kind, &key, &reply, begun.elapsed());
-        reply
+        reply.map_err(|error| ApiError::of_write(error, is_change))
     }
 
     /// Executes and records a read. If there is no memory for its values, waits for memory and retries.

@@ -29,20 +29,63 @@ use crate::server::runtime::NoAnswer;
 pub(crate) struct ApiError {
     failure: Failure,
     body: Box<ErrorResponse>,
+    /// False if the request certainly changed nothing.
+    may_have_taken_effect: bool,
     /// True if the connection is closed after the response.
     closes: bool,
     /// The protocol to which the client must upgrade.
     protocol: Option<&'static str>,
 }
 
+/// An [`ErrorResponse`] as it is sent. That released type cannot gain a field.
+#[derive(Serialize)]
+struct SentResponse<'a> {
+    error: SentError<'a>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    context: Option<&'a str>,
+}
+
+#[derive(Serialize)]
+struct SentError<'a> {
+    #[serde(flatten)]
+    body: &'a ErrorBody,
+    may_have_taken_effect: bool,
+}
+
 impl ApiError {
     fn new(failure: Failure, message: impl Into<String>) -> Self {
         let error = ErrorBody { code: failure.code().into(), message: message.into(), ..ErrorBody::default() };
-        Self { failure, body: Box::new(ErrorResponse { error, context: None }), closes: false, protocol: None }
+        Self {
+            failure,
+            body: Box::new(ErrorResponse { error, context: None }),
+            may_have_taken_effect: false,
+            closes: false,
+            protocol: None,
+        }
     }
 
     fn retryable(self, retryable: bool) -> Self {
         self.with(|body| body.retryable = retryable)
+    }
+
+    /// Sets the outcome of an error whose message already states it.
+    pub(super) fn taking_effect(self, may_have_taken_effect: bool) -> Self {
+        Self { may_have_taken_effect, ..self }
+    }
+
+    /// Marks an error that occurred after the request was handed to the core.
+    pub(crate) fn with_unknown_outcome(self) -> Self {
+        self.taking_effect(true).with(|body| body.message += "; the request may still take effect")
+    }
+
+    /// A write of an eventual key failed. A change that may take effect is not retryable: it could be applied twice.
+    pub(crate) fn of_write(error: RequestError, is_change: bool) -> Self {
+        let api = match error {
+            _ if !error.may_have_taken_effect() => return error.into(),
+            RequestError::Storage(_) => Self::from(error).with_unknown_outcome(),
+            _ => Self::from(error).taking_effect(true),
+        };
+        api.retryable(!is_change)
     }
 
     /// The request is invalid.
@@ -136,13 +179,18 @@ impl ApiError {
     pub(crate) fn response_dropped() -> Self {
         let message = "the request may have been applied, but this node has no memory for its response (--client-memory): \
                        retry with the same Idempotency-Key";
-        Self::new(Failure::Timeout, message).retryable(true)
+        Self::new(Failure::Timeout, message).retryable(true).taking_effect(true)
     }
 
     /// The node is shutting down.
     pub(crate) fn shutting_down() -> Self {
         let message = "this node is shutting down: retry on another node";
         Self { closes: true, ..Self::new(Failure::ShuttingDown, message) }.retryable(true)
+    }
+
+    /// The node shut down while it executed a request with side effects.
+    pub(crate) fn interrupted() -> Self {
+        Self::shutting_down().with_unknown_outcome()
     }
 
     /// The node is not ready to serve requests.
@@ -200,6 +248,11 @@ impl ApiError {
         self
     }
 
+    /// Returns false if the request certainly changed nothing.
+    pub(crate) const fn may_have_taken_effect(&self) -> bool {
+        self.may_have_taken_effect
+    }
+
     /// Returns the HTTP status.
     pub(crate) const fn status(&self) -> StatusCode {
         self.failure.status()
@@ -212,7 +265,8 @@ impl ApiError {
 
     /// Returns the JSON body of the response.
     pub(crate) fn text(&self) -> String {
-        serde_json::to_string(&self.body).expect("all keys are strings")
+        let error = SentError { body: &self.body.error, may_have_taken_effect: self.may_have_taken_effect };
+        serde_json::to_string(&SentResponse { error, context: self.context() }).expect("all keys are strings")
     }
 
     /// Adds the cursor from which the list can be resumed.
@@ -232,6 +286,7 @@ fn raw(field: &impl Serialize) -> Box<RawValue> {
     to_raw_value(field).expect("all keys are strings")
 }
 
+/// For a request that changed nothing. Writes use [`ApiError::of_write`].
 impl From<RequestError> for ApiError {
     fn from(error: RequestError) -> Self {
         let failure = match &error {
@@ -309,6 +364,8 @@ impl From<StrongError> for ApiError {
         };
         let api = Self::new(failure, error.to_string()).retryable(error.is_retryable());
         match error {
+            StrongError::NoMajority { write } => api.taking_effect(write),
+            StrongError::NotFoundedAgain { reason } => api.taking_effect(reason.contains("still may")),
             StrongError::Compacted { floor, .. } => api.with(|body| body.first_revision = Some(floor.0)),
             StrongError::Corrupt { key: Some(key) } => api.with(|body| body.key = Some(key.text().to_string())),
             StrongError::Future { last, .. } => api.with_revision(last),
@@ -346,7 +403,8 @@ impl From<JoinError> for ApiError {
             JoinError::NoAnswer(_) => (Failure::Timeout, true),
             JoinError::NotNow(_) => (Failure::NotReady, true),
         };
-        Self::new(failure, error.to_string()).retryable(retryable)
+        let api = Self::new(failure, error.to_string()).retryable(retryable);
+        if failure == Failure::Timeout { api.with_unknown_outcome() } else { api }
     }
 }
 
@@ -372,6 +430,7 @@ impl From<ChangeError> for ApiError {
                 body.waits_for = Some(nodes.iter().map(ToString::to_string).collect());
                 body.remedy = Some(remedy.to_string());
             }),
+            ChangeError::NoMajority { .. } => refusal.taking_effect(true),
             _ => refusal,
         }
     }
@@ -425,6 +484,31 @@ mod tests {
     use quorate_core::transaction::TransactionError;
 
     use super::*;
+
+    #[test]
+    fn an_error_says_whether_its_request_may_have_taken_effect() {
+        let full = || RequestError::Storage(StorageError::Full);
+        let timeout = RequestError::Timeout { coordinator: NodeId::new("n").expect("a good name") };
+        for (error, is_unknown, retryable) in [
+            (ApiError::of_write(full(), false), true, true),
+            (ApiError::of_write(full(), true), true, false),
+            (ApiError::of_write(timeout, true), true, false),
+            (ApiError::of_write(RequestError::Overloaded, true), false, true),
+            (full().into(), false, true),
+            (StrongError::Full.into(), false, true),
+            (StrongError::NoMajority { write: true }.into(), true, true),
+            (StrongError::NoMajority { write: false }.into(), false, true),
+            (ApiError::slow_body(), false, true),
+            (ApiError::shutting_down(), false, true),
+            (ApiError::interrupted(), true, true),
+            (ApiError::response_dropped(), true, true),
+        ] {
+            let sent: serde_json::Value = serde_json::from_str(&error.text()).expect("JSON");
+            assert_eq!(sent["error"]["may_have_taken_effect"], is_unknown, "{sent}");
+            assert_eq!(sent["error"]["retryable"], retryable, "{sent}");
+            assert!(!is_unknown || error.to_string().matches(" may ").count() == 1, "{sent}");
+        }
+    }
 
     #[test]
     fn strong_errors_keep_the_error_code_of_the_core() {

@@ -60,7 +60,7 @@ impl Form<'_> for QueryRequest<EventName, NodeId> {
 /// Broadcasts a user event.
 pub(crate) async fn fire(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
     let UserEventRequest::<EventName> { name, payload } = app.read_json(request, EVENT_BODY_BYTES_MAX).await?;
-    let stamp = app.runtime.fire(name.clone(), bytes_of(payload)).await.ok_or_else(ApiError::shutting_down)??;
+    let stamp = app.runtime.fire(name.clone(), bytes_of(payload)).await.ok_or_else(ApiError::interrupted)??;
     let sent =
         UserEventResponse { id: id_text(&stamp), name: name.into(), node_id: stamp.origin.into(), time: stamp.time };
     Ok(response::json_with(StatusCode::ACCEPTED, &sent))
@@ -80,7 +80,7 @@ pub(crate) async fn ask(State(app): State<Arc<App>>, request: Request) -> Result
     };
     let timeout = Duration::from_millis(timeout_ms.unwrap_or(QUERY_TIMEOUT_MS));
     let asked = Asked { name: name.clone(), payload: bytes_of(payload), timeout, to };
-    let result = app.runtime.ask(asked).await.ok_or_else(ApiError::shutting_down)??;
+    let result = app.runtime.ask(asked).await.ok_or_else(ApiError::interrupted)??;
     let answers = result.replies.into_iter().map(|(node, reply)| (node.into(), query_answer(reply))).collect();
     Ok(response::json(&QueryResponse { name: name.into(), answers, missing: strings(result.missing) }))
 }

@@ -28,7 +28,7 @@ const BODY_BYTES_MAX: usize = 64 * 1_024;
 impl App {
     /// Proposes a layout change to the owners.
     pub(super) async fn propose_layout(&self, wish: Wish) -> Result<LayoutId, ApiError> {
-        Ok(self.runtime.wish(wish).await.ok_or_else(ApiError::shutting_down)??)
+        Ok(self.runtime.wish(wish).await.ok_or_else(ApiError::interrupted)??)
     }
 }
 

@@ -78,6 +78,8 @@ pub(crate) async fn delete(State(app): State<Arc<App>>, request: Request) -> Res
     let deletions = found.into_iter().map(|found| app.delete_found(found, &query, &head));
     let results: Vec<Result<(), ApiError>> = stream::iter(deletions).buffered(DELETED_AT_ONCE).collect().await;
     let deleted = results.iter().map(|result| u64::from(result.is_ok())).sum();
+    let unknown =
+        results.iter().filter_map(|result| result.as_ref().err()).find(|one| one.may_have_taken_effect()).cloned();
     let failed = results.into_iter().zip(places).find_map(|(result, at)| Some((result.err()?, at)));
     match failed {
         None => Ok(response::json(&DeletePrefixResponse { deleted, after: cursor(after) })),
@@ -85,7 +87,7 @@ pub(crate) async fn delete(State(app): State<Arc<App>>, request: Request) -> Res
         Some((_, at)) if deleted > 0 => {
             Ok(response::json(&DeletePrefixResponse { deleted, after: Some(cursor_text(at.previous())) }))
         }
-        Some((error, _)) => Err(error.with_cursor(query.get("after").map(Into::into))),
+        Some((error, _)) => Err(unknown.unwrap_or(error).with_cursor(query.get("after").map(Into::into))),
     }
 }
 

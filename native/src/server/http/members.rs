@@ -129,6 +129,7 @@ async fn remove(app: &App, node: NodeId) -> Result<Response, ApiError> {
 
 /// Replaces `old` with an existing member, or with the node at an address.
 async fn replace(app: &App, old: NodeId, new: Option<NodeId>, address: Option<String>) -> Result<Response, ApiError> {
+    let joins = address.is_some();
     let new = match (address, new) {
         (Some(address), expected) => app.introduce(&address, expected).await?.0,
         (None, Some(new)) => new,
@@ -138,18 +139,20 @@ async fn replace(app: &App, old: NodeId, new: Option<NodeId>, address: Option<St
             ));
         }
     };
-    let change = {
+    let proposal = async {
         let (old, new) = (old.clone(), new.clone());
-        app.runtime.node(move |node| replacement(node, &old, &new)).await??
+        let change = app.runtime.node(move |node| replacement(node, &old, &new)).await??;
+        app.propose_layout(Wish::Changes { base: None, changes: vec![change] }).await
     };
-    let id = app.propose_layout(Wish::Changes { base: None, changes: vec![change] }).await?;
+    let joined = |error: ApiError| error.taking_effect(true).with(|body| body.message += "; the new node has joined");
+    let id = proposal.await.map_err(|error| if joins { joined(error) } else { error })?;
     let (new_node_id, layout_version) = (Some(new.into()), Some(id.version));
     Ok(response::json(&MemberChangeResponse { new_node_id, layout_version, ..changed("replace", old) }))
 }
 
 /// Decommissions this node: it hands off its data, and then its process exits.
 pub(crate) async fn leave(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
-    let id = app.runtime.leave().await.ok_or_else(ApiError::shutting_down)??;
+    let id = app.runtime.leave().await.ok_or_else(ApiError::interrupted)??;
     let leaving =
         LeaveResponse { node_id: app.settings.node_id.to_string(), leaving: true, layout_version: id.version };
     Ok(response::json_with(StatusCode::ACCEPTED, &leaving))

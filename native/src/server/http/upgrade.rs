@@ -41,5 +41,6 @@ pub(crate) async fn finish(State(app): State<Arc<App>>) -> Result<Response, ApiE
         let changes = vec![Change::Raise { level: Level::NEWEST }];
         app.propose_layout(Wish::Changes { base: None, changes }).await?;
     }
-    Ok(response::json(&app.runtime.node(progress).await?))
+    let progress = app.runtime.node(progress).await.map_err(|error| ApiError::from(error).with_unknown_outcome())?;
+    Ok(response::json(&progress))
 }

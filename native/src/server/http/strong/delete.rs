@@ -116,7 +116,7 @@ impl Deletion {
             Ok(StrongAnswer { found: Found::Outcome(outcome), .. }) => {
                 Ok(Ok(outcome.results.iter().map(|done| u64::from(matches!(done, Done::Deleted(true)))).sum()))
             }
-            Ok(_) => Err(ApiError::internal("unexpected reply to a transaction")),
+            Ok(_) => Err(ApiError::internal("unexpected reply to a transaction").with_unknown_outcome()),
             Err(error) => Ok(Err(error)),
         }
     }

@@ -35,7 +35,7 @@ pub(crate) async fn force(State(app): State<Arc<App>>, request: Request) -> Resu
     let recover = StrongQuery::FoundAgain { nodes, empty };
     let StrongAnswer { found, .. } = app.execute_strong(recover, None).await?;
     let Found::Founded { node, copies } = found else {
-        return Err(ApiError::internal("unexpected reply to a recovery request"));
+        return Err(ApiError::internal("unexpected reply to a recovery request").with_unknown_outcome());
     };
     tracing::warn!("the strong keys were recovered from the replica on {node}");
     let replica =

@@ -83,7 +83,7 @@ impl App {
         let StrongAnswer { found, clock_ms, .. } = self.execute_strong(transact, timeout).await?;
         match found {
             Found::Outcome(outcome) => Ok((outcome, clock_ms)),
-            _ => Err(ApiError::internal("unexpected reply to a transaction")),
+            _ => Err(ApiError::internal("unexpected reply to a transaction").with_unknown_outcome()),
         }
     }
 

@@ -145,10 +145,7 @@ fn budget(account: &Arc<Account>) -> ReplyBudget {
 
 /// Returns the outcome of a command with `count` writes, if any of them failed.
 fn failed_writes(errors: &[&RequestError], count: usize) -> Option<Outcome> {
-    let may_take_effect = |error: &&RequestError| {
-        matches!(error, RequestError::QuorumNotMet { .. } | RequestError::Timeout { .. } | RequestError::Storage(_))
-    };
-    if let Some(error) = errors.iter().copied().find(may_take_effect) {
+    if let Some(error) = errors.iter().find(|error| error.may_have_taken_effect()) {
         // Cluster clients would retry after the codes for errors that changed nothing.
         return Some(Outcome::Unknown(Error::new(format_args!(
             "the outcome is unknown: {error}. Closing the connection"
