@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use quorate_core::causality::{self, ContextSecret, VersionVector};
 use quorate_core::change::CrdtType;
 use quorate_core::error::RequestError;
 use quorate_core::id::{Key, Token};
@@ -47,16 +48,17 @@ impl ReplyBudget {
         self.left.load(Ordering::Relaxed) == 0
     }
 
+    /// Charges the set or map that a change returns. Returns false if it must be omitted.
+    fn admit_changed(&self, success: &Success) -> bool {
+        !matches!(returned_crdt(success), Some(CrdtType::Set | CrdtType::Map))
+            || self.changed.fetch_add(success.set.value_bytes(), Ordering::Relaxed) < BATCH_CHANGED_BYTES_MAX as u64
+    }
+
     /// Charges the values of a reply. The last read may overdraw the budget, so that a value of any size can be read;
     /// later reads fail. A write keeps its result without the values, which its response does not include.
     fn admit(&self, reply: &mut Reply, is_read: bool) {
         let Ok(success) = reply else { return };
         let bytes = success.set.value_bytes();
-        if matches!(returned_crdt(success), Some(CrdtType::Set | CrdtType::Map))
-            && self.changed.fetch_add(bytes, Ordering::Relaxed) >= BATCH_CHANGED_BYTES_MAX as u64
-        {
-            success.set = take(&mut success.set).without_bytes();
-        }
         let charge = |left: u64| (left > 0).then(|| left.saturating_sub(bytes));
         if is_read && bytes > 0 && self.left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, charge).is_err() {
             *reply = Err(RequestError::Overloaded);
@@ -115,10 +117,27 @@ pub(super) struct Callers {
 struct Batch {
     begun: Time,
     replies: Vec<Option<TimedReply>>,
-    is_read: Vec<bool>,
+    /// The key of each write; `None` for a read.
+    written: Vec<Option<Key>>,
+    /// `None` until the node has joined a cluster.
+    secret: Option<ContextSecret>,
     budget: ReplyBudget,
     missing: usize,
     caller: oneshot::Sender<Vec<TimedReply>>,
+}
+
+impl Batch {
+    /// Charges a reply. If the value of a change is omitted, its context must not cover that value.
+    fn admit(&self, index: usize, reply: &mut Reply) {
+        if let (Some(key), Ok(success)) = (&self.written[index], &mut *reply)
+            && !self.budget.admit_changed(success)
+        {
+            let empty = |secret| causality::encode(secret, key, &VersionVector::new());
+            success.set = take(&mut success.set).without_bytes();
+            success.context = self.secret.as_ref().map(empty).unwrap_or_default();
+        }
+        self.budget.admit(reply, self.written[index].is_none());
+    }
 }
 
 impl Callers {
@@ -154,13 +173,14 @@ impl Callers {
         now: Time,
         requests: &[Request],
         budget: ReplyBudget,
+        secret: Option<ContextSecret>,
         caller: oneshot::Sender<Vec<TimedReply>>,
     ) -> impl Iterator<Item = Token> + use<> {
         let (first, count) = (self.next, requests.len());
         self.next += u64::try_from(count).expect("a batch is short");
         let replies = (0..count).map(|_| None).collect();
-        let is_read = requests.iter().map(|request| matches!(request.operation, Operation::Get)).collect();
-        self.batches.insert(first, Batch { begun: now, replies, is_read, budget, missing: count, caller });
+        let written = requests.iter().map(|one| (one.operation != Operation::Get).then(|| one.key.clone())).collect();
+        self.batches.insert(first, Batch { begun: now, replies, written, secret, budget, missing: count, caller });
         (first..self.next).map(Token)
     }
 
@@ -178,9 +198,9 @@ impl Callers {
         }
         let Some((first, batch)) = self.batches.range_mut(..=token.0).next_back() else { return };
         let Ok(index) = usize::try_from(token.0 - first) else { return };
-        let Some(place @ None) = batch.replies.get_mut(index) else { return };
-        batch.budget.admit(&mut reply, batch.is_read[index]);
-        *place = Some((reply, now.since(batch.begun)));
+        let Some(None) = batch.replies.get(index) else { return };
+        batch.admit(index, &mut reply);
+        batch.replies[index] = Some((reply, now.since(batch.begun)));
         batch.missing -= 1;
         if batch.missing == 0 {
             let first = *first;
@@ -231,7 +251,7 @@ mod tests {
         let (caller, mut together) = oneshot::channel();
         let requests = ["a", "b"].map(|key| Request::get(Key::new(key).expect("valid")));
         let budget = ReplyBudget::new(1, Account::new(Memory::new(Shares::of(0, false))));
-        let tokens: Vec<Token> = callers.add_batch(Time::ZERO, &requests, budget, caller).collect();
+        let tokens: Vec<Token> = callers.add_batch(Time::ZERO, &requests, budget, None, caller).collect();
         let later = Time::ZERO + Duration::from_secs(1);
         callers.answer(later, tokens[1], reply("b"));
         callers.answer(later, single, reply("alone"));

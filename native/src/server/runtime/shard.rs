@@ -99,7 +99,8 @@ impl Machine for ShardMachine {
                 self.step(now, Input::Request { token, request })
             }
             ShardInput::Batch { requests, budget, replies } => {
-                let tokens = self.callers.add_batch(now, &requests, budget.clone(), replies);
+                let secret = self.shard.picture().map(|picture| picture.secret.clone());
+                let tokens = self.callers.add_batch(now, &requests, budget.clone(), secret, replies);
                 let mut due = Due::default();
                 for (token, request) in tokens.zip(requests) {
                     if budget.is_spent() && request.kind() == OperationKind::Get {

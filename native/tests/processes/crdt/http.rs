@@ -81,6 +81,7 @@ fn changes_are_applied_or_rejected_and_every_read_returns_the_merged_value() {
     check_reads(&nodes[0]);
     check_headers(&nodes[1]);
     check_replacements(&nodes[2]);
+    check_contexts(&nodes[2]);
     check_batches(&nodes[0]);
     check_limits(&nodes[1]);
     assert_eq!(change(&nodes[0], "s?ttl_s=1", "").status, 200);
@@ -158,6 +159,24 @@ fn check_replacements(node: &Node) {
     assert_eq!(siblings[1]["value"], json!(["a", "b"]));
 }
 
+fn delete_with(node: &Node, key: &str, context: &Value) {
+    assert_eq!(node.post("/kv/delete", &json!({ "key": key, "context": context })).status, 200);
+}
+
+/// A delete with the context of a TTL change removes only the value that the change has returned.
+fn check_contexts(node: &Node) {
+    let count = |key| {
+        let read = node.read(key);
+        read.json()["siblings"].as_array().map_or_else(|| usize::from(read.status == 200), Vec::len)
+    };
+    // A plain value, a counter, and a set with a newer plain sibling.
+    for key in ["text", "once", "any"] {
+        let (before, changed) = (count(key), change(node, key, r#"{"ttl_s": 600}"#).json());
+        delete_with(node, key, &changed["context"]);
+        assert_eq!(count(key), before - usize::from(changed.get("value").is_some()), "{changed}");
+    }
+}
+
 fn check_batches(node: &Node) {
     let operations = json!([
         { "post": "hits", "change": { "add": 2 } },
@@ -188,5 +207,8 @@ fn check_limits(node: &Node) {
     let results = node.post("/api/v1/batch", &json!({ "operations": operations })).json()["results"].take();
     let count = |field| results.as_array().expect("results").iter().filter(|one| !one["body"][field].is_null()).count();
     assert_eq!((count("type"), count("value")), (20, 16), "a batch returns 1 MiB of changed values");
+    let omitted = results.as_array().into_iter().flatten().find(|one| one["body"]["value"].is_null()).expect("four");
+    delete_with(node, "full", &omitted["context"]);
+    assert_eq!(node.read("full").status, 200, "the context of an omitted value covers nothing");
     assert_eq!(change(node, "full", &json!({ "remove": [member] }).to_string()).json()["changed"], 1);
 }
