@@ -11,6 +11,7 @@ mod interplay;
 mod limits;
 mod protocol;
 mod scripts;
+mod siblings;
 mod transactions;
 
 use self::client::{Client, Value};

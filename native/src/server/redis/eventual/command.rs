@@ -9,7 +9,7 @@ use quorate_core::id::Key;
 use quorate_core::level::Level;
 use quorate_core::shard::{Request, Success};
 use quorate_core::time::WallTime;
-use quorate_core::transaction::{Item, Snapshot, StrongKey, Write};
+use quorate_core::transaction::{Execution, Item, Snapshot, StrongKey, Write};
 use quorate_redis::key::{self, stored_name};
 use quorate_redis::object::type_name;
 use quorate_redis::{Batch, Command, Error, Protocol, Spec, Step, table};
@@ -113,6 +113,16 @@ impl KeyCommand {
         self.kind == Kind::Read && bytes.saturating_mul(memory_of(&self.command.args)) > INLINE_WORK_MAX
     }
 
+    /// Evaluates the command. A TTL that it sets is written even if the key seems to have it already, because it must win
+    /// over a TTL change that the read has missed.
+    pub(super) fn evaluate(&self, batch: &Batch, snapshot: &Snapshot) -> Execution {
+        let Execution { mut writes, reply } = batch.run(snapshot);
+        if writes.is_empty() && self.changes_ttl() && !self.rewrites_for_ttl && reply != ":0\r\n" {
+            writes.extend(snapshot.items.iter().map(|(key, item)| (key.clone(), Write::Expire(item.deadline_ms))));
+        }
+        Execution { writes, reply }
+    }
+
     /// Returns the requests for the writes of its evaluation on `snapshot`.
     pub(super) fn requests(
         &self,
@@ -174,8 +184,29 @@ mod tests {
         let mut snapshot = command.snapshot(&[], epoch::now_ms());
         let item = value.map(|value| Item { value, deadline_ms: None });
         snapshot.items.extend(strong_key(&command.keys[0]).zip(item));
-        let writes = command.batch(Protocol::Resp2, 9).run(&snapshot).writes;
+        let writes = command.evaluate(&command.batch(Protocol::Resp2, 9), &snapshot).writes;
         command.requests(writes, &snapshot, &[]).expect("valid requests")
+    }
+
+    #[test]
+    fn a_ttl_is_written_even_if_the_key_has_it_already() {
+        for (text, deadline_ms, expected) in [
+            ("GETEX k PERSIST", None, 1),
+            ("GETEX k PX 5", Some(5), 1),
+            ("PEXPIRE k 5 XX", Some(5), 1),
+            ("PEXPIRE k 5 GT", Some(5), 0),
+            ("GETEX k", Some(5), 0),
+        ] {
+            let command = command(text).expect(text);
+            let mut snapshot = command.snapshot(&[], 0);
+            snapshot
+                .items
+                .extend(strong_key(&command.keys[0]).zip(Some(Item { value: Value::json("1"), deadline_ms })));
+            let writes = command.evaluate(&command.batch(Protocol::Resp2, 9), &snapshot).writes;
+            let requests = command.requests(writes, &snapshot, &[]).expect(text);
+            let changes: Vec<_> = requests.iter().map(|one| (one.change().is_some(), one.ttl_ms)).collect();
+            assert_eq!(changes, vec![(true, deadline_ms); expected], "{text}");
+        }
     }
 
     #[test]

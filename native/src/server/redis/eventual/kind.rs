@@ -71,6 +71,7 @@ mod tests {
             ("EXPIRE k 5", Some(Kind::Change)),
             ("EXPIREAT k 5", Some(Kind::Expire)),
             ("EXPIRE k 5 GT", Some(Kind::ReadModifyWrite)),
+            ("PERSIST k", Some(Kind::Change)),
             ("INCR k", Some(Kind::Change)),
             ("HSETNX k f v", Some(Kind::ReadModifyWrite)),
             ("UNLINK k", Some(Kind::Delete)),

@@ -43,22 +43,23 @@ fn counter(success: &Success) -> Option<i64> {
     values.find(|value| CrdtType::of(&value.content_type) == Some(CrdtType::Counter)).and_then(Value::integer)
 }
 
-/// Returns the newest sibling.
+/// Returns the newest sibling, unless it has expired or was deleted. Older ones never take its place.
 pub(super) fn newest(read: &Success, now_ms: u64) -> Option<Item> {
-    read.set.values().into_iter().find_map(|(_, version)| {
-        let item = Item { value: version.value.value()?.clone(), deadline_ms: version.value.deadline().map(|at| at.0) };
-        item.deadline_ms.is_none_or(|at| at > now_ms).then_some(item)
-    })
+    let (_, version) = read.set.newest_value()?;
+    let item = Item { value: version.value.value()?.clone(), deadline_ms: version.value.deadline().map(|at| at.0) };
+    item.deadline_ms.is_none_or(|at| at > now_ms).then_some(item)
 }
 
-/// Returns the request that writes a key, or deletes it. It replaces the versions of `read`, if there was one.
+/// Returns the request that writes a key, or deletes it. It replaces the versions of `read`, if that found a value.
+/// Otherwise it has no context, which would not cover expired values.
 pub(super) fn write(key: &Key, item: Option<Item>, read: Option<&Success>, now_ms: u64) -> Result<Request, Error> {
     let ttl_ms = item.as_ref().and_then(|item| item.deadline_ms).map(|at| ttl_ms(at, now_ms)).transpose()?;
+    let read = read.filter(|read| newest(read, now_ms).is_some());
     let write = Request::write(key.clone(), item.map(|item| item.value), read.map(|read| read.context.clone()));
     Ok(Request { ttl_ms, ..write })
 }
 
-/// Returns the request for a change. It has no idempotency key, so the core can combine it with others.
+/// Returns the request for a change.
 pub(super) fn change(key: &Key, change: Change, now_ms: u64) -> Result<Request, Error> {
     let Expiry::At(at) = change.expiry else { return Ok(Request::change_of(key.clone(), change)) };
     let request = Request::change_of(key.clone(), Change { expiry: Expiry::Keep, ..change });

@@ -126,7 +126,7 @@ impl<'a> Wave<'a> {
             let execution = execution.ok_or_else(|| errors::of_eventual(&RequestError::Overloaded))?;
             return Ok((Response::Encoded(execution.reply), Vec::new()));
         }
-        let Execution { writes, reply } = batch.run(&snapshot);
+        let Execution { writes, reply } = command.evaluate(&batch, &snapshot);
         let requests = if reply.starts_with(b"-") { Vec::new() } else { command.requests(writes, &snapshot, reads)? };
         Ok((Response::Encoded(reply), requests))
     }

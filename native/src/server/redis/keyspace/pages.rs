@@ -78,12 +78,13 @@ impl Pages<'_> {
             return self.released(self.strong(&cursor.name, count)).await;
         }
         let Page { keys, next } = self.eventual(cursor.arc, Detail::Keys).await?;
-        let listed = |ListedKey { key, set, .. }| {
-            let newest = set.values().first().and_then(|(_, version)| version.value.value());
+        let listed = |ListedKey { key, set, is_lost, .. }| {
+            let newest = set.newest_value().and_then(|(_, version)| version.value.value());
             let type_name = newest.map_or("string", |value| type_name(&value.content_type));
-            Listed { stored_name: Bytes::copy_from_slice(key.as_bytes()), type_name }
+            (newest.is_some() || is_lost)
+                .then(|| Listed { stored_name: Bytes::copy_from_slice(key.as_bytes()), type_name })
         };
-        Ok(Page { keys: keys.into_iter().map(listed).collect(), next })
+        Ok(Page { keys: keys.into_iter().filter_map(listed).collect(), next })
     }
 
     /// Deletes the keys of a page, and returns the start of the next.

@@ -1,0 +1,38 @@
+//! A value that a newer sibling has replaced never returns on the eventual port.
+
+use serde_json::{Value, json};
+
+use super::{eventual, start};
+use crate::support::{Node, wait_until};
+
+/// Writes siblings, oldest first, each with its TTL. `null` is a delete.
+fn write_siblings(node: &Node, key: &str, siblings: &[(Value, Option<u64>)]) {
+    let context = node.read(&format!("redis%2F0%2F{key}")).context();
+    for (value, ttl_s) in siblings {
+        let body = json!({ "key": format!("redis/0/{key}"), "value": value, "ttl_s": ttl_s, "context": context });
+        assert_eq!(node.post(if value.is_null() { "/kv/delete" } else { "/kv/set" }, &body).status, 200);
+    }
+}
+
+#[test]
+fn a_key_is_absent_once_its_newest_sibling_has_expired() {
+    let cluster = start(1, &[]);
+    let (node, mut client) = (&cluster.nodes[0], eventual(&cluster.nodes[0]));
+    for key in ["a", "b", "c"] {
+        write_siblings(node, key, &[(json!(10), None), (json!(20), Some(1))]);
+    }
+    wait_until("the newest siblings expire", || client.run("GET c") != r#""20""#);
+    client.expect(&[
+        ("MGET a b c", "[nil, nil, nil]"),
+        ("KEYS *", "[]"),
+        ("DBSIZE", ":0"),
+        ("RANDOMKEY", "nil"),
+        ("PERSIST a", ":0"),
+        ("EXPIRE a 100", ":0"),
+        ("INCR a", ":1"),
+        ("DEL b", ":0"),
+    ]);
+    assert_eq!(node.read("redis%2F0%2Fb").status, 404);
+    client.expect(&[("FLUSHDB", "+OK")]);
+    assert_eq!(node.read("redis%2F0%2Fc").status, 404);
+}
