@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use quorate_core::limits::{CRDT_BYTES_MAX, CRDT_ENTRIES_MAX, CRDT_RESTORE_FACTOR};
+
 const KIB: usize = 1_024;
 const MIB: usize = 1_024 * KIB;
 
@@ -43,6 +45,8 @@ pub const BATCH_RESPONSE_BYTES_MAX: usize = 16 * MIB;
 pub const BATCH_CHANGED_BYTES_MAX: usize = MIB;
 /// Largest body of a change to a CRDT, in bytes. JSON escapes can make it six times as large as the change.
 pub const CHANGE_BODY_BYTES_MAX: usize = MIB;
+/// Largest body of a put of a CRDT, in bytes: the largest set or map with every byte escaped, and its punctuation.
+pub const CRDT_BODY_BYTES_MAX: usize = 6 * CRDT_RESTORE_FACTOR * (CRDT_BYTES_MAX + CRDT_ENTRIES_MAX);
 /// Most keys in one response to a list request.
 pub const LIST_KEYS_MAX: usize = 10_000;
 /// Most eventual keys that one request deletes by prefix.

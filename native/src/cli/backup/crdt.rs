@@ -23,8 +23,9 @@ pub(super) async fn replace(cluster: &Client, key: &Key, values: &[Expiring]) ->
     put_exactly(cluster, key, &plain, Some(&context)).await?;
     if let Some((counter, ttl_s)) = of_type(Some(CrdtType::Counter)).next() {
         // A put of a counter would replace its siblings. An increment turns the newest of them into a counter.
-        put_exactly(cluster, key, &[(Value::of_json(counter.bytes.clone()), *ttl_s)], Some(&context)).await?;
-        cluster.change(key.as_str(), Change::increment(0)).await?;
+        let (base, amount) = split(counter, &plain)?;
+        put_exactly(cluster, key, &[(Value::of_json(base.to_string()), *ttl_s)], Some(&context)).await?;
+        cluster.change(key.as_str(), Change::increment(amount)).await?;
     }
     match collections.next().and_then(|(value, _)| value.crdt_type()) {
         None => Ok(()),
@@ -33,6 +34,15 @@ pub(super) async fn replace(cluster: &Client, key: &Key, values: &[Expiring]) ->
             older.name()
         ))),
     }
+}
+
+/// Splits a counter into a plain number and an increment. The number is short, so that it fits `--max-value-size`, and
+/// differs from the siblings, which the counter would otherwise absorb.
+fn split(counter: &Value, siblings: &[Expiring]) -> Result<(i64, i64), Error> {
+    let total: i64 = counter.parse().map_err(|error| Error::invalid(format!("its counter is malformed: {error}")))?;
+    let is_unused = |base: &i64| siblings.iter().all(|(value, _)| value.bytes != base.to_string());
+    let base = (0..i64::MAX).find(is_unused);
+    Ok(base.and_then(|base| Some((base, total.checked_sub(base)?))).unwrap_or((total, 0)))
 }
 
 fn is_collection(value: &Value) -> bool {

@@ -3,7 +3,7 @@
 use std::io::BufRead;
 use std::thread;
 
-use quorate_client::{Client, Error, ErrorKind};
+use quorate_client::{Client, Error};
 use quorate_core::id::Key;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -95,9 +95,7 @@ impl<F: FnMut(String)> Restore<F> {
         let (key, is_strong, result) = joined.expect("a restore does not panic");
         let timeouts = &mut self.timeouts[usize::from(is_strong)];
         match &result {
-            Err(error) if error.is_retryable() || error.may_appear() && error.kind() != ErrorKind::TooLarge => {
-                *timeouts += 1
-            }
+            Err(error) if error.is_retryable() || error.may_appear() => *timeouts += 1,
             // It needed no request.
             Ok(Outcome::Expired) => {}
             _ => *timeouts = 0,
@@ -109,7 +107,8 @@ impl<F: FnMut(String)> Restore<F> {
             Ok(Outcome::Expired) => &mut self.counts.expired,
             Err(error) => {
                 let kind = if is_strong { "strong key" } else { "key" };
-                (self.report)(format!("not restored: {kind} {:?}: {error}", key.as_str()));
+                let remedy = if error.may_appear() { "; to complete it, restore again with --replace" } else { "" };
+                (self.report)(format!("not restored: {kind} {:?}: {error}{remedy}", key.as_str()));
                 &mut self.counts.failed
             }
         } += 1;

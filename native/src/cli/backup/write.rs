@@ -6,6 +6,7 @@ use quorate_client::api::{
 };
 use quorate_client::raw::parse;
 use quorate_client::{Client, Error, ErrorKind, Value};
+use quorate_core::id::Key;
 use serde_json::value::RawValue;
 
 use super::crdt;
@@ -69,18 +70,26 @@ fn compare(wanted: &[Version], found: Option<Vec<StoredValue<'_>>>, replaces: bo
 
 /// Restores a key. With `replaces`, overwrites an existing key that differs.
 pub(super) async fn restore(cluster: &Client, saved: Saved, replaces: bool) -> Result<Outcome, Error> {
-    match saved {
-        Saved::Key(saved) => restore_eventual(cluster, saved, replaces).await,
-        Saved::Strong(saved) => restore_strong(cluster, saved, replaces).await,
-    }
+    let (key, wanted, is_strong) = match saved {
+        Saved::Key(SavedKey { key, values }) => (key, Version::all_of(values)?, false),
+        Saved::Strong(SavedStrong { key, values }) => (key, Version::all_of(values)?, true),
+    };
+    let plain = wanted.iter().filter(|version| version.value.crdt_type().is_none());
+    let largest = plain.map(|version| version.value.bytes.len()).max();
+    let result = if is_strong {
+        restore_strong(cluster, key, wanted, replaces).await
+    } else {
+        restore_eventual(cluster, key, wanted, replaces).await
+    };
+    result.map_err(|error| match largest {
+        Some(bytes) if error.kind() == ErrorKind::TooLarge => {
+            Error::invalid(format!("{error}; start the nodes with --max-value-size {bytes} or more, and restore again"))
+        }
+        _ => error,
+    })
 }
 
-async fn restore_eventual(
-    cluster: &Client,
-    SavedKey { key, values }: SavedKey,
-    replaces: bool,
-) -> Result<Outcome, Error> {
-    let wanted = Version::all_of(values)?;
+async fn restore_eventual(cluster: &Client, key: Key, wanted: Vec<Version>, replaces: bool) -> Result<Outcome, Error> {
     let Some(newest) = wanted.first() else { return Ok(Outcome::Expired) };
     let values = || wanted.iter().map(Version::to_write).collect::<Vec<_>>();
     let mut has_crdt = wanted.iter().any(|version| version.value.crdt_type().is_some());
@@ -114,8 +123,7 @@ async fn restore_eventual(
     Ok(Outcome::Written)
 }
 
-async fn restore_strong(cluster: &Client, saved: SavedStrong, replaces: bool) -> Result<Outcome, Error> {
-    let (key, wanted) = (saved.key, Version::all_of(saved.values)?);
+async fn restore_strong(cluster: &Client, key: Key, wanted: Vec<Version>, replaces: bool) -> Result<Outcome, Error> {
     let Some(version) = wanted.first() else { return Ok(Outcome::Expired) };
     let put = || put_step(&key, &version.to_write());
     let absent = TransactionCondition { key: key.to_string(), exists: Some(false), ..TransactionCondition::default() };

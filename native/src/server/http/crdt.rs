@@ -2,6 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use axum::body::Body;
+use bytes::Bytes;
+use hyper::HeaderMap;
 use quorate_client::api::{ChangeRequest, CrdtType};
 use quorate_core::change::{Change, Edit, Expiry, Text};
 use quorate_core::id::{Key, RequestKey};
@@ -13,7 +16,7 @@ use serde_json::value::RawValue;
 
 use super::error::ApiError;
 use super::form::{Form, parse};
-use crate::server::limits::{BATCH_CHANGED_BYTES_MAX, CHANGE_BODY_BYTES_MAX};
+use crate::server::limits::{BATCH_CHANGED_BYTES_MAX, CRDT_BODY_BYTES_MAX};
 use crate::server::memory::{Account, Exhausted, READ_COPIES};
 use crate::text;
 
@@ -60,6 +63,11 @@ pub(super) fn change_request(
     Ok(CoreRequest { ttl_s: ttl_s.flatten(), ..request(key, change, name) })
 }
 
+/// Reads the body of a put of a CRDT. `--max-value-size` does not apply, because it does not limit a CRDT's growth.
+pub(super) async fn read_body(headers: &HeaderMap, body: Body) -> Result<Bytes, ApiError> {
+    super::body::read(headers, body, CRDT_BODY_BYTES_MAX, || ApiError::body_too_large(CRDT_BODY_BYTES_MAX)).await
+}
+
 /// Converts a put whose value has the content type of a CRDT to the change that replaces the key by that CRDT.
 pub(super) fn replacement(
     key: Key,
@@ -67,8 +75,8 @@ pub(super) fn replacement(
     value: &Value,
     name: Option<RequestKey>,
 ) -> Result<CoreRequest, ApiError> {
-    if value.bytes.len() > 2 * CHANGE_BODY_BYTES_MAX {
-        return Err(ApiError::body_too_large(2 * CHANGE_BODY_BYTES_MAX));
+    if value.bytes.len() > CRDT_BODY_BYTES_MAX {
+        return Err(ApiError::body_too_large(CRDT_BODY_BYTES_MAX));
     }
     let remove = BTreeSet::new();
     let edit = match kind {

@@ -98,7 +98,10 @@ pub(crate) async fn put(State(app): State<Arc<App>>, request: Request) -> Result
     let (parts, body) = request.into_parts();
     let key = key_in_path(&parts.uri, PREFIX)?;
     let query = Query::of(&parts.uri)?;
-    let body = app.read_value_body(&parts, body).await?;
+    let body = match parts.headers.get(CONTENT_TYPE).and_then(|name| CrdtType::of(name.to_str().ok()?)) {
+        Some(_) => crdt::read_body(&parts.headers, body).await?,
+        None => app.read_value_body(&parts, body).await?,
+    };
     let (given, named) = written_value(&parts, &body)?;
     app.write(key, Some(given), named, &query, &parts).await
 }

@@ -1,6 +1,7 @@
 //! The Redis protocol, on real nodes.
 
 mod access;
+mod backup;
 mod client;
 mod crdts;
 mod databases;
