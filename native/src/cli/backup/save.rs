@@ -15,7 +15,7 @@ use super::gap::Gap;
 use super::requests;
 use super::spool::Spool;
 use super::strong::StrongScan;
-use super::value::{SavedValue, listed_key};
+use super::value::{SavedValue, Visibility, listed_key, without_replaced};
 use crate::cli::remote::progress::Progress;
 use crate::epoch;
 
@@ -99,10 +99,18 @@ async fn read_page(cluster: &Client, prefix: &str, after: Option<&str>, is_degra
 }
 
 fn parse_page(body: &[u8]) -> Result<Page, Error> {
-    let (ListResponse::<KeyValues<'_>> { keys, after }, now_ms) = (parse(body)?, epoch::now_ms());
+    let (ListResponse::<KeyValues<'_>> { mut keys, after }, now_ms) = (parse(body)?, epoch::now_ms());
+    if keys.iter().any(|listed| listed.key.starts_with(quorate_redis::key::PREFIX)) {
+        let mut flags = parse::<ListResponse<Visibility>>(body)?.keys.into_iter();
+        keys.retain(|_| flags.next().is_none_or(|flags| !flags.hidden));
+    }
     let saved = |KeyValues { key, values, lost, .. }| {
-        let values = values.into_iter().map(|value| SavedValue::of(value, now_ms).in_one_line()).collect();
-        Ok((SavedKey { key: listed_key(&key)?, values }, lost))
+        let key = listed_key(&key)?;
+        let values = without_replaced(&key, values)
+            .into_iter()
+            .map(|value| SavedValue::of(value, now_ms).in_one_line())
+            .collect();
+        Ok((SavedKey { key, values }, lost))
     };
     Ok(Page { keys: keys.into_iter().map(saved).collect::<Result<_, Error>>()?, after })
 }

@@ -89,6 +89,21 @@ impl SavedValue {
     }
 }
 
+/// The flag of a read or listed key that has values, but is absent on the Redis port.
+#[derive(Deserialize)]
+pub(super) struct Visibility {
+    #[serde(default)]
+    pub(super) hidden: bool,
+}
+
+/// Drops the older siblings of a Redis key. Its clients have seen them replaced, so a restore must not expose them.
+pub(super) fn without_replaced<T>(key: &Key, mut values: Vec<T>) -> Vec<T> {
+    if key.as_str().starts_with(quorate_redis::key::PREFIX) {
+        values.truncate(1);
+    }
+    values
+}
+
 /// Returns the remaining TTL in seconds, rounded up and clamped to the range that nodes accept.
 pub(super) fn ttl_s(deadline_ms: u64, now_ms: u64) -> u64 {
     deadline_ms.saturating_sub(now_ms).div_ceil(1_000).clamp(1, limits::TTL_S_MAX)

@@ -12,7 +12,7 @@ use serde_json::value::RawValue;
 use super::crdt;
 use super::file::{Saved, SavedKey, SavedStrong};
 use super::requests::{self, Expiring, execute_step, get_step, put_step};
-use super::value::{SavedValue, ttl_s};
+use super::value::{SavedValue, Visibility, ttl_s, without_replaced};
 use crate::epoch;
 
 /// Expiry times that are this close count as equal. TTLs are rounded up to seconds when they are read and when they are written.
@@ -70,9 +70,9 @@ fn compare(wanted: &[Version], found: Option<Vec<StoredValue<'_>>>, replaces: bo
 
 /// Restores a key. With `replaces`, overwrites an existing key that differs.
 pub(super) async fn restore(cluster: &Client, saved: Saved, replaces: bool) -> Result<Outcome, Error> {
-    let (key, wanted, is_strong) = match saved {
-        Saved::Key(SavedKey { key, values }) => (key, Version::all_of(values)?, false),
-        Saved::Strong(SavedStrong { key, values }) => (key, Version::all_of(values)?, true),
+    let (wanted, key, is_strong) = match saved {
+        Saved::Key(SavedKey { key, values }) => (Version::all_of(without_replaced(&key, values))?, key, false),
+        Saved::Strong(SavedStrong { key, values }) => (Version::all_of(values)?, key, true),
     };
     let plain = wanted.iter().filter(|version| version.value.crdt_type().is_none());
     let largest = plain.map(|version| version.value.bytes.len()).max();
@@ -98,6 +98,8 @@ async fn restore_eventual(cluster: &Client, key: Key, wanted: Vec<Version>, repl
             let found = (answer.status != StatusCode::NOT_FOUND).then(|| parse(&answer.body)).transpose()?;
             let found = found.map(ReadResponse::into_values);
             has_crdt |= found.iter().flatten().any(|stored| stored.crdt_type.is_some());
+            let Visibility { hidden } = parse(&answer.body)?;
+            let found = found.filter(|_| !hidden).map(|values| without_replaced(&key, values));
             if let Some(outcome) = compare(&wanted, found, replaces)? {
                 return Ok(outcome);
             }

@@ -19,6 +19,7 @@ use quorate_core::shard::Request as CoreRequest;
 use super::access::check_prefix;
 use super::error::ApiError;
 use super::query::Query;
+use super::response::Flagged;
 use super::route::{Kind, LIMIT, PREFIX, Parameter};
 use super::{App, data, response};
 use crate::server::limits::DELETED_KEYS_MAX;
@@ -61,7 +62,9 @@ pub(crate) async fn list(State(app): State<Arc<App>>, request: Request) -> Resul
     }
     let detail = if with_values || with_summary { Detail::Values } else { Detail::Keys };
     let (found, after) = app.walk(&query, detail, limit).await?;
-    let item = |found| if with_summary { ListItem::Summary(summary(found)) } else { list_item(found, with_values) };
+    let item = |found| {
+        if with_summary { Flagged::Shown(ListItem::Summary(summary(found))) } else { list_item(found, with_values) }
+    };
     let keys = found.iter().map(item).collect();
     Ok(response::json(&ListResponse { keys, after: cursor(after) }))
 }
@@ -96,13 +99,23 @@ fn listed_bytes(found: &ListedKey) -> usize {
     ENTRY_BYTES + found.key.as_str().len() + found.context.len() + values
 }
 
-fn list_item(found: &ListedKey, with_values: bool) -> ListItem<'_> {
+fn list_item(found: &ListedKey, with_values: bool) -> Flagged<ListItem<'_>> {
     let key = found.key.as_str();
     if !with_values {
-        return ListItem::Key(key);
+        return Flagged::Shown(ListItem::Key(key));
     }
-    let values = found.set.values().into_iter().map(|(_, version)| response::version_value(version)).collect();
-    ListItem::WithValues(KeyValues { key: key.into(), context: &found.context, values, lost: found.is_lost })
+    let mut versions = found.set.values();
+    if key.starts_with(quorate_redis::key::PREFIX)
+        && let Some(newest) = found.set.newest_value()
+    {
+        // Equal values are listed as the one that lives longest, but a backup needs the one that the Redis port shows.
+        versions.retain(|(_, other)| other.value.value() != newest.1.value.value());
+        versions.insert(0, newest);
+    }
+    let values = versions.into_iter().map(|(_, version)| response::version_value(version)).collect();
+    let item =
+        ListItem::WithValues(KeyValues { key: key.into(), context: &found.context, values, lost: found.is_lost });
+    Flagged::new(item, &found.key, &found.set)
 }
 
 fn summary(found: &ListedKey) -> KeySummary {

@@ -179,6 +179,10 @@ fn add_flags(schemas: &mut Map<String, Value>) {
     let flag = |description: &str| json!({ "type": "boolean", "description": description });
     schemas["ErrorResponse"]["properties"]["error"]["properties"]["may_have_taken_effect"] =
         flag("True if the outcome is unknown; false if the request changed nothing.");
+    for (_, schema) in schemas.iter_mut().filter(|(name, _)| matches!(name.as_str(), "ReadResponse" | "KeyValues")) {
+        schema["properties"]["hidden"] =
+            flag("True if the key is absent on the Redis port, because its newest sibling has expired or is a delete.");
+    }
 }
 
 /// Adds the error codes and their meanings to the schema of the code.

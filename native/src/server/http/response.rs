@@ -11,12 +11,13 @@ use hyper::{HeaderMap, StatusCode};
 use quorate_client::api::{
     CrdtType, FallbackNode, ReadResponse, ReplicationResult, Sibling, StoredValue, WriteResponse,
 };
-use quorate_core::causality::{Version, VersionVector};
+use quorate_core::causality::{SiblingSet, Version, VersionVector};
 use quorate_core::error::{Answers, StandIn};
 use quorate_core::id::{Key, NodeId};
 use quorate_core::shard::Success;
 use quorate_core::time::WallTime;
 use quorate_core::value::Value;
+use quorate_redis::key::PREFIX as REDIS_PREFIX;
 use serde::Serialize;
 use serde_json::value::RawValue;
 
@@ -30,6 +31,26 @@ const TTL_HEADER: &str = "x-quorate-ttl-s";
 
 /// The initial buffer capacity, enough for a response with a small value.
 const USUAL_BYTES: usize = 640;
+
+/// The values of a key, with a flag that their released types cannot gain.
+#[derive(Serialize)]
+#[serde(untagged)]
+pub(super) enum Flagged<T> {
+    Shown(T),
+    Hidden {
+        #[serde(flatten)]
+        values: T,
+        hidden: bool,
+    },
+}
+
+impl<T> Flagged<T> {
+    /// Sets `hidden` if the Redis port shows none of the values, because a newer sibling has expired or is a delete.
+    pub(super) fn new(values: T, key: &Key, set: &SiblingSet) -> Self {
+        let hidden = key.as_str().starts_with(REDIS_PREFIX) && set.value_count() > 0 && set.newest_value().is_none();
+        if hidden { Self::Hidden { values, hidden } } else { Self::Shown(values) }
+    }
+}
 
 /// Formats a version's value with its expiry.
 pub(super) fn version_value(version: &Version) -> StoredValue<'_> {
@@ -154,6 +175,7 @@ pub(crate) fn found<'a>(key: &Key, success: &'a Success, vector_clock: &Clocks, 
         stand_ins: fallback_nodes(&success.answers, |node| node.as_str().into()),
         siblings: if success.set.value_count() > 1 { siblings(success) } else { Vec::new() },
     };
+    let response = Flagged::new(response, key, &success.set);
     Document::new(&response, &success.context, newest.value.value().map_or(0, |value| value.bytes.len()))
 }
 

@@ -192,6 +192,7 @@ fn rejected_keys_are_all_reported_and_the_others_are_restored() {
     let path = directory.path().join("backup");
     backup(&source.nodes[0], &path).expect("saved");
     let error = restore(&target.nodes[0], &path, &[]).expect_err("some are too large");
+    assert!(error.contains("--max-value-size 1196 or more"), "{error}");
     for number in 0..200 {
         let (key, fits) = (format!("key-{number}"), number * 6 + 2 <= 1_024);
         let found = (target.nodes[0].read(&key).status == 200, error.contains(&format!("{key:?}")));

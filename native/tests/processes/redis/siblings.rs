@@ -36,3 +36,24 @@ fn a_key_is_absent_once_its_newest_sibling_has_expired() {
     client.expect(&[("FLUSHDB", "+OK")]);
     assert_eq!(node.read("redis%2F0%2Fc").status, 404);
 }
+
+#[test]
+fn a_restore_never_exposes_a_replaced_value() {
+    let (cluster, root) = (start(1, &[]), tempfile::tempdir().expect("a directory"));
+    let (node, mut client) = (&cluster.nodes[0], eventual(&cluster.nodes[0]));
+    let (path, old) = (root.path().join("backup").display().to_string(), || (json!(1), None));
+    write_siblings(node, "expired", &[old(), (json!(2), Some(1))]);
+    write_siblings(node, "deleted", &[old(), (Value::Null, None)]);
+    write_siblings(node, "equal", &[(json!(2), None), old(), (json!(2), Some(600))]);
+    write_siblings(node, "live", &[old(), (json!(2), None)]);
+    wait_until("the newest sibling expires", || client.run("GET expired") == "nil");
+    write_siblings(node, "later", &[old(), (json!(2), Some(2))]);
+    node.cli(&["backup", &path]).expect("saved");
+    wait_until("a saved value expires", || client.run("GET later") == "nil");
+    client.expect(&[("FLUSHDB", "+OK")]);
+    // A key that has only hidden values is missing.
+    write_siblings(node, "live", &[old(), (Value::Null, None)]);
+    node.cli(&["restore", &path]).expect("restored");
+    client
+        .expect(&[("MGET expired deleted later equal live", r#"[nil, nil, nil, "2", "2"]"#), ("PERSIST equal", ":1")]);
+}
