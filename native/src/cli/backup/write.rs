@@ -7,6 +7,7 @@ use quorate_client::api::{
 use quorate_client::raw::parse;
 use quorate_client::{Client, Error, ErrorKind, Value};
 use quorate_core::id::Key;
+use quorate_core::limits::{SIBLING_BYTES_MAX, SIBLINGS_MAX};
 use serde_json::value::RawValue;
 
 use super::crdt;
@@ -115,14 +116,35 @@ async fn restore_eventual(cluster: &Client, key: Key, wanted: Vec<Version>, repl
         }
         Err(error) => return Err(error),
     };
+    let mut values = values();
+    let excess = drop_excess(&mut values);
     if has_crdt {
-        crdt::replace(cluster, &key, &values()).await?;
+        crdt::replace(cluster, &key, &values).await?;
     } else if !is_written {
         // All have the same context, so none replaces another. The newest comes last.
-        let values: Vec<Expiring> = wanted.iter().rev().map(Version::to_write).collect();
+        values.reverse();
         requests::put_exactly(cluster, &key, &values, Some(&context)).await?;
     }
-    Ok(Outcome::Written)
+    excess.map(|()| Outcome::Written)
+}
+
+/// Drops the oldest siblings beyond the limits, which only repair can exceed. Otherwise the newest would be rejected.
+fn drop_excess(values: &mut Vec<Expiring>) -> Result<(), Error> {
+    let (count, mut plain, mut older_bytes) = (values.len(), 0, 0);
+    values.retain(|(value, _)| {
+        if value.crdt_type().is_some() {
+            return true;
+        }
+        older_bytes += if plain == 0 { 0 } else { value.bytes.len() };
+        plain += 1;
+        plain <= SIBLINGS_MAX && older_bytes <= SIBLING_BYTES_MAX
+    });
+    match count - values.len() {
+        0 => Ok(()),
+        dropped => Err(Error::invalid(format!(
+            "it exceeds the sibling limits: its {dropped} oldest values are only in the backup, and the rest was restored"
+        ))),
+    }
 }
 
 async fn restore_strong(cluster: &Client, key: Key, wanted: Vec<Version>, replaces: bool) -> Result<Outcome, Error> {
@@ -156,4 +178,19 @@ fn found_by(body: &[u8]) -> Result<Option<Vec<StoredValue<'_>>>, Error> {
     let TransactionResponse::<Option<StrongEntry<'_>>> { mut results, .. } = parse(body)?;
     let found = results.pop().ok_or_else(|| Error::not_understood("malformed response: a read without a result"))?;
     Ok(found.map(|entry| vec![entry.into()]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_oldest_siblings_beyond_the_limits_are_dropped() {
+        for (count, bytes, kept) in [(100, 1, 100), (101, 1, 100), (2, 16 << 20, 2), (20, 1 << 20, 17)] {
+            let value = Value::from(vec![0_u8; bytes]);
+            let mut values: Vec<Expiring> = (1..=count).map(|age| (value.clone(), Some(age))).collect();
+            assert_eq!(drop_excess(&mut values).is_ok(), count == kept);
+            assert!(values.iter().filter_map(|(_, age)| *age).eq(1..=kept), "{count} of {bytes} bytes");
+        }
+    }
 }
