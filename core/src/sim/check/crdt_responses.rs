@@ -39,7 +39,7 @@ impl Checker {
             self.breaks(Invariant::FullSetsShrink, cluster.now, format!("a removal from {key:?} failed: {error}"));
         }
         let faults = self.tally.faults.iter().filter(|(fault, _)| **fault != Fault::Reordering);
-        let quorum = usize::from(open.asked.options.quorum.unwrap_or(self.replication.w.get()));
+        let quorum = usize::from(open.asked.options.quorum.unwrap_or_else(|| self.replication.w.get()));
         if *error == RequestError::Storage(StorageError::Full)
             && faults.eq([(&Fault::DiskFull, &1)])
             && quorum < cluster.owners_of(key).len()

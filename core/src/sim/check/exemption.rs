@@ -38,9 +38,9 @@ exemptions! {
         "A TTL that is extended on one side of a partition can bring back a key that had expired on the other.";
     SecondDot, "second_dot", "design.md":
         "If an owner has sealed its dots, the coordinator writes the same parts under new dots.";
-    Restart, "restart", "design.md": "A crash adds one range to the keys that are written afterwards.";
+    Restart, "restart", "design.md": "the coordinator crashes before its own fsync";
     LostWrite, "lost_write", "design.md": "As long as no store loses a write, each actor has a single range.";
-    Collected, "collected", "design.md": "A garbage-collected key is written again";
+    Collected, "collected", "design.md": "A stale peer repopulates a garbage-collected key.";
     Unchecked, "unchecked", "testing.md": "A history beyond these limits is not checked in full.";
     ForcedRecovery, "forced_recovery", "operate.md": "Writes that only the lost voters held are lost.";
     RecentFault, "recent_fault", "testing.md":

@@ -94,14 +94,18 @@ impl Checker {
         let found = self.oracle.check_collected(cluster.now, key, expired_by, is_gone);
         self.report(found);
         self.oracle.collect(key, long_ago);
+        self.growth.note_collected(key);
     }
 
-    /// Checks that a read returns no expired value, and hides none before its expiry time.
+    /// Checks that a read returns no expired value, and hides none before its expiry time, by its coordinator's clock.
     pub(super) fn check_expiry(&mut self, cluster: &Cluster, open: &Attempt, success: &Success) {
         let Some(coordinator) = cluster.index(&success.coordinator) else { return };
-        let is_off = !cluster.hosts[coordinator].clock_is_right(open.began, cluster.now, RIGHT_WITHIN);
-        let began = true_wall(open.began).before(RIGHT_WITHIN);
-        let now = true_wall(cluster.now).after(RIGHT_WITHIN);
+        let offsets = || self.clocks.since(coordinator, open.began, cluster.now).map(|(ahead_ms, _)| ahead_ms);
+        let clock = |at, ahead_ms: Option<i64>| WallTime(true_wall(at).0.saturating_add_signed(ahead_ms.unwrap_or(0)));
+        let began = clock(open.began, offsets().min()).before(RIGHT_WITHIN);
+        let now = clock(cluster.now, offsets().max()).after(RIGHT_WITHIN);
+        // A process notices a jump of its clock with a delay.
+        let has_jumped = !cluster.hosts[coordinator].clock_is_right(open.began, cluster.now, Duration::MAX);
         // If the clocks of most owners are ahead, they may already have dropped the value. Such an owner counts as
         // having lost it.
         let owners = cluster.owners_of(open.asked.key());
@@ -119,10 +123,10 @@ impl Checker {
             let Some(deadline) = self.oracle.deadline(open.asked.key(), dot) else { continue };
             let (detail, is_skewed) = match &version.value {
                 Content::Value(_) | Content::Until(..) if deadline <= began => {
-                    ("is returned after its expiry time", is_off)
+                    ("is returned after its expiry time", has_jumped)
                 }
                 Content::Ended(_) if deadline > now => {
-                    ("is hidden before its expiry time", is_off || is_passed(dot, deadline))
+                    ("is hidden before its expiry time", has_jumped || is_passed(dot, deadline))
                 }
                 _ => continue,
             };

@@ -1,5 +1,5 @@
-//! Checks that routine events do not make a key grow: its version vector has one range of dots per store, and its
-//! counter one run per process.
+//! Checks that routine events do not make a key grow: its version vector has one range of dots, and its counter one run,
+//! for each process that has written it since a garbage collection.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -20,8 +20,9 @@ const UNSTORED_KEYS_MAX: usize = 1_024;
 /// The events that may have made one key grow.
 #[derive(Clone, Debug, Default)]
 struct Causes {
-    /// The stores that have written it, each with the numbers of the processes that did.
-    writers: SortedSet<(ActorId, u64)>,
+    /// The stores that have written it, with the number of their process and of the collections by then.
+    writers: SortedSet<(ActorId, u64, u32)>,
+    collections: u32,
     /// The writes that may have started another run, and the last reason for that.
     extra_runs: usize,
     reason: Option<Exemption>,
@@ -40,6 +41,10 @@ impl Growth {
         self.unstored.insert((dot.actor, key.clone()));
     }
 
+    pub(super) fn note_collected(&mut self, key: &Key) {
+        self.keys.entry(key.clone()).or_default().collections += 1;
+    }
+
     pub(super) fn prune(&mut self, gone: &BTreeSet<Key>) {
         self.keys.retain(|key, _| !gone.contains(key));
     }
@@ -50,20 +55,24 @@ impl Checker {
     pub(super) fn check_growth(&mut self, now: Time, host: &Host, key: &Key, dot: Dot, set: &SiblingSet) {
         let Growth { keys, unstored } = &mut self.growth;
         let causes = keys.entry(key.clone()).or_default();
-        causes.writers.insert((dot.actor, host.life));
+        causes.writers.insert((dot.actor, host.life, causes.collections));
+        let own = || causes.writers.iter().filter(|(actor, ..)| *actor == dot.actor);
         let has_lost_write = host.forgot_writes
             || unstored.len() >= UNSTORED_KEYS_MAX
             || unstored.contains(&(dot.actor, key.clone()))
             || self.oracle.has_undecided(key, dot.actor);
         let exemptions = [
-            (Exemption::Restart, causes.writers.iter().any(|(actor, life)| *actor == dot.actor && *life != host.life)),
+            (Exemption::Restart, own().any(|(_, life, _)| *life != host.life)),
             (Exemption::Collected, self.oracle.is_collected(key)),
             (Exemption::LostWrite, has_lost_write),
             (Exemption::SecondDot, self.oracle.has_refused_dots(key)),
         ];
-        let spans = self.oracle.check_spans(now, key, dot, set).filter(|_| !self.excuses.excuse(key, &exemptions));
-        // `writers` has counted the restarts.
-        if let Some((reason, _)) = exemptions[1..].iter().find(|(_, applies)| *applies) {
+        let spans = self
+            .oracle
+            .check_spans(now, key, dot, set, own().count())
+            .filter(|_| !self.excuses.excuse(key, &exemptions));
+        // `writers` has counted the restarts and collections.
+        if let Some((reason, _)) = exemptions[2..].iter().find(|(_, applies)| *applies) {
             (causes.extra_runs, causes.reason) = (causes.extra_runs + 1, Some(*reason));
         }
         // Each expiry may start a generation, with runs of its own.

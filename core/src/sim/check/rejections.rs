@@ -134,7 +134,7 @@ mod tests {
         for operation in [put, ClientOperation::Delete { key: cart(), informed: false }] {
             let call = ClientCall { client: "alice".into(), operation, options: RequestOptions::default() };
             let version = Version { stamp: Stamp::default(), value: call.value().into(), request: None };
-            let set = SiblingSet::shown(vector(&[1]), [(dot(1), version)].into_iter());
+            let set = SiblingSet::shown(vector(&[1]), [(dot(1), version)]);
             for (other, violations) in [(rejected, 1), (Outcome::Unknown, 0), (Outcome::Acknowledged, 0)] {
                 let (mut checker, now) = (Checker::new(Setting::default().replication, false), Time::from_ms(1));
                 (0..2).for_each(|_| checker.rejections.begin(&call, Time::ZERO));

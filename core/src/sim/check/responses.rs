@@ -9,14 +9,13 @@ use super::oracle::ReadResult;
 use super::rejections::Outcome;
 use super::sessions::Facts;
 use super::verdict::{Mark, Violation};
-use crate::causality::{self, ContextSecret, Dot};
+use crate::causality::{self, Dot};
 use crate::config::Strategy;
 use crate::event::OperationKind;
 use crate::hash::Position;
-use crate::id::{Key, RequestKey, Token};
+use crate::id::Token;
 use crate::node::Node;
 use crate::request::{Reply, Success};
-use crate::shard::Shard;
 use crate::sim::ClientOperation;
 use crate::sim::clients::Attempt;
 use crate::sim::world::Cluster;
@@ -123,12 +122,30 @@ impl Checker {
         }
     }
 
+    /// Returns the dot of an acknowledged write: the version with the client's idempotency key, or else the only live
+    /// version that the returned context covers. A CRDT or a newer value may hide that version from the response.
+    fn dot_of(&self, open: &Attempt, success: &Success) -> Option<Dot> {
+        let (key, named) = (open.asked.key(), open.asked.options.request_key);
+        if let Some(changed) = success.changed {
+            return changed.dot;
+        }
+        if let Some(dot) = named.and_then(|named| success.set.find_request(named)) {
+            return Some(dot);
+        }
+        let seen = causality::unproven(&success.context).ok()?;
+        let mut fresh = success.set.live().map(|(dot, _)| dot).filter(|dot| seen.covers(*dot));
+        let is_recent = |dot: &Dot| named.is_some() || self.oracle.minted_at(key, *dot) >= Some(open.began);
+        fresh
+            .next()
+            .filter(|_| fresh.next().is_none())
+            .or_else(|| self.oracle.last_in(key, &seen, named).filter(is_recent))
+    }
+
     /// Records an acknowledged write, and the stores that must keep it.
     fn note_write(&mut self, cluster: &Cluster, token: Token, open: &Attempt, success: &Success) {
         let (now, key) = (cluster.now, open.asked.key());
         let slice = Position::of(key).slice();
-        let routing = cluster.hosts[open.host].shards().iter().find_map(Shard::picture);
-        let dot = routing.and_then(|routing| dot_of(key, success, open.asked.options.request_key, &routing.secret));
+        let dot = self.dot_of(open, success);
         let Some(dot) = dot else {
             self.excuses.note(Exemption::Unchecked, key);
             return self.losses.give_up(token);
@@ -165,18 +182,4 @@ fn has_quorum(success: &Success, needed: u8) -> bool {
     let owners = &success.replicas;
     let answered = success.answers.successful.iter().filter(|node| owners.contains(node)).count();
     answered >= usize::from(needed).min(owners.len())
-}
-
-/// Returns the dot of an acknowledged write: the version with the client's idempotency key, or else the only live
-/// version that the returned context covers. The client has not seen the others.
-fn dot_of(key: &Key, success: &Success, named: Option<RequestKey>, secret: &ContextSecret) -> Option<Dot> {
-    if let Some(changed) = success.changed {
-        return changed.dot;
-    }
-    if let Some(dot) = named.and_then(|named| success.set.find_request(named)) {
-        return Some(dot);
-    }
-    let seen = causality::decode(secret, key, &success.context).ok()?;
-    let mut fresh = success.set.live().map(|(dot, _)| dot).filter(|dot| seen.covers(*dot));
-    fresh.next().filter(|_| fresh.next().is_none())
 }

@@ -92,6 +92,19 @@ impl Oracle {
         self.keys.get(key)?.minted.get(&dot).map(|minted| (minted.at, minted.request))
     }
 
+    /// Returns the write with this idempotency key that was decided last among those that a context covers.
+    pub(super) fn last_in(&self, key: &Key, context: &VersionVector, request: Option<RequestKey>) -> Option<Dot> {
+        let covered = self
+            .keys
+            .get(key)?
+            .minted
+            .iter()
+            .filter(|(dot, minted)| context.covers(**dot) && minted.request == request);
+        covered
+            .max_by_key(|(_, minted)| minted.widened.as_ref().map_or(minted.number, |(number, _)| *number))
+            .map(|(dot, _)| *dot)
+    }
+
     /// Returns true if a write is a delete, or was superseded by one that got its dot by the given time.
     pub(super) fn is_obsolete_at(&self, key: &Key, dot: Dot, at: Time) -> bool {
         self.keys.get(key).is_some_and(|history| {
@@ -276,11 +289,18 @@ impl Oracle {
     }
 
     /// Checks the dot ranges in the store of a dot's actor just after the write.
-    pub(super) fn check_spans(&self, now: Time, key: &Key, dot: Dot, set: &SiblingSet) -> Option<Violation> {
+    pub(super) fn check_spans(
+        &self,
+        now: Time,
+        key: &Key,
+        dot: Dot,
+        set: &SiblingSet,
+        max: usize,
+    ) -> Option<Violation> {
         let history = self.history(key)?;
         let spans = set.context().spans_of(dot.actor).count();
         let detail = || format!("its actor has {spans} dot ranges after {} writes", history.minted.len());
-        (spans > 1).then(|| violation(Invariant::OneSpanEach, now, key, dot, &detail()))
+        (spans > max).then(|| violation(Invariant::OneSpanEach, now, key, dot, &detail()))
     }
 
     /// Records whether a write is a delete, even if it is never acknowledged.

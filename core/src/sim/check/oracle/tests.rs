@@ -86,7 +86,7 @@ fn a_request_that_was_sent_once_supersedes_nothing_newer_under_a_second_dot() {
 fn a_store_that_has_every_write_of_its_actor_has_one_dot_range() {
     let fixture = Fixture::new().write(1, &[]).write(3, &[1]);
     let check = |known: &[u64]| {
-        let found = fixture.oracle.check_spans(Time::ZERO, &fixture.key, dot(3), &set(&[3], known));
+        let found = fixture.oracle.check_spans(Time::ZERO, &fixture.key, dot(3), &set(&[3], known), 1);
         found.map(|violation| violation.invariant)
     };
     assert_eq!(check(&[1, 2]), None);
