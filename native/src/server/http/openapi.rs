@@ -181,7 +181,7 @@ fn add_flags(schemas: &mut Map<String, Value>) {
         flag("True if the outcome is unknown; false if the request changed nothing.");
     for (_, schema) in schemas.iter_mut().filter(|(name, _)| matches!(name.as_str(), "ReadResponse" | "KeyValues")) {
         schema["properties"]["hidden"] =
-            flag("True if the key is absent on the Redis port, because its newest sibling has expired or is a delete.");
+            flag("True if the key is absent on the Redis port, because its newest sibling has expired or was deleted.");
     }
 }
 

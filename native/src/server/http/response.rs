@@ -45,7 +45,7 @@ pub(super) enum Flagged<T> {
 }
 
 impl<T> Flagged<T> {
-    /// Sets `hidden` if the Redis port shows none of the values, because a newer sibling has expired or is a delete.
+    /// Sets `hidden` if the Redis port shows none of the values, because a newer sibling has expired or was deleted.
     pub(super) fn new(values: T, key: &Key, set: &SiblingSet) -> Self {
         let hidden = key.as_str().starts_with(REDIS_PREFIX) && set.value_count() > 0 && set.newest_value().is_none();
         if hidden { Self::Hidden { values, hidden } } else { Self::Shown(values) }

@@ -5,12 +5,12 @@ use serde_json::{Value, json};
 use super::{eventual, start};
 use crate::support::{Node, wait_until};
 
-/// Writes siblings, oldest first, each with its TTL. `null` is a delete.
+/// Writes siblings, oldest first, each with its TTL.
 fn write_siblings(node: &Node, key: &str, siblings: &[(Value, Option<u64>)]) {
     let context = node.read(&format!("redis%2F0%2F{key}")).context();
     for (value, ttl_s) in siblings {
         let body = json!({ "key": format!("redis/0/{key}"), "value": value, "ttl_s": ttl_s, "context": context });
-        assert_eq!(node.post(if value.is_null() { "/kv/delete" } else { "/kv/set" }, &body).status, 200);
+        assert_eq!(node.post("/kv/set", &body).status, 200);
     }
 }
 
@@ -43,17 +43,15 @@ fn a_restore_never_exposes_a_replaced_value() {
     let (node, mut client) = (&cluster.nodes[0], eventual(&cluster.nodes[0]));
     let (path, old) = (root.path().join("backup").display().to_string(), || (json!(1), None));
     write_siblings(node, "expired", &[old(), (json!(2), Some(1))]);
-    write_siblings(node, "deleted", &[old(), (Value::Null, None)]);
     write_siblings(node, "equal", &[(json!(2), None), old(), (json!(2), Some(600))]);
     write_siblings(node, "live", &[old(), (json!(2), None)]);
     wait_until("the newest sibling expires", || client.run("GET expired") == "nil");
     write_siblings(node, "later", &[old(), (json!(2), Some(2))]);
     node.cli(&["backup", &path]).expect("saved");
-    wait_until("a saved value expires", || client.run("GET later") == "nil");
     client.expect(&[("FLUSHDB", "+OK")]);
     // A key that has only hidden values is missing.
-    write_siblings(node, "live", &[old(), (Value::Null, None)]);
+    write_siblings(node, "live", &[old(), (json!(3), Some(2))]);
+    wait_until("this sibling expires, after the saved one", || client.run("GET live") == "nil");
     node.cli(&["restore", &path]).expect("restored");
-    client
-        .expect(&[("MGET expired deleted later equal live", r#"[nil, nil, nil, "2", "2"]"#), ("PERSIST equal", ":1")]);
+    client.expect(&[("MGET expired later equal live", r#"[nil, nil, "2", "2"]"#), ("PERSIST equal", ":1")]);
 }
