@@ -12,7 +12,7 @@ use crate::causality::{Dot, SiblingSet};
 use crate::id::{ActorId, Key};
 use crate::sim::world::Host;
 use crate::sorted::SortedSet;
-use crate::time::Time;
+use crate::time::{Time, WallTime};
 
 /// The number of keys with unstored dots from which a store no longer tells them apart.
 const UNSTORED_KEYS_MAX: usize = 1_024;
@@ -23,6 +23,8 @@ struct Causes {
     /// The stores that have written it, with the number of their process and of the collections by then.
     writers: SortedSet<(ActorId, u64, u32)>,
     collections: u32,
+    /// The creation times of the generations that its counter has had. Each has runs of its own.
+    generations: SortedSet<WallTime>,
     /// The writes that may have started another run, and the last reason for that.
     extra_runs: usize,
     reason: Option<Exemption>,
@@ -75,13 +77,14 @@ impl Checker {
         if let Some((reason, _)) = exemptions[2..].iter().find(|(_, applies)| *applies) {
             (causes.extra_runs, causes.reason) = (causes.extra_runs + 1, Some(*reason));
         }
-        // Each expiry may start a generation, with runs of its own.
-        let (runs, expected) = (set.counter().runs(), causes.writers.len() * (1 + self.crdts.ttls(key)));
+        let counter = set.counter();
+        causes.generations.extend(counter.generations().map(|(_, created, _)| created));
+        let (runs, expected) = (counter.runs(), causes.writers.len() * causes.generations.len().max(1));
         let is_explained = runs <= expected + causes.extra_runs;
         let has_too_many =
             runs > expected && !causes.reason.is_some_and(|reason| self.excuses.excuse(key, &[(reason, is_explained)]));
         let runs = has_too_many.then(|| {
-            let detail = format!("its counter has {runs} runs, but restarts and expiries explain only {expected}");
+            let detail = format!("its counter has {runs} runs, but restarts and generations explain only {expected}");
             violation(Invariant::OneSpanEach, now, key, dot, &detail)
         });
         self.report(spans.into_iter().chain(runs));

@@ -28,12 +28,7 @@ pub(crate) enum Outcome {
 
 impl Outcome {
     pub(super) const fn of(error: &RequestError) -> Self {
-        if matches!(error, RequestError::QuorumNotMet { .. } | RequestError::Timeout { .. } | RequestError::Storage(_))
-        {
-            Self::Unknown
-        } else {
-            Self::Rejected(error.code())
-        }
+        if error.may_have_taken_effect() { Self::Unknown } else { Self::Rejected(error.code()) }
     }
 }
 

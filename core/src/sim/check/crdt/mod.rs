@@ -255,14 +255,6 @@ impl CrdtHistories {
         open.for_each(|write| Arc::make_mut(write).may_have_two_dots = true);
     }
 
-    /// Returns the number of TTLs that a key may have had.
-    pub(super) fn ttls(&self, key: &Key) -> usize {
-        self.0.get(key).map_or(0, |history| match history.is_too_long {
-            true => crate::limits::COUNTER_RUNS_MAX,
-            false => history.writes.values().filter(|write| write.earliest_expiry().is_some()).count(),
-        })
-    }
-
     /// Records what the context of a response covers: all values of a read, the CRDT of a change, or a put's own value.
     pub(super) fn note_context(&mut self, call: &ClientCall, set: &SiblingSet) {
         let Some(history) = self.0.get_mut(call.key()).filter(|history| !history.is_too_long) else { return };
