@@ -70,7 +70,6 @@ impl Checker {
             EventKind::HintRefused { .. } => Some(Mark::HintRefused),
             EventKind::HintDelivered { .. } => Some(Mark::HintDelivered),
             EventKind::DotRefused { key } => {
-                self.oracle.refuse(key);
                 self.crdts.refuse(key);
                 Some(Mark::DotRefused)
             }
@@ -123,10 +122,10 @@ impl Checker {
         }
     }
 
-    /// Checks an event of a node or of the simulator itself, and marks hosts whose stores may lack their own writes.
+    /// Checks an event of a node or of the simulator itself.
     pub(crate) fn check_event(
         &mut self,
-        cluster: &mut Cluster,
+        cluster: &Cluster,
         host: HostIndex,
         event: &Event,
         handling: Option<MessageKind>,
@@ -138,7 +137,7 @@ impl Checker {
         self.observe(cluster, event, handling);
         match &event.kind {
             EventKind::Minted { key, dot, request, .. } => self.check_mint(cluster, host, key, *dot, request.is_some()),
-            EventKind::LeftoverDropped { .. } => cluster.hosts[host].forgot_writes = true,
+            EventKind::LeftoverDropped { key } => self.growth.note_handoff(&event.node, key),
             EventKind::TombstoneCollected { key } => self.check_collection(cluster, host, key),
             _ => {}
         }

@@ -9,7 +9,8 @@ use super::exemption::Exemption;
 use super::invariant::Invariant;
 use super::oracle::violation;
 use crate::causality::{Dot, SiblingSet};
-use crate::id::{ActorId, Key};
+use crate::hash::{Position, Slice};
+use crate::id::{ActorId, Key, NodeId};
 use crate::sim::world::Host;
 use crate::sorted::SortedSet;
 use crate::time::{Time, WallTime};
@@ -25,9 +26,8 @@ struct Causes {
     collections: u32,
     /// The creation times of the generations that its counter has had. Each has runs of its own.
     generations: SortedSet<WallTime>,
-    /// The writes that may have started another run, and the last reason for that.
+    /// The writes that may have started another run, because their store had lost a write.
     extra_runs: usize,
-    reason: Option<Exemption>,
 }
 
 /// The events that may have made keys grow.
@@ -36,11 +36,17 @@ pub(super) struct Growth {
     keys: BTreeMap<Key, Causes>,
     /// The keys for which a store has issued a dot without storing it.
     unstored: BTreeSet<(ActorId, Key)>,
+    /// The slices of which a node has handed keys to new owners, and with them its own dots.
+    handed_off: BTreeSet<(NodeId, Slice)>,
 }
 
 impl Growth {
     pub(super) fn note_unstored(&mut self, key: &Key, dot: Dot) {
         self.unstored.insert((dot.actor, key.clone()));
+    }
+
+    pub(super) fn note_handoff(&mut self, node: &NodeId, key: &Key) {
+        self.handed_off.insert((node.clone(), Position::of(key).slice()));
     }
 
     pub(super) fn note_collected(&mut self, key: &Key) {
@@ -55,11 +61,12 @@ impl Growth {
 impl Checker {
     /// Checks the set in a host's store just after it has issued a dot.
     pub(super) fn check_growth(&mut self, now: Time, host: &Host, key: &Key, dot: Dot, set: &SiblingSet) {
-        let Growth { keys, unstored } = &mut self.growth;
+        let Growth { keys, unstored, handed_off } = &mut self.growth;
         let causes = keys.entry(key.clone()).or_default();
         causes.writers.insert((dot.actor, host.life, causes.collections));
         let own = || causes.writers.iter().filter(|(actor, ..)| *actor == dot.actor);
         let has_lost_write = host.forgot_writes
+            || handed_off.contains(&(host.node.clone(), Position::of(key).slice()))
             || unstored.len() >= UNSTORED_KEYS_MAX
             || unstored.contains(&(dot.actor, key.clone()))
             || self.oracle.has_undecided(key, dot.actor);
@@ -67,22 +74,17 @@ impl Checker {
             (Exemption::Restart, own().any(|(_, life, _)| *life != host.life)),
             (Exemption::Collected, self.oracle.is_collected(key)),
             (Exemption::LostWrite, has_lost_write),
-            (Exemption::SecondDot, self.oracle.has_refused_dots(key)),
         ];
         let spans = self
             .oracle
             .check_spans(now, key, dot, set, own().count())
             .filter(|_| !self.excuses.excuse(key, &exemptions));
-        // `writers` has counted the restarts and collections.
-        if let Some((reason, _)) = exemptions[2..].iter().find(|(_, applies)| *applies) {
-            (causes.extra_runs, causes.reason) = (causes.extra_runs + 1, Some(*reason));
-        }
+        causes.extra_runs += usize::from(has_lost_write);
         let counter = set.counter();
         causes.generations.extend(counter.generations().map(|(_, created, _)| created));
         let (runs, expected) = (counter.runs(), causes.writers.len() * causes.generations.len().max(1));
         let is_explained = runs <= expected + causes.extra_runs;
-        let has_too_many =
-            runs > expected && !causes.reason.is_some_and(|reason| self.excuses.excuse(key, &[(reason, is_explained)]));
+        let has_too_many = runs > expected && !self.excuses.excuse(key, &[(Exemption::LostWrite, is_explained)]);
         let runs = has_too_many.then(|| {
             let detail = format!("its counter has {runs} runs, but restarts and generations explain only {expected}");
             violation(Invariant::OneSpanEach, now, key, dot, &detail)

@@ -28,7 +28,7 @@ impl World {
     }
 
     pub(super) fn note(&mut self, host: HostIndex, event: Event) {
-        self.checker.check_event(&mut self.cluster, host, &event, self.handling);
+        self.checker.check_event(&self.cluster, host, &event, self.handling);
         if matches!(event.kind, EventKind::ActorMinted { .. }) {
             self.strong_checker.conditions.note_new_actor(&self.cluster, host);
         }

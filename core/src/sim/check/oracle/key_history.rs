@@ -54,8 +54,6 @@ pub(crate) struct Acknowledged {
 /// The history of one key.
 #[derive(Clone, Debug, Default)]
 pub(super) struct History {
-    /// True if a replica rejected one of its dots.
-    pub(super) refused: bool,
     /// True if the key has had a change, so that a response no longer shows its versions. `crdt` checks it instead.
     pub(super) is_exempt: bool,
     /// The writes. Clones of a simulation share them.

@@ -277,17 +277,6 @@ impl Oracle {
         self.keys.entry(key.clone()).or_default().is_exempt = true;
     }
 
-    pub(super) fn has_refused_dots(&self, key: &Key) -> bool {
-        self.keys.get(key).is_some_and(|history| history.refused)
-    }
-
-    /// Records that a replica has rejected a dot of the key.
-    pub(super) fn refuse(&mut self, key: &Key) {
-        if let Some(history) = self.keys.get_mut(key) {
-            history.refused = true;
-        }
-    }
-
     /// Checks the dot ranges in the store of a dot's actor just after the write.
     pub(super) fn check_spans(
         &self,

@@ -217,7 +217,7 @@ pub(crate) struct Host {
     pub(crate) ending: bool,
     /// True if the disk was restored from an old backup since the last process exited.
     pub(crate) restored: bool,
-    /// True if its stores may have lost their own writes other than in a crash: by corruption, or to new owners.
+    /// True if its stores may have lost their own writes by corruption or read errors.
     pub(crate) forgot_writes: bool,
     /// The highest cost of a step since the last check.
     cost: StepCost,
