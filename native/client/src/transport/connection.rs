@@ -105,7 +105,7 @@ impl Connection {
     /// Sends a request, over `kept` or a new connection, and returns once the head of the response has arrived.
     pub(super) async fn start(
         &self,
-        kept: Option<SendRequest<Full<Bytes>>>,
+        mut kept: Option<SendRequest<Full<Bytes>>>,
         request: Builder,
         body: Bytes,
     ) -> Result<(SendRequest<Full<Bytes>>, hyper::Response<Incoming>), ConnectionError> {
@@ -115,16 +115,22 @@ impl Connection {
             request = request.header(AUTHORIZATION, format!("Bearer {token}"));
         }
         let request = request.body(Full::new(body)).expect("targets are encoded, and headers are validated");
+        // Nothing has been sent yet, so a connection that the node has closed must not cause an unknown outcome.
+        if let Some(sender) = &mut kept
+            && sender.ready().await.is_err()
+        {
+            kept = None;
+        }
         let mut sender = match kept {
             Some(sender) => sender,
             None => {
                 let stream = TokioIo::new(connect(endpoint, access.tls.as_ref()).await?);
-                let (sender, connection) = handshake(stream).await.map_err(broken(endpoint))?;
+                let (mut sender, connection) = handshake(stream).await.map_err(broken(endpoint))?;
                 tokio::spawn(connection);
+                sender.ready().await.map_err(broken(endpoint))?;
                 sender
             }
         };
-        sender.ready().await.map_err(broken(endpoint))?;
         let response = sender.send_request(request).await.map_err(broken(endpoint))?;
         Ok((sender, response))
     }
