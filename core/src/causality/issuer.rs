@@ -163,7 +163,7 @@ impl Issuer {
     /// dots of this actor that the store lacks, the store has lost data: from then on, no key's local history is
     /// trusted to be complete until its next write. Returns `true` in that case.
     ///
-    /// Dots up to `floor` are ignored, because they are pruned on purpose.
+    /// Dots up to `floor` are ignored, because they are pruned on purpose. So are those that it distrusts already.
     pub fn observe(&mut self, known: &VersionVector, incoming: &VersionVector, floor: u64) -> bool {
         let forgotten = !known.descends_above(self.actor, floor.max(self.remembered_after), incoming);
         if forgotten {

@@ -37,12 +37,12 @@ fn alternating_writes_to_two_keys_of_a_slice_keep_one_span_each() {
 /// Other replicas may have accepted a write that a full disk rejected, so the next write of each key must not cover its
 /// dot.
 #[test]
-fn a_write_rejected_by_the_disk_adds_one_span_to_each_key() {
+fn a_write_rejected_by_the_disk_adds_one_span_to_its_key_only() {
     let (mut machine, other) = (Machine::new(Config::default()), neighbour());
     for refusals in 1..=3 {
         for name in ["k", &other, "k", &other] {
             let written = machine.ask(put(name, "1", None)).expect("the write succeeds");
-            assert_eq!(spans(&written), refusals, "of {name}");
+            assert_eq!(spans(&written), if name == "k" { refusals } else { 1 }, "of {name}");
         }
         machine.disk().full = true;
         machine.ask(put("k", "refused", None)).expect_err("the disk is full");
