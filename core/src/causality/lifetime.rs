@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 
 use super::counter::Counter;
 use super::{Content, CrdtType, Dot, Generation, Part, Scope, SiblingSet, Stamp, Version};
+use crate::limits;
 use crate::time::WallTime;
 
 /// The time for which a version matters. Longer lifetimes compare greater.
@@ -227,6 +228,17 @@ impl SiblingSet {
     /// Returns `true` if it has only tombstones and plain values that are live at `at`, as most keys do.
     pub(crate) fn is_plain_and_live(&self, at: WallTime) -> bool {
         self.live.values().all(|one| one.value.part().is_none() && one.value.deadline().is_none_or(|end| end > at))
+    }
+
+    /// Returns `now`, or the creation time of a generation if its writer's clock was slightly ahead. What that writer has
+    /// found expired must not count as live beside its successor.
+    pub(crate) fn caught_up(&self, now: WallTime) -> WallTime {
+        let is_credible =
+            |life: &&Life| life.created <= now.after(limits::CLOCK_DRIFT_MAX) && life.is_live(life.created);
+        if self.len() < 2 {
+            return now;
+        }
+        Timeline::of(self).lives().filter(is_credible).map(|life| life.created).fold(now, WallTime::max)
     }
 
     /// Returns the live versions with their lifetimes.

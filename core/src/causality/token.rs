@@ -5,6 +5,7 @@
 //! HMAC-SHA256 (RFC 2104) over both and the key. Format 2 adds idempotency keys after the vector, so that a replica
 //! which never held a write recognises its duplicates once the context has replaced it. Format 3 adds the
 //! state of a counter: the next increment supersedes its dot, but a delete must still remove what its client has read.
+//! Format 4 adds a time by which data that the context leaves out had expired.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -18,6 +19,7 @@ use sha2::Sha256;
 use super::{Counter, Dot, RequestName, SiblingSet, VersionVector};
 use crate::id::{Key, RequestKey};
 use crate::limits;
+use crate::time::WallTime;
 
 /// The basic format, given in the first byte of a token.
 const FORMAT: u8 = 1;
@@ -25,6 +27,8 @@ const FORMAT: u8 = 1;
 const FORMAT_WITH_REQUESTS: u8 = 2;
 /// The format of a context that also has idempotency keys and a counter.
 const FORMAT_WITH_COUNTER: u8 = 3;
+/// The format that may have a counter, and has an expiry time, from `Level::GENERATIONS` on.
+const FORMAT_WITH_EXPIRY: u8 = 4;
 /// The most runs of a counter in a context, which must fit an HTTP header.
 pub(super) const RUNS_MAX: usize = 48;
 /// Maximum encoded size of an idempotency key: a span index, a counter and the name, all as varints.
@@ -84,7 +88,7 @@ pub enum ContextError {
         length: usize,
     },
     /// The format is unknown to this node.
-    #[error("the context has the unknown format {format}: this node supports {FORMAT} to {FORMAT_WITH_COUNTER}")]
+    #[error("the context has the unknown format {format}: this node supports {FORMAT} to {FORMAT_WITH_EXPIRY}")]
     UnknownFormat {
         /// The format byte.
         format: u8,
@@ -107,6 +111,8 @@ pub(crate) struct ClientContext {
     /// The counter that the client has read. It has no runs if they did not fit, and is then valid only while the
     /// counter is unchanged.
     pub(crate) counter: Option<Counter>,
+    /// The latest expiry time of a counter that the read has found expired.
+    pub(crate) expired_at: Option<WallTime>,
 }
 
 /// An idempotency key in a token: the index of a span of its dot's actor, the dot's counter, and the name.
@@ -120,15 +126,20 @@ impl ClientContext {
         versions: &VersionVector,
         set: &SiblingSet,
         counter: Option<Counter>,
+        expired_at: Option<WallTime>,
     ) -> String {
         let to_wire = |(dot, name): (Dot, RequestName)| {
             let span = versions.iter().position(|span| span.actor == dot.actor)?;
             Some((u16::try_from(span).ok()?, dot.counter, name))
         };
         let requests: Vec<WireRequest> = set.latest_requests(versions).filter_map(to_wire).collect();
+        let fits = |counter: &Counter| counter.runs() <= RUNS_MAX && versions.len() <= limits::ACTORS_MAX / 2;
+        let counter = counter.map(|counter| Some(counter).filter(fits).unwrap_or_default());
+        if expired_at.is_some() {
+            let content = (FORMAT_WITH_EXPIRY, versions, requests, counter, expired_at);
+            return sealed_text(secret, key, crate::wire::encode(&content));
+        }
         if let Some(counter) = counter {
-            let fits = counter.runs() <= RUNS_MAX && versions.len() <= limits::ACTORS_MAX / 2;
-            let counter = if fits { counter } else { Counter::default() };
             return sealed_text(secret, key, crate::wire::encode(&(FORMAT_WITH_COUNTER, versions, requests, counter)));
         }
         if requests.is_empty() {
@@ -188,7 +199,7 @@ fn open(text: &str) -> Result<Vec<u8>, ContextError> {
     }
     let token = URL_SAFE_NO_PAD.decode(text).map_err(|_| ContextError::NotBase64)?;
     match token.first() {
-        Some(&format) if !(FORMAT..=FORMAT_WITH_COUNTER).contains(&format) => {
+        Some(&format) if !(FORMAT..=FORMAT_WITH_EXPIRY).contains(&format) => {
             Err(ContextError::UnknownFormat { format })
         }
         _ => Ok(token),
@@ -206,15 +217,18 @@ fn content(sealed: &[u8]) -> Result<ClientContext, ContextError> {
         let (versions, rest): (VersionVector, _) = postcard::take_from_bytes(&sealed[1..]).ok()?;
         let (requests, rest): (Vec<WireRequest>, _) =
             if sealed[0] == FORMAT { (Vec::new(), rest) } else { postcard::take_from_bytes(rest).ok()? };
-        let (counter, rest) = match sealed[0] {
-            FORMAT_WITH_COUNTER => postcard::take_from_bytes(rest).map(|(counter, rest)| (Some(counter), rest)).ok()?,
-            _ => (None, rest),
+        let ((counter, expired_at), rest) = match sealed[0] {
+            FORMAT_WITH_COUNTER => {
+                postcard::take_from_bytes(rest).map(|(counter, rest)| ((Some(counter), None), rest)).ok()?
+            }
+            FORMAT_WITH_EXPIRY => postcard::take_from_bytes(rest).ok()?,
+            _ => ((None, None), rest),
         };
         let from_wire = |(span, counter, name): WireRequest| {
             Some((Dot { actor: versions.iter().nth(usize::from(span))?.actor, counter }, name))
         };
         let requests = requests.into_iter().map(from_wire).collect::<Option<_>>()?;
-        rest.is_empty().then_some(ClientContext { versions, requests, counter })
+        rest.is_empty().then_some(ClientContext { versions, requests, counter, expired_at })
     };
     read().ok_or(ContextError::Malformed)
 }
@@ -283,7 +297,7 @@ mod tests {
             ("", Err(ContextError::TooShort { length: 0 })),
             ("AQ", Err(ContextError::TooShort { length: 1 })),
             (&sealed(&k, &[FORMAT]), Err(ContextError::TooShort { length: 17 })),
-            (&sealed(&k, &[4, 0]), Err(ContextError::UnknownFormat { format: 4 })),
+            (&sealed(&k, &[5, 0]), Err(ContextError::UnknownFormat { format: 5 })),
             (&sealed(&k, &[FORMAT_WITH_REQUESTS, 0]), Err(ContextError::Malformed)),
             (&sealed(&k, &[FORMAT_WITH_REQUESTS, 0, 1, 0, 1, 7, 7]), Err(ContextError::Malformed)),
             (&sealed(&k, &[FORMAT, 1]), Err(ContextError::Malformed)),

@@ -55,12 +55,19 @@ impl Overwrite {
     }
 }
 
-/// Returns the scope with which a tombstone keeps hiding what the plain values and tombstones that it replaces did.
-pub(crate) fn tombstone_scope(set: &SiblingSet, replaces: &VersionVector) -> Option<Scope> {
-    let replaced = set.live().filter(|(dot, version)| replaces.covers(*dot) && version.value.part().is_none());
-    let scopes = replaced.filter_map(|(dot, version)| match version.value {
-        Content::Deleted => set.scope(dot).cloned(),
-        _ => Some(Scope::Tombstone(version.stamp)),
-    });
-    scopes.max()
+/// Returns the scope with which a tombstone keeps hiding what the deleted data did. `parts` are written with it.
+pub(crate) fn tombstone_scope(set: &SiblingSet, replaces: &VersionVector, parts: &[NewVersion]) -> Option<Scope> {
+    let replaced =
+        set.live().filter(|(dot, _)| replaces.covers(*dot)).filter_map(|(dot, version)| match version.value {
+            Content::Deleted => set.scope(dot).cloned(),
+            _ => set.generation(dot, version).map(|_| Scope::Tombstone(version.stamp)),
+        });
+    let (timeline, mut left) = (Timeline::of(set), set.counter());
+    for part in parts {
+        if let Content::Part(Part::Counter(reset)) = &part.content {
+            left.join(reset);
+        }
+    }
+    let counters = timeline.of_type(Some(CrdtType::Counter)).filter(|_| left.is_reset());
+    replaced.chain(counters.map(|life| Scope::Tombstone(life.newest.0))).max()
 }

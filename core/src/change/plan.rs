@@ -116,6 +116,7 @@ impl Plan {
 /// The value to which a change applies.
 struct Shown {
     dot: Dot,
+    stamp: Stamp,
     kind: Option<CrdtType>,
     value: Value,
     expiry: Option<WallTime>,
@@ -144,7 +145,7 @@ impl<'a> Planner<'a> {
             let value = version.value.value()?.clone();
             // An earlier release may have stored a plain value under the content type of a CRDT.
             let kind = CrdtType::of(&value.content_type).filter(|_| timeline.get(Generation::Value(dot)).is_none());
-            Some(Shown { dot, kind, value, expiry: version.value.deadline() })
+            Some(Shown { dot, stamp: version.stamp, kind, value, expiry: version.value.deadline() })
         });
         // The values that the newest one hides must not reappear after the change.
         let is_shown = |life: &Life| {
@@ -192,7 +193,7 @@ impl<'a> Planner<'a> {
     /// Plans the change of a set or map. Returns true if it has a member or field afterwards.
     fn edit_entries(&mut self, Change { edit, replace, .. }: &Change) -> Result<bool, RequestError> {
         let kind = collection_type(edit, self.shown.as_ref().map(|shown| shown.kind))?;
-        let is_edited = |generation: &Generation| kind.is_none() || generation.crdt_type() == kind;
+        let is_edited = |generation: &Generation| generation.crdt_type() == kind;
         let live: Vec<Generation> = self.live().map(|life| life.generation).filter(is_edited).collect();
         let ((mut names, mut bytes), mut replaced) = (self.draft.size(&live), BTreeMap::<Generation, usize>::new());
         let removed = edit.removed().into_iter().flatten().map(|name| (name, None));
@@ -201,7 +202,8 @@ impl<'a> Planner<'a> {
             names = names + usize::from(after.is_some()) - usize::from(before.is_some());
             bytes = bytes + after.unwrap_or(0) - before.unwrap_or(0);
             self.plan.count += u32::from(before.is_some() != after.is_some());
-            for entry in self.draft.named(name).iter().filter(|entry| is_edited(&entry.generation)) {
+            // Emptying an expired generation would remove its TTL, and revive what others have added to it.
+            for entry in self.draft.named(name).iter().filter(|entry| live.contains(&entry.generation)) {
                 self.plan.replaced.insert(entry.dot);
                 *replaced.entry(entry.generation).or_default() += 1;
             }
@@ -264,8 +266,15 @@ impl<'a> Planner<'a> {
         let newest = self.outline.newest_plain().map(|(dot, _)| dot).filter(|_| keeps_newest);
         let tombstones =
             self.outline.live().filter(|(_, version)| version.value == Content::Deleted).map(|(dot, _)| dot);
-        self.plan.replaced.extend(tombstones.filter(|dot| Some(*dot) != newest && self.outline.scope(*dot).is_none()));
-        self.plan.versions.extend(is_removal.then(|| Content::Deleted.into()));
+        let (scoped, plain): (Vec<Dot>, _) = tombstones.partition(|dot| self.outline.scope(*dot).is_some());
+        self.plan.replaced.extend(plain.into_iter().filter(|dot| Some(*dot) != newest));
+        if is_removal {
+            let earlier = scoped.iter().filter_map(|dot| self.outline.scope(*dot).cloned());
+            let scope = earlier.chain(self.shown.as_ref().map(|shown| Scope::Tombstone(shown.stamp))).max();
+            let scope = scope.filter(|_| self.rules.resolution == Resolution::Newest && self.rules.has_scopes);
+            self.plan.replaced.extend(scoped);
+            self.plan.versions.push(NewVersion { content: Content::Deleted, scope, stamp: None });
+        }
     }
 
     /// Replaces the removed generations, and the TTLs and states of the counter that are no longer needed.

@@ -13,8 +13,12 @@ use crate::limits;
 use crate::planted::Planted;
 use crate::time::WallTime;
 
-/// The prefix of the keys that the Redis port serves.
-const REDIS_PREFIX: &str = "redis/";
+/// Returns true if the Redis port can address a key: it starts with `redis/`, a database number and a slash.
+#[must_use]
+pub fn is_redis_key(key: &str) -> bool {
+    let database = key.strip_prefix("redis/").and_then(|rest| rest.split_once('/'));
+    database.is_some_and(|(number, _)| number.parse::<u8>().is_ok())
+}
 
 /// How the clients of a key see concurrent values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,7 +33,7 @@ impl Resolution {
     pub(crate) fn of(strategies: &Strategies, key: &Key) -> Self {
         match strategies.of(key) {
             Strategy::Lww => Self::LastWriterWins,
-            Strategy::Siblings if key.as_str().starts_with(REDIS_PREFIX) => Self::Newest,
+            Strategy::Siblings if is_redis_key(key.as_str()) => Self::Newest,
             Strategy::Siblings => Self::Siblings,
         }
     }
@@ -49,7 +53,8 @@ pub(crate) struct Rules {
 
 impl Rules {
     /// Returns the expired generations to remove: the confirmed ones, and those beyond the limits. The earliest stay,
-    /// because an owner that has been unreachable since cannot have seen, and extended, the later ones.
+    /// because an owner that has been unreachable since cannot have seen, and extended, the later ones. So does
+    /// the latest, which an owner that has only just become unreachable may have extended.
     pub(super) fn removable(&self, set: &SiblingSet, timeline: &Timeline) -> BTreeSet<Generation> {
         let is_unconfirmed = |life: &&Life| !life.is_live(self.now) && life.is_live(self.confirmed);
         let mut sizes: BTreeMap<Lifetime, (usize, usize)> =
@@ -60,13 +65,14 @@ impl Rules {
                 (*versions, *bytes) = (*versions + 1, *bytes + version.value.bytes());
             }
         }
-        let (mut versions, mut bytes) = (0, 0);
+        let (mut versions, mut bytes, latest) = (0, 0, sizes.pop_last().map_or(Lifetime::Over, |(latest, _)| latest));
         let excess = sizes.into_iter().enumerate().skip(1).find_map(|(index, (lifetime, size))| {
             (versions, bytes) = (versions + size.0, bytes + size.1);
             let is_large = versions > limits::CRDT_ENTRIES_MAX || bytes > limits::UNCONFIRMED_BYTES_MAX;
             (is_large || index >= limits::UNCONFIRMED_EXPIRIES_MAX).then_some(lifetime)
         });
-        let is_excess = |life: &&Life| is_unconfirmed(life) && excess.is_some_and(|from| life.lifetime >= from);
+        let is_excess =
+            |life: &&Life| is_unconfirmed(life) && excess.is_some_and(|from| (from..latest).contains(&life.lifetime));
         let removable = timeline.lives().filter(|life| !life.is_live(self.confirmed) || is_excess(life));
         removable.map(|life| life.generation).collect()
     }

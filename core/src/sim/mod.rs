@@ -3,14 +3,15 @@
 //! actions give the same run, natively and in wasm. Like every runtime it drives nodes only through `step`, and has no
 //! back door into them.
 //!
-//! Each directory uses only those after it: `playback`, `lesson`, `swarm`, `experiments`, `engine`, `check`, `clients`,
-//! `world`, `schedule`.
+//! Each directory uses only those after it: `playback`, `lesson`, `swarm`, `experiments`, `model`, `engine`, `check`,
+//! `clients`, `world`, `schedule`.
 
 mod check;
 mod clients;
 mod engine;
 mod experiments;
 pub mod lesson;
+pub mod model;
 mod playback;
 mod schedule;
 mod swarm;

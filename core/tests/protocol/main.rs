@@ -7,6 +7,7 @@ mod collection;
 mod gossip;
 mod layouts;
 mod lessons;
+mod model;
 mod nodes;
 mod outage;
 mod partitions;

@@ -15,6 +15,8 @@ use crate::planted::PlantedBug;
 use crate::storage::Storage;
 use crate::time::WallTime;
 
+/// The time to wait for an owner, beyond the usual latency.
+const TIMEOUT: Duration = Duration::from_millis(500);
 /// The error allowed for in the estimates of the other members' clocks.
 const CLOCK_MARGIN: Duration = Duration::from_secs(1);
 
@@ -43,6 +45,7 @@ impl<S: Storage> Coordinator<'_, S> {
         };
         let confirmed = confirmed.max(context.horizon_of(slice, [set]));
         let resolution = Resolution::of(&self.picture.config.strategies, &self.operation.request.key);
+        let now = if has_scopes { set.caught_up(now) } else { now };
         Rules { now, confirmed, resolution, has_scopes, bugs: context.bugs() }
     }
 
@@ -84,7 +87,10 @@ impl<S: Storage> Coordinator<'_, S> {
         self.begin_round(needs, Stage::Reading);
         // It ends when its first retry is due, which must leave time for the write.
         let latest = now + self.operation.deadline.since(now) / 4;
-        self.operation.round().into_iter().for_each(|round| round.retry.hurry(latest));
+        self.operation
+            .round()
+            .into_iter()
+            .for_each(|round| round.retry.at = latest.min(now + round.hedge_delay + TIMEOUT));
         self.reschedule();
     }
 

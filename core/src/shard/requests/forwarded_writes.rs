@@ -330,7 +330,8 @@ mod tests {
         assert!(forwards.reply_bytes <= limits::FORWARD_REPLY_BYTES_MAX);
         assert_eq!(forwards.look_up(again(0), OLD), Lookup::Known, "known, although its reply is evicted");
         assert_eq!(forwards.look_up(again(all - 1), OLD), Lookup::Answered(REPLY.into()));
-        assert_eq!(forwards.look_up(write(all), OLD + QUIET), Lookup::New);
+        assert_eq!(forwards.look_up(again(all), OLD + QUIET), Lookup::Forgotten, "it was rejected");
+        assert_eq!(forwards.look_up(write(all + 1), OLD + QUIET), Lookup::New);
     }
 
     /// The limit must not depend on the timeout that clients choose.

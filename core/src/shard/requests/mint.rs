@@ -70,7 +70,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let mut replaces = self.replaces(&set, seen.as_deref(), again);
         let parts = self.replace_parts(&mut set, &mut replaces, is_rewrite)?;
         check_siblings(&set, &replaces, self.context.has_scopes().then(|| self.context.wall_now()))?;
-        let scope = self.writes_scoped_tombstone().then(|| tombstone_scope(&set, &replaces)).flatten();
+        let scope = self.writes_scoped_tombstone().then(|| tombstone_scope(&set, &replaces, &parts)).flatten();
         let proposed = self.operation.proposal.as_ref().map(|proposal| proposal.fresh);
         let fresh = proposed.map_or_else(|| self.next_dot(&set, &replaces), Ok)?;
         let part_dots: Vec<FreshDot> =
@@ -115,9 +115,12 @@ impl<S: Storage> Coordinator<'_, S> {
         let (value, request) = (value.clone(), request_key.map(|name| RequestName::new(name, replaces)));
         self.observe_stamps(set);
         let mut stamp = self.stamp(&value);
-        if set.has_parts() {
+        let expired_at = self.operation.context.as_ref().and_then(|context| context.expired_at);
+        if set.has_parts() || expired_at.is_some() {
             // With a clock that is behind, the value would seem to overlap an expired counter, and extend it.
-            stamp.wall_ms = stamp.wall_ms.max(self.context.clocks.corrected(self.context.effects.now).0);
+            let now = self.context.clocks.corrected(self.context.effects.now);
+            let expired_at = expired_at.filter(|at| *at <= now.after(limits::CLOCK_DRIFT_MAX)).unwrap_or_default();
+            stamp.wall_ms = stamp.wall_ms.max(now.max(expired_at).0);
             // A TTL that stays must not apply to the value, however far ahead its writer's clock was.
             let left = set.live().filter(|(dot, version)| !replaces.covers(*dot) && version.value.is_ttl());
             stamp = left.map(|(_, ttl)| ttl.stamp.next()).fold(stamp, Stamp::max);

@@ -71,8 +71,9 @@ impl<S: Storage> Coordinator<'_, S> {
             // Each change has its own view already.
             Stage::Writing { .. } if self.operation.request.change().is_some() => (SiblingSet::new(), String::new()),
             Stage::Writing { write, .. } => {
+                let now = if set.has_parts() { set.caught_up(now) } else { now };
                 let set = set.resolved(now, false);
-                let context = self.context.context_text(key, &set, &write.seen, None);
+                let context = self.context.context_text(key, &set, &write.seen);
                 (set, context)
             }
             _ => self.context.resolve(key, set, now),

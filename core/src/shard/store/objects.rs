@@ -5,7 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::{Context, rows};
-use crate::causality::{self, ClientContext, Counter, CrdtType, Life, SiblingSet, Timeline, VersionVector};
+use crate::causality::{self, ClientContext, CrdtType, Life, SiblingSet, Timeline, VersionVector};
 use crate::config::Strategy;
 use crate::hash::{Position, Slice};
 use crate::id::Key;
@@ -218,18 +218,31 @@ impl<S: Storage> Context<S> {
         self.routing().rings.layout().level() >= Level::RECOVERY && !self.has_bug(PlantedBug::ContextWithoutKeys)
     }
 
-    /// Encodes the context for a client that has seen these versions of a set, and possibly a counter.
-    pub(in crate::shard) fn context_text(
+    /// Encodes the context for a client that has seen these versions of a set.
+    pub(in crate::shard) fn context_text(&self, key: &Key, set: &SiblingSet, seen: &VersionVector) -> String {
+        let secret = &self.routing().secret;
+        match self.has_keys_in_contexts() {
+            true => ClientContext::encode(secret, key, seen, set, None, None),
+            false => causality::encode(secret, key, seen),
+        }
+    }
+
+    /// Encodes the context for a client that is shown some generations of a set at time `now`.
+    fn shown_context(
         &self,
         key: &Key,
         set: &SiblingSet,
-        seen: &VersionVector,
-        counter: Option<Counter>,
+        now: WallTime,
+        is_shown: impl Fn(&Life, &Timeline) -> bool,
     ) -> String {
-        let secret = &self.routing().secret;
-        match self.has_keys_in_contexts() || counter.is_some() {
-            true => ClientContext::encode(secret, key, seen, set, counter),
-            false => causality::encode(secret, key, seen),
+        let timeline = Timeline::of(set);
+        let (seen, counter) = set.coverage(&timeline, |life| is_shown(life, &timeline), self.has_scopes());
+        let expiries = timeline.of_type(Some(CrdtType::Counter)).filter_map(|life| life.lifetime.expiry());
+        match (counter, expiries.filter(|at| *at <= now && self.has_scopes()).max()) {
+            (None, None) => self.context_text(key, set, &seen),
+            (counter, expired_at) => {
+                ClientContext::encode(&self.routing().secret, key, &seen, set, counter, expired_at)
+            }
         }
     }
 
@@ -240,29 +253,25 @@ impl<S: Storage> Context<S> {
 
     /// Returns a reader's view of a set at time `now`, and its context.
     pub(in crate::shard) fn resolve(&self, key: &Key, set: SiblingSet, now: WallTime) -> (SiblingSet, String) {
+        let now = if set.has_parts() { set.caught_up(now) } else { now };
         // Earlier releases remove an expired sibling only if a context covers it.
-        let is_shown = |life: &Life| life.is_live(now) || !self.has_scopes();
-        let coverage =
-            (!set.is_plain_and_live(now)).then(|| set.coverage(&Timeline::of(&set), is_shown, self.has_scopes()));
+        let is_shown = |life: &Life, _: &Timeline| life.is_live(now) || !self.has_scopes();
+        let context = (!set.is_plain_and_live(now)).then(|| self.shown_context(key, &set, now, is_shown));
         let set = self.resolve_values(key, set, now);
-        let context = match coverage {
-            Some((versions, counter)) => self.context_text(key, &set, &versions, counter),
-            None => self.context_text(key, &set, set.context(), None),
-        };
+        let context = context.unwrap_or_else(|| self.context_text(key, &set, set.context()));
         (set, context)
     }
 
     /// Like [`Self::resolve`], for the response to a change. That shows only the newest value, and only if it is a CRDT.
     pub(in crate::shard) fn resolve_change(&self, key: &Key, set: &SiblingSet, now: WallTime) -> (SiblingSet, String) {
-        let (resolved, timeline) = (self.resolve_values(key, set.clone(), now), Timeline::of(set));
+        let resolved = self.resolve_values(key, set.clone(), now);
         let newest = resolved.values().first().copied();
         let crdt = newest.and_then(|(dot, version)| Some((dot, CrdtType::of(&version.value.value()?.content_type)?)));
         let view = (now, self.routing().config.strategies.of(key) == Strategy::Lww);
-        let is_shown =
-            |life: &Life| crdt.is_some_and(|(dot, kind)| set.is_part_of(life, (dot, Some(kind)), &timeline, view));
-        let (versions, counter) = set.coverage(&timeline, is_shown, self.has_scopes());
-        let context = self.context_text(key, &resolved, &versions, counter);
-        (resolved, context)
+        let is_shown = |life: &Life, timeline: &Timeline| {
+            crdt.is_some_and(|(dot, kind)| set.is_part_of(life, (dot, Some(kind)), timeline, view))
+        };
+        (resolved, self.shown_context(key, set, now, is_shown))
     }
 
     /// Returns the number of different plain values that have not expired, if there may be several.

@@ -84,8 +84,15 @@ fn concurrent_changes_merge() {
         ("a: add 1; isolate b; a: expire 5; b: add 1; heal; wait 5", ""),
         ("a: put 1 ttl 5; isolate b; b: expire 60; heal; wait 10", "1"),
         ("a: put 1; isolate b; b: expire 5; a: put 2; heal; wait 10", "2"),
-        // Only the increment that the new window has not seen moves into it.
-        ("b: add 40 ttl 5; isolate b; b: add 1; wait 6; a: add 100; heal", "101"),
+        // An increment expires with its window, even if the next window has not seen it.
+        ("b: add 40 ttl 5; isolate b; b: add 1; wait 6; a: add 100; heal", "100"),
+        // An owner that missed an extension destroys nothing, on whichever side it is.
+        ("a: add 1000 ttl 5; isolate b; a: expire 60; wait 7; b: add 1; heal", "1001"),
+        ("a: add 1000 ttl 5; isolate b; a: expire 60; wait 7; b: add 1; heal; wait 60", ""),
+        ("a: put 1000 ttl 5; isolate b; b: persist; wait 7; a: add 1; heal", "1001"),
+        ("a: insert x ttl 5; isolate b; b: expire 60; wait 7; a: insert y ttl 9; heal", r#"["x","y"]"#),
+        ("a: put 1; isolate b; b: expire 5; a: persist; heal; wait 10", "1"),
+        ("a: insert x ttl 5; isolate b; a: insert y; wait 7; b: remove x; b: insert x; heal", r#"["x"]"#),
     ] {
         for strategy in [Strategy::Siblings, Strategy::Lww] {
             let (mut cluster, key) = with_strategy(&THREE, strategy);
@@ -264,12 +271,110 @@ fn a_retry_with_the_same_idempotency_key_counts_once() {
 }
 
 #[test]
-fn a_coordinator_with_a_full_disk_sends_no_increment() {
+fn a_coordinator_with_a_full_disk_forwards_its_changes() {
     let (mut cluster, key) = start(&THREE);
     run(&mut cluster, &key, "a: add 1");
     cluster.disk("a").full = true;
-    assert_eq!(shown(&cluster.ask("a", parse(&key, "add 1"))), "disk_full");
-    assert_eq!(run(&mut cluster, &key, "b: add 10"), "11");
+    let tokens: Vec<Token> = (0..5).map(|_| cluster.request("a", parse(&key, "add 1"))).collect();
+    cluster.run(1_000);
+    assert!(tokens.iter().all(|token| cluster.replies[token].is_ok()));
+    assert_eq!(run(&mut cluster, &key, "b: add 10"), "16");
+    for name in ["b", "c"] {
+        cluster.disk(name).full = true;
+        assert_eq!(shown(&cluster.ask("a", parse(&key, "add 1"))), "disk_full");
+    }
+}
+
+fn stored(cluster: &Cluster, key: &Key) -> SiblingSet {
+    cluster.shards[&node("a")].peek(key).expect("the disk can be read")
+}
+
+#[test]
+fn expired_data_is_bounded_while_an_owner_is_unreachable_and_removed_afterwards() {
+    let (mut cluster, key) = start(&THREE);
+    run(&mut cluster, &key, "a: add 1000 ttl 2");
+    cluster.silent(&["c"]);
+    cluster.ask("c", of(1, parse(&key, "persist"))).expect("one response is enough");
+    for _ in 0..30 {
+        cluster.run(4_000);
+        assert_eq!(shown(&cluster.ask("a", parse(&key, "add 1 ttl 2"))), "1");
+        assert!(stored(&cluster, &key).len() <= 2 * (limits::UNCONFIRMED_EXPIRIES_MAX + 2));
+    }
+    assert_eq!(run(&mut cluster, &key, "heal; wait 4; a: add 1"), "1001");
+    assert_eq!(stored(&cluster, &key).len(), 2);
+}
+
+#[test]
+fn refilling_an_expired_key_with_the_context_of_the_miss_leaves_no_siblings() {
+    for (down, versions_max) in [(&[][..], 1), (&["c"], limits::UNCONFIRMED_EXPIRIES_MAX + 2)] {
+        let (mut cluster, key) = start(&THREE);
+        cluster.down(down);
+        for number in (0..20).map(|number| number.to_string()) {
+            let context = cluster.ask("a", get(&key)).expect("a quorum responds").context;
+            let refill = Request::write(key.clone(), Some(Value::json(number.clone())), Some(context));
+            assert_eq!(shown(&cluster.ask("a", with_ttl(1, refill))), number);
+            assert!(stored(&cluster, &key).len() <= versions_max);
+            cluster.run(3_000);
+        }
+        assert_eq!(cluster.conflicts, []);
+    }
+}
+
+#[test]
+fn restarts_leave_a_counter_small_and_its_contexts_exact() {
+    for names in [&THREE[..], &["a"]] {
+        let (mut cluster, key) = start(names);
+        let mut context = cluster.ask("a", parse(&key, "add 10")).expect("a quorum responds").context;
+        for boot in 2..60 {
+            cluster.run(1_000);
+            cluster.restart("a");
+            cluster.run(1_000);
+            cluster.ask("a", parse(&key, "add 1")).expect("a quorum responds");
+            assert_eq!(shown(&cluster.ask("a", Request::write(key.clone(), None, Some(context)))), "1", "{boot}");
+            context = cluster.ask("a", parse(&key, "add 10")).expect("a quorum responds").context;
+        }
+        assert_eq!(stored(&cluster, &key).counter().runs(), limits::COUNTER_RUNS_GROWN);
+    }
+}
+
+#[test]
+fn a_clock_that_is_slightly_behind_revives_nothing() {
+    for script in [Some("a: add 1; b: expire 60; wait 20"), None] {
+        let (mut cluster, key) = start(&THREE);
+        cluster.step("b", Input::Wall(WallTime(990_000)));
+        run(&mut cluster, &key, "wait 70; a: add 1000 ttl 2; wait 2");
+        if script.is_none() {
+            let context = cluster.ask("a", get(&key)).expect("a quorum responds").context;
+            cluster.ask("b", Request::write(key.clone(), Some(Value::json("1")), Some(context))).expect("a quorum");
+        }
+        assert_eq!(run(&mut cluster, &key, script.unwrap_or("wait 20")), "1");
+    }
+}
+
+#[test]
+fn the_context_of_a_ttl_change_covers_no_plain_value() {
+    let (mut cluster, key) = start(&THREE);
+    run(&mut cluster, &key, "a: put 1");
+    let context = cluster.ask("a", parse(&key, "expire 60")).expect("a quorum responds").context;
+    assert_eq!(shown(&cluster.ask("b", Request::write(key, Some(Value::json("2")), Some(context)))), "2 | 1");
+}
+
+#[test]
+fn combined_changes_allocate_about_as_much_for_a_large_map_as_for_a_small_one() {
+    let [small, large] = [100, 1_000].map(|fields| {
+        let (mut cluster, key) = start(&["a"]);
+        let mut set_all = || {
+            (0..1_000).for_each(|number| {
+                _ = cluster.request("a", parse(&key, &format!("set f{} 1 ttl 60", number % fields)));
+            });
+            cluster.run(100);
+        };
+        set_all();
+        let bytes = allocation_counter::measure(set_all).bytes_total;
+        assert_eq!(cluster.replies.values().flatten().count(), 2_000);
+        bytes
+    });
+    assert!(large < 2 * small, "{large} and {small} bytes");
 }
 
 #[test]
@@ -314,6 +419,7 @@ fn a_write_with_a_context_replaces_what_was_read() {
         ("a: put 30; a: add 10", "a: add 1", "1"),
         ("a: add 40", "b: put true", "true"),
         ("a: add 40; a: delete", "b: add 1", "1"),
+        ("a: put 7", "a: put 100; a: add 5", "105"),
         // The delete replaces the TTL, and must not revive the member that has expired under it.
         ("a: insert milk ttl 5", "b: insert tea; wait 6", ""),
     ] {

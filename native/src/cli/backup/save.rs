@@ -100,7 +100,7 @@ async fn read_page(cluster: &Client, prefix: &str, after: Option<&str>, is_degra
 
 fn parse_page(body: &[u8]) -> Result<Page, Error> {
     let (ListResponse::<KeyValues<'_>> { mut keys, after }, now_ms) = (parse(body)?, epoch::now_ms());
-    if keys.iter().any(|listed| listed.key.starts_with(quorate_redis::key::PREFIX)) {
+    if keys.iter().any(|listed| quorate_core::change::is_redis_key(&listed.key)) {
         let mut flags = parse::<ListResponse<Visibility>>(body)?.keys.into_iter();
         keys.retain(|_| flags.next().is_none_or(|flags| !flags.hidden));
     }

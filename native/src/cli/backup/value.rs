@@ -98,7 +98,7 @@ pub(super) struct Visibility {
 
 /// Drops the older siblings of a Redis key. Its clients have seen them replaced, so a restore must not expose them.
 pub(super) fn without_replaced<T>(key: &Key, mut values: Vec<T>) -> Vec<T> {
-    if key.as_str().starts_with(quorate_redis::key::PREFIX) {
+    if quorate_core::change::is_redis_key(key.as_str()) {
         values.truncate(1);
     }
     values

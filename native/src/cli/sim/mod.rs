@@ -22,10 +22,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use quorate_core::config::Config;
 #[cfg(feature = "planted")]
 use quorate_core::planted::PlantedBug;
 use quorate_core::sim::soak::Soak;
-use quorate_core::sim::{Mode, Schedule, Verdict};
+use quorate_core::sim::{Mode, Schedule, Verdict, model};
 
 use progress::Progress;
 use sweep::{Outcome, Seeds, sweep};
@@ -260,6 +261,18 @@ fn seeds(arguments: &SimArguments, out: &mut impl Write) -> Result<ExitCode, Sim
         ),
     };
     progress.end();
+    if arguments.crdt && outcome.broken.is_none() {
+        for seed in (first..first + outcome.seeds).take_while(|_| !stop.load(Ordering::Relaxed)) {
+            if let Err(difference) = model::check_random(seed, Config::default()) {
+                writeln!(
+                    out,
+                    "{difference}\nseed {seed} differs from the model, again with `{}`",
+                    arguments.replay(seed)
+                )?;
+                return Ok(ExitCode::from(BROKEN));
+            }
+        }
+    }
     conclude(arguments, &outcome, first, progress.elapsed(), &stop, out)
 }
 

@@ -105,7 +105,7 @@ fn list_item(found: &ListedKey, with_values: bool) -> Flagged<ListItem<'_>> {
         return Flagged::Shown(ListItem::Key(key));
     }
     let mut versions = found.set.values();
-    if key.starts_with(quorate_redis::key::PREFIX)
+    if quorate_core::change::is_redis_key(key)
         && let Some(newest) = found.set.newest_value()
     {
         // Equal values are listed as the one that lives longest, but a backup needs the one that the Redis port shows.

@@ -12,12 +12,12 @@ use quorate_client::api::{
     CrdtType, FallbackNode, ReadResponse, ReplicationResult, Sibling, StoredValue, WriteResponse,
 };
 use quorate_core::causality::{SiblingSet, Version, VersionVector};
+use quorate_core::change::is_redis_key;
 use quorate_core::error::{Answers, StandIn};
 use quorate_core::id::{Key, NodeId};
 use quorate_core::shard::Success;
 use quorate_core::time::WallTime;
 use quorate_core::value::Value;
-use quorate_redis::key::PREFIX as REDIS_PREFIX;
 use serde::Serialize;
 use serde_json::value::RawValue;
 
@@ -47,7 +47,7 @@ pub(super) enum Flagged<T> {
 impl<T> Flagged<T> {
     /// Sets `hidden` if the Redis port shows none of the values, because a newer sibling has expired or was deleted.
     pub(super) fn new(values: T, key: &Key, set: &SiblingSet) -> Self {
-        let hidden = key.as_str().starts_with(REDIS_PREFIX) && set.value_count() > 0 && set.newest_value().is_none();
+        let hidden = is_redis_key(key.as_str()) && set.value_count() > 0 && set.newest_value().is_none();
         if hidden { Self::Hidden { values, hidden } } else { Self::Shown(values) }
     }
 }

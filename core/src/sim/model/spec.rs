@@ -1,0 +1,304 @@
+//! The rules of "What a read returns" in `docs/consistency.md`, as naive code. A replica is the set of items that it has
+//! heard of, and the set of those that it knows to be removed. It uses nothing from the rest of the crate.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+
+/// The expiry time of what has no TTL. Times are milliseconds, and no two operations have the same one.
+pub(super) const NEVER: u64 = u64::MAX;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Type {
+    Plain,
+    Counter,
+    Set,
+    Map,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Strategy {
+    Siblings,
+    LastWriterWins,
+    /// A key with siblings, as the Redis port shows it.
+    Redis,
+}
+
+/// A type and a creation time.
+type Generation = (Type, u64);
+
+/// Something that an operation has written, at the time in its first field.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Item {
+    /// A plain value, an increment, a member or a field.
+    Data(u64, Data),
+    /// With the time of the newest data that it has deleted from the Redis port, or 0.
+    Tombstone(u64, u64),
+    Ttl(u64, Ttl),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Data {
+    generation: Generation,
+    name: char,
+    number: i64,
+    expiry: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Ttl {
+    time: u64,
+    expiry: u64,
+    /// False for the TTL of a plain value.
+    is_change: bool,
+    since: u64,
+    live: Vec<Generation>,
+    expired: Vec<Generation>,
+}
+
+/// A value in a response.
+#[derive(Clone, Debug)]
+pub(super) struct Shown {
+    pub(super) kind: Type,
+    pub(super) text: String,
+    pub(super) expiry: u64,
+    time: u64,
+    generations: Vec<Generation>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Edit {
+    Keep,
+    Add(Type, char),
+    Remove(char),
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Context(BTreeSet<Item>);
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Replica {
+    items: BTreeSet<Item>,
+    removed: BTreeSet<Item>,
+}
+
+impl Replica {
+    pub(super) fn merge(&mut self, other: &Self) {
+        self.removed.extend(other.removed.iter().cloned());
+        self.items.extend(other.items.iter().cloned());
+        self.items.retain(|item| !self.removed.contains(item));
+    }
+
+    fn remove(&mut self, is_removed: impl Fn(&Item) -> bool) {
+        self.removed.extend(self.items.extract_if(.., is_removed));
+    }
+
+    fn remove_data(&mut self, is_removed: impl Fn(&Data) -> bool) {
+        self.remove(|item| matches!(item, Item::Data(_, data) if is_removed(data)));
+    }
+
+    /// Yields the data, oldest first.
+    fn data(&self) -> impl Iterator<Item = (u64, Data)> {
+        self.items.iter().filter_map(|item| if let Item::Data(time, data) = item { Some((*time, *data)) } else { None })
+    }
+
+    fn tombstones(&self) -> impl Iterator<Item = (u64, u64)> {
+        self.items
+            .iter()
+            .filter_map(|item| if let Item::Tombstone(time, of) = item { Some((*time, *of)) } else { None })
+    }
+
+    fn generations(&self) -> BTreeSet<Generation> {
+        self.data().map(|(_, data)| data.generation).collect()
+    }
+
+    /// Returns the expiry time of a generation, and the TTLs that apply to it, oldest first.
+    fn ttls(&self, generation @ (kind, created): Generation) -> (u64, Vec<(Ttl, &Item)>) {
+        let (mut expiry, mut ttls) = (NEVER, Vec::new());
+        for item in &self.items {
+            match item {
+                Item::Ttl(_, ttl) => ttls.push((ttl.clone(), item)),
+                Item::Data(_, data) if data.generation == generation => expiry = data.expiry,
+                Item::Data(since, data) if kind == Type::Counter && data.generation.0 == Type::Plain => {
+                    let (expiry, mut changes) = self.ttls(data.generation);
+                    let (time, expired) =
+                        changes.pop().map_or((*since, Vec::new()), |(ttl, _)| (ttl.time, ttl.expired));
+                    ttls.push((Ttl { time, expiry, is_change: false, since: *since, live: Vec::new(), expired }, item));
+                }
+                _ => {}
+            }
+        }
+        ttls.sort();
+        ttls.retain(|(ttl, _)| {
+            let overlaps = ttl.since < expiry && created < if kind == Type::Plain { ttl.time } else { ttl.expiry };
+            let applies = ttl.live.contains(&generation) || overlaps && !ttl.expired.contains(&generation);
+            expiry = if applies { ttl.expiry } else { expiry };
+            applies
+        });
+        (expiry, ttls)
+    }
+
+    fn expiry(&self, generation: Generation) -> u64 {
+        self.ttls(generation).0
+    }
+
+    pub(super) fn expired(&self, now: u64) -> Vec<Generation> {
+        self.generations().into_iter().filter(|generation| self.expiry(*generation) <= now).collect()
+    }
+
+    /// Merges some generations into one value.
+    fn show(&self, kind: Type, generations: Vec<Generation>) -> Option<Shown> {
+        let data = || self.data().filter(|(_, data)| generations.contains(&data.generation));
+        let (time, _) = data().last()?;
+        let join = |text: fn((char, i64)) -> String| {
+            let newest: BTreeMap<char, i64> = data().map(|(_, data)| (data.name, data.number)).collect();
+            newest.into_iter().map(text).collect::<Vec<_>>().join(",")
+        };
+        let text = match kind {
+            Type::Plain | Type::Counter => data().map(|(_, data)| data.number).sum::<i64>().to_string(),
+            Type::Set => format!("[{}]", join(|(name, _)| format!("\"{name}\""))),
+            Type::Map => format!("{{{}}}", join(|(name, number)| format!("\"{name}\":{number}"))),
+        };
+        let expiry = generations.iter().map(|generation| self.expiry(*generation)).max()?;
+        Some(Shown { kind, text, expiry, time, generations })
+    }
+
+    /// Returns the values that a read shows, newest first.
+    pub(super) fn read(&self, now: u64, strategy: Strategy) -> Vec<Shown> {
+        let (all, is_lww) = (self.generations(), strategy == Strategy::LastWriterWins);
+        let of_type = |kind| all.iter().copied().filter(move |generation| generation.0 == kind);
+        let deleted = self.tombstones().map(|(time, of)| if is_lww { time } else { of }).max().unwrap_or(0);
+        let mut plain: Vec<Generation> = of_type(Type::Plain).filter(|(_, time)| *time > deleted).rev().collect();
+        plain.truncate(if is_lww { 1 } else { usize::MAX });
+        let mut shown = Vec::new();
+        for kind in [Type::Counter, Type::Set, Type::Map] {
+            let (mut live, expired): (Vec<_>, _) = of_type(kind).partition(|one| self.expiry(*one) > now);
+            if kind == Type::Counter && !live.is_empty() {
+                live.extend(plain.iter().position(|one| self.expiry(*one) > now).map(|base| plain.remove(base)));
+            }
+            shown.extend(self.show(kind, if live.is_empty() { expired } else { live }));
+        }
+        shown.extend(plain.into_iter().filter_map(|one| self.show(Type::Plain, Vec::from([one]))));
+        shown.retain(|value| is_lww || value.time > deleted || value.expiry > now);
+        shown.sort_by_key(|value| NEVER - value.time);
+        shown.truncate(if strategy == Strategy::Siblings { usize::MAX } else { 1 });
+        shown.retain(|value| value.expiry > now);
+        shown
+    }
+
+    /// Returns the context of a read. It includes what is removed already, unless part of the key is hidden.
+    pub(super) fn context(&self, now: u64) -> Context {
+        let expired = self.expired(now);
+        let is_plain = |item: &Item| {
+            matches!(item, Item::Tombstone(..) | Item::Data(_, Data { generation: (Type::Plain, _), .. }))
+        };
+        let is_increment = |item: &Item| matches!(item, Item::Data(_, Data { generation: (Type::Counter, _), .. }));
+        let has_history =
+            expired.is_empty() || self.items.iter().all(is_plain) && !self.removed.iter().any(is_increment);
+        let shown = self.items.iter().filter(|item| match item {
+            Item::Data(_, data) => !expired.contains(&data.generation),
+            Item::Tombstone(..) => true,
+            Item::Ttl(..) => has_history,
+        });
+        Context(shown.chain(self.removed.iter().filter(|_| has_history)).cloned().collect())
+    }
+
+    /// Removes the TTLs that `may_go`, except those that applied to what is left and is not `renewed`.
+    fn remove_ttls(&mut self, before: &Self, now: u64, renewed: &[Generation], may_go: impl Fn(&Item) -> bool) {
+        let mut needed = Vec::new();
+        for &generation in before.generations().intersection(&self.generations()).filter(|one| !renewed.contains(one)) {
+            let (expiry, mut ttls) = before.ttls(generation);
+            ttls.reverse();
+            ttls.truncate(if expiry > now { usize::MAX } else { 1 });
+            if ttls.iter().any(|(_, item)| !self.items.contains(item)) {
+                let (live, expired) = (Vec::from([generation]), Vec::new());
+                self.items.insert(Item::Ttl(now, Ttl { is_change: true, since: NEVER, live, expired, ..ttls[0].0 }));
+            }
+            needed.extend(ttls.into_iter().map(|(_, item)| item));
+        }
+        self.remove(|item| {
+            matches!(item, Item::Ttl(time, _) if *time < now) && may_go(item) && !needed.contains(&item)
+        });
+    }
+
+    /// Puts a number with an expiry time, or deletes.
+    pub(super) fn write(&mut self, now: u64, strategy: Strategy, value: Option<(i64, u64)>, context: Option<&Context>) {
+        let before = self.clone();
+        let covers =
+            |item: &Item| strategy == Strategy::LastWriterWins || context.is_none_or(|read| read.0.contains(item));
+        self.removed.extend(context.into_iter().flat_map(|read| read.0.difference(&before.items)).cloned());
+        self.remove(|item| covers(item) && !matches!(item, Item::Ttl(..)));
+        self.remove_ttls(&before, now, &[], |item| value.is_some() || covers(item));
+        let has_counter = self.generations().iter().any(|one| one.0 == Type::Counter);
+        let deleted =
+            before.items.iter().filter(|item| strategy == Strategy::Redis && covers(item)).map(|item| match item {
+                Item::Data(_, data) if data.generation.0 == Type::Counter && has_counter => 0,
+                Item::Data(time, _) | Item::Tombstone(_, time) => *time,
+                Item::Ttl(..) => 0,
+            });
+        self.items.insert(match value {
+            Some((number, expiry)) => {
+                Item::Data(now, Data { generation: (Type::Plain, now), name: ' ', number, expiry })
+            }
+            None => Item::Tombstone(now, deleted.max().unwrap_or(0)),
+        });
+    }
+
+    /// Applies a change. Returns false if the key has the wrong type.
+    pub(super) fn change(
+        &mut self,
+        now: u64,
+        strategy: Strategy,
+        edit: Edit,
+        number: i64,
+        expiry: Option<u64>,
+    ) -> bool {
+        let (before, expired, shown) = (self.clone(), self.expired(now), self.read(now, strategy).into_iter().next());
+        let (found, newest, shown) =
+            shown.map_or((None, 0, Vec::new()), |one| (Some(one.kind), one.time, one.generations));
+        match (edit, found) {
+            (Edit::Keep, None) => return true,
+            (Edit::Keep, _) => {}
+            (Edit::Remove(name), None | Some(Type::Set | Type::Map)) => {
+                self.remove_data(|data| data.name == name && shown.contains(&data.generation));
+                if *self == before {
+                    return true;
+                }
+                let deleted = self.tombstones().map(|(_, of)| of).fold(newest, u64::max);
+                self.remove(|item| matches!(item, Item::Tombstone(..)));
+                self.items.insert(Item::Tombstone(now, if strategy == Strategy::Redis { deleted } else { 0 }));
+            }
+            (Edit::Add(kind, name), _)
+                if found.is_none_or(|own| own == kind || (own, kind) == (Type::Plain, Type::Counter)) =>
+            {
+                let longest = shown.iter().filter(|one| one.0 == kind).max_by_key(|one| (self.expiry(**one), one.1));
+                let generation = longest.copied().unwrap_or((kind, now));
+                self.remove_data(|data| kind != Type::Counter && data.name == name && shown.contains(&data.generation));
+                self.items.insert(Item::Data(now, Data { generation, name, number, expiry: NEVER }));
+            }
+            _ => return false,
+        }
+        let plain = self.generations().into_iter().filter(|one| one.0 == Type::Plain).map(|(_, time)| time);
+        let winner =
+            plain.chain(self.tombstones().map(|(time, _)| time)).max().filter(|_| strategy == Strategy::LastWriterWins);
+        self.remove(|item| matches!(item, Item::Tombstone(time, 0) if *time < now && Some(*time) != winner));
+        let is_hidden = |one: &Generation| one.1 < now && !shown.contains(one) && !expired.contains(one);
+        self.remove_data(|data| strategy != Strategy::Siblings && is_hidden(&data.generation));
+        let live: Vec<_> =
+            self.generations().into_iter().filter(|one| expiry.is_some() && !expired.contains(one)).collect();
+        self.remove_ttls(&before, now, &live, |_| true);
+        let ttl = expiry.zip(live.iter().map(|(_, created)| *created).min());
+        self.items.extend(
+            ttl.map(|(expiry, since)| Item::Ttl(now, Ttl { time: now, expiry, is_change: true, since, live, expired })),
+        );
+        true
+    }
+
+    /// Removes what all owners have confirmed to be expired by `confirmed`, after a write at `now`.
+    pub(super) fn remove_expired(&mut self, now: u64, confirmed: u64) {
+        let (before, expired) = (self.clone(), self.expired(confirmed));
+        self.remove_data(|data| expired.contains(&data.generation));
+        self.remove_ttls(&before, now, &[], |_| !expired.is_empty());
+    }
+}
