@@ -46,15 +46,17 @@ impl SiblingSet {
             .max()
     }
 
-    /// Returns the newest plain value that is live. If it is an integer, the counter counts from it.
+    /// Returns the newest plain value that is live and may be an integer. The counter counts from it.
     fn base(&self, timeline: &Timeline, at: WallTime, last_writer_wins: bool) -> Option<(Dot, &Version)> {
         let deleted = self.deleted_upto();
-        let is_live = |(dot, version): &(Dot, &Version)| {
-            timeline.get(Generation::Value(*dot)).is_some_and(|life| life.is_live(at)) && Some(version.stamp) > deleted
+        let is_candidate = |(dot, version): &(Dot, &Version)| {
+            timeline.get(Generation::Value(*dot)).is_some_and(|life| life.is_live(at))
+                && Some(version.stamp) > deleted
+                && version.value.value().is_none_or(|value| value.integer().is_some())
         };
         match last_writer_wins {
-            true => self.newest_plain().filter(is_live),
-            false => self.live().filter(is_live).max_by_key(|&(dot, version)| (version, dot)),
+            true => self.newest_plain().filter(is_candidate),
+            false => self.live().filter(is_candidate).max_by_key(|&(dot, version)| (version, dot)),
         }
     }
 

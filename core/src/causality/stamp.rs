@@ -22,6 +22,14 @@ pub struct Stamp {
 }
 
 impl Stamp {
+    /// Returns the preceding timestamp, if there is one.
+    pub(crate) fn previous(self) -> Option<Self> {
+        match self.logical.checked_sub(1) {
+            Some(logical) => Some(Self { logical, ..self }),
+            None => Some(Self { wall_ms: self.wall_ms.checked_sub(1)?, logical: u32::MAX }),
+        }
+    }
+
     /// Returns the next timestamp, saturating at the maximum.
     pub(crate) const fn next(self) -> Self {
         match (self.logical.checked_add(1), self.wall_ms.checked_add(1)) {

@@ -268,10 +268,22 @@ impl<'a> Planner<'a> {
             self.outline.live().filter(|(_, version)| version.value == Content::Deleted).map(|(dot, _)| dot);
         let (scoped, plain): (Vec<Dot>, _) = tombstones.partition(|dot| self.outline.scope(*dot).is_some());
         self.plan.replaced.extend(plain.into_iter().filter(|dot| Some(*dot) != newest));
-        if is_removal {
+        let counts_from_zero =
+            self.plan.increment.is_some() && self.plan.versions.iter().all(|one| one.content.is_ttl());
+        let hidden_upto = match &self.shown {
+            _ if self.rules.resolution != Resolution::Newest || !self.rules.has_scopes => None,
+            Some(shown) => is_removal.then_some(shown.stamp),
+            // A new counter must not count from a value that the expired one has hidden.
+            None => self
+                .timeline
+                .of_type(None)
+                .filter_map(|life| life.newest.0.previous())
+                .max()
+                .filter(|_| counts_from_zero),
+        };
+        if is_removal || hidden_upto.is_some() {
             let earlier = scoped.iter().filter_map(|dot| self.outline.scope(*dot).cloned());
-            let scope = earlier.chain(self.shown.as_ref().map(|shown| Scope::Tombstone(shown.stamp))).max();
-            let scope = scope.filter(|_| self.rules.resolution == Resolution::Newest && self.rules.has_scopes);
+            let scope = hidden_upto.map(|upto| earlier.fold(Scope::Tombstone(upto), Scope::max));
             self.plan.replaced.extend(scoped);
             self.plan.versions.push(NewVersion { content: Content::Deleted, scope, stamp: None });
         }

@@ -352,6 +352,17 @@ fn a_clock_that_is_slightly_behind_revives_nothing() {
 }
 
 #[test]
+fn a_counter_counts_from_the_newest_integer_that_no_newer_value_has_hidden() {
+    for (key, script, expected) in [
+        ("k", "isolate b; a: put 10; a: add 5; b: put true; heal", "true | 15"),
+        ("redis/0/k", "isolate b; b: put 50; a: put 70 ttl 2; wait 4; a: add 1; heal", "1 | 50"),
+        ("redis/0/k", "a: put 70 ttl 2; isolate b; b: persist; wait 4; a: add 1; heal", "71"),
+    ] {
+        assert_eq!(run(&mut Cluster::new(&THREE), &Key::new(key).expect("a key"), script), expected, "{script}");
+    }
+}
+
+#[test]
 fn the_context_of_a_ttl_change_covers_no_plain_value() {
     let (mut cluster, key) = start(&THREE);
     run(&mut cluster, &key, "a: put 1");

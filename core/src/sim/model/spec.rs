@@ -245,6 +245,12 @@ impl Replica {
         });
     }
 
+    fn hide_upto(&mut self, now: u64, time: u64) {
+        let deleted = self.tombstones().map(|(_, of)| of).fold(time, u64::max);
+        self.remove(|item| matches!(item, Item::Tombstone(..)));
+        self.items.insert(Item::Tombstone(now, deleted));
+    }
+
     /// Applies a change. Returns false if the key has the wrong type.
     pub(super) fn change(
         &mut self,
@@ -265,13 +271,15 @@ impl Replica {
                 if *self == before {
                     return true;
                 }
-                let deleted = self.tombstones().map(|(_, of)| of).fold(newest, u64::max);
-                self.remove(|item| matches!(item, Item::Tombstone(..)));
-                self.items.insert(Item::Tombstone(now, if strategy == Strategy::Redis { deleted } else { 0 }));
+                self.hide_upto(now, if strategy == Strategy::Redis { newest } else { 0 });
             }
             (Edit::Add(kind, name), _)
                 if found.is_none_or(|own| own == kind || (own, kind) == (Type::Plain, Type::Counter)) =>
             {
+                let plain = self.generations().into_iter().rfind(|one| one.0 == Type::Plain);
+                if let (Strategy::Redis, Type::Counter, None, Some((_, time))) = (strategy, kind, found, plain) {
+                    self.hide_upto(now, time - 1);
+                }
                 let longest = shown.iter().filter(|one| one.0 == kind).max_by_key(|one| (self.expiry(**one), one.1));
                 let generation = longest.copied().unwrap_or((kind, now));
                 self.remove_data(|data| kind != Type::Counter && data.name == name && shown.contains(&data.generation));
