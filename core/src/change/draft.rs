@@ -7,9 +7,24 @@ use core::mem;
 
 use super::Text;
 use crate::causality::{
-    CrdtType, Dot, FreshDot, Generation, Part, Scope, SiblingSet, Stamp, UpdateError, Version, VersionVector,
+    Content, CrdtType, Dot, FreshDot, Generation, Part, Scope, SiblingSet, Stamp, UpdateError, Version, VersionVector,
 };
 use crate::time::WallTime;
+
+/// A version that has no dot yet.
+#[derive(Debug)]
+pub(crate) struct NewVersion {
+    pub(crate) content: Content,
+    pub(crate) scope: Option<Scope>,
+    /// The timestamp of the original, if it is a copy.
+    pub(crate) stamp: Option<Stamp>,
+}
+
+impl From<Content> for NewVersion {
+    fn from(content: Content) -> Self {
+        Self { content, scope: None, stamp: None }
+    }
+}
 
 /// A version of a member or field.
 #[derive(Clone, Copy)]

@@ -15,9 +15,9 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 pub use smol_str::SmolStr as Text;
 
-pub(crate) use self::draft::Draft;
+pub(crate) use self::draft::{Draft, NewVersion};
 pub(crate) use self::overwrite::{Overwrite, tombstone_scope};
-pub(crate) use self::plan::{Increment, NewVersion, Plan};
+pub(crate) use self::plan::{Increment, Plan};
 pub use self::removal::is_redis_key;
 pub(crate) use self::removal::{Resolution, Rules};
 pub use crate::causality::CrdtType;

@@ -5,7 +5,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::ToString;
 use alloc::vec::Vec;
 
-use super::draft::{Draft, largest};
+use super::draft::{Draft, NewVersion, largest};
 use super::removal::ttl_dots;
 use super::{Change, Edit, Expiry, Resolution, Rules, check_size};
 use crate::causality::{
@@ -38,21 +38,6 @@ pub(crate) struct Increment {
     pub(crate) amount: i64,
     /// The creation time of its generation.
     pub(crate) created: WallTime,
-}
-
-/// A version that has no dot yet.
-#[derive(Debug)]
-pub(crate) struct NewVersion {
-    pub(crate) content: Content,
-    pub(crate) scope: Option<Scope>,
-    /// The timestamp of the original, if it is a copy.
-    pub(crate) stamp: Option<Stamp>,
-}
-
-impl From<Content> for NewVersion {
-    fn from(content: Content) -> Self {
-        Self { content, scope: None, stamp: None }
-    }
 }
 
 impl Plan {

@@ -7,7 +7,7 @@ use core::time::Duration;
 use super::coordinator::Coordinator;
 use super::forwarding::UNRESPONSIVE_PENALTY;
 use super::mint::MintError;
-use super::operation::Stage;
+use super::operation::{Confirmation, Stage};
 use super::quorum::{Requirements, RoundKind};
 use crate::causality::{SiblingSet, Timeline};
 use crate::change::{Resolution, Rules};
@@ -19,18 +19,6 @@ use crate::time::WallTime;
 const TIMEOUT: Duration = Duration::from_millis(500);
 /// The error allowed for in the estimates of the other members' clocks.
 const CLOCK_MARGIN: Duration = Duration::from_secs(1);
-
-/// The state of a write's read of all owners.
-#[derive(Clone, Debug, Default)]
-pub(super) enum Confirmation {
-    #[default]
-    NotTried,
-    /// In progress, with the result of the preceding read, and a time that all clocks had passed when it began.
-    Reading(Option<Box<SiblingSet>>, WallTime),
-    /// All owners have responded after this time.
-    Complete(WallTime),
-    Failed,
-}
 
 impl<S: Storage> Coordinator<'_, S> {
     /// Returns the circumstances of a write to this set.

@@ -4,7 +4,6 @@ use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::confirmation::Confirmation;
 use super::quorum::{Requirements, Round, RoundKind};
 use super::retry::Retry;
 use crate::causality::{ClientContext, Content, Dot, FreshDot, SiblingSet, VersionVector};
@@ -15,7 +14,7 @@ use crate::event::{EventId, OperationKind};
 use crate::id::{NodeId, RequestId, Token};
 use crate::request::{Operation, Quorum, Request};
 use crate::sorted::SortedMap;
-use crate::time::Time;
+use crate::time::{Time, WallTime};
 
 /// The recipient of the reply.
 #[derive(Clone, Debug)]
@@ -68,6 +67,17 @@ pub(super) struct Coordination {
     pub(super) applied: Vec<Result<AppliedChange, RequestError>>,
     /// The dots of the versions that they wrote.
     pub(super) written: Vec<Dot>,
+}
+
+/// The state of a write's read of all owners.
+#[derive(Clone, Debug)]
+pub(super) enum Confirmation {
+    NotTried,
+    /// In progress, with the result of the preceding read, and a time that all clocks had passed when it began.
+    Reading(Option<Box<SiblingSet>>, WallTime),
+    /// All owners have responded after this time.
+    Complete(WallTime),
+    Failed,
 }
 
 /// A change that another request coordinates.

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 
 use super::clocks::ClockHistory;
 use super::crdt::CrdtHistories;
-use super::exemption::Excuses;
+use super::exemption::{Excused, Excuses};
 use super::growth::Growth;
 use super::invariant::Invariant;
 use super::loss_budget::Losses;
@@ -89,6 +89,10 @@ impl Checker {
             Some(count) => *count += 1,
             None => _ = self.tally.outcomes.insert(String::from(outcome), 1),
         }
+    }
+
+    pub(crate) fn excused(&self) -> Vec<Excused> {
+        self.excuses.rows(&self.oracle.keys().map(|key| (key, self.crdts.has(key))).collect(), self.oracle.is_full())
     }
 
     /// Records violations.

@@ -150,7 +150,9 @@ impl Checker {
         let Some(set) = stored.ok().filter(|set| set.context().covers(dot)) else {
             return self.growth.note_unstored(key, dot);
         };
-        self.check_growth(cluster.now, &cluster.hosts[host], key, dot, &set);
+        let grown =
+            self.growth.check((&self.oracle, &mut self.excuses), cluster.now, &cluster.hosts[host], key, dot, &set);
+        self.report(grown);
         self.check_rejections(cluster.now, key, &set);
         let written = set.live().find(|(live, _)| *live == dot);
         written.into_iter().for_each(|(_, version)| self.oracle.know_version(key, dot, version));

@@ -4,7 +4,6 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
-use super::checker::Checker;
 use crate::id::Key;
 
 macro_rules! exemptions {
@@ -103,17 +102,18 @@ fn first_applicable(exemptions: &[(Exemption, bool)]) -> Option<Exemption> {
     exemptions.iter().find(|(_, applies)| *applies).map(|(exemption, _)| *exemption)
 }
 
-impl Checker {
-    /// Returns a row for each exemption and each kind of history that the run has.
-    pub(crate) fn excused(&self) -> Vec<Excused> {
-        let Excuses { keys, strong, strong_requests } = &self.excuses;
+impl Excuses {
+    /// Returns a row for each exemption and each kind of history that the run has. `written` says for each key whether it is
+    /// a CRDT, and `is_full` whether the history has overflowed.
+    pub(super) fn rows(&self, written: &BTreeMap<&Key, bool>, is_full: bool) -> Vec<Excused> {
+        let Self { keys, strong, strong_requests } = self;
         let mut rows = Vec::new();
         for (kind, is_crdt) in [("plain keys", false), ("CRDT keys", true)] {
-            let total = self.oracle.keys().filter(|key| self.crdts.has(key) == is_crdt).count();
+            let total = written.values().filter(|own| **own == is_crdt).count();
             rows.extend(Exemption::ALL.iter().map(|&(of, exemption)| {
                 let count = match of {
-                    Exemption::Unchecked if self.oracle.is_full() => total,
-                    _ => keys.iter().filter(|(used, key)| *used == of && self.crdts.has(key) == is_crdt).count(),
+                    Exemption::Unchecked if is_full => total,
+                    _ => keys.iter().filter(|(used, key)| *used == of && written.get(key) == Some(&is_crdt)).count(),
                 };
                 Excused { exemption, kind, count, total }
             }));

@@ -4,19 +4,17 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 
-use super::checker::Checker;
-use super::exemption::Exemption;
+use super::exemption::{Excuses, Exemption};
 use super::invariant::Invariant;
-use super::oracle::violation;
+use super::oracle::{Oracle, violation};
+use super::verdict::Violation;
 use crate::causality::{Dot, SiblingSet};
 use crate::hash::{Position, Slice};
 use crate::id::{ActorId, Key, NodeId};
+use crate::limits::UNSTORED_KEYS_MAX;
 use crate::sim::world::Host;
 use crate::sorted::SortedSet;
 use crate::time::{Time, WallTime};
-
-/// The number of keys with unstored dots from which a store no longer tells them apart.
-const UNSTORED_KEYS_MAX: usize = 1_024;
 
 /// The events that may have made one key grow.
 #[derive(Clone, Debug, Default)]
@@ -56,12 +54,18 @@ impl Growth {
     pub(super) fn prune(&mut self, gone: &BTreeSet<Key>) {
         self.keys.retain(|key, _| !gone.contains(key));
     }
-}
 
-impl Checker {
     /// Checks the set in a host's store just after it has issued a dot.
-    pub(super) fn check_growth(&mut self, now: Time, host: &Host, key: &Key, dot: Dot, set: &SiblingSet) {
-        let Growth { keys, unstored, handed_off } = &mut self.growth;
+    pub(super) fn check(
+        &mut self,
+        (oracle, excuses): (&Oracle, &mut Excuses),
+        now: Time,
+        host: &Host,
+        key: &Key,
+        dot: Dot,
+        set: &SiblingSet,
+    ) -> Option<Violation> {
+        let Self { keys, unstored, handed_off } = self;
         let causes = keys.entry(key.clone()).or_default();
         causes.writers.insert((dot.actor, host.life, causes.collections));
         let own = || causes.writers.iter().filter(|(actor, ..)| *actor == dot.actor);
@@ -69,26 +73,23 @@ impl Checker {
             || handed_off.contains(&(host.node.clone(), Position::of(key).slice()))
             || unstored.len() >= UNSTORED_KEYS_MAX
             || unstored.contains(&(dot.actor, key.clone()))
-            || self.oracle.has_undecided(key, dot.actor);
+            || oracle.has_undecided(key, dot.actor);
         let exemptions = [
             (Exemption::Restart, own().any(|(_, life, _)| *life != host.life)),
-            (Exemption::Collected, self.oracle.is_collected(key)),
+            (Exemption::Collected, oracle.is_collected(key)),
             (Exemption::LostWrite, has_lost_write),
         ];
-        let spans = self
-            .oracle
-            .check_spans(now, key, dot, set, own().count())
-            .filter(|_| !self.excuses.excuse(key, &exemptions));
+        let spans = oracle.check_spans(now, key, dot, set, own().count()).filter(|_| !excuses.excuse(key, &exemptions));
         causes.extra_runs += usize::from(has_lost_write);
         let counter = set.counter();
         causes.generations.extend(counter.generations().map(|(_, created, _)| created));
         let (runs, expected) = (counter.runs(), causes.writers.len() * causes.generations.len().max(1));
         let is_explained = runs <= expected + causes.extra_runs;
-        let has_too_many = runs > expected && !self.excuses.excuse(key, &[(Exemption::LostWrite, is_explained)]);
+        let has_too_many = runs > expected && !excuses.excuse(key, &[(Exemption::LostWrite, is_explained)]);
         let runs = has_too_many.then(|| {
             let detail = format!("its counter has {runs} runs, but restarts and generations explain only {expected}");
             violation(Invariant::OneSpanEach, now, key, dot, &detail)
         });
-        self.report(spans.into_iter().chain(runs));
+        spans.or(runs)
     }
 }

@@ -4,13 +4,12 @@
 use alloc::collections::BTreeMap;
 use alloc::format;
 
-use super::checker::Checker;
 use super::invariant::Invariant;
-use super::oracle::{hash_of, violation};
+use super::oracle::{Oracle, hash_of, violation};
+use super::verdict::Violation;
 use crate::causality::{Content, Dot, SiblingSet};
 use crate::error::RequestError;
-use crate::event::OperationKind;
-use crate::id::{Key, RequestKey, Token};
+use crate::id::{Key, RequestKey};
 use crate::sim::clients::ClientCall;
 use crate::time::Time;
 
@@ -57,7 +56,7 @@ impl Rejections {
         attempts.or_insert_with(|| Attempts { since, ..Attempts::default() }).unresolved += 1;
     }
 
-    fn end(&mut self, call: &ClientCall, outcome: Outcome, now: Time) -> Option<()> {
+    pub(super) fn end(&mut self, call: &ClientCall, outcome: Outcome, now: Time) -> Option<()> {
         let (of_key, signature) = (self.0.get_mut(call.key())?, signature(call));
         let attempts = of_key.get_mut(&signature)?;
         let unresolved = attempts.unresolved.saturating_sub(1);
@@ -78,40 +77,23 @@ impl Rejections {
             !of_key.is_empty()
         });
     }
-}
-
-impl Checker {
-    /// Records the end of an attempt, unless it is a read.
-    pub(crate) fn end_write(&mut self, token: Token, call: &ClientCall, outcome: Outcome, now: Time) {
-        if outcome != Outcome::Acknowledged {
-            self.losses.give_up(token);
-        }
-        if matches!(outcome, Outcome::Rejected(_)) {
-            self.crdts.cancel(call.key(), token);
-        }
-        if call.kind() != OperationKind::Get {
-            self.rejections.end(call, outcome, now);
-            self.check_rejections(now, call.key(), &SiblingSet::new());
-        }
-    }
 
     /// Records the versions of a store or a response, and reports those that only rejected attempts can have written.
-    pub(super) fn check_rejections(&mut self, now: Time, key: &Key, set: &SiblingSet) {
-        let Some(of_key) = self.rejections.0.get_mut(key).filter(|_| !self.crdts.has(key)) else { return };
+    pub(super) fn check(&mut self, oracle: &Oracle, now: Time, key: &Key, set: &SiblingSet) -> Option<Violation> {
+        let of_key = self.0.get_mut(key)?;
         for (dot, version) in set.live().filter(|(_, version)| !matches!(version.value, Content::Ended(_))) {
-            if let Some((at, request)) = self.oracle.origin(key, dot)
+            if let Some((at, request)) = oracle.origin(key, dot)
                 && let Some(attempts) = of_key.get_mut(&(version.value.value().map(hash_of), request))
                 && at > attempts.since
             {
                 attempts.effect = Some(dot);
             }
         }
-        let found = of_key.values_mut().filter(|attempts| attempts.unresolved == 0).find_map(|attempts| {
+        of_key.values_mut().filter(|attempts| attempts.unresolved == 0).find_map(|attempts| {
             let (dot, code) = (attempts.effect?, attempts.rejection.take()?);
             let detail = format!("it was written, although its request was rejected with `{code}`");
             Some(violation(Invariant::OneEffect, now, key, dot, &detail))
-        });
-        self.report(found);
+        })
     }
 }
 
@@ -119,6 +101,8 @@ impl Checker {
 mod tests {
     use super::*;
     use crate::causality::{Stamp, Version};
+    use crate::id::Token;
+    use crate::sim::check::Checker;
     use crate::sim::check::fixtures::{cart, dot, vector};
     use crate::sim::{ClientOperation, RequestOptions, Setting};
 

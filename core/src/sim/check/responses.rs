@@ -9,18 +9,40 @@ use super::oracle::ReadResult;
 use super::rejections::Outcome;
 use super::sessions::Facts;
 use super::verdict::{Mark, Violation};
-use crate::causality::{self, Dot};
+use crate::causality::{self, Dot, SiblingSet};
 use crate::config::Strategy;
 use crate::event::OperationKind;
 use crate::hash::Position;
-use crate::id::Token;
+use crate::id::{Key, Token};
 use crate::node::Node;
 use crate::request::{Reply, Success};
 use crate::sim::ClientOperation;
-use crate::sim::clients::Attempt;
+use crate::sim::clients::{Attempt, ClientCall};
 use crate::sim::world::Cluster;
+use crate::time::Time;
 
 impl Checker {
+    /// Records the end of an attempt, unless it is a read.
+    pub(crate) fn end_write(&mut self, token: Token, call: &ClientCall, outcome: Outcome, now: Time) {
+        if outcome != Outcome::Acknowledged {
+            self.losses.give_up(token);
+        }
+        if matches!(outcome, Outcome::Rejected(_)) {
+            self.crdts.cancel(call.key(), token);
+        }
+        if call.kind() != OperationKind::Get {
+            self.rejections.end(call, outcome, now);
+            self.check_rejections(now, call.key(), &SiblingSet::new());
+        }
+    }
+
+    pub(super) fn check_rejections(&mut self, now: Time, key: &Key, set: &SiblingSet) {
+        if !self.crdts.has(key) {
+            let found = self.rejections.check(&self.oracle, now, key, set);
+            self.report(found);
+        }
+    }
+
     /// Checks that a delete, or a write with a TTL, without a context has seen what a strict read would see. A value
     /// that it missed would never be removed.
     fn check_removal(&mut self, cluster: &Cluster, open: &Attempt, success: &Success) {
