@@ -358,7 +358,13 @@ fn a_counter_counts_from_the_newest_integer_that_no_newer_value_has_hidden() {
         ("redis/0/k", "isolate b; b: put 50; a: put 70 ttl 2; wait 4; a: add 1; heal", "1 | 50"),
         ("redis/0/k", "a: put 70 ttl 2; isolate b; b: persist; wait 4; a: add 1; heal", "71"),
     ] {
-        assert_eq!(run(&mut Cluster::new(&THREE), &Key::new(key).expect("a key"), script), expected, "{script}");
+        let mut config = Config::default();
+        config.cluster.replication = crate::config::Replication::new(3, 1, 2).expect("valid quorums");
+        assert_eq!(
+            run(&mut Cluster::with(&THREE, config), &Key::new(key).expect("a key"), script),
+            expected,
+            "{script}"
+        );
     }
 }
 
