@@ -17,7 +17,8 @@ macro_rules! exemptions {
         impl Exemption {
             const ALL: &[(Self, &str)] = &[$((Self::$variant, $name),)*];
             #[cfg(test)]
-            const CITATIONS: &[(&str, &str)] = &[$(($page, $sentence),)*];
+            const CITATIONS: &[(&str, &str, &str)] =
+                &[$(($page, include_str!(concat!("../../../../docs/", $page)), $sentence),)*];
         }
     };
 }
@@ -133,9 +134,7 @@ mod tests {
 
     #[test]
     fn every_exemption_quotes_the_manual() {
-        for (page, sentence) in Exemption::CITATIONS {
-            let path = alloc::format!("{}/../docs/{page}", env!("CARGO_MANIFEST_DIR"));
-            let text = std::fs::read_to_string(path).expect(page);
+        for (page, text, sentence) in Exemption::CITATIONS {
             let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
             assert!(text.contains(sentence), "{page} no longer says: {sentence}");
         }
