@@ -163,9 +163,11 @@ impl Issuer {
     /// dots of this actor that the store lacks, the store has lost data: from then on, no key's local history is
     /// trusted to be complete until its next write. Returns `true` in that case.
     ///
-    /// Dots up to `floor` are ignored, because they are pruned on purpose. So are those that it distrusts already.
+    /// Dots up to `floor` are ignored, because they are pruned on purpose. So are those too old to make a history
+    /// trusted.
     pub fn observe(&mut self, known: &VersionVector, incoming: &VersionVector, floor: u64) -> bool {
-        let forgotten = !known.descends_above(self.actor, floor.max(self.remembered_after), incoming);
+        let ignored = floor.max(self.remembered_after.saturating_sub(1));
+        let forgotten = !known.descends_above(self.actor, ignored, incoming);
         if forgotten {
             self.forgot();
         }

@@ -57,6 +57,21 @@ fn a_repair_from_a_stale_peer_is_not_treated_as_the_full_history() {
     assert_eq!(world.values(0), ["later", "seen by 2"]);
 }
 
+#[test]
+fn a_key_that_is_lost_twice_and_repaired_from_the_same_stale_replica_hides_no_version() {
+    let mut world = World::new(3);
+    for (value, seen_by) in [("first", 1), ("second", 2)] {
+        world.write(0, &Context::default(), Some(value));
+        world.deliver_last(seen_by);
+        world.forget(0);
+        world.exchange(0, 1);
+    }
+    world.overwrite(0, Some("after"));
+    world.converge();
+    world.check();
+    assert_eq!(world.values(0), ["after", "second"]);
+}
+
 /// A row silently rolls back, and the next client has seen one of the two lost versions.
 #[test]
 fn a_write_after_a_rollback_preserves_versions_that_its_client_has_not_seen() {
