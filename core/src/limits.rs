@@ -65,6 +65,8 @@ pub const DOT_LEASE: u64 = 10_000;
 pub const CLOCK_DRIFT_MAX: Duration = Duration::from_secs(60);
 /// Longest TTL, in seconds: ten years.
 pub const TTL_S_MAX: u64 = 315_360_000;
+/// The number of databases of a Redis port.
+pub const REDIS_DATABASES: u8 = 16;
 /// Members that a node compares its clock with at a time.
 pub const CLOCKS_ASKED: usize = 5;
 /// Most horizons of a slice. There is more than one only after clocks were set back.

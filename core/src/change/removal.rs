@@ -17,7 +17,10 @@ use crate::time::WallTime;
 #[must_use]
 pub fn is_redis_key(key: &str) -> bool {
     let database = key.strip_prefix("redis/").and_then(|rest| rest.split_once('/'));
-    database.is_some_and(|(number, _)| number.parse::<u8>().is_ok())
+    database.is_some_and(|(number, _)| {
+        let is_canonical = number == "0" || !number.starts_with(['0', '+']);
+        is_canonical && number.parse().is_ok_and(|number: u8| number < limits::REDIS_DATABASES)
+    })
 }
 
 /// How the clients of a key see concurrent values.
@@ -103,4 +106,15 @@ impl Rules {
 
 pub(super) fn ttl_dots(set: &SiblingSet) -> impl Iterator<Item = Dot> {
     set.live().filter(|(_, version)| version.value.is_ttl()).map(|(dot, _)| dot)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_databases_of_the_redis_port_hold_redis_keys() {
+        assert!(["redis/0/k", "redis/15/", "redis/10/a/b"].into_iter().all(is_redis_key));
+        assert!(!["redis/16/k", "redis/01/k", "redis/+1/k", "redis/1", "redis//k", "k"].into_iter().any(is_redis_key));
+    }
 }

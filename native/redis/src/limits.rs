@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// The number of databases.
-pub const DATABASES: u8 = 16;
+pub const DATABASES: u8 = quorate_core::limits::REDIS_DATABASES;
 /// Most members of a collection: a hash, set, list or sorted set. Each change rewrites all of them.
 pub const MEMBERS_MAX: usize = 1_000;
 /// Most bytes of the members of a collection, or of its fields and values.

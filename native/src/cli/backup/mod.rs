@@ -118,7 +118,7 @@ pub(crate) async fn restore(
         _ => format!(", and {skipped} more were not tried because the cluster is unavailable"),
     };
     Err(ClientError::Backup(format!(
-        "{failed} keys were not restored{skipped}: fix the cause and run the restore again, which writes what is missing"
+        "{failed} keys were not restored{skipped}: once their causes are fixed, another restore writes the missing keys"
     )))
 }
 
