@@ -117,6 +117,14 @@ pub const STAND_INS_PER_OWNER_MAX: usize = 3;
 pub const HAND_OFFS_MAX: u32 = 64;
 /// Most bytes of hints in flight (a single hint may exceed it).
 pub const HAND_OFF_BYTES_MAX: u32 = 1_024 * 1_024;
+/// Most objects that a shard's background jobs push at a time, and most that it awaits from other nodes.
+pub(crate) const PUSHES_MAX: usize = 4_096;
+/// The size of a shard's pushes in flight at which it starts no further one.
+pub(crate) const PUSH_BYTES_MAX: u64 = 64 * 1_024 * 1_024;
+/// Most inventories of [`PAGE_ROWS_MAX`] keys that a shard keeps until their pulls arrive.
+pub(crate) const INVENTORIES_MAX: usize = 32;
+/// Most nodes whose responses to seed polls a node keeps, and most addresses in one response.
+pub(crate) const SEED_REPORTS_MAX: usize = 256;
 /// Most forwarded writes that a shard remembers in order to deduplicate retries. While this many may still be retried,
 /// further ones are rejected as overloaded.
 pub const FORWARDS_MAX: usize = 65_536;

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 pub use self::collection::{ArcDigest, CollectionMessage, SealedStore};
-use crate::broadcast::BroadcastMessage;
+use crate::broadcast::{BroadcastMessage, QuestionId};
 use crate::causality::{Content, Dot, Floor, SiblingSet};
 use crate::change::Changed;
 use crate::config::ClusterConfig;
@@ -25,12 +25,28 @@ use crate::storage::StorageError;
 use crate::wire;
 
 mod exchange;
+mod lane;
 mod listing;
 mod strong;
 
 pub use exchange::{Difference, Entry, ExchangeMessage, Finding, Listing, NodeDigests, Question};
+pub use lane::Lane;
 pub use listing::{ListAnswer, ListMessage, ListPart, Listed, Wanted};
 pub use strong::{SnapshotPage, StrongCopy, StrongMessage};
+
+/// The layout of a flow control message. No cluster has its version, so releases without flow control respond with
+/// [`Refusal::Layout`] and change nothing.
+///
+/// | message | meaning | response |
+/// | --- | --- | --- |
+/// | `Leftovers` without entries | a probe | `Refusal::Layout`, behind all earlier responses |
+/// | `Leftovers` with entries | the inventory of the `Pull` with the same id | none |
+/// | `HandOff` without values | an offer of the object | `Accepted` to request it, `Written` if it is stored already |
+pub(crate) const FLOW_CONTROL: LayoutId = LayoutId { epoch: 0, version: 0, hash: 0 };
+
+/// The query id of a message whose payload polls a seed, or responds to that. Its envelope names no cluster, so earlier
+/// releases drop it.
+pub(crate) const SEED_POLL: QuestionId = QuestionId(u64::MAX);
 
 /// A message with the header fields that all messages share.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -433,6 +449,7 @@ impl Message {
                 },
                 NodeMessage::Layout(_) | NodeMessage::LayoutDigest(_) | NodeMessage::Decision(_) => MessageKind::Layout,
                 NodeMessage::Life { .. } | NodeMessage::LifeAnswer { .. } => MessageKind::Life,
+                NodeMessage::Broadcast(BroadcastMessage::Reply { id: SEED_POLL, .. }) => MessageKind::Join,
                 NodeMessage::Broadcast(_) => MessageKind::Talk,
             },
             Self::Shard(_, message) => match message {
@@ -447,6 +464,11 @@ impl Message {
                 ShardMessage::ForwardAnswer { .. } | ShardMessage::ChangeAnswer { .. } => MessageKind::ForwardAnswer,
                 ShardMessage::Pull { .. } => MessageKind::Transfer,
                 ShardMessage::Pulled { .. } => MessageKind::TransferAnswer,
+                ShardMessage::Leftovers { layout: FLOW_CONTROL, entries, .. } if entries.is_empty() => {
+                    MessageKind::Probe
+                }
+                ShardMessage::Leftovers { layout: FLOW_CONTROL, .. } => MessageKind::Transfer,
+                ShardMessage::LeftoversAnswer { result: Err(Refusal::Layout), .. } => MessageKind::ProbeAnswer,
                 ShardMessage::Leftovers { .. } | ShardMessage::LeftoversAnswer { .. } => MessageKind::HandOff,
                 ShardMessage::Collection(_) => MessageKind::Collection,
                 ShardMessage::Exchange(ExchangeMessage::Ask { .. }) => MessageKind::Exchange,
@@ -481,6 +503,16 @@ impl Message {
     pub const fn is_urgent(&self) -> bool {
         // User traffic must not delay failure detection.
         matches!(self, Self::Node(message) if !matches!(message, NodeMessage::Broadcast(_)))
+    }
+
+    /// Returns the message's class of traffic.
+    #[must_use]
+    pub fn lane(&self) -> Lane {
+        match self {
+            Self::Strong(message) => message.lane(),
+            _ if self.is_urgent() => Lane::Membership,
+            _ => Lane::Data,
+        }
     }
 
     fn validate(&self) -> Result<(), String> {

@@ -32,7 +32,7 @@ pub struct Counts {
 
 impl Counts {
     /// Returns the number of members that have not left.
-    pub(super) const fn size(&self) -> u64 {
+    pub(crate) const fn size(&self) -> u64 {
         self.alive + self.suspect + self.dead
     }
 

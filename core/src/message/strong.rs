@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use super::lane::Lane;
 use crate::event::MessageKind;
 use crate::id::{ActorId, GroupId, NodeId, RequestId, SeatId};
 use crate::raft::{self, Index, Point, Term};
@@ -202,6 +203,20 @@ impl StrongMessage {
             Self::Snapshot(_) | Self::SnapshotStored { .. } | Self::SnapshotLost { .. } => MessageKind::Snapshot,
             Self::Ask { .. } | Self::ReadIndex { .. } => MessageKind::StrongRequest,
             Self::Answer { .. } | Self::ReadAt { .. } => MessageKind::StrongAnswer,
+        }
+    }
+
+    pub(super) fn lane(&self) -> Lane {
+        match self {
+            // A heartbeat that refers to an entry must not overtake it, or the follower would request the entry again.
+            Self::Raft { message: raft::Message::AppendEntries(append), .. }
+                if append.previous != Point::default() || !append.entries.is_empty() =>
+            {
+                Lane::Log
+            }
+            Self::Snapshot(_) => Lane::Log,
+            Self::Ask { .. } | Self::Answer { .. } => Lane::Strong,
+            _ => Lane::Raft,
         }
     }
 

@@ -86,11 +86,11 @@ impl Consensus {
     /// Returns true if the proposal must be retried.
     pub(super) fn on_time(&mut self, context: &mut Context<impl Storage>, base: LayoutId, owners: usize) -> bool {
         let now = context.now();
-        self.check_at = now + BATCH_DELAY;
+        self.check_at = now + BATCH_DELAY + context.batching;
         self.requests.expire(context, owners);
         self.attempt.take_if(|attempt| attempt.until <= now || attempt.proposal.base() != base);
         let Some(attempt) = self.attempt.as_mut().filter(|attempt| attempt.retry_at <= now) else { return false };
-        attempt.retry_at = now + RETRY_INTERVAL;
+        attempt.retry_at = now + RETRY_INTERVAL + context.batching;
         true
     }
 
@@ -100,8 +100,16 @@ impl Consensus {
 
     /// Returns a layout that this node accepted without learning the outcome. Its proposer may have failed, and it may
     /// already be chosen.
-    pub(super) fn left_undecided(&self, now: Time, base: LayoutId, stagger: Duration) -> Option<Layout> {
-        self.acceptor.accepted(base).filter(|_| self.accepted_at + ATTEMPT_TIMEOUT + stagger <= now).cloned()
+    pub(super) fn left_undecided(
+        &self,
+        context: &Context<impl Storage>,
+        base: LayoutId,
+        stagger: Duration,
+    ) -> Option<Layout> {
+        self.acceptor
+            .accepted(base)
+            .filter(|_| self.accepted_at + attempt_timeout(context) + stagger <= context.now())
+            .cloned()
     }
 
     /// Starts a proposal of `next` as the successor of `base`.
@@ -109,8 +117,8 @@ impl Consensus {
         let now = context.now();
         self.round = round_above(self.round, context.rng.u64());
         let proposal = Proposal::new(base, next, Ballot { round: self.round, node: context.me().clone() });
-        let until = now + ATTEMPT_TIMEOUT + back_off(context);
-        self.attempt = Some(Attempt { proposal, retry_at: now + RETRY_INTERVAL, until });
+        let until = now + attempt_timeout(context) + back_off(context);
+        self.attempt = Some(Attempt { proposal, retry_at: now + RETRY_INTERVAL + context.batching, until });
     }
 
     /// Sends the current Paxos request to the other voters that have not responded. Returns it if this node's own vote
@@ -157,7 +165,7 @@ impl Consensus {
         let step = attempt.proposal.take(from, response);
         match step {
             Step::Wait => {}
-            Step::AskToAccept => attempt.retry_at = now + RETRY_INTERVAL,
+            Step::AskToAccept => attempt.retry_at = now + RETRY_INTERVAL + context.batching,
             Step::Outbid(round) => {
                 self.round = self.round.max(round);
                 self.attempt = None;
@@ -168,6 +176,11 @@ impl Consensus {
         }
         step
     }
+}
+
+/// Returns the time for ten retries.
+fn attempt_timeout(context: &Context<impl Storage>) -> Duration {
+    ATTEMPT_TIMEOUT + context.batching * 10
 }
 
 fn back_off(context: &mut Context<impl Storage>) -> Duration {

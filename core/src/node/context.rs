@@ -3,6 +3,7 @@
 
 use alloc::string::ToString;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use super::barrier::Barrier;
 use super::rows::{self, IdentityRow};
@@ -18,6 +19,11 @@ use crate::rng::Rng;
 use crate::storage::{Batch, Seq, Space, Storage, StorageError};
 use crate::time::Time;
 
+/// The number of members up to which the control plane reacts to everything at once.
+const SMALL_CLUSTER: u64 = 10;
+/// The batching delay for each further member, in milliseconds.
+const BATCHING_MS: u64 = 5;
+
 /// The environment of a step.
 #[derive(Clone, Debug)]
 pub(super) struct Context<S> {
@@ -25,6 +31,8 @@ pub(super) struct Context<S> {
     pub(super) rng: Rng,
     pub(super) effects: Effects<Output>,
     pub(super) storage: S,
+    /// The time for which work that grows with the cluster is batched. It grows alike, so a node's load does not.
+    pub(super) batching: Duration,
     identity: Option<Identity>,
     barrier: Barrier,
     /// The outputs of startup, emitted with the first step.
@@ -34,7 +42,16 @@ pub(super) struct Context<S> {
 impl<S: Storage> Context<S> {
     pub(super) fn new(start: Start, storage: S, rng: Rng, boot: u64, identity: Option<Identity>) -> Self {
         let effects = Effects::new(start.node.clone(), boot, 0, start.config.trace);
-        Self { start, rng, effects, identity, storage, barrier: Barrier::default(), startup_outputs: Vec::new() }
+        Self {
+            start,
+            rng,
+            effects,
+            identity,
+            storage,
+            batching: Duration::ZERO,
+            barrier: Barrier::default(),
+            startup_outputs: Vec::new(),
+        }
     }
 
     /// Keeps the outputs so far for the first step. Returns the first storage error among them.
@@ -44,6 +61,10 @@ impl<S: Storage> Context<S> {
             Output::Failed(error) => Err(error.clone()),
             _ => Ok(()),
         })
+    }
+
+    pub(super) const fn set_cluster_size(&mut self, members: u64) {
+        self.batching = Duration::from_millis(members.saturating_sub(SMALL_CLUSTER) * BATCHING_MS);
     }
 
     pub(super) fn begin_step(&mut self, now: Time) {

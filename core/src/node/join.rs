@@ -11,6 +11,7 @@ use super::JoinError;
 use super::context::Context;
 use super::introductions::Introductions;
 use super::rows::ConfigText;
+use super::seeds::{Plan, Seeds, Standing};
 use crate::event::EventKind;
 use crate::id::{Address, ClusterId, NodeId};
 use crate::layout::Layout;
@@ -32,7 +33,11 @@ const SILENCE_MAX: Duration = Duration::from_secs(10);
 /// This node's own attempts to join, and its part in those of other nodes.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Joining {
+    /// The addresses to try: the configured seeds, until an invitation or isolation replaces them.
     seeds: Vec<Address>,
+    /// True while the polls decide whom this node joins.
+    follows_polls: bool,
+    pub(super) polls: Seeds,
     /// The reason for the last rejection.
     refusal: Option<String>,
     turn: usize,
@@ -44,8 +49,15 @@ pub(super) struct Joining {
 }
 
 impl Joining {
+    pub(super) fn new(polls: Seeds, now: Time) -> Self {
+        let mut joining = Self::default();
+        joining.try_seeds(polls.configured().to_vec(), now);
+        Self { follows_polls: true, polls, ..joining }
+    }
+
     /// Starts over with these seeds.
-    pub(super) fn try_seeds(&mut self, seeds: Vec<Address>, now: Time) {
+    fn try_seeds(&mut self, seeds: Vec<Address>, now: Time) {
+        self.follows_polls = false;
         self.due = (!seeds.is_empty()).then_some(now);
         (self.seeds, self.refusal, self.turn) = (seeds, None, 0);
         self.isolation_check_due = now + ISOLATION_CHECK_INTERVAL;
@@ -61,14 +73,38 @@ impl Joining {
 
     /// Returns whether joining another cluster would lose data or members.
     pub(super) fn is_established(&self, membership: &Membership) -> bool {
-        self.holds_data || membership.members().count() > 1
+        self.holds_data || membership.members().nth(1).is_some()
+    }
+
+    fn plan(&self, context: &Context<impl Storage>, membership: &Membership) -> Option<Plan> {
+        (self.follows_polls && self.due.is_some() && !self.is_established(membership)).then(|| self.polls.plan(context))
+    }
+
+    /// Returns true if this node may be about to give up its empty cluster for that of a seed.
+    pub(super) fn is_undecided(&self, context: &Context<impl Storage>, membership: &Membership) -> bool {
+        matches!(self.plan(context, membership), Some(Plan::Wait | Plan::Join(_)))
+    }
+
+    /// Handles a poll or its response, and acts on a new plan in this step.
+    pub(super) fn on_poll(
+        &mut self,
+        context: &mut Context<impl Storage>,
+        membership: &Membership,
+        nonce: u64,
+        payload: &[u8],
+    ) {
+        let before = self.plan(context, membership);
+        self.polls.on_message(context, Standing { nonce, is_established: self.is_established(membership) }, payload);
+        if before == Some(Plan::Wait) && self.plan(context, membership) != before {
+            self.due = Some(context.now());
+        }
     }
 
     /// Describes why this node has no cluster yet.
     pub(super) fn status(&self) -> String {
         let seeds: Vec<&str> = self.seeds.iter().map(Address::as_str).collect();
         let reason = self.refusal.as_deref().unwrap_or(
-            "no seed has responded as a member yet; to bootstrap a new cluster, start one node without seeds, once",
+            "no seed has responded as a member yet; to bootstrap a new cluster, start all seeds, or one node without seeds",
         );
         format!("it is not yet a member of a cluster ({}: {reason})", seeds.join(", "))
     }
@@ -95,34 +131,54 @@ impl Joining {
         }
     }
 
-    /// Sends the next join request, if one is due. `knows_own_data` is false while the store is still being read.
+    /// Sends the polls and the join request that are due. `knows_own_data` is false while the store is still being read.
+    /// Returns true if this node is to bootstrap a cluster.
     pub(super) fn on_time(
         &mut self,
         context: &mut Context<impl Storage>,
         membership: &Membership,
         nonce: u64,
         knows_own_data: bool,
-    ) {
+    ) -> bool {
         self.rejoin_if_isolated(context, membership);
-        let now = context.now();
+        let (now, is_established) = (context.now(), self.is_established(membership));
+        if !knows_own_data {
+            // Every message must state whether this node has data to lose.
+            self.due = self.due.map(|due| due.max(now + STARTUP_INTERVAL));
+            return false;
+        }
+        self.polls.on_time(context, membership, Standing { nonce, is_established });
         if self.due.is_none_or(|due| due > now) {
-            return;
+            return false;
         }
-        let Some(seed) = self.seeds.get(self.turn % self.seeds.len().max(1)).cloned() else {
-            self.due = None;
-            return;
-        };
-        let established = self.is_established(membership);
-        if context.has_cluster() && !established && !knows_own_data {
-            // The request must state whether this node has data to lose, which is not known yet.
-            self.due = Some(now + STARTUP_INTERVAL);
-            return;
-        }
-        self.turn += 1;
         self.due = Some(now + ATTEMPT_INTERVAL);
+        let seeds: Vec<Address> = match self.plan(context, membership) {
+            None => self.seeds.clone(),
+            Some(Plan::Wait) => return false,
+            Some(Plan::Bootstrap) => return true,
+            Some(Plan::Join(best)) => alloc::vec![best],
+            Some(Plan::TrySilentSeeds) => {
+                self.seeds.iter().filter(|seed| !self.polls.has_responded(seed)).cloned().collect()
+            }
+        };
+        if let Some(seed) = seeds.get(self.turn % seeds.len().max(1)) {
+            self.turn += 1;
+            self.send_request(context, membership, nonce, seed.clone());
+        }
+        false
+    }
+
+    pub(super) fn send_request(
+        &self,
+        context: &mut Context<impl Storage>,
+        membership: &Membership,
+        nonce: u64,
+        to: Address,
+    ) {
         let (member, config) = (membership.me().clone(), context.start.config.cluster.clone());
-        let request = JoinRequest { member, nonce, sent_to: seed.clone(), config, established };
-        context.contact(seed, NodeMessage::Join(Box::new(request)));
+        let request =
+            JoinRequest { member, nonce, sent_to: to.clone(), config, established: self.is_established(membership) };
+        context.contact(to, NodeMessage::Join(Box::new(request)));
     }
 
     /// Handles the join request of a node with another name. Returns true if it is to be welcomed.
@@ -143,7 +199,7 @@ impl Joining {
         // A node without a cluster does not respond. The sender retries.
         let Some(ours) = context.cluster() else { return false };
         if cluster.is_none_or(|theirs| theirs == ours) || !join.established {
-            return true;
+            return cluster == Some(ours) || !self.is_undecided(context, membership);
         }
         // The sender has something to lose, so this node joins the sender's cluster if it can.
         self.on_invite(context, membership, from, cluster, address);
@@ -212,6 +268,9 @@ impl Joining {
         let listed = membership.member(from).map(|known| &known.member.address);
         let addresses = [addresses[0], addresses[1], listed];
         self.introductions.fail(context, &addresses, listed.is_some(), JoinError::Refused(reason.clone()));
+        if let Some(seed) = addresses[0].filter(|_| reason.starts_with("it belongs to cluster ")) {
+            self.polls.note_foreign(context.now(), seed);
+        }
         self.refusal = Some(reason);
     }
 

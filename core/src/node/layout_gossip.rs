@@ -13,6 +13,8 @@ use crate::time::Time;
 
 /// The number of members that receive a layout update directly. They pass it on.
 const FANOUT: usize = 3;
+/// The most members that are behind and are updated in one round. Each update may cause one in return.
+const RESPONSES_MAX: usize = 9;
 /// The minimum interval between gossip rounds.
 const GOSSIP_INTERVAL: Duration = Duration::from_millis(50);
 /// The interval at which the layout is compared with one random member, even without updates.
@@ -40,7 +42,9 @@ impl LayoutGossip {
     }
 
     pub(super) fn note_behind(&mut self, node: NodeId) {
-        self.behind.insert(node);
+        if self.behind.len() < RESPONSES_MAX {
+            self.behind.insert(node);
+        }
     }
 
     pub(super) fn next_wake(&self) -> Time {
@@ -53,7 +57,7 @@ impl LayoutGossip {
 
     /// Sends an update to a few random members, and the layout to all that are known to be behind.
     pub(super) fn send(&mut self, context: &mut Context<impl Storage>, membership: &Membership, history: &History) {
-        self.gossip_due = context.now() + GOSSIP_INTERVAL;
+        self.gossip_due = context.now() + GOSSIP_INTERVAL + context.batching;
         let mut targets = core::mem::take(&mut self.behind);
         if core::mem::take(&mut self.has_update) {
             let mut others = membership.live_peers();
@@ -76,7 +80,7 @@ impl LayoutGossip {
         }
         let is_due = self.compare_due <= now;
         if is_due {
-            self.compare_due = now + COMPARE_INTERVAL;
+            self.compare_due = now + COMPARE_INTERVAL.max(context.batching);
         }
         is_due
     }

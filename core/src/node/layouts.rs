@@ -42,12 +42,29 @@ pub(super) struct Layouts {
     /// The last corrupt key that a pull encountered, and the node that holds it.
     waits_for: Option<(Key, NodeId)>,
     gossip: LayoutGossip,
+    /// The earliest time at which the owners' progress is evaluated again, and whether it has changed since.
+    evaluate_at: Time,
+    needs_evaluation: bool,
+    /// The earliest time at which a shard's mismatch causes another comparison.
+    mismatch_at: Time,
 }
 
 impl Layouts {
     pub(super) fn new(history: History, now: Time) -> Self {
         let (rings, gossip) = (history.rings(), LayoutGossip::new(now));
-        Self { history, rings, synced: 0, ever_synced: 0, moved: 0, objects_pulled: 0, waits_for: None, gossip }
+        Self {
+            history,
+            rings,
+            synced: 0,
+            ever_synced: 0,
+            moved: 0,
+            objects_pulled: 0,
+            waits_for: None,
+            gossip,
+            evaluate_at: now,
+            needs_evaluation: false,
+            mismatch_at: now,
+        }
     }
 
     pub(super) const fn history(&self) -> &History {
@@ -158,9 +175,11 @@ impl Layouts {
         if self.history.active().any(|layout| layout.is_owner(me)) && self.history.track(me, self.synced, self.moved) {
             self.gossip.note_update();
         }
-        if self.history.is_settled() {
+        self.needs_evaluation = !self.history.is_settled() && context.now() < self.evaluate_at;
+        if self.history.is_settled() || self.needs_evaluation {
             return false;
         }
+        self.evaluate_at = context.now() + context.batching;
         // A dead node may never sync, so reads do not wait for it. A suspected node may be alive, so they do.
         let awaited = |node: &NodeId| node == me || membership.state_of(node).is_present();
         let waits = context.has_bug(PlantedBug::WaitForRemoved);
@@ -225,6 +244,18 @@ impl Layouts {
         context.send(with, NodeMessage::LayoutDigest(self.history.digest()));
     }
 
+    /// Compares the layout with a peer whose request a shard has rejected.
+    pub(super) fn on_mismatch(&mut self, context: &mut Context<impl Storage>, peer: NodeId) {
+        if self.mismatch_at <= context.now() {
+            self.mismatch_at = context.now() + context.batching / 4;
+            self.compare(context, peer);
+        }
+    }
+
+    pub(super) fn is_evaluation_due(&self, now: Time) -> bool {
+        self.needs_evaluation && self.evaluate_at <= now
+    }
+
     pub(super) fn on_digest(&self, context: &mut Context<impl Storage>, from: NodeId, theirs: &NewsDigest) {
         if *theirs != self.history.digest() {
             context.send(from, NodeMessage::Layout(self.history.news()));
@@ -232,8 +263,10 @@ impl Layouts {
     }
 
     /// Schedules an update for a node if the state that it sent differs from this node's.
-    pub(super) fn update_if_behind(&mut self, node: NodeId, theirs: &News) {
-        if !self.history.tells(theirs) {
+    pub(super) fn update_if_behind(&mut self, context: &Context<impl Storage>, node: NodeId, theirs: &News) {
+        // In a large cluster some progress report always differs, and responding to those would multiply the gossip.
+        let is_worthwhile = context.batching.is_zero() || !self.history.active().eq(&theirs.chain);
+        if is_worthwhile && !self.history.tells(theirs) {
             self.gossip.note_behind(node);
         }
     }

@@ -189,7 +189,13 @@ impl LocalStore {
             self.check.due = None;
             if !silent.is_empty() || !self.check.confirmed {
                 let is_late = self.check.confirmed && now >= self.check.until;
-                self.check.due = Some(now + if is_late { SLOW_RETRY_INTERVAL } else { RETRY_INTERVAL });
+                self.check.due = Some(
+                    now + if is_late {
+                        SLOW_RETRY_INTERVAL + context.batching * 10
+                    } else {
+                        RETRY_INTERVAL + context.batching
+                    },
+                );
             }
             silent.into_iter().for_each(|node| context.send(node, self.report(me)));
         }

@@ -4,7 +4,8 @@
 //! ```text
 //! handlers/                  passes each input to the parts, and their results to each other
 //! status                     read-only queries
-//! join, introductions        joining a cluster, and letting others join
+//! copies                     keeps a copy of the data directory from harming its cluster
+//! join, seeds, introductions joining a cluster, and letting others join
 //! local_store, peer_stores   store identities, which expose stale copies and clones
 //! layouts, departure         the active layouts, rebalancing progress, and leaving
 //! consensus                  Paxos on the next layout, for `layout_requests`, `reconciler`, `versions` and `group`
@@ -20,6 +21,7 @@ mod announce;
 mod barrier;
 mod consensus;
 mod context;
+mod copies;
 mod departure;
 mod group;
 mod handlers;
@@ -36,6 +38,7 @@ mod removal;
 mod routing;
 mod rows;
 mod saved_members;
+mod seeds;
 mod status;
 mod store_identities;
 mod user_events;
@@ -45,6 +48,8 @@ use core::time::Duration;
 
 use self::consensus::Consensus;
 use self::context::Context;
+use self::copies::CopyGuard;
+pub use self::copies::fork;
 use self::departure::Departure;
 use self::group::GroupState;
 pub(crate) use self::interface::{FromShard, Identity, ToShard};
@@ -60,6 +65,7 @@ pub use self::rows::StartError;
 #[cfg(feature = "sim")]
 pub(crate) use self::rows::level_of_rows;
 use self::saved_members::SavedMembers;
+use self::seeds::Seeds;
 use self::user_events::UserEvents;
 use self::versions::Versions;
 use crate::broadcast::Broadcast;
@@ -77,6 +83,7 @@ pub struct Node<S> {
     membership: Membership,
     saved_members: SavedMembers,
     joining: Joining,
+    copy_guard: CopyGuard,
     local_store: LocalStore,
     peer_stores: PeerStores,
     layouts: Layouts,
@@ -113,14 +120,14 @@ impl<S: Storage> Node<S> {
         let local_store = LocalStore::new(&rows, rng.u64(), now);
         let membership = Membership::new(me, start.config.timing, rng.fork(), rows.members);
         let broadcast = Broadcast::new(start.node.clone(), start.config.timing, rng.fork(), start.wall.0);
-        let mut joining = Joining::default();
-        joining.try_seeds(start.seeds.iter().filter(|seed| **seed != start.address).cloned().collect(), now);
+        let joining = Joining::new(Seeds::new(&start, rows.identity.is_some(), now), now);
         let history = rows.history.unwrap_or_else(|| History::begin(Layout::default(), &start.config.cluster));
         let mut node = Self {
             context: Context::new(start, storage, rng, rows.boot, rows.identity),
             membership,
             saved_members: SavedMembers::default(),
             joining,
+            copy_guard: CopyGuard::default(),
             local_store,
             peer_stores: PeerStores::new(rows.peer_stores),
             layouts: Layouts::new(history, now),
@@ -144,6 +151,7 @@ impl<S: Storage> Node<S> {
     /// Panics if the previous step's outputs were not drained, or if time goes backwards.
     pub fn step(&mut self, now: Time, input: Input) -> Outputs<'_, Output> {
         self.context.begin_step(now);
+        self.context.set_cluster_size(self.membership.counts().size());
         self.on_input(input);
         self.context.effects.clear_cause();
         self.on_time();
@@ -151,8 +159,15 @@ impl<S: Storage> Node<S> {
         if self.local_store.is_confirmed() {
             self.routing.publish(&mut self.context, &self.membership, &self.layouts, &self.peer_stores);
         }
+        self.copy_guard.filter(&mut self.context, &self.membership, self.layouts.newest());
         self.context.end_step(self.next_wake());
         self.context.effects.outputs()
+    }
+
+    /// Makes the node bootstrap a cluster only when its join request reaches itself. Call it before the first step if a
+    /// seed may stand for several nodes, or if the runtime picks the node that bootstraps.
+    pub const fn leave_bootstrap_to_runtime(&mut self) {
+        self.joining.polls.is_bootstrap_external = true;
     }
 
     /// Sets the sampling interval for [`crate::config::Trace::Followed`]: in each interval, one message without a prior

@@ -150,7 +150,9 @@ impl PeerStores {
     fn replace(&mut self, membership: &Membership, layout: &Layout, node: NodeId, known: StoreIdentities) -> Batch {
         let is_gone =
             |other: &&NodeId| **other != node && !layout.is_owner(other) && membership.member(other).is_none();
-        let gone: Vec<NodeId> = self.by_node.keys().filter(is_gone).cloned().collect();
+        // Searching for each of many new members would take quadratic time.
+        let has_surplus = self.by_node.len() as u64 >= membership.counts().size();
+        let gone: Vec<NodeId> = self.by_node.keys().take_while(|_| has_surplus).filter(is_gone).cloned().collect();
         let mut batch = Batch::default();
         for other in &gone {
             batch.remove(Space::Meta, rows::identities_key(other));

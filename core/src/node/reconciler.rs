@@ -22,6 +22,11 @@ pub(super) const BATCH_DELAY: Duration = Duration::from_millis(200);
 /// The extra delay for each further owner in line, so that proposals rarely compete.
 const STAGGER: Duration = Duration::from_millis(500);
 
+/// The gossip rounds for which a large cluster collects further changes.
+const ADMISSION_ROUNDS: u32 = 6;
+/// The same during a rebalancing.
+const SETTLING_ROUNDS: u32 = 40;
+
 /// The timers of the changes that the member list requires.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Reconciler {
@@ -101,7 +106,10 @@ impl Reconciler {
             return None;
         }
         let since = *self.wanted_since.get_or_insert_with(|| context.now());
-        if context.now().since(since) < BATCH_DELAY + stagger {
+        // A new layout restarts every owner's progress, so a large cluster first gives the current one time to settle.
+        let rounds = if history.is_settled() { ADMISSION_ROUNDS } else { SETTLING_ROUNDS };
+        let turns = u32::try_from(stagger.as_millis() / STAGGER.as_millis()).unwrap_or_default();
+        if context.now().since(since) < BATCH_DELAY + stagger + context.batching * (rounds + turns * ADMISSION_ROUNDS) {
             return None;
         }
         history.layout().with(changes, &context.start.config.cluster).ok()

@@ -184,7 +184,11 @@ fn read_identities<S: Storage>(storage: &S) -> Result<SortedMap<NodeId, StoreIde
     Ok(peer_stores)
 }
 
-fn read<S: Storage, T: DeserializeOwned>(storage: &S, key: &[u8], name: &'static str) -> Result<Option<T>, StartError> {
+pub(super) fn read<S: Storage, T: DeserializeOwned>(
+    storage: &S,
+    key: &[u8],
+    name: &'static str,
+) -> Result<Option<T>, StartError> {
     storage.get(Space::Meta, key)?.map(|row| postcard::from_bytes(&row).map_err(|_| StartError::Row(name))).transpose()
 }
 

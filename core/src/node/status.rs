@@ -9,7 +9,7 @@ use super::{Node, layout_requests, removal};
 use crate::broadcast::UserEvent;
 use crate::causality::ContextSecret;
 use crate::config::ClusterConfig;
-use crate::id::{ActorId, ClusterId, NodeId};
+use crate::id::{ActorId, Address, ClusterId, NodeId};
 use crate::layout::{Active, Change, ChangeError, Layout, Outlook, Plan, Progress, Rings};
 use crate::level::Level;
 use crate::membership::{Membership, State};
@@ -123,12 +123,39 @@ impl<S: Storage> Node<S> {
         layout.forced(&changes, &self.context.start.config.cluster)
     }
 
+    /// Returns the seeds that belong to another cluster.
+    pub fn foreign_seeds(&self) -> impl ExactSizeIterator<Item = &Address> {
+        self.joining.polls.foreign()
+    }
+
+    /// Describes [`Self::foreign_seeds`] and the remedy, if there are any.
+    #[must_use]
+    pub fn foreign_seeds_warning(&self) -> Option<String> {
+        self.joining.polls.describe_foreign()
+    }
+
+    /// Describes the cause and the remedy if this process has found its node running elsewhere, and has fallen silent.
+    #[must_use]
+    pub fn duplicate_warning(&self) -> Option<String> {
+        self.copy_guard.describe_duplicate(self.id())
+    }
+
     /// Returns the reason why the node is not ready to serve, or `None` if it is ready.
     #[must_use]
     pub fn not_ready(&self) -> Option<String> {
         let layout = self.layouts.newest();
-        if !self.context.has_cluster() {
+        if !self.context.has_cluster() || self.joining.is_undecided(&self.context, &self.membership) {
             return Some(self.joining.status());
+        }
+        if let Some(duplicate) = self.duplicate_warning() {
+            return Some(duplicate);
+        }
+        // A few stray seeds do not outweigh a cluster, and of a split one at most the larger part serves.
+        if self.foreign_seeds().len() >= layout.len().max(1) {
+            return self.foreign_seeds_warning();
+        }
+        if layout.len() == 1 && self.joining.polls.is_awaiting_responses(self.context.now()) {
+            return Some("it is waiting for its seeds to respond".to_string());
         }
         if !self.local_store.is_confirmed() {
             return Some(self.unconfirmed_reason());
@@ -146,6 +173,13 @@ impl<S: Storage> Node<S> {
         let replication = self.context.start.config.cluster.replication;
         let needed = usize::from(replication.r.max(replication.w).get()).min(layout.len());
         (live < needed).then(|| format!("only {live} of the owners are alive, a quorum needs {needed}"))
+    }
+
+    /// Returns true if the layout still names an earlier store of this node. It may serve, but cannot vote on layouts, so
+    /// the next disk must not be replaced yet.
+    #[must_use]
+    pub fn awaits_readmission(&self) -> bool {
+        self.layouts.newest().role(self.id()).is_some_and(|role| role.store != self.actor())
     }
 
     fn unconfirmed_reason(&self) -> String {

@@ -122,6 +122,8 @@ pub struct Raft {
     role: Role,
     /// The last entry that all members have, as reported by the leader.
     everywhere: Index,
+    /// The commit index in the first message from a leader.
+    first_leader_commit: Option<Index>,
     /// The leader of the current term, once known.
     leader: Option<SeatId>,
     heard_at: Option<Time>,
@@ -156,6 +158,7 @@ impl Raft {
             log,
             role: Role::Follower,
             everywhere: Index(0),
+            first_leader_commit: None,
             leader: None,
             heard_at: None,
             due: now,
@@ -396,6 +399,7 @@ impl Raft {
         }
         self.role = Role::Follower;
         (self.leader, self.heard_at) = (Some(from), Some(now));
+        self.first_leader_commit.get_or_insert(leader_commit);
         self.backoff = Backoff::default();
         self.reset_election_timer(now);
         let has_room = self.disk == Disk::Free;

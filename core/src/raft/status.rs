@@ -7,6 +7,12 @@ use super::{Index, Raft, Role};
 use crate::id::SeatId;
 
 impl Raft {
+    /// Returns whether this member has every entry that was committed when it first heard from a leader.
+    pub(crate) fn has_caught_up(&self) -> bool {
+        let stored = self.commit_index.min(self.durable.last.index);
+        self.is_leader() || self.first_leader_commit.is_some_and(|index| stored >= index)
+    }
+
     /// Returns whether this member is a candidate or pre-candidate.
     #[must_use]
     pub const fn is_candidate(&self) -> bool {

@@ -13,6 +13,7 @@
 
 mod clocks;
 mod counting;
+mod flow;
 mod interface;
 mod listing;
 mod replica;
@@ -138,9 +139,6 @@ impl<S: Storage> Shard<S> {
             ShardMessage::Hint { request, layout, target, key, set, fresh } => {
                 let write = ReplicaWrite { key: &key, set: &set, fresh };
                 context.serve_hint(RequestHeader { from, request, layout }, &target, write);
-            }
-            ShardMessage::HandOff { request, layout, key, set } => {
-                context.serve_hand_off(RequestHeader { from, request, layout }, &key, &set);
             }
             ShardMessage::Forward { request, hops, body } => {
                 self.requests.on_forward(context, from, request, hops, body);
@@ -293,6 +291,12 @@ impl<S: Storage> Shard<S> {
     #[must_use]
     pub fn hints(&self) -> BTreeMap<NodeId, u64> {
         self.context.hints().by_target().iter().map(|(node, count)| (node.clone(), *count)).collect()
+    }
+
+    /// Returns for how long a rebalancing, or a handoff to a live owner, has made no progress.
+    #[must_use]
+    pub fn transfer_stalled_for(&self) -> Duration {
+        self.upkeep.waiting_since(&self.context).map_or(Duration::ZERO, |since| self.context.effects.now.since(since))
     }
 
     /// Returns the anti-entropy and repair counters since start-up.

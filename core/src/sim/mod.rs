@@ -29,7 +29,7 @@ pub use engine::key_on_disk::{KeyOnDisk, RowOnDisk};
 pub use engine::{HELD_FOR, World};
 pub use experiments::bench::Bench;
 pub use experiments::placement::{PartitionsRow, TokensRow};
-pub use experiments::{gossip, pair, soak};
+pub use experiments::{gossip, growth, pair, soak};
 pub use playback::{player, script};
 pub use schedule::action::{
     Action, ClientOperation, DiskFate, DiskFault, LayoutChange, MessageFate, Network, RequestOptions, Setting,
@@ -42,6 +42,8 @@ pub use schedule::workload::{Popularity, Workload};
 pub use schedule::{Schedule, Step};
 pub use swarm::generate::{Mode, fingerprint};
 pub use swarm::minimize::{Minimized, Progress, minimize, minimize_by};
+pub use swarm::slow_links;
 pub use swarm::story::{Line, Story};
+pub use world::bandwidth::Bandwidth;
 pub use world::disk::{Corruption, SimStore};
 pub use world::host::node_name;

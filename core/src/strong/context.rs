@@ -52,6 +52,11 @@ impl<S> Context<S> {
         &self.start.node
     }
 
+    /// Returns true if this process began with an empty store.
+    pub(super) const fn is_new_store(&self) -> bool {
+        self.start.boot == 1
+    }
+
     pub(super) const fn config(&self) -> &Config {
         &self.start.config
     }

@@ -2,6 +2,7 @@
 
 use super::Strong;
 use super::leader::notify_if_removed;
+use super::readiness::NO_MEMBER;
 use super::requests::Caller;
 use crate::event::EventKind;
 use crate::id::{GroupId, NodeId, SeatId};
@@ -36,6 +37,10 @@ impl<S: Storage> Strong<S> {
                 if let Some(replica) = membership.replica_of(group).filter(|replica| replica.leads()) {
                     leadership.reconfiguration.on_not_member(context, replica, seat);
                 }
+            }
+            StrongMessage::Seated { group, seat: NO_MEMBER } => self.on_readiness_query(from, group),
+            StrongMessage::Dismissed { seat: NO_MEMBER, .. } | StrongMessage::Removed { seat: NO_MEMBER, .. } => {
+                self.readiness.note_unneeded();
             }
             StrongMessage::Dismissed { group, seat } => membership.on_removed(context, requests, group, seat, None)?,
             StrongMessage::Removed { group, seat, committed } => {
@@ -84,6 +89,14 @@ impl<S: Storage> Strong<S> {
         Ok(())
     }
 
+    fn on_readiness_query(&mut self, from: &NodeId, group: GroupId) {
+        if let Some(replica) = self.membership.replica_of(group)
+            && self.leadership.reconfiguration.can_do_without(&self.context, &replica.raft, from)
+        {
+            notify_if_removed(&mut self.context, replica, from, NO_MEMBER);
+        }
+    }
+
     fn on_raft(
         &mut self,
         node: &NodeId,
@@ -110,6 +123,7 @@ impl<S: Storage> Strong<S> {
             return Ok(());
         }
         if leader == *from {
+            self.readiness.note_leader(context.now());
             membership.on_live_leader(context, requests, group, term)?;
         }
         requests.note_leader(context.now(), membership.replica(), group, term, leader);

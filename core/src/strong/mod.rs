@@ -4,6 +4,7 @@
 //! coordinates the parts below. Each owns its state, and uses only those listed after it.
 //!
 //! ```text
+//! readiness        whether the next node may be stopped
 //! recovery         an operator's recovery from quorum loss
 //! leader/          the leader's duties: configuration changes and maintenance commands
 //! membership/      whether this store is a Raft member; owns the replica
@@ -22,6 +23,7 @@ mod interface;
 mod leader;
 mod membership;
 mod messages;
+mod readiness;
 mod recovery;
 mod replica;
 mod requests;
@@ -36,6 +38,7 @@ pub use self::interface::{Input, Output, Start};
 use self::leader::Leadership;
 use self::membership::Membership;
 pub(crate) use self::membership::demote;
+use self::readiness::Readiness;
 use self::recovery::Recovery;
 #[cfg(feature = "sim")]
 pub(crate) use self::replica::seat_of;
@@ -69,6 +72,7 @@ pub struct Strong<S> {
     requests: Requests,
     leadership: Leadership,
     recovery: Recovery,
+    readiness: Readiness,
     upkeep_due: Time,
     is_stopping: bool,
     /// The entries that the last step applied.
@@ -90,6 +94,7 @@ impl<S: Storage> Strong<S> {
             context,
             leadership: Leadership::default(),
             recovery: Recovery::default(),
+            readiness: Readiness::default(),
             upkeep_due: now,
             is_stopping: false,
             #[cfg(feature = "sim")]
@@ -170,6 +175,7 @@ impl<S: Storage> Strong<S> {
             self.upkeep_due = now + UPKEEP_INTERVAL;
             let has_retried = requests.retry_overdue(now);
             membership.run_background_jobs(context, requests)?;
+            self.readiness.update(context, membership.replica(), requests.leader.remote(context));
             recovery.advance(context, requests, membership);
             let needs_leader = has_retried || requests.lacks_leader();
             leadership.run_background_jobs(context, membership.replica_mut(), &requests.leader, needs_leader)?;

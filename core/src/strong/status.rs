@@ -2,6 +2,7 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -70,6 +71,25 @@ impl<S: Storage> Strong<S> {
     pub fn corruption(&self) -> Option<&str> {
         let Some(replica) = self.membership.replica() else { return self.membership.unreadable() };
         replica.health.corruption()
+    }
+
+    /// Returns why stopping another node could endanger the strong keys, or `None` if this node is ready. It
+    /// complements [`crate::node::Node::not_ready`].
+    #[must_use]
+    pub fn not_ready(&self) -> Option<&'static str> {
+        (!self.readiness.is_ready(&self.context)).then_some(
+            match (self.membership.replica(), self.requests.leader.node()) {
+                (_, None) => "it is waiting for a leader of the strong keys: see `quorate strong status`",
+                (Some(_), _) => "it is catching up with the strong keys",
+                (None, _) => "it is waiting for the strong keys to have all their voters: see `quorate strong status`",
+            },
+        )
+    }
+
+    /// Returns for how long a snapshot that this node is sending has made no progress.
+    #[must_use]
+    pub fn transfer_stalled_for(&self) -> Duration {
+        self.membership.replica().map_or(Duration::ZERO, |replica| replica.snapshot_stalled_for(self.context.now()))
     }
 
     /// Returns the number of snapshots that this node is sending.

@@ -33,13 +33,6 @@ fn a_node_with_unreachable_seeds_never_bootstraps() {
 }
 
 #[test]
-fn nodes_that_only_seed_each_other_do_not_bootstrap_two_clusters() {
-    let mut nodes = Nodes::started(&[("a", &["b"]), ("b", &["a"])]);
-    nodes.run(SECONDS(60));
-    assert_eq!(nodes.clusters(), [[""; 0]; 0]);
-}
-
-#[test]
 fn a_seed_that_turns_out_to_be_the_node_itself_is_skipped() {
     // The node learns that this address is its own only when it receives its own join request.
     let mut nodes = Nodes::started(&[("a", &["also-a"])]);

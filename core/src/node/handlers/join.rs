@@ -54,6 +54,13 @@ impl<S: Storage> Node<S> {
         }
     }
 
+    /// Returns whether it is known yet if joining another cluster would lose anything.
+    pub(super) fn knows_own_data(&mut self) -> bool {
+        self.group.knows_own_strong_keys(&self.context)
+            || !self.context.has_cluster()
+            || self.joining.is_established(&self.membership)
+    }
+
     pub(super) fn on_join(&mut self, from: &NodeId, cluster: Option<ClusterId>, join: JoinRequest) {
         let context = &mut self.context;
         if join.member.node == *context.me() {
@@ -91,6 +98,10 @@ impl<S: Storage> Node<S> {
     }
 
     pub(super) fn on_refused(&mut self, from: &NodeId, reached_at: Option<&Address>, reason: String) {
+        if let Some(holder) = reached_at.and_then(|at| self.copy_guard.on_refused(&self.membership, from, at, &reason))
+        {
+            self.joining.send_request(&mut self.context, &self.membership, self.local_store.nonce(), holder);
+        }
         let addresses = [reached_at, self.versions.address_of(from)];
         self.joining.on_refused(&mut self.context, &self.membership, from, addresses, reason);
     }

@@ -17,7 +17,7 @@ impl<S: Storage> Node<S> {
                 self.context.effects.event(|| EventKind::TwoLayouts { other: from.clone(), version });
             }
             self.learn_layout(news);
-            self.layouts.update_if_behind(from, news);
+            self.layouts.update_if_behind(&self.context, from, news);
         }
         self.local_store.note_layout_received();
     }
@@ -78,6 +78,9 @@ impl<S: Storage> Node<S> {
     }
 
     pub(super) fn layouts_on_time(&mut self) {
+        if self.layouts.is_evaluation_due(self.context.now()) {
+            self.update_progress();
+        }
         if self.layouts.on_time(&mut self.context, &self.membership) {
             // A member that reads were waiting for may have died.
             self.update_progress();

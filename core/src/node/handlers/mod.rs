@@ -9,11 +9,11 @@ mod proposals;
 
 use super::store_identities::StoreIdentity;
 use super::{FromShard, Input, Node};
-use crate::broadcast::BroadcastMessage;
+use crate::broadcast::{BroadcastMessage, Reply};
 use crate::event::EventKind;
 use crate::id::NodeId;
 use crate::membership::{Membership, State};
-use crate::message::{Envelope, Message, NodeMessage};
+use crate::message::{Envelope, Message, NodeMessage, SEED_POLL};
 use crate::storage::Storage;
 use crate::time::Time;
 
@@ -84,6 +84,13 @@ impl<S: Storage> Node<S> {
             NodeMessage::Invite { address } => {
                 self.joining.on_invite(&mut self.context, &self.membership, &from, envelope.cluster, address);
             }
+            NodeMessage::Broadcast(BroadcastMessage::Reply { id: SEED_POLL, reply: Reply::Answer(payload) })
+                if !ours =>
+            {
+                if self.knows_own_data() {
+                    self.joining.on_poll(&mut self.context, &self.membership, self.local_store.nonce(), &payload);
+                }
+            }
             _ if !ours => {
                 self.context.reject(from, "the sender belongs to another cluster, or one side has none yet");
             }
@@ -130,7 +137,7 @@ impl<S: Storage> Node<S> {
             FromShard::Cleared { .. } | FromShard::Forgotten { .. } => {}
             FromShard::WaitsForCorrupt { key, giver } => self.layouts.note_corrupt(key, giver),
             FromShard::HoldsData => self.joining.note_data(),
-            FromShard::LayoutDiffers(peer) => self.layouts.compare(&mut self.context, peer),
+            FromShard::LayoutDiffers(peer) => self.layouts.on_mismatch(&mut self.context, peer),
             FromShard::RaftMembership { is_member } => {
                 self.group.on_raft_membership(is_member);
                 self.leave_if_handed_off();
@@ -149,12 +156,16 @@ impl<S: Storage> Node<S> {
             if self.membership.next_wake().is_some_and(|at| at <= self.context.now()) {
                 self.update_membership(Membership::on_timer);
             }
+            self.saved_members.on_time(&mut self.context, &self.membership);
             self.layouts_on_time();
             self.identity_on_time();
             self.proposals_on_time();
         }
-        let knows_own_data = self.group.knows_own_strong_keys(&self.context);
-        self.joining.on_time(&mut self.context, &self.membership, self.local_store.nonce(), knows_own_data);
+        let knows_own_data = self.knows_own_data();
+        if self.joining.on_time(&mut self.context, &self.membership, self.local_store.nonce(), knows_own_data) {
+            self.bootstrap();
+            return self.on_time();
+        }
         self.joining.introductions.expire(&mut self.context);
         if has_cluster {
             self.user_events.on_time(&mut self.context, &self.membership);

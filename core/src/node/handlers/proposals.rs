@@ -85,7 +85,7 @@ impl<S: Storage> Node<S> {
         changes.extend(self.versions.raise_when_due(context, membership, history));
         changes.extend(self.group.next_change(context, membership, layout));
         let next = self.reconciler.layout_when_due(context, history, &changes, stagger);
-        next.or_else(|| self.consensus.left_undecided(context.now(), self.layouts.id(), stagger))
+        next.or_else(|| self.consensus.left_undecided(context, self.layouts.id(), stagger))
     }
 
     /// Sends the current Paxos request to every voter that has not responded. This node votes last.

@@ -23,6 +23,7 @@ use crate::message::{CollectionMessage, Envelope, Message, ShardMessage};
 use crate::node::{FromShard, NodeEvent, Picture, StartError};
 use crate::planted::{Planted, PlantedBug};
 use crate::shard::clocks::Clocks;
+use crate::shard::flow::Flow;
 use crate::shard::interface::{Output, Start};
 use crate::shard::task::Task;
 use crate::sorted::{SortedMap, SortedSet};
@@ -44,6 +45,7 @@ pub(in crate::shard) struct Context<S> {
     /// The expired values awaiting garbage collection, for reporting.
     pub(in crate::shard) waiting: Waiting,
     pub(in crate::shard) clocks: Clocks,
+    pub(in crate::shard) flow: Flow,
     next_request: u64,
     pub(in crate::shard) storage: S,
     pub(super) barrier: Barrier,
@@ -89,6 +91,7 @@ impl<S: Storage> Context<S> {
             numbers: AntiEntropyView::default(),
             waiting: Waiting::default(),
             clocks: Clocks::new(now),
+            flow: Flow::default(),
             next_request: first_request(&start),
             barrier: Barrier::default(),
             issuers: rows.issuers,

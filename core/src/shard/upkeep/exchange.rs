@@ -6,7 +6,8 @@
 //! peers at a time. An exchange descends the two Merkle trees (see `merkle`) where they differ, until few enough
 //! entries remain to list them. A differing key is *rechecked* after a short delay, and repaired only if neither side
 //! has changed it. A change means that a write is in flight, which a repair would only duplicate. The initiator merges
-//! the peer's set, and sends the result back if the peer is stale.
+//! the peer's set, and sends the result back if the peer is stale. Large objects go through `pushes` instead, from both
+//! sides, and the exchange pauses until they have arrived.
 //!
 //! Every request and response waits until the data it exposes is durable. If a response times out, the exchange is
 //! aborted and the slice is compared again in its next turn.
@@ -18,6 +19,8 @@ use core::time::Duration;
 
 use super::compare::{find, group, list};
 use super::job::{Job, RoutingChange};
+use super::probes;
+use super::pushes::{self, note_repair};
 use crate::causality::SiblingSet;
 use crate::event::{EventId, EventKind};
 use crate::hash::{Position, Slice, StableHasher};
@@ -34,8 +37,10 @@ use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::{Storage, StorageError};
 use crate::time::Time;
 
-/// The time after which a missing response aborts an exchange.
+/// The time after which a response is late. That of the first request then aborts the exchange.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(2_000);
+/// The longest wait for a late response that is not known to be lost.
+const LATE_RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The delay before rechecking a differing key. It is longer than a write takes to reach all owners.
 const RECHECK_DELAY: Duration = Duration::from_millis(500);
 /// The lower bound on the configured interval between exchanges.
@@ -63,6 +68,7 @@ struct Exchange {
     arcs: Arc<SortedMap<NodeId, Arcs>>,
     request: RequestId,
     asked: Awaiting,
+    sent_at: Time,
     due: Time,
     cause: Option<EventId>,
     /// Tree nodes that differ and still have to be searched.
@@ -85,6 +91,8 @@ enum Awaiting {
     /// The end of the delay before the recheck.
     RecheckDelay,
     Again(Vec<Difference>),
+    /// The arrival of large objects.
+    Pushes,
 }
 
 /// The next step of an exchange.
@@ -110,13 +118,18 @@ impl Exchanges {
         asked: &Question,
     ) {
         let RequestHeader { from, request, layout } = header;
-        let result = context.check_layout(from, layout).and_then(|()| {
+        let mut result = context.check_layout(from, layout).and_then(|()| {
             let shared = self.shared(context, slice);
             match shared.get(from) {
                 Some(arcs) if context.can_compare(slice) => find(context, slice, arcs, asked).map_err(Refusal::Storage),
                 _ => Ok(Finding::NotNow),
             }
         });
+        if let Ok(Finding::Again { objects, .. }) = &mut result {
+            for (key, set) in objects.extract_if(.., |(_, set)| pushes::is_large(set)) {
+                pushes::push_repair(context, from, key, set);
+            }
+        }
         let answer = ShardMessage::Exchange(ExchangeMessage::Answer { request, result });
         context.send_once_durable(from.clone(), slice, answer);
     }
@@ -161,6 +174,7 @@ impl Exchanges {
             arcs: all.clone(),
             request: RequestId(0),
             asked: Awaiting::Root,
+            sent_at: context.effects.now,
             due: context.effects.now,
             cause: context.effects.cause,
             nodes: BTreeSet::new(),
@@ -182,7 +196,7 @@ impl Exchanges {
         let request = context.new_request();
         let layout = context.routing().rings.id;
         exchange.request = request;
-        exchange.asked = asked;
+        (exchange.asked, exchange.sent_at) = (asked, context.effects.now);
         exchange.due = context.effects.now + RESPONSE_TIMEOUT;
         let message = ShardMessage::Exchange(ExchangeMessage::Ask { request, layout, question });
         context.send_once_durable(peer.clone(), exchange.slice, message);
@@ -198,7 +212,7 @@ impl Exchanges {
         result: Result<Finding, Refusal>,
     ) {
         let Some(exchange) = self.running.get_mut(from).filter(|exchange| exchange.request == request) else { return };
-        if matches!(exchange.asked, Awaiting::RecheckDelay) {
+        if matches!(exchange.asked, Awaiting::RecheckDelay | Awaiting::Pushes) {
             return;
         }
         exchange.cause = context.effects.cause;
@@ -227,6 +241,14 @@ impl Exchanges {
         if !context.can_compare(exchange.slice) {
             // A listing has revealed that the tree is broken.
             return self.begin_waiting(context);
+        }
+        if matches!(exchange.asked, Awaiting::Again(_) | Awaiting::Pushes) && context.flow.is_busy(peer) {
+            // Short transfers resume the exchange promptly, and long ones are checked rarely.
+            let (now, pause) = (context.effects.now, context.effects.now.since(exchange.sent_at) / 4);
+            exchange.due = now + pause.clamp(Duration::from_millis(1), probes::CHECK_INTERVAL);
+            exchange.asked = Awaiting::Pushes;
+            self.running.insert(peer.clone(), exchange);
+            return;
         }
         match next_step(context, &mut exchange, arcs) {
             Ok(Next::Ask(question, asked)) => self.ask_peer(context, peer, exchange, question, asked),
@@ -307,10 +329,14 @@ impl Exchanges {
         if we {
             note_repair(context, key, context.start.node.clone());
         }
-        if they {
+        if they && pushes::is_large(&merged) {
+            pushes::push_repair(context, peer, key.clone(), merged);
+        } else if they {
             note_repair(context, key, peer.clone());
             let repair = ShardMessage::Repair { layout: context.routing().rings.id, key: key.clone(), set: merged };
             context.send_once_durable(peer.clone(), Position::of(key).slice(), repair);
+        }
+        if they {
             context.send_floor_if_stale(peer, key, theirs);
         }
         if let Some(exchange) = self.running.get_mut(peer).filter(|_| we || they) {
@@ -321,6 +347,12 @@ impl Exchanges {
 }
 
 impl Exchange {
+    fn may_get_response<S: Storage>(&self, context: &mut Context<S>, peer: &NodeId) -> bool {
+        !matches!(self.asked, Awaiting::Root)
+            && context.effects.now.since(self.sent_at) < LATE_RESPONSE_TIMEOUT
+            && !probes::is_lost(context, peer, self.slice, self.sent_at)
+    }
+
     /// Records the peer's response. Fails if it does not match the request.
     fn take(&mut self, finding: &Finding) -> Result<(), &'static str> {
         match (core::mem::replace(&mut self.asked, Awaiting::Root), finding) {
@@ -366,7 +398,9 @@ impl Exchange {
 }
 
 fn next_step<S: Storage>(context: &mut Context<S>, exchange: &mut Exchange, arcs: &Arcs) -> Result<Next, StorageError> {
-    if matches!(exchange.asked, Awaiting::RecheckDelay | Awaiting::Again(_)) && !exchange.found.is_empty() {
+    if matches!(exchange.asked, Awaiting::RecheckDelay | Awaiting::Again(_) | Awaiting::Pushes)
+        && !exchange.found.is_empty()
+    {
         let again = unchanged_differences(context, exchange)?;
         if !again.is_empty() {
             let entries = again.iter().map(|found| Entry { at: found.at, digest: found.answerer }).collect();
@@ -478,11 +512,6 @@ fn listings<S: Storage>(
     Ok(listings)
 }
 
-fn note_repair<S: Storage>(context: &mut Context<S>, key: &Key, replica: NodeId) {
-    context.numbers.keys_repaired += 1;
-    context.effects.event(|| EventKind::Repaired { key: key.clone(), replica });
-}
-
 impl Job for Exchanges {
     /// Staggers the first turns over the interval, so that the slices of all nodes are not compared at once.
     fn new<S: Storage>(context: &Context<S>) -> Self {
@@ -518,8 +547,10 @@ impl Job for Exchanges {
         let is_due = |(peer, exchange): (&NodeId, &Exchange)| (exchange.due <= now).then(|| peer.clone());
         let due: Vec<NodeId> = self.running.iter().filter_map(is_due).collect();
         for peer in due {
-            match self.running[&peer].asked {
-                Awaiting::RecheckDelay => self.advance(context, &peer),
+            let exchange = self.running.get_mut(&peer).expect("it is due");
+            match exchange.asked {
+                Awaiting::RecheckDelay | Awaiting::Pushes => self.advance(context, &peer),
+                _ if exchange.may_get_response(context, &peer) => exchange.due = now + probes::CHECK_INTERVAL,
                 _ => self.abort(context, &peer),
             }
         }

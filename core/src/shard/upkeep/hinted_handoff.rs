@@ -12,12 +12,13 @@ use core::time::Duration;
 use bytes::Bytes;
 
 use super::job::Job;
+use super::{probes, pushes};
 use crate::event::EventKind;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId, RequestId};
 use crate::layout::LayoutId;
 use crate::limits;
-use crate::message::{Answer, Refusal, ShardMessage};
+use crate::message::{Answer, Refusal};
 use crate::node::{FromShard, Picture};
 use crate::planted::PlantedBug;
 use crate::ring::Ring;
@@ -27,9 +28,6 @@ use crate::shard::task::Task;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::{Page, PageLimit, Storage, StorageError};
 use crate::time::Time;
-
-/// The time after which a batch stops waiting for responses.
-const BATCH_TIMEOUT: Duration = Duration::from_millis(1_000);
 
 /// A hint in flight.
 #[derive(Clone, Debug)]
@@ -68,6 +66,8 @@ pub(super) struct Delivery {
     in_flight: SortedMap<RequestId, Bytes>,
     /// Hints that are blocked because their owner is down, with the layout under which that was determined.
     waiting: SortedMap<(Slice, NodeId), LayoutId>,
+    /// The time since which hints for each live owner have been sent, and none was delivered.
+    undelivered_since: SortedMap<NodeId, Time>,
 }
 
 impl Delivery {
@@ -99,6 +99,8 @@ impl Delivery {
         let Some(mut place) = self.next_place(context, &picture) else {
             self.skipped.clear();
             context.recount_hints();
+            let targets = context.hints().by_target();
+            self.undelivered_since.retain(|node, _| targets.contains_key(node) && !picture.down.contains(node));
             self.due = (!context.hints().is_empty()).then_some(again);
             return;
         };
@@ -118,7 +120,7 @@ impl Delivery {
             self.waiting.insert((place.slice, place.target.clone()), picture.rings.id);
         }
         self.place = Some(place);
-        let wait = if self.all_answered() { Duration::ZERO } else { BATCH_TIMEOUT };
+        let wait = if self.all_answered() { Duration::ZERO } else { pushes::LATE_AFTER };
         self.due = Some(now + wait);
     }
 
@@ -196,6 +198,7 @@ impl Delivery {
         }
         let sent = Sent { row: row.clone(), key: key.clone(), waiting: waiting.clone(), acked: SortedSet::new() };
         self.sent.insert(place.clone(), sent);
+        self.undelivered_since.entry(target).or_insert(context.effects.now);
         let layout = picture.rings.id;
         for node in waiting {
             let request = context.new_request();
@@ -203,8 +206,7 @@ impl Delivery {
             if node == context.start.node {
                 context.serve_hand_off(RequestHeader { from: &node, request, layout }, &key, &hint.set);
             } else {
-                let message = ShardMessage::HandOff { request, layout, key: key.clone(), set: hint.set.clone() };
-                context.send(node, at.slice(), message);
+                pushes::push(context, node, request, key.clone(), hint.set.clone());
             }
         }
         Ok(false)
@@ -228,6 +230,7 @@ impl Delivery {
         if !is_delivered {
             return;
         }
+        self.undelivered_since.remove(&target);
         let (row, key) = (sent.row.clone(), sent.key.clone());
         match context.forget_hint(place, &row) {
             Ok(true) => {
@@ -253,8 +256,17 @@ impl Job for Delivery {
         self.due
     }
 
+    fn waiting_since<S: Storage>(&self, _: &Context<S>) -> Option<Time> {
+        self.undelivered_since.values().copied().min()
+    }
+
     fn on_time<S: Storage>(&mut self, context: &mut Context<S>) {
-        if self.due.is_some_and(|due| due <= context.effects.now) {
+        if self.due.is_none_or(|due| due > context.effects.now) {
+            return;
+        }
+        if context.flow.is_pushing(self.in_flight.keys()) {
+            self.due = Some(context.effects.now + probes::CHECK_INTERVAL);
+        } else {
             self.end_batch(context);
             self.deliver(context);
         }

@@ -18,6 +18,11 @@ pub(super) trait Job: Sized {
     /// Returns when the job is next due, or `None` if it is idle.
     fn due<S: Storage>(&self, context: &Context<S>) -> Option<Time>;
 
+    /// Returns the time of the last progress, if the job has data to transfer.
+    fn waiting_since<S: Storage>(&self, _: &Context<S>) -> Option<Time> {
+        None
+    }
+
     /// Does all work that is due. A job cannot rely on being called before the time that `due` returns.
     fn on_time<S: Storage>(&mut self, context: &mut Context<S>);
 

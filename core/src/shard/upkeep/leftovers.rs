@@ -14,6 +14,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::job::{Job, RoutingChange};
+use super::pushes;
 use crate::event::EventKind;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId, RequestId};
@@ -35,6 +36,8 @@ use crate::time::Time;
 const PAUSE: Duration = Duration::from_millis(10);
 /// The retry interval for a page that not all owners have confirmed.
 const RETRY: Duration = Duration::from_millis(500);
+/// The longest retry interval, which it approaches while a page stays unconfirmed.
+const RETRY_MAX: Duration = Duration::from_secs(3);
 /// The number of slices scanned concurrently.
 const SLICES_MAX: usize = 2;
 /// The number of empty ranges that one step reads. Each costs a single lookup.
@@ -44,6 +47,7 @@ const EMPTY_RANGES_MAX: usize = 16;
 #[derive(Clone, Debug)]
 struct Offer {
     request: RequestId,
+    began_at: Time,
     /// The objects in ring order, each with its sum and the owners that have not confirmed it yet.
     objects: BTreeMap<(Position, Key), (Sum, SortedSet<NodeId>)>,
     /// Objects that were sent to an owner, each with its sum at the time.
@@ -110,7 +114,12 @@ impl Leftovers {
     /// Offers the next page, or retries the current one.
     fn advance<S: Storage>(&mut self, context: &mut Context<S>, slice: Slice) {
         let Some(mut search) = self.searches.remove(&slice) else { return };
-        search.due = context.effects.now + RETRY;
+        let waited = search.offer.as_ref().map_or(Duration::ZERO, |offer| context.effects.now.since(offer.began_at));
+        search.due = context.effects.now + (waited / 4).clamp(RETRY, RETRY_MAX);
+        if search.offer.as_ref().is_some_and(|offer| context.flow.is_pushing(offer.sent.keys())) {
+            self.searches.insert(slice, search);
+            return;
+        }
         if search.offer.is_none() {
             match Self::next_offer(context, slice, &search.from) {
                 Ok(Found::Offer(offer)) => {
@@ -171,7 +180,7 @@ impl Leftovers {
             }
             if !objects.is_empty() {
                 let (request, sent, next) = (context.new_request(), SortedMap::new(), page.next.or(end));
-                return Ok(Found::Offer(Offer { request, objects, sent, next }));
+                return Ok(Found::Offer(Offer { request, began_at: context.effects.now, objects, sent, next }));
             }
             if let Some(next) = page.next {
                 return Ok(Found::NothingBefore(next));
@@ -184,12 +193,12 @@ impl Leftovers {
     fn renew_offer<S: Storage>(&mut self, context: &mut Context<S>, search: &mut Search) {
         let Some(offer) = &mut search.offer else { return };
         let Some(picture) = context.picture.clone() else { return };
-        offer.request = context.new_request();
         for ((at, key), (sum, owners)) in &mut offer.objects {
             let Ok(set) = context.peek(key) else { continue };
             let now = rows::entry(key, &set);
             if now != *sum {
-                *sum = now;
+                // A late response still counts, unless it confirms an earlier state.
+                (*sum, offer.request) = (now, context.new_request());
                 *owners = picture.rings.ring().preference_list(*at).primaries().iter().cloned().collect();
             }
             if !context.stays() {
@@ -223,8 +232,12 @@ impl Leftovers {
             }
         }
         let is_done = offer.is_held();
-        let keys: Vec<Key> =
-            offer.objects.keys().map(|(_, key)| key.clone()).filter(|key| differing.contains(key)).collect();
+        let in_flight = offer.sent.iter().filter(|(_, (to, ..))| to == from).map(|(request, _)| request);
+        if !is_done && context.flow.is_pushing(in_flight) {
+            return;
+        }
+        let unconfirmed = offer.objects.iter().filter(|(_, (_, owners))| owners.contains(from));
+        let keys: Vec<Key> = unconfirmed.map(|((_, key), _)| key.clone()).collect();
         for key in keys {
             self.hand_off(context, from, slice, &key);
         }
@@ -235,12 +248,11 @@ impl Leftovers {
 
     /// Sends an object to an owner, using the hinted handoff message.
     fn hand_off<S: Storage>(&mut self, context: &mut Context<S>, to: &NodeId, slice: Slice, key: &Key) {
-        let Some(layout) = context.picture.as_ref().map(|picture| picture.rings.id) else { return };
         let Ok(set) = context.peek(key) else { return };
         let request = context.new_request();
         let Some(offer) = self.searches.get_mut(&slice).and_then(|search| search.offer.as_mut()) else { return };
         offer.sent.insert(request, (to.clone(), key.clone(), rows::entry(key, &set)));
-        context.send(to.clone(), slice, ShardMessage::HandOff { request, layout, key: key.clone(), set });
+        pushes::push(context, to.clone(), request, key.clone(), set);
     }
 
     /// Drops a page of objects that all owners hold, except those that have changed since.
@@ -370,6 +382,10 @@ impl Job for Leftovers {
 
     fn due<S: Storage>(&self, _: &Context<S>) -> Option<Time> {
         self.searches.values().map(|search| search.due).min()
+    }
+
+    fn waiting_since<S: Storage>(&self, _: &Context<S>) -> Option<Time> {
+        self.searches.values().filter_map(|search| Some(search.offer.as_ref()?.began_at)).min()
     }
 
     fn on_time<S: Storage>(&mut self, context: &mut Context<S>) {

@@ -1,4 +1,5 @@
-//! The background jobs of a shard. Each keeps its own state and never calls another. To add one, add a file and a line
+//! The background jobs of a shard. Each keeps its own state and never calls another; `probes` and `pushes` serve them
+//! all. To add one, add a file and a line
 //! to `jobs!` below.
 
 mod agreement;
@@ -7,10 +8,13 @@ mod compare;
 mod exchange;
 mod expiry;
 mod hinted_handoff;
+mod inventory;
 mod job;
 mod leftovers;
 mod long_keys;
 mod parts;
+mod probes;
+mod pushes;
 mod rebuilds;
 mod repair;
 mod scrub;
@@ -49,6 +53,10 @@ macro_rules! jobs {
             /// Returns the earliest time at which a job is due.
             pub(super) fn due<S: Storage>(&self, context: &Context<S>) -> Option<Time> {
                 [$(self.$name.due(context),)*].into_iter().flatten().min()
+            }
+
+            pub(super) fn waiting_since<S: Storage>(&self, context: &Context<S>) -> Option<Time> {
+                [$(self.$name.waiting_since(context),)*].into_iter().flatten().min()
             }
 
             /// Runs all work that is due.
@@ -97,6 +105,8 @@ macro_rules! jobs {
 }
 
 jobs! {
+    probes: probes::Probes,
+    pushes: pushes::Pushes,
     pulls: transfer::Pulls,
     tombstones: tombstones::Tombstones,
     long_keys: long_keys::LongKeys,

@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::job::{Job, RoutingChange};
+use super::probes;
 use crate::causality::SiblingSet;
 use crate::event::EventKind;
 use crate::hash::Position;
@@ -35,6 +36,8 @@ struct Repair {
     damaged: SortedSet<NodeId>,
     /// True once no owner had a readable replica.
     is_lost: bool,
+    /// The times of the requests without a response.
+    pending: SortedMap<NodeId, Time>,
     due: Time,
 }
 
@@ -66,7 +69,10 @@ impl Repairs {
         }
         let (request, due) = (context.new_request(), context.effects.now);
         let (sets, synced, damaged) = (SortedMap::new(), SortedSet::new(), SortedSet::new());
-        self.0.insert(key.clone(), Repair { request, sets, synced, damaged, is_lost: false, due });
+        self.0.insert(
+            key.clone(),
+            Repair { request, sets, synced, damaged, is_lost: false, pending: SortedMap::new(), due },
+        );
     }
 
     fn ask_owners<S: Storage>(&mut self, context: &mut Context<S>, key: &Key) {
@@ -81,6 +87,10 @@ impl Repairs {
             owners.into_iter().filter(|node| silent(node) && !picture.down.contains(node)).collect();
         for node in asked {
             let slice = Position::of(key).slice();
+            if heal.pending.get(&node).is_some_and(|sent_at| !probes::is_lost(context, &node, slice, *sent_at)) {
+                continue;
+            }
+            heal.pending.insert(node.clone(), context.effects.now);
             let (layout, under) = (picture.rings.id, picture.rings.reads_under(slice));
             context.send(node, slice, ShardMessage::Read { request, layout, under, key: key.clone() });
         }
@@ -164,6 +174,7 @@ impl Job for Repairs {
     ) -> bool {
         let Some((key, heal)) = self.0.iter_mut().find(|(_, heal)| heal.request == request) else { return false };
         let key = key.clone();
+        heal.pending.remove(from);
         match result {
             Ok(Answer::Holds { set, synced }) => {
                 heal.damaged.remove(from);

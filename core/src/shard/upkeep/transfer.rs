@@ -22,7 +22,9 @@ use alloc::format;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::inventory::{Inventories, Inventory};
 use super::job::{Job, RoutingChange};
+use super::probes;
 use super::sources::{Completed, missing_sources};
 use super::transfer_pace::{Pace, page_bytes};
 use super::transfer_source::{PullRequest, serve_pull};
@@ -31,7 +33,7 @@ use crate::hash::{Position, Slice};
 use crate::id::{ActorId, Key, NodeId, RequestId};
 use crate::layout::LayoutId;
 use crate::limits;
-use crate::message::{Refusal, ShardMessage, TransferPage};
+use crate::message::{FLOW_CONTROL, Refusal, ShardMessage, TransferPage};
 use crate::node::FromShard;
 use crate::planted::PlantedBug;
 use crate::shard::replica::RequestHeader;
@@ -44,9 +46,9 @@ use crate::time::Time;
 
 /// The number of slices that a shard pulls concurrently.
 const PULLS_MAX: usize = 4;
-/// The retry delay for a page after a layout mismatch.
+/// The retry delay after a layout mismatch. It grows if the mismatch persists.
 const RETRY_SOON: Duration = Duration::from_millis(20);
-/// The time after which a missing page is requested again.
+/// The time after which a page is late, and the retry delay after a failure.
 const PAGE_TIMEOUT: Duration = Duration::from_millis(1_000);
 
 /// The part of its store that a source is asked to send.
@@ -75,6 +77,11 @@ struct Pull {
     floors: SortedMap<NodeId, Floor>,
     /// The current source and the id of the pending request.
     asked: Option<(NodeId, RequestId)>,
+    /// The time of the pending request, until its response arrives.
+    requested_at: Option<Time>,
+    inventory: Inventory,
+    /// The number of rejections since the last page.
+    rejections: u32,
     /// The last source that had nothing to send. The next one in order is tried, so that the pull does not get stuck on
     /// it.
     passed: Option<NodeId>,
@@ -105,9 +112,16 @@ impl Pull {
     }
 }
 
-/// The pulls in progress, by slice.
+/// The pulls in progress.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Pulls(SortedMap<Slice, Pull>);
+pub(super) struct Pulls {
+    by_slice: SortedMap<Slice, Pull>,
+    /// The unsynced slices that wait for their turn under the current routing.
+    queued: SortedSet<Slice>,
+    /// The time at which a pull last began or received an intact page.
+    progressed_at: Time,
+    inventories: Inventories,
+}
 
 impl Pulls {
     /// Starts pulls for unsynced slices, a few at a time. A slice with no new arcs needs no pull.
@@ -118,7 +132,8 @@ impl Pulls {
         };
         let rings = &picture.rings;
         for slice in context.start.slices.clone() {
-            if context.is_whole(slice) {
+            let has_turn = self.by_slice.values().filter(|pull| pull.due.is_some()).count() < PULLS_MAX;
+            if context.is_whole(slice) || !has_turn && self.queued.contains(&slice) {
                 continue;
             }
             let is_whole = context.is_synced_under(slice, rings.reads_under(slice));
@@ -129,15 +144,18 @@ impl Pulls {
             let under = rings.giving(slice, &picture.me, is_whole).id.version;
             let since = context.synced(slice).map(|whole| whole.at).filter(|at| rings.knows(*at));
             let fresh = Pull { under, since, due: Some(now), ..Pull::default() };
-            match self.0.get_mut(&slice) {
+            match self.by_slice.get_mut(&slice) {
                 // Reads have moved to a newer layout version, so pull under that one instead.
                 Some(pull) if pull.under != under && pull.due.is_some() => *pull = fresh,
                 Some(_) => {}
                 None => {
                     let store = counted_store(context);
                     let is_needed = !missing_sources(&picture, store, slice, (since, is_whole), &fresh.gave).is_empty();
-                    if !is_needed || self.0.values().filter(|pull| pull.due.is_some()).count() < PULLS_MAX {
-                        self.0.insert(slice, fresh);
+                    if !is_needed || has_turn {
+                        self.by_slice.insert(slice, fresh);
+                        self.progressed_at = now;
+                    } else {
+                        self.queued.insert(slice);
                     }
                     if !is_needed {
                         self.become_synced(context, slice, 0);
@@ -152,8 +170,8 @@ impl Pulls {
         let Some(picture) = context.picture.clone() else { return };
         let due = context.effects.now + PAGE_TIMEOUT;
         let (request, store) = (context.new_request(), counted_store(context));
-        let whole = self.0.get(&slice).is_some_and(|pull| context.is_synced_under(slice, pull.under));
-        let Some(pull) = self.0.get_mut(&slice) else { return };
+        let whole = self.by_slice.get(&slice).is_some_and(|pull| context.is_synced_under(slice, pull.under));
+        let Some(pull) = self.by_slice.get_mut(&slice) else { return };
         pull.due = Some(due);
         let missing = missing_sources(&picture, store, slice, (pull.since, whole), &pull.gave);
         if missing.is_empty() {
@@ -169,7 +187,14 @@ impl Pulls {
         } else {
             (&missing.owners, Share::Whole)
         };
-        let current = pull.asked.take().map(|(node, _)| node).filter(|node| wanted.contains(node) && up(&node));
+        pull.asked.take_if(|(node, _)| !wanted.contains(node) || !up(&&*node));
+        if let (Some((source, _)), Some(requested_at)) = (&pull.asked, pull.requested_at)
+            && !probes::is_lost(context, source, slice, requested_at)
+        {
+            pull.due = Some(context.effects.now + probes::CHECK_INTERVAL);
+            return;
+        }
+        let current = pull.asked.take().map(|(node, _)| node);
         if current.is_none() {
             // A new source starts at its first page.
             pull.after = None;
@@ -182,6 +207,11 @@ impl Pulls {
         pull.asked = Some((source.clone(), request));
         pull.asked_for = share;
         pull.pace.on_request(context.effects.now, pull.after.is_none());
+        pull.requested_at = Some(context.effects.now);
+        pull.inventory = Inventory::read(context, slice, pull.after.as_ref());
+        if let Some(inventory) = pull.inventory.message(request) {
+            context.send(source.clone(), slice, inventory);
+        }
         let bare = share != Share::Whole;
         let (layout, under, since, after) = (picture.rings.id, pull.under, pull.since, pull.after.clone());
         context.send(source, slice, ShardMessage::Pull { request, layout, under, since, after, bare });
@@ -191,7 +221,7 @@ impl Pulls {
     fn become_synced<S: Storage>(&mut self, context: &mut Context<S>, slice: Slice, objects: u64) {
         let Some(rings) = context.picture.as_ref().map(|picture| picture.rings.clone()) else { return };
         let at = rings.id;
-        let Some(pull) = self.0.get_mut(&slice) else { return };
+        let Some(pull) = self.by_slice.get_mut(&slice) else { return };
         pull.due = None;
         let mark = match pull.since.and_then(|_| context.synced(slice)) {
             // A store that has pulled from scratch lacks the data that only former owners had.
@@ -202,7 +232,7 @@ impl Pulls {
         };
         let marks = self.marks_of_sources(context, slice);
         let is_written = context.write_sync_mark(slice, mark, marks, objects);
-        if let Some(pull) = self.0.get_mut(&slice).filter(|_| !is_written) {
+        if let Some(pull) = self.by_slice.get_mut(&slice).filter(|_| !is_written) {
             pull.due = Some(context.effects.now + PAGE_TIMEOUT);
         }
     }
@@ -210,7 +240,7 @@ impl Pulls {
     /// Returns the marks with the floor that this store may adopt once it has its sources' objects, or `None` if
     /// nothing changes. That floor is the lowest that any source had at its first page.
     fn marks_of_sources<S: Storage>(&self, context: &Context<S>, slice: Slice) -> Option<Marks> {
-        let pull = self.0.get(&slice)?;
+        let pull = self.by_slice.get(&slice)?;
         let mut floors =
             pull.floors.iter().filter(|(giver, _)| pull.gave.done.contains(*giver)).map(|(_, floor)| floor);
         let first = floors.next()?.clone();
@@ -231,14 +261,18 @@ impl Pulls {
         result: Result<TransferPage, Refusal>,
     ) {
         let now = context.effects.now;
-        let Some(pull) = self.0.get_mut(&slice) else { return };
+        let Some(pull) = self.by_slice.get_mut(&slice) else { return };
         if pull.asked.as_ref().is_none_or(|(node, asked)| node != from || *asked != request) {
             return;
         }
+        if pull.requested_at.take().is_none() {
+            return;
+        }
+        pull.rejections = if result.is_ok() { 0 } else { pull.rejections.saturating_add(1) };
         match result {
             Ok(page) => self.take_page(context, from, slice, page),
             Err(refusal) => {
-                pull.due = Some(now + RETRY_SOON);
+                pull.due = Some(now + (RETRY_SOON * pull.rejections.saturating_sub(2).max(1)).min(PAGE_TIMEOUT));
                 let is_news = refusal == Refusal::NotSynced && pull.unsynced.insert(from.clone());
                 match refusal {
                     // The two nodes will exchange layouts, but a source that has sent nothing yet may be slow to learn
@@ -263,7 +297,7 @@ impl Pulls {
     /// Switches to the next source after a delay. This one is retried later, from its first page.
     fn switch_source<S: Storage>(&mut self, context: &mut Context<S>, current_source: &NodeId, slice: Slice) {
         let due = context.effects.now + PAGE_TIMEOUT;
-        let Some(pull) = self.0.get_mut(&slice) else { return };
+        let Some(pull) = self.by_slice.get_mut(&slice) else { return };
         pull.asked = None;
         pull.passed = Some(current_source.clone());
         pull.after = None;
@@ -272,11 +306,12 @@ impl Pulls {
     }
 
     fn take_page<S: Storage>(&mut self, context: &mut Context<S>, from: &NodeId, slice: Slice, mut page: TransferPage) {
-        let Some(pull) = self.0.get_mut(&slice) else { return };
+        let Some(pull) = self.by_slice.get_mut(&slice) else { return };
         let pause = pull.pace.on_page(context.effects.now, page_bytes(&page));
         if let Some((key, _)) = page.objects.pop_if(|(_, set)| page.damaged && set.context().is_empty()) {
             pull.report_corrupt(context, from, key);
         }
+        core::mem::take(&mut pull.inventory).complete(&mut page);
         if pull.asked_for != Share::Whole && page.synced {
             // That source's release cannot send the objects that it no longer owns.
             pull.unsynced.remove(from);
@@ -299,12 +334,15 @@ impl Pulls {
             // The page will be requested again.
             Err(error) => return context.note_failure(&error),
         };
-        let Some(pull) = self.0.get_mut(&slice) else { return };
+        let Some(pull) = self.by_slice.get_mut(&slice) else { return };
         if is_whole {
             pull.floors.entry(from.clone()).or_insert(page.floor);
         }
         pull.objects += u64::try_from(page.objects.len()).expect("a page is short");
         pull.damaged |= page.damaged;
+        if pull.reported.is_empty() {
+            self.progressed_at = context.effects.now;
+        }
         if next.is_none() {
             pull.asked = None;
             if core::mem::take(&mut pull.damaged) {
@@ -329,7 +367,7 @@ impl Pulls {
 
     /// Continues the pull after a page: at once, or later if the source or this node is busy.
     fn advance_after<S: Storage>(&mut self, context: &mut Context<S>, source: &NodeId, slice: Slice, pause: Duration) {
-        let Some(pull) = self.0.get_mut(&slice) else { return };
+        let Some(pull) = self.by_slice.get_mut(&slice) else { return };
         if pause.is_zero() || pull.after.is_none() {
             return self.advance(context, slice);
         }
@@ -342,7 +380,7 @@ impl Pulls {
     fn span_of(&self, slice: Slice, page: &TransferPage) -> (Vec<u8>, Option<Vec<u8>>) {
         let (first, end) = rows::bounds(slice);
         let behind = |(at, key): &(Position, Key)| rows::place_after(&rows::placed(*at, key));
-        let after = self.0.get(&slice).and_then(|pull| pull.after.as_ref());
+        let after = self.by_slice.get(&slice).and_then(|pull| pull.after.as_ref());
         let from = after.map_or_else(|| first.to_vec(), behind);
         (from, page.next.as_ref().map(behind).or_else(|| end.map(|end| end.to_vec())))
     }
@@ -360,7 +398,7 @@ impl Pulls {
         given: &BTreeMap<&Key, &SiblingSet>,
         floor: &Floor,
     ) -> Result<Option<(Position, Key)>, StorageError> {
-        let Some(pull) = self.0.get(&slice) else { return Ok(None) };
+        let Some(pull) = self.by_slice.get(&slice) else { return Ok(None) };
         let Some(picture) = context.picture.clone().filter(|_| !floor.is_empty()) else { return Ok(None) };
         let limit = PageLimit { rows: limits::STEP_ROWS_MAX, bytes: limits::PAGE_BYTES_MAX };
         let page = context.peek_page(&from, to.as_deref(), limit)?;
@@ -390,12 +428,16 @@ impl Job for Pulls {
     }
 
     fn due<S: Storage>(&self, _: &Context<S>) -> Option<Time> {
-        self.0.values().filter_map(|pull| pull.due).min()
+        self.by_slice.values().filter_map(|pull| pull.due).min()
+    }
+
+    fn waiting_since<S: Storage>(&self, _: &Context<S>) -> Option<Time> {
+        (!self.by_slice.is_empty()).then_some(self.progressed_at)
     }
 
     fn on_time<S: Storage>(&mut self, context: &mut Context<S>) {
         let now = context.effects.now;
-        let due = self.0.iter().filter(|(_, pull)| pull.due.is_some_and(|due| due <= now));
+        let due = self.by_slice.iter().filter(|(_, pull)| pull.due.is_some_and(|due| due <= now));
         let due: Vec<Slice> = due.map(|(slice, _)| *slice).collect();
         due.into_iter().for_each(|slice| self.advance(context, slice));
     }
@@ -409,8 +451,11 @@ impl Job for Pulls {
     ) -> Option<ShardMessage> {
         match message {
             ShardMessage::Pull { request, layout, under, since, after, bare } => {
-                let wanted = PullRequest { under, since, after, bare };
+                let wanted = PullRequest { under, since, after, bare, inventory: self.inventories.take(from, request) };
                 serve_pull(context, RequestHeader { from, request, layout }, slice, wanted);
+            }
+            ShardMessage::Leftovers { request, layout: FLOW_CONTROL, entries } => {
+                self.inventories.insert(from, request, entries);
             }
             ShardMessage::Pulled { request, result } => self.on_pulled(context, from, slice, request, result),
             other => return Some(other),
@@ -421,14 +466,14 @@ impl Job for Pulls {
     fn on_task<S: Storage>(&mut self, context: &mut Context<S>, task: &Task) {
         match task {
             Task::Synced(slice) => {
-                self.0.remove(slice);
+                self.by_slice.remove(slice);
                 self.begin(context);
             }
             Task::Reborn => {
-                self.0.clear();
+                *self = Self::default();
                 self.begin(context);
             }
-            Task::Entered => self.0.clear(),
+            Task::Entered => self.by_slice.clear(),
             _ => {}
         }
     }
@@ -436,10 +481,11 @@ impl Job for Pulls {
     /// Begins every pull again under a newer layout, because pages must come from owners that have acknowledged it.
     fn on_picture<S: Storage>(&mut self, context: &mut Context<S>, change: &RoutingChange) {
         if change.has_layout {
-            self.0.clear();
+            self.by_slice.clear();
             context.forget_pending_marks();
         }
         if !change.slices.is_empty() || !change.nodes.is_empty() {
+            self.queued.clear();
             self.begin(context);
         }
     }

@@ -1,11 +1,15 @@
 //! The source side of a transfer: serves pages of the objects that a new owner will own. It is stateless.
 
+use alloc::collections::BTreeMap;
+
 use super::super::store::{Context, rows};
+use super::inventory;
 use crate::causality::SiblingSet;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId};
 use crate::layout::LayoutId;
 use crate::limits;
+use crate::merkle::Sum;
 use crate::message::{Refusal, ShardMessage, TransferPage};
 use crate::planted::PlantedBug;
 use crate::shard::replica::RequestHeader;
@@ -22,6 +26,8 @@ pub(super) struct PullRequest {
     pub(super) after: Option<(Position, Key)>,
     /// True if an unsynced store should send whatever it has.
     pub(super) bare: bool,
+    /// The objects that the new owner has already.
+    pub(super) inventory: BTreeMap<Key, Sum>,
 }
 
 /// Responds with a page of the objects that the requester owns in the slice.
@@ -71,9 +77,11 @@ fn page_for<S: Storage>(
     let damaged = corrupt.is_some();
     let next = page.next.as_deref().and_then(rows::place_before);
     let found = page.found.into_iter().filter(|object| is_shared(object.at));
-    // Merging an empty set changes nothing. It identifies the corrupt key to the new owner.
-    let named = corrupt.map(|key| (key, SiblingSet::default()));
-    let objects = found.map(|object| (object.key, object.set)).chain(named).collect();
+    let objects = found.map(|object| (object.key, object.set)).collect();
     let synced = !wanted.bare && context.is_synced_under(slice, wanted.under);
-    Ok(TransferPage { objects, next, damaged, synced, floor: context.floor(slice) })
+    let mut page = TransferPage { objects, next, damaged, synced, floor: context.floor(slice) };
+    inventory::omit(&wanted.inventory, &mut page);
+    // Merging an empty set changes nothing. It identifies the corrupt key to the new owner.
+    page.objects.extend(corrupt.map(|key| (key, SiblingSet::default())));
+    Ok(page)
 }

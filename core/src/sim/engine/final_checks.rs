@@ -122,6 +122,10 @@ impl World {
         self.wait_for(Invariant::StrongVotersAreEnough, RESPONSE_TIMEOUT, |world| {
             wrong_number_of_voters(&world.cluster)
         });
+        self.wait_for(Invariant::HealedCoreProgresses, RESPONSE_TIMEOUT, |world| {
+            let unready = world.cluster.present().find(|host| !world.is_ready(&host.node))?;
+            Some(format!("{} is not ready", unready.node))
+        });
         let scrubbed = CONVERGES_WITHIN + self.cluster.setting.repair.exchange_interval * INTERVALS;
         self.wait_for(Invariant::CorruptionIsRepaired, scrubbed, |world| corrupt_strong_replica(&world.cluster));
         // The last entries reach the followers with the next heartbeat.
@@ -202,6 +206,20 @@ impl World {
         [layout_disagreement(&self.cluster), not_ready(&self.cluster), membership_disagreement(&self.cluster)]
             .iter()
             .all(Option::is_none)
+    }
+
+    /// Returns true if a node is ready, so that a rollout may stop the next one.
+    #[must_use]
+    pub fn is_ready(&self, node: &NodeId) -> bool {
+        self.cluster.index(node).map(|host| &self.cluster.hosts[host]).is_some_and(|host| {
+            host.control().is_some_and(|node| node.not_ready().is_none() && !node.awaits_readmission())
+                && host.strong().is_none_or(|strong| strong.not_ready().is_none())
+        })
+    }
+
+    /// Returns true if no hints are left, and all replicas of the eventual keys are equal.
+    pub(crate) fn has_converged(&self) -> bool {
+        hints_left(&self.cluster).is_none() && diverged_replicas(&self.cluster, &self.checker).is_none()
     }
 
     fn wait_for_calm(&mut self) -> bool {

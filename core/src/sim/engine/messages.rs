@@ -14,6 +14,7 @@ use crate::level::Level;
 use crate::message::{Envelope, Message};
 use crate::sim::check::check_message;
 use crate::sim::clients::ClientCall;
+use crate::sim::world::bandwidth::{Bandwidth, Downlinks};
 use crate::sim::world::{Fate, HostIndex};
 use crate::sim::{Fault, Invariant, MessageFate};
 use crate::time::Time;
@@ -24,6 +25,12 @@ use crate::{strong, wire};
 const SECOND_AFTER: Duration = Duration::from_millis(1);
 
 impl World {
+    /// Limits the bandwidth of every node's downlink, until the run concludes.
+    pub fn limit_bandwidth(&mut self, bandwidth: Bandwidth) {
+        self.cluster.network.downlinks = Some(Downlinks::new(bandwidth));
+        self.cluster.note_health();
+    }
+
     /// Returns the reason why a message cannot be delivered, if any.
     pub(super) fn loss(&self, flight: &Flight) -> Option<LossReason> {
         let down = !self.cluster.hosts[flight.to].is_running();
@@ -86,16 +93,18 @@ impl World {
     pub(super) fn send(&mut self, from: HostIndex, to: &NodeId, envelope: &Envelope) {
         // Only a made-up name has no host.
         let Some(to) = self.cluster.index(to) else { return };
-        let fate = if from == to {
+        let mut fate = if from == to {
             Fate { due_at: self.cluster.now, lost: None, again_at: None }
         } else {
             self.cluster.network.send(self.cluster.now, from, to)
         };
+        let bytes = envelope.encode();
+        self.cluster.network.throttle(&mut fate, (from, to, envelope.message.lane()), bytes.len());
         let mut flight = Flight {
             id: self.counter,
             from,
             to,
-            bytes: envelope.encode(),
+            bytes,
             cause: envelope.cause,
             kind: envelope.message.kind(),
             key: envelope.message.key().cloned().or_else(|| strong::key_of(&envelope.message)),

@@ -12,6 +12,7 @@ use crate::level::Level;
 use crate::sim::world::{HostIndex, HostOutput, Release, address_of};
 use crate::sim::{Fault, Invariant, Schedule};
 use crate::strong::Strong;
+use crate::time::Time;
 use crate::view::ProcessState;
 
 /// The delay after which the supervisor restarts a failed process.
@@ -57,6 +58,8 @@ impl World {
         }
         self.note_release(host);
         let others = self.cluster.hosts.iter().enumerate().filter(|(other, of)| *other != host && !of.left);
+        // The initial nodes join through the first.
+        let others = others.take(if self.cluster.now == Time::ZERO { 1 } else { usize::MAX });
         let seeds: Vec<Address> = others.map(|(_, other)| address_of(&other.node)).collect();
         let outputs = self.cluster.hosts[host].start(self.cluster.now, seeds);
         self.execute_outputs(host, outputs);

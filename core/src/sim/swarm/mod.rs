@@ -7,3 +7,4 @@ mod related;
 pub(super) mod story;
 
 pub(super) use self::generate::{Disturbance, Kind};
+pub mod slow_links;

@@ -1,6 +1,7 @@
 //! The simulated environment: hosts with their processes, clocks and disks, and the network between them. It holds
 //! state and draws latencies and losses. It knows no clients and checks nothing, and `engine` decides what happens.
 
+pub(super) mod bandwidth;
 mod cluster;
 pub(super) mod disk;
 mod evaluator;

@@ -1,12 +1,14 @@
-//! The simulated network: latency, loss, duplication and faulty links. It carries whole messages, and may drop,
+//! The simulated network: latency, bandwidth, loss, duplication and faulty links. It carries whole messages, and may drop,
 //! duplicate and reorder them, but never alters one.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::bandwidth::Downlinks;
 use crate::event::LossReason;
 use crate::id::NodeId;
+use crate::message::Lane;
 use crate::rng::Rng;
 use crate::sim::schedule::action;
 use crate::time::Time;
@@ -57,6 +59,8 @@ pub(crate) struct Network {
     links: BTreeMap<(HostIndex, HostIndex), (Time, Link)>,
     senders: Vec<Sender>,
     clients: Rng,
+    /// `None` while the bandwidth is unlimited.
+    pub(crate) downlinks: Option<Downlinks>,
     /// Bytes of repair traffic between two nodes, keyed with the lower index first.
     repair_bytes: BTreeMap<(HostIndex, HostIndex), u64>,
 }
@@ -65,7 +69,7 @@ impl Network {
     pub(crate) fn new(setting: action::Network, seed: u64) -> Self {
         let clients = Rng::labelled(seed, "network of clients");
         let repair_bytes = BTreeMap::new();
-        Self { setting, seed, links: BTreeMap::new(), senders: Vec::new(), clients, repair_bytes }
+        Self { setting, seed, links: BTreeMap::new(), senders: Vec::new(), clients, downlinks: None, repair_bytes }
     }
 
     /// Connects another node, which gets the next index.
@@ -106,6 +110,22 @@ impl Network {
             sender.traffic_to(to).in_flight += 1 + u32::from(again_at.is_some());
         }
         Fate { due_at, lost, again_at }
+    }
+
+    /// Delays a message by the bandwidth of its link, or drops it if the queue is full.
+    pub(crate) fn throttle(
+        &mut self,
+        fate: &mut Fate,
+        path @ (from, to, _): (HostIndex, HostIndex, Lane),
+        bytes: usize,
+    ) {
+        let Some(downlinks) = self.downlinks.as_mut().filter(|_| fate.lost.is_none() && from != to) else { return };
+        let arrival = downlinks.enqueue(fate.due_at, path, bytes as u64);
+        if arrival.is_none() {
+            self.senders[from].traffic_to(to).in_flight -= 1 + u32::from(fate.again_at.is_some());
+            fate.lost = Some((fate.due_at, LossReason::Full));
+        }
+        (fate.due_at, fate.again_at) = (arrival.unwrap_or(fate.due_at), fate.again_at.and(arrival));
     }
 
     /// Counts bytes of anti-entropy, repair or handoff traffic between two nodes.
@@ -158,7 +178,8 @@ impl Network {
     }
 
     const fn has_no_random_faults(&self) -> bool {
-        self.setting.loss_per_million == 0
+        self.downlinks.is_none()
+            && self.setting.loss_per_million == 0
             && self.setting.duplicate_per_million == 0
             && self.setting.tail_per_million == 0
     }
@@ -183,6 +204,7 @@ impl Network {
     /// Stops all loss, delay and duplication.
     pub(crate) fn calm(&mut self) {
         self.links.clear();
+        self.downlinks = None;
         self.setting.loss_per_million = 0;
         self.setting.duplicate_per_million = 0;
         self.setting.tail_per_million = 0;

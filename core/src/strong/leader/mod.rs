@@ -126,7 +126,7 @@ impl Leadership {
 }
 
 /// Asks a random owner who leads.
-fn discover_leader<S>(context: &mut Context<S>) {
+pub(super) fn discover_leader<S>(context: &mut Context<S>) {
     let others = live_owners(context);
     if let Some(node) = context.rng.pick(&others) {
         context.send(node.clone(), StrongMessage::WhoLeads);

@@ -90,6 +90,15 @@ impl Reconfiguration {
         }
     }
 
+    /// Returns true if an owner is in no configuration that may be in force, and is not about to be added.
+    pub(in crate::strong) fn can_do_without<S>(&self, context: &Context<S>, raft: &Raft, node: &NodeId) -> bool {
+        let Some(layout) = context.layout().filter(|layout| layout.is_owner(node)) else { return false };
+        let mut configurations = raft.log().seats_from(raft.commit_index());
+        configurations.all(|members| members.all().all(|(_, other)| other != node))
+            && !self.dead_since.contains_key(node)
+            && !self.wanted_nodes(context.now(), raft.log().seats(), layout).contains(node)
+    }
+
     /// Returns the usable nodes that should be voters.
     fn wanted_nodes(&self, now: Time, seats: &Seats, layout: &Layout) -> Vec<NodeId> {
         let is_member = |node: &NodeId| seats.all().any(|(id, other)| other == node && !self.lost.contains(&id));

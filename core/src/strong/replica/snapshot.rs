@@ -6,6 +6,9 @@
 //!
 //! Writes could outrun the pages. So they may add only half as many bytes as the pages carry, and wait while they are
 //! ahead by more than a fixed allowance. This bounds the buffer of changes, and ensures that the snapshot completes.
+//!
+//! A late page may only be slow. So an empty copy of the previous page probes the receiver, and the page is resent once
+//! that is acknowledged first. Page 0 is always empty.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -25,14 +28,18 @@ use crate::time::Time;
 const PAGE_ROWS: u32 = 512;
 /// The overhead of a buffered change, excluding its key and row.
 const CHANGE_BYTES: usize = 64;
-/// The initial retry interval for an unacknowledged page. It doubles with each retry.
+/// The interval at which the receiver of an unacknowledged page is probed.
 const RETRY_AFTER: Duration = Duration::from_secs(2);
-/// The maximum retry interval.
-const RETRY_AFTER_MAX: Duration = Duration::from_secs(8);
 /// Writes do not wait for a receiver that has stored no page for this long.
 const STALLED_AFTER: Duration = Duration::from_secs(3);
-/// Both sides abandon a snapshot that has made no progress for this long.
-pub(super) const ABANDONED_AFTER: Duration = Duration::from_secs(30);
+/// A snapshot is abandoned after this long without progress if the other side is silent.
+const ABANDONED_AFTER: Duration = Duration::from_secs(30);
+/// The same limit while heartbeats pass, because a page may share a slow link with other transfers.
+const ABANDONED_IN_CONTACT_AFTER: Duration = Duration::from_secs(600);
+
+pub(super) const fn abandoned_after(is_in_contact: bool) -> Duration {
+    if is_in_contact { ABANDONED_IN_CONTACT_AFTER } else { ABANDONED_AFTER }
+}
 
 /// A snapshot that is being sent to another member.
 #[derive(Clone, Debug, Default)]
@@ -51,7 +58,8 @@ pub(super) struct Sending {
     /// The last page sent, kept for retries until it is acknowledged.
     page: Option<SnapshotPage>,
     sent_at: Time,
-    retry_after: Duration,
+    /// True if a probe has followed that page.
+    is_probed: bool,
     /// The time at which the receiver last stored a page, or the snapshot began.
     progressed_at: Time,
     is_unbounded: bool,
@@ -93,7 +101,7 @@ fn scanned_bytes(key: &[u8], row: &[u8]) -> usize {
 impl Sending {
     pub(super) fn new(id: u64, now: Time, bugs: Planted) -> Self {
         let is_unbounded = bugs.has(PlantedBug::UnboundedSnapshot);
-        Self { id, sent_at: now, retry_after: RETRY_AFTER, progressed_at: now, is_unbounded, ..Self::default() }
+        Self { id, sent_at: now, progressed_at: now, is_unbounded, ..Self::default() }
     }
 
     pub(super) const fn is(&self, id: u64) -> bool {
@@ -112,13 +120,25 @@ impl Sending {
     }
 
     /// Returns whether the snapshot cannot complete, or its receiver seems to be gone.
-    pub(super) fn is_abandoned(&self, now: Time) -> bool {
-        self.has_overflowed || now.since(self.progressed_at) >= ABANDONED_AFTER && !self.is_unbounded
+    pub(super) fn is_abandoned(&self, now: Time, is_in_contact: bool) -> bool {
+        self.has_overflowed || self.stalled_for(now) >= abandoned_after(is_in_contact) && !self.is_unbounded
     }
 
-    /// Returns whether the current page should be retried.
+    pub(super) fn stalled_for(&self, now: Time) -> Duration {
+        now.since(self.progressed_at)
+    }
+
+    /// Returns the page to resend if this acknowledgement is that of a probe.
+    pub(super) fn lost_page(&mut self, now: Time, id: u64, number: u32) -> Option<SnapshotPage> {
+        let is_probe = self.is_probed && id == self.id && Some(number) == self.number.checked_sub(1);
+        let page = self.page.clone().filter(|_| is_probe)?;
+        (self.is_probed, self.sent_at) = (false, now);
+        Some(page)
+    }
+
+    /// Returns whether the receiver should be probed.
     pub(super) fn is_due(&self, now: Time) -> bool {
-        now.since(self.sent_at) >= self.retry_after
+        now.since(self.sent_at) >= RETRY_AFTER
     }
 
     /// Records changed rows.
@@ -148,7 +168,7 @@ impl Sending {
         self.debt += bytes.saturating_sub(replaced);
     }
 
-    /// Returns the page to send: the next one, or the last one again if it is unacknowledged. Buffered changes come
+    /// Returns the page to send: the next one, or a probe if the last one is unacknowledged. Buffered changes come
     /// first, so none are left when the scan ends.
     pub(super) fn page<S: Storage>(
         &mut self,
@@ -159,9 +179,12 @@ impl Sending {
         is_corrupt: impl Fn(&Bytes, &[u8]) -> bool,
     ) -> Result<SnapshotPage, StorageError> {
         self.sent_at = now;
-        if let Some(page) = &self.page {
-            self.retry_after = (self.retry_after * 2).min(RETRY_AFTER_MAX);
-            return Ok(page.clone());
+        self.is_probed = self.page.is_some();
+        if self.is_probed || self.number == 0 {
+            let number = self.number.saturating_sub(1);
+            let empty = SnapshotPage { group, seat, snapshot: self.id, number, rows: Vec::new(), is_last: false };
+            self.page.get_or_insert_with(|| empty.clone());
+            return Ok(empty);
         }
         let most = if self.is_unbounded { usize::MAX } else { limits::SNAPSHOT_PAGE_BYTES_MAX };
         let scanned = if self.changed_bytes < most { Some(self.scan(storage, generation, is_corrupt)?) } else { None };
@@ -209,7 +232,6 @@ impl Sending {
         if self.has_overflowed || id != self.id || number != self.number || self.page.take().is_none() {
             return false;
         }
-        self.retry_after = (now.since(self.progressed_at) * 2).clamp(RETRY_AFTER, RETRY_AFTER_MAX);
         (self.number, self.progressed_at) = (number + 1, now);
         true
     }
@@ -292,15 +314,16 @@ mod tests {
         let mut storage = MemoryStore::default();
         (0..=u64::from(PAGE_ROWS)).for_each(|number| _ = write(&mut storage, number, Some("first".into())));
         let mut sending = Sending::new(1, Time::ZERO, Planted::default());
+        assert!(next_page(&mut sending, &storage).rows.is_empty() && sending.stored(Time::ZERO, 1, 0));
         assert!(!next_page(&mut sending, &storage).is_last);
         assert_eq!(sending.debt(Time::ZERO + STALLED_AFTER), None);
-        assert!(sending.is_abandoned(Time::ZERO + ABANDONED_AFTER) && !sending.is_abandoned(Time::ZERO));
+        assert!(sending.is_abandoned(Time::ZERO + ABANDONED_AFTER, false) && !sending.is_abandoned(Time::ZERO, false));
         let large = Bytes::from(vec![7; 1_024 * 1_024]);
         for number in 0..40 {
             sending.note(&write(&mut storage, number, Some(large.clone())));
             assert!(sending.buffer_bytes() <= limits::SNAPSHOT_BUFFER_BYTES_MAX);
         }
-        assert!(sending.is_abandoned(Time::ZERO));
-        assert!(!sending.stored(Time::ZERO, 1, 0), "the next page would lack changes");
+        assert!(sending.is_abandoned(Time::ZERO, true));
+        assert!(!sending.stored(Time::ZERO, 1, 1), "the next page would lack changes");
     }
 }

@@ -6,7 +6,7 @@ use core::time::Duration;
 use super::Replica;
 use super::metadata::{GENERATION_KEY, save_mark};
 use super::repair::{Health, OWN_REPLICA};
-use super::snapshot::{ABANDONED_AFTER, Pause, Receiving, Sending};
+use super::snapshot::{Pause, Receiving, Sending, abandoned_after};
 use crate::id::{NodeId, SeatId};
 use crate::level::Level;
 use crate::message::{SnapshotPage, StrongMessage};
@@ -34,6 +34,11 @@ impl Replica {
         self.sending.values().map(Sending::buffer_bytes)
     }
 
+    pub(in crate::strong) fn snapshot_stalled_for(&self, now: Time) -> Duration {
+        let sending = self.sending.values().filter(|_| self.raft.is_leader());
+        sending.map(|sending| sending.stalled_for(now)).max().unwrap_or_default()
+    }
+
     /// Returns the generations in use: the state machine's, and that of a snapshot that is arriving.
     pub(in crate::strong) fn generations(&self) -> impl Iterator<Item = Generation> {
         [self.map.generation].into_iter().chain(self.receiving.as_ref().map(|receiving| receiving.generation))
@@ -57,7 +62,8 @@ impl Replica {
         let can_send =
             |id: &SeatId| !self.health.is_corrupt() || self.health.may_send_corrupt_rows(&self.raft, *id, lost);
         let waiting: Vec<SeatId> = waiting.filter(can_send).collect();
-        self.sending.retain(|id, sending| waiting.contains(id) && !sending.is_abandoned(now));
+        self.sending
+            .retain(|id, sending| waiting.contains(id) && !sending.is_abandoned(now, self.raft.is_heard(now, *id)));
         self.pauses.retain(|id, _| waiting.contains(id));
         let is_due = |id: &SeatId| {
             (self.raft.is_heard(now, *id) || bugs.has(PlantedBug::UnboundedSnapshot))
@@ -115,7 +121,11 @@ impl Replica {
         complete: Option<Index>,
         lost: &SortedSet<SeatId>,
     ) -> Result<(), StorageError> {
-        if !self.sending.get_mut(&id).is_some_and(|sending| sending.stored(context.now(), snapshot, number)) {
+        let Some(sending) = self.sending.get_mut(&id) else { return Ok(()) };
+        if !sending.stored(context.now(), snapshot, number) {
+            if let Some((page, node)) = sending.lost_page(context.now(), snapshot, number).zip(self.node_of(id)) {
+                context.send(node, StrongMessage::Snapshot(page));
+            }
             return Ok(());
         }
         let Some(index) = complete else { return self.send_page(context, id, lost) };
@@ -144,7 +154,7 @@ impl Replica {
     ) -> Result<Option<Index>, StorageError> {
         let SnapshotPage { group, seat, snapshot, number, is_last, .. } = page;
         let (now, free) = (context.now(), context.storage.free_space());
-        let fits = free >= FreeSpace::Reserve || free == FreeSpace::Low && number < LOW_PAGES_MAX;
+        let fits = free >= FreeSpace::Reserve || free == FreeSpace::Low && number <= LOW_PAGES_MAX;
         if !fits {
             return Ok(None);
         }
@@ -206,7 +216,11 @@ impl Replica {
 
     /// Frees the rows of a snapshot whose pages have stopped.
     pub(super) fn drop_stale_snapshot(&mut self, now: Time, free: FreeSpace) {
-        let timeout = if free == FreeSpace::Ample { ABANDONED_AFTER } else { FULL_ABANDONED_AFTER };
+        let timeout = if free == FreeSpace::Ample {
+            abandoned_after(self.raft.leader().is_some() && !self.raft.is_leader())
+        } else {
+            FULL_ABANDONED_AFTER
+        };
         let stale = self.receiving.take_if(|receiving| now.since(receiving.heard_at) >= timeout);
         self.has_unused_rows |= stale.is_some_and(|stale| stale.generation != self.map.generation);
     }

@@ -169,7 +169,10 @@ impl Runtime {
             wall: clock.wall(),
         };
         let strong_rng = rng.fork();
-        let node = Node::start(clock.now(), start, store.clone(), rng)?;
+        let mut node = Node::start(clock.now(), start, store.clone(), rng)?;
+        if settings.discovery.is_some() || !settings.initial_nodes.is_empty() {
+            node.leave_bootstrap_to_runtime();
+        }
         let (control, control_inputs) = mpsc::channel(QUEUE_MAX);
         let (shards, shard_inputs): (Vec<_>, Vec<_>) = (0..settings.shards).map(|_| mpsc::channel(QUEUE_MAX)).unzip();
         let (strong, strong_inputs) = mpsc::channel(QUEUE_MAX);

@@ -5,8 +5,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use quorate_core::id::NodeId;
-use quorate_core::message::{Envelope, Message, StrongMessage};
-use quorate_core::raft::{self, Point};
+use quorate_core::message::{self, Envelope, Message};
 
 use super::inbox::Inbox;
 use super::wake::Relay;
@@ -89,20 +88,12 @@ impl Outbox {
     }
 }
 
-/// Chooses a lane, separating heartbeats from large messages, and strong keys from eventual ones.
 fn lane_of(message: &Message) -> Lane {
-    let Message::Strong(message) = message else {
-        return if message.is_urgent() { Lane::Membership } else { Lane::Data };
-    };
-    match &**message {
-        // A heartbeat that refers to an entry must not overtake it, or the follower would request the entry again.
-        StrongMessage::Raft { message: raft::Message::AppendEntries(append), .. }
-            if append.previous != Point::default() || !append.entries.is_empty() =>
-        {
-            Lane::Log
-        }
-        StrongMessage::Snapshot(_) => Lane::Log,
-        StrongMessage::Ask { .. } | StrongMessage::Answer { .. } => Lane::Strong,
-        _ => Lane::Raft,
+    match message.lane() {
+        message::Lane::Membership => Lane::Membership,
+        message::Lane::Raft => Lane::Raft,
+        message::Lane::Log => Lane::Log,
+        message::Lane::Strong => Lane::Strong,
+        _ => Lane::Data,
     }
 }

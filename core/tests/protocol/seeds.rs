@@ -1,0 +1,85 @@
+//! Empty nodes converge on one cluster, and seeds of another cluster are reported.
+
+use std::time::Duration;
+
+use quorate_core::config::Config;
+use quorate_core::rng::Rng;
+use quorate_core::storage::MemoryStore;
+
+use crate::nodes::{Nodes, SECONDS};
+
+const NAMES: [&str; 6] = ["a", "b", "c", "d", "e", "f"];
+
+fn start(nodes: &mut Nodes, name: &str, seeds: &[&str], store: MemoryStore) {
+    nodes.begin_with(name, seeds, Config { strong_keys: false, ..Config::default() }, store);
+}
+
+fn restart(nodes: &mut Nodes, name: &str, seeds: &[&str]) {
+    let store = if nodes.nodes.contains_key(name) { nodes.stop(name) } else { MemoryStore::default() };
+    start(nodes, name, seeds, store);
+}
+
+#[test]
+fn empty_nodes_that_seed_each_other_form_one_cluster_in_any_order() {
+    for seed in 0..300 {
+        let (mut rng, mut nodes) = (Rng::labelled(seed, "starts"), Nodes::default());
+        let all = &NAMES[..*rng.pick(&[2, 3, 4, 5, 6]).expect("a size")];
+        // Each node is new, has run alone, or still does.
+        all.iter().filter(|_| seed % 4 > 0 && rng.chance(800_000)).for_each(|name| restart(&mut nodes, name, &[]));
+        nodes.run(Duration::from_millis(100));
+        let mut starts = Vec::new();
+        for name in all {
+            let stops = nodes.nodes.contains_key(*name) && rng.chance(600_000);
+            starts.push((name, stops.then(|| nodes.stop(name))));
+        }
+        rng.shuffle(&mut starts);
+        for (name, store) in starts {
+            let mut seeds = all.to_vec();
+            rng.shuffle(&mut seeds);
+            match store {
+                Some(store) => start(&mut nodes, name, &seeds, store),
+                None => restart(&mut nodes, name, &seeds),
+            }
+            rng.shuffle(nodes.in_flight.make_contiguous());
+            nodes.run(Duration::from_millis(*rng.pick(&[0, 0, 10, 250, 1_500, 3_000]).expect("a pause")));
+        }
+        nodes.run(SECONDS(4));
+        assert_eq!(nodes.clusters(), [all], "seed {seed}");
+    }
+}
+
+#[test]
+fn new_nodes_with_different_seeds_form_one_cluster() {
+    // The seed of a, b, c and d: a ring, a star and a chain.
+    for seeds in [["c", "d", "b", "a"], ["d", "d", "d", "c"], ["c", "d", "d", "c"]] {
+        let mut nodes = Nodes::default();
+        NAMES.iter().zip(seeds).for_each(|(name, seed)| restart(&mut nodes, name, &[seed]));
+        nodes.run(SECONDS(5));
+        assert_eq!(nodes.clusters(), [&NAMES[..4]], "{seeds:?}");
+    }
+}
+
+#[test]
+fn new_nodes_do_not_bootstrap_while_a_seed_is_silent() {
+    let mut nodes = Nodes::started(&[("a", &["b"]), ("b", &["a", "c"])]);
+    nodes.run(SECONDS(60));
+    assert_eq!(nodes.clusters(), [[""; 0]; 0]);
+}
+
+#[test]
+fn foreign_seeds_are_reported_and_make_only_the_smaller_cluster_unready() {
+    let mut nodes = Nodes::started(&[("a", &[]), ("b", &["a"]), ("c", &["a"]), ("d", &[]), ("e", &["d"])]);
+    nodes.run(SECONDS(3));
+    for (name, foreign, is_unready) in [("a", "d, e", false), ("d", "a, b, c", true)] {
+        restart(&mut nodes, name, &NAMES[..5]);
+        nodes.run(SECONDS(20));
+        let warning = nodes.nodes[name].foreign_seeds_warning().expect("a warning");
+        assert!(warning.contains(foreign) && warning.contains("--seed-nodes"), "{warning}");
+        assert_eq!(nodes.nodes[name].not_ready() == Some(warning), is_unready, "{name}");
+    }
+    drop(["d", "e"].map(|name| nodes.stop(name)));
+    ["d", "e"].iter().for_each(|name| restart(&mut nodes, name, &NAMES[..5]));
+    nodes.run(SECONDS(10));
+    assert_eq!(nodes.clusters(), [&NAMES[..5]]);
+    assert_eq!(nodes.nodes["a"].foreign_seeds_warning(), None);
+}
