@@ -28,6 +28,7 @@
 //! - A node declares a suspect dead only after its own probes have failed for a while; otherwise it probes first. A
 //!   node that still suspects a member after a refutation is sent that refutation. Without these two rules, a node that
 //!   missed a refutation would declare a live member dead.
+//! - Local health also slows down a flood of gossip, which would otherwise sustain the overload that causes it.
 //! - A late timer means that this process was paused. Responses missed during the pause count against no member.
 
 mod effects;
@@ -386,6 +387,11 @@ impl Membership {
         self.rumors.iter()
     }
 
+    /// Returns true if more updates are queued than a message carries.
+    pub(crate) fn is_congested(&self) -> bool {
+        self.rumors.len() > PIGGYBACK_CLAIMS_MAX
+    }
+
     /// Returns the number of members in each state.
     #[must_use]
     pub const fn counts(&self) -> Counts {
@@ -495,7 +501,8 @@ impl Membership {
 
     /// Runs a gossip round: notifies suspects, and sends queued updates to a few random members.
     fn gossip(&mut self, now: Time, out: &mut Effects) {
-        self.next_gossip = now + self.timing.gossip_interval;
+        let interval = self.timing.gossip_interval;
+        self.next_gossip = now + if self.is_congested() { self.health.scale(interval) } else { interval };
         self.notify_suspects(out);
         if self.rumors.is_empty() {
             return;

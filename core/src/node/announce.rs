@@ -130,6 +130,9 @@ impl Announcements {
         for Announcement { due, name, payload } in core::mem::take(&mut self.queue) {
             if due > now {
                 self.queue.push_back(Announcement { due, name, payload });
+            } else if membership.is_congested() {
+                // Failure detection comes first.
+                self.queue.push_back(Announcement { due: now + STAGGER, name, payload });
             } else if !broadcast.events().any(|event| event.name == name && event.payload == payload) {
                 // Fails if too many events are in flight. That is harmless: the member list and the layout are
                 // authoritative.

@@ -11,7 +11,7 @@ use super::JoinError;
 use super::context::Context;
 use super::introductions::Introductions;
 use super::rows::ConfigText;
-use super::seeds::{Plan, Seeds, Standing};
+use super::seeds::{Plan, Seeds, Standing, backoff};
 use crate::event::EventKind;
 use crate::id::{Address, ClusterId, NodeId};
 use crate::layout::Layout;
@@ -21,7 +21,7 @@ use crate::message::{JoinRequest, NodeMessage};
 use crate::storage::Storage;
 use crate::time::Time;
 
-/// The interval between join attempts. Each tries the next seed.
+/// The shortest interval between join attempts. Each tries the next seed.
 const ATTEMPT_INTERVAL: Duration = Duration::from_millis(250);
 /// The delay of an attempt while this node is still reading its store.
 const STARTUP_INTERVAL: Duration = Duration::from_millis(10);
@@ -41,6 +41,7 @@ pub(super) struct Joining {
     /// The reason for the last rejection.
     refusal: Option<String>,
     turn: usize,
+    first_attempt_at: Time,
     /// The time of the next attempt. `None` once a member has accepted this node.
     due: Option<Time>,
     isolation_check_due: Time,
@@ -57,7 +58,7 @@ impl Joining {
 
     /// Starts over with these seeds.
     fn try_seeds(&mut self, seeds: Vec<Address>, now: Time) {
-        self.follows_polls = false;
+        (self.follows_polls, self.first_attempt_at) = (false, now);
         self.due = (!seeds.is_empty()).then_some(now);
         (self.seeds, self.refusal, self.turn) = (seeds, None, 0);
         self.isolation_check_due = now + ISOLATION_CHECK_INTERVAL;
@@ -95,7 +96,7 @@ impl Joining {
     ) {
         let before = self.plan(context, membership);
         self.polls.on_message(context, Standing { nonce, is_established: self.is_established(membership) }, payload);
-        if before == Some(Plan::Wait) && self.plan(context, membership) != before {
+        if self.plan(context, membership) != before {
             self.due = Some(context.now());
         }
     }
@@ -163,6 +164,8 @@ impl Joining {
         };
         if let Some(seed) = seeds.get(self.turn % seeds.len().max(1)) {
             self.turn += 1;
+            let interval = backoff(now.since(self.first_attempt_at)) / u32::try_from(seeds.len()).unwrap_or(u32::MAX);
+            self.due = Some(now + interval.max(ATTEMPT_INTERVAL));
             self.send_request(context, membership, nonce, seed.clone());
         }
         false
@@ -252,6 +255,8 @@ impl Joining {
             return false;
         }
         (self.due, self.refusal) = (None, None);
+        // A new member has heard from no one yet.
+        self.isolation_check_due = self.isolation_check_due.max(context.now() + ISOLATION_CHECK_INTERVAL);
         true
     }
 

@@ -23,7 +23,7 @@ use crate::message::{Envelope, Message, NodeMessage, SEED_POLL};
 use crate::storage::Storage;
 use crate::time::Time;
 
-/// The polling interval of a node with nothing to lose.
+/// The first polling interval of a node with nothing to lose.
 const SEARCH_INTERVAL: Duration = Duration::from_millis(250);
 /// The polling interval of any other node.
 const WATCH_INTERVAL: Duration = Duration::from_secs(2);
@@ -33,6 +33,11 @@ const GRACE: Duration = Duration::from_millis(1_500);
 const REPORT_TTL: Duration = Duration::from_secs(7);
 /// The number of highest-ranking nodes that a report names besides the seeds.
 const NAMED_MAX: usize = 3;
+
+/// Returns the interval between the attempts to reach a seed, which may be overloaded by many new nodes.
+pub(super) fn backoff(tried_for: Duration) -> Duration {
+    (tried_for / 2).clamp(SEARCH_INTERVAL, WATCH_INTERVAL)
+}
 
 /// What a node knows about itself when it polls or is polled.
 #[derive(Clone, Copy, Debug)]
@@ -153,8 +158,8 @@ impl Seeds {
         if self.poll_due.is_none_or(|due| due > now) || self.is_passive(context) {
             return;
         }
-        self.first_poll_at.get_or_insert(now);
-        self.poll_due = Some(now + if standing.is_established { WATCH_INTERVAL } else { SEARCH_INTERVAL });
+        let searched = now.since(*self.first_poll_at.get_or_insert(now));
+        self.poll_due = Some(now + if standing.is_established { WATCH_INTERVAL } else { backoff(searched) });
         self.reports.retain(|_, (at, _)| now.since(*at) < REPORT_TTL && !standing.is_established);
         self.responded.retain(|_, at| now.since(*at) < REPORT_TTL);
         self.foreign.retain(|_, at| now.since(*at) < REPORT_TTL);
@@ -193,6 +198,9 @@ impl Seeds {
     fn keep(&mut self, now: Time, mut report: Report) {
         self.reports.retain(|_, (at, _)| now.since(*at) < REPORT_TTL);
         let earlier = self.reports.remove(&report.address);
+        if earlier.is_none() {
+            self.poll_due = self.poll_due.map(|due| due.min(now + SEARCH_INTERVAL));
+        }
         report.is_response |= earlier.is_some_and(|(_, earlier)| earlier.is_response);
         if self.reports.len() < limits::SEED_REPORTS_MAX + self.configured.len() * usize::from(report.is_response) {
             self.reports.insert(report.address.clone(), (now, report));

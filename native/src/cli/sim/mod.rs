@@ -6,6 +6,7 @@ mod exemptions;
 mod failure;
 mod file;
 mod gossip;
+mod growth;
 mod placement;
 mod progress;
 mod soak;
@@ -26,7 +27,7 @@ use quorate_core::config::Config;
 #[cfg(feature = "planted")]
 use quorate_core::planted::PlantedBug;
 use quorate_core::sim::soak::Soak;
-use quorate_core::sim::{Mode, Schedule, Verdict, model};
+use quorate_core::sim::{Mode, Schedule, Verdict, model, slow_links};
 
 use progress::Progress;
 use sweep::{Outcome, Seeds, sweep};
@@ -92,6 +93,12 @@ pub struct SimArguments {
     /// Number of seeds per `--gossip` measurement
     #[arg(long, value_name = "N", requires = "gossip", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
     gossip_seeds: u64,
+    /// Only measure the cost of growing from three nodes to each of these sizes
+    #[arg(long, value_name = "N,N", exclusive = true, value_delimiter = ',', value_parser = clap::value_parser!(u16).range(4..=2_000))]
+    growth: Vec<u16>,
+    /// Test bulk transfers over links of varying bandwidth, queue and round-trip time
+    #[arg(long, conflicts_with_all = ["threads", "liveness", "reconfigure", "strong", "crdt", "minimize", "trace", "scenario", "bench", "placement", "gossip", "soak"])]
+    slow_links: bool,
     /// Run one seed of mixed load with restarts for simulated days, and check that the nodes' state does not grow
     #[arg(long, conflicts_with_all = ["seeds", "threads", "liveness", "reconfigure", "strong", "crdt", "minimize", "trace", "scenario", "bench", "placement", "gossip"])]
     soak: bool,
@@ -144,6 +151,12 @@ pub(crate) fn run(arguments: &SimArguments, out: &mut impl Write) -> Result<Exit
         let plan = gossip::Plan { nodes: arguments.gossip_nodes.clone(), seeds: arguments.gossip_seeds, threads };
         gossip::run(&plan, out)?;
         return Ok(ExitCode::SUCCESS);
+    }
+    if !arguments.growth.is_empty() {
+        return Ok(ExitCode::from(if growth::run(&arguments.growth, out)? { 0 } else { BROKEN }));
+    }
+    if arguments.slow_links {
+        return slow_link_seeds(arguments, out);
     }
     if arguments.soak {
         let setting = Soak::setting(arguments.seed.map_or_else(random_seed, Ok)?);
@@ -274,6 +287,23 @@ fn seeds(arguments: &SimArguments, out: &mut impl Write) -> Result<ExitCode, Sim
         }
     }
     conclude(arguments, &outcome, first, progress.elapsed(), &stop, out)
+}
+
+fn slow_link_seeds(arguments: &SimArguments, out: &mut impl Write) -> Result<ExitCode, SimError> {
+    let first = arguments.seed.map_or_else(random_seed, Ok)?;
+    for seed in (0..arguments.seeds).map(|index| first.wrapping_add(index)) {
+        let scenario = slow_links::Scenario::swarm(seed);
+        match scenario.check() {
+            Ok((took, percent)) => {
+                writeln!(out, "seed {seed}: {:?} in {took:.0?}, {percent} % of the data sent", scenario.transfer)?
+            }
+            Err(violation) => {
+                writeln!(out, "{violation}\nagain with `quorate sim --slow-links --seed {seed} --seeds 1`")?;
+                return Ok(ExitCode::from(BROKEN));
+            }
+        }
+    }
+    Ok(ExitCode::SUCCESS)
 }
 
 /// Prints the result of a sweep.
