@@ -226,6 +226,14 @@ impl Cluster {
         Ok(())
     }
 
+    /// Starts the further nodes of a larger plan, with the first node as their seed.
+    pub(crate) fn grow(&mut self, plan: &Plan) -> Result<()> {
+        for index in self.nodes.len()..plan.size.into() {
+            self.nodes.push(plan.start_node(index, &plan.addresses()[..1])?);
+        }
+        Ok(())
+    }
+
     /// Kills the last node, without a graceful shutdown.
     pub(crate) fn kill_last(&mut self) -> Result<()> {
         self.nodes.pop().map(drop).context("no node is running")

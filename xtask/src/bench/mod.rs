@@ -43,6 +43,9 @@ pub(crate) struct Options {
     /// Benchmarks to run, separated by commas
     #[arg(long, value_enum, value_delimiter = ',', default_values_t = [Part::Speed, Part::Sizes, Part::Loss])]
     parts: Vec<Part>,
+    /// Cluster sizes of the part `growth`, separated by commas
+    #[arg(long, value_delimiter = ',', default_values_t = [10, 30, 100], value_parser = clap::value_parser!(u16).range(4..=1_000))]
+    nodes: Vec<u16>,
     /// Profile the nodes with `perf`, which slows them down, and print the hot functions of each measurement [needs a
     /// binary built with the profile `profiling` and frame pointers]
     #[arg(long)]
@@ -74,6 +77,8 @@ enum Part {
     History,
     /// CPU time per operation with 3, 5 and 7 nodes
     Sizes,
+    /// Growth from 3 nodes to each size of `--nodes`, idle CPU time and memory, and crash detection; takes minutes
+    Growth,
     /// Single-key requests compared with batches, on three nodes
     Batches,
     /// Three nodes with values of 100 bytes to 1 MB
@@ -134,6 +139,7 @@ pub(crate) fn run(
         Part::Memory => run.memory(progress),
         Part::History => run.history(progress),
         Part::Sizes => run.sizes(progress),
+        Part::Growth => run.growth(progress, &options.nodes),
         Part::Batches => run.batches(progress),
         Part::Values => run.values(progress),
         Part::Ends => run.ends(progress),
@@ -144,7 +150,9 @@ pub(crate) fn run(
     });
     directory::remove(&run.data)?;
     // Print the results so far, even after a failure.
-    println!("\n{}", table::table(&run.rows));
+    if !run.rows.is_empty() {
+        println!("\n{}", table::table(&run.rows));
+    }
     run.remarks.iter().for_each(|remark| println!("{remark}"));
     let (after, cores) = (usage::load_average()?, std::thread::available_parallelism()?);
     println!("{} each; {cores} CPUs, load average {before} before and {after} after", options.length);
@@ -164,8 +172,16 @@ pub(crate) fn train_pgo(workspace: &Workspace, progress: &mut Progress, binary: 
     let data = workspace.target().join("exercise");
     directory::remove(&data)?;
     let length = TRAINING_LENGTH.into();
-    let options =
-        Options { length, rounds: 1, binary: None, plain: false, bare: None, parts: Vec::new(), profile: false };
+    let options = Options {
+        length,
+        rounds: 1,
+        binary: None,
+        plain: false,
+        bare: None,
+        parts: Vec::new(),
+        nodes: Vec::new(),
+        profile: false,
+    };
     // No handler is needed: Ctrl-C terminates this process, and the nodes with it.
     let (_never, interrupted) = mpsc::channel();
     let mut run = Run::new(binary.to_owned(), PathBuf::new(), data, &options, &interrupted);

@@ -4,6 +4,7 @@ mod batches;
 mod catch_up;
 mod counters;
 mod expiry;
+mod growth;
 mod health;
 mod installed;
 mod leaders;
