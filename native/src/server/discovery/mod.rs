@@ -4,18 +4,24 @@
 
 mod initial_nodes;
 
+use std::mem::take;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use quorate_core::id::{Address, NodeId};
 use quorate_core::message::Envelope;
 use tokio::net::lookup_host;
 use tokio::runtime::Handle;
-use tokio::sync::Semaphore;
 
 use self::initial_nodes::InitialNodes;
 use crate::server::config::{DiscoveryService, Settings, is_self};
+
+/// The maximum number of messages that wait for a DNS query. The oldest is dropped first.
+const WAITING_MAX: usize = 8;
+
+/// Sends a message to an address.
+type Reach = Box<dyn Fn(Address) + Send>;
 
 /// Resolves seeds to the addresses of nodes.
 pub(crate) struct Discovery {
@@ -24,8 +30,8 @@ pub(crate) struct Discovery {
     advertise: Address,
     listen: SocketAddr,
     runtime: Handle,
-    /// Allows one DNS query at a time.
-    query_permit: Arc<Semaphore>,
+    /// The messages that wait for the DNS query in flight. Empty if there is none.
+    waiting: Arc<Mutex<Vec<Reach>>>,
     /// True if the last query failed and the failure was logged.
     failure_logged: Arc<AtomicBool>,
 }
@@ -39,7 +45,7 @@ impl Discovery {
             advertise: settings.advertise.clone(),
             listen: settings.listen,
             runtime: Handle::current(),
-            query_permit: Arc::new(Semaphore::new(1)),
+            waiting: Arc::default(),
             failure_logged: Arc::default(),
         }
     }
@@ -56,31 +62,42 @@ impl Discovery {
         if self.initial_nodes.as_mut().is_some_and(|initial_nodes| initial_nodes.should_bootstrap(envelope)) {
             reach(self.advertise.clone());
         } else if self.service.as_ref().is_some_and(|service| *service.address() == address) {
-            self.query_dns(address, reach);
+            self.query_dns(address, Box::new(reach));
         } else {
             reach(address);
         }
     }
 
-    /// Starts a DNS query in the background. Does nothing while the previous query is in flight.
-    fn query_dns(&self, name: Address, reach: impl Fn(Address) + Send + 'static) {
-        let Ok(query_permit) = self.query_permit.clone().try_acquire_owned() else { return };
-        let failure_logged = self.failure_logged.clone();
+    /// Starts a DNS query in the background, or shares the one in flight.
+    fn query_dns(&self, name: Address, reach: Reach) {
+        let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+        if waiting.len() == WAITING_MAX {
+            drop(waiting.remove(0));
+        }
+        waiting.push(reach);
+        if waiting.len() > 1 {
+            return;
+        }
+        let (waiting, failure_logged) = (self.waiting.clone(), self.failure_logged.clone());
         let (advertise, listen) = (self.advertise.clone(), self.listen);
         let may_be_alone = self.initial_nodes.is_none();
         self.runtime.spawn(async move {
-            match lookup_host(name.as_str()).await {
+            let resolved = lookup_host(name.as_str()).await;
+            let waiting = take(&mut *waiting.lock().unwrap_or_else(PoisonError::into_inner));
+            match resolved {
                 Ok(resolved) => {
                     failure_logged.store(false, Ordering::Relaxed);
                     let is_self = |address: &Address| is_self(address, &advertise, listen);
-                    to_reach(resolved, may_be_alone, is_self).into_iter().for_each(reach);
+                    let addresses = to_reach(resolved, may_be_alone, is_self);
+                    for reach in waiting {
+                        addresses.iter().cloned().for_each(reach);
+                    }
                 }
                 Err(error) if !failure_logged.swap(true, Ordering::Relaxed) => {
                     tracing::warn!("cannot resolve {name} in DNS ({error}); retrying until it resolves");
                 }
                 Err(_) => {}
             }
-            drop(query_permit);
         });
     }
 }
@@ -106,6 +123,27 @@ fn to_reach(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn the_messages_of_one_step_share_a_query() {
+        let discovery = Discovery {
+            service: None,
+            initial_nodes: None,
+            advertise: "127.0.0.1:1".parse().expect("valid"),
+            listen: "127.0.0.1:1".parse().expect("valid"),
+            runtime: Handle::current(),
+            waiting: Arc::default(),
+            failure_logged: Arc::default(),
+        };
+        for _step in 0..2 {
+            let (sender, mut sent) = tokio::sync::mpsc::channel(2);
+            for (message, sender) in [("poll", sender.clone()), ("join", sender)] {
+                let reach = move |_| sender.try_send(message).expect("it fits");
+                discovery.query_dns("127.0.0.1:2".parse().expect("valid"), Box::new(reach));
+            }
+            assert_eq!([sent.recv().await, sent.recv().await], [Some("poll"), Some("join")]);
+        }
+    }
 
     #[test]
     fn a_node_contacts_itself_only_if_it_has_no_peers() {
