@@ -13,11 +13,11 @@ use hyper::header::HOST;
 use hyper::upgrade::Upgraded;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
-use quorate_core::id::{Address, NodeId};
+use quorate_core::id::{Address, ClusterId, NodeId};
 use quorate_core::level::Level;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::{TcpStream, lookup_host};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::frame::{self, FrameError};
 use super::handshake::{self, HELLO_BYTES_MAX, HandshakeError, Hello, Lane, Offer, Verdict};
@@ -64,9 +64,11 @@ pub(super) enum ConnectError {
 /// An open connection, and the peer at its other end.
 pub(super) struct Open {
     pub(super) peer: NodeId,
-    pub(super) speaks: Level,
-    /// False if the peer runs a release that sends no acknowledgements.
-    pub(super) acknowledges: bool,
+    pub(super) offer: Offer,
+    /// The cluster ID that this node has presented.
+    pub(super) presented: Option<ClusterId>,
+    /// An upper bound of the round trip.
+    pub(super) round_trip: Duration,
     pub(super) stream: TokioIo<Upgraded>,
     pub(super) reset: Reset,
 }
@@ -118,10 +120,11 @@ impl<R: Receive> Dialer<R> {
     }
 
     async fn handshake(&self, socket: Socket, secret: usize) -> Result<Open, ConnectError> {
-        let reset = socket.reset();
-        let response = self.request_upgrade(socket).await?;
-        let Offer { speaks, acknowledges, authenticates } =
-            Offer::of(response.headers(), self.shared.credentials.are_required());
+        let (reset, presented, began) = (socket.reset(), *self.shared.cluster.borrow(), Instant::now());
+        let response = self.request_upgrade(socket, presented).await?;
+        let upgraded = Instant::now();
+        let offer = Offer::of(response.headers(), self.shared.credentials.are_required());
+        let Offer { speaks, authenticates, .. } = offer;
         let mut stream = TokioIo::new(hyper::upgrade::on(response).await?);
         let hello = handshake::encode(&Hello {
             cluster: self.shared.identity.cluster.clone(),
@@ -145,18 +148,23 @@ impl<R: Receive> Dialer<R> {
             let reason = credentials::rejection(&self.shared.identity.node, &peer);
             return Err(ConnectError::Refused { node: peer, reason });
         }
-        self.shared.receiver.speaks(&peer, &self.address, speaks).await;
-        Ok(Open { peer, speaks, acknowledges, stream, reset })
+        let round_trip = upgraded.elapsed().min(upgraded - began);
+        self.shared.report_version(&peer, &self.address, offer).await;
+        Ok(Open { peer, offer, presented, round_trip, stream, reset })
     }
 
-    async fn request_upgrade(&self, socket: Socket) -> Result<Response<hyper::body::Incoming>, ConnectError> {
+    async fn request_upgrade(
+        &self,
+        socket: Socket,
+        cluster: Option<ClusterId>,
+    ) -> Result<Response<hyper::body::Incoming>, ConnectError> {
         let stream = tls::over(self.shared.identity.tls.as_ref(), socket, self.address.as_str()).await;
         let stream = stream.map_err(ConnectError::Tls)?;
         let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
         tokio::spawn(connection.with_upgrades());
         let request = Request::get(handshake::PATH).header(HOST, self.address.as_str()).body(Body::empty());
         let mut request = request.expect("an address of visible ASCII makes a header");
-        request.headers_mut().extend(handshake::offer(self.shared.credentials.are_required()));
+        request.headers_mut().extend(handshake::offer(self.shared.credentials.are_required(), cluster));
         let response = sender.send_request(request).await?;
         if response.status() != StatusCode::SWITCHING_PROTOCOLS {
             return Err(ConnectError::NotUpgraded(response.status()));
@@ -241,8 +249,6 @@ async fn exchange(stream: &mut (impl AsyncRead + AsyncWrite + Unpin), request: &
 #[cfg(test)]
 mod tests {
     use std::future::pending;
-
-    use tokio::time::Instant;
 
     use super::*;
 

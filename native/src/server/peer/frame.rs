@@ -11,16 +11,14 @@ use tokio::time::timeout;
 /// The read timeout, after which the peer is presumed gone and the connection is closed.
 pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(20);
 /// The interval between keepalives on an idle connection.
-pub(super) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
+pub(super) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
 
-/// The timeout of one write.
+/// The time for which a write may make no progress.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Frames of at least this size are written directly, without copying.
 const LARGE_BYTES: usize = 8 * 1_024;
 /// The size of the buffer in which smaller frames are coalesced.
 const GATHERED_BYTES: usize = 64 * 1_024;
-/// The chunk size in which a large frame is written.
-const PART_BYTES: usize = 256 * 1_024;
 
 /// The most memory allocated before the bytes arrive, so that a length prefix alone cannot cause a large allocation.
 const READ_AHEAD_BYTES: usize = 256 * 1_024;
@@ -143,8 +141,7 @@ fn length_of(frame: &[u8]) -> [u8; 4] {
     u32::try_from(frame.len()).expect("frames are checked against their limit before").to_be_bytes()
 }
 
-/// A frame writer that coalesces small frames. A write that exceeds [`WRITE_TIMEOUT`] fails, because the peer is not
-/// reading.
+/// A frame writer that coalesces small frames. It fails after [`WRITE_TIMEOUT`] without progress.
 pub(super) struct Writer<W> {
     to: W,
     /// Buffered small frames.
@@ -152,8 +149,8 @@ pub(super) struct Writer<W> {
 }
 
 impl<W: AsyncWrite + Unpin> Writer<W> {
-    pub(super) fn new(to: W) -> Self {
-        Self { to, gathered: Vec::with_capacity(GATHERED_BYTES) }
+    pub(super) const fn new(to: W) -> Self {
+        Self { to, gathered: Vec::new() }
     }
 
     /// Writes a frame, which may stay buffered until the next flush.
@@ -167,10 +164,7 @@ impl<W: AsyncWrite + Unpin> Writer<W> {
         }
         self.write_gathered().await?;
         if frame.len() >= LARGE_BYTES {
-            // The timeout applies per chunk, because the whole frame may take long on a slow link.
-            for part in frame.chunks(PART_BYTES) {
-                with_write_timeout(self.to.write_all(part)).await?;
-            }
+            write_all(&mut self.to, frame).await?;
         }
         Ok(())
     }
@@ -181,14 +175,29 @@ impl<W: AsyncWrite + Unpin> Writer<W> {
         with_write_timeout(self.to.flush()).await
     }
 
+    /// Ends the stream after the flushed frames.
+    pub(super) async fn shutdown(&mut self) -> io::Result<()> {
+        self.to.shutdown().await
+    }
+
     async fn write_gathered(&mut self) -> io::Result<()> {
-        with_write_timeout(self.to.write_all(&self.gathered)).await?;
+        write_all(&mut self.to, &self.gathered).await?;
         self.gathered.clear();
         Ok(())
     }
 }
 
-async fn with_write_timeout(writing: impl Future<Output = io::Result<()>>) -> io::Result<()> {
+async fn write_all(to: &mut (impl AsyncWrite + Unpin), mut bytes: &[u8]) -> io::Result<()> {
+    while !bytes.is_empty() {
+        match with_write_timeout(to.write(bytes)).await? {
+            0 => return Err(io::ErrorKind::WriteZero.into()),
+            count => bytes = &bytes[count..],
+        }
+    }
+    Ok(())
+}
+
+async fn with_write_timeout<T>(writing: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     timeout(WRITE_TIMEOUT, writing).await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
 }
 
@@ -220,7 +229,7 @@ mod tests {
 
     #[tokio::test]
     async fn small_frames_are_coalesced_and_large_ones_written_directly() {
-        let sizes = [1, LARGE_BYTES - 1, LARGE_BYTES, PART_BYTES + 5, 0].into_iter().chain([1_000; 100]);
+        let sizes = [1, LARGE_BYTES - 1, LARGE_BYTES, READ_AHEAD_BYTES + 5, 0].into_iter().chain([1_000; 100]);
         let frames: Vec<Vec<u8>> = sizes.zip(0..).map(|(size, byte)| vec![byte; size]).collect();
         let mut writer = Writer::new(Vec::new());
         for frame in &frames {

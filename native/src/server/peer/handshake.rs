@@ -6,7 +6,7 @@ use std::io;
 
 use hyper::HeaderMap;
 use hyper::header::{self, HeaderName, HeaderValue};
-use quorate_core::id::{Address, ClusterName, NodeId};
+use quorate_core::id::{Address, ClusterId, ClusterName, NodeId};
 use quorate_core::level::Level;
 use serde::{Deserialize, Serialize};
 
@@ -19,12 +19,13 @@ pub const UPGRADE: &str = "quorate/1";
 /// The header with the first and last cluster version that a side supports. Releases that predate cluster versions omit
 /// it.
 pub(super) const SPEAKS: HeaderName = HeaderName::from_static("quorate-speaks");
-/// The header by which the opener requests acknowledgements and the accepter agrees. Earlier releases neither send nor
-/// read it.
+/// The header with the kind of [`Acking`] that a side supports.
 pub(super) const ACKS: HeaderName = HeaderName::from_static("quorate-acks");
 /// The header by which either side requires mutual authentication with credentials. Supported since
 /// [`Level::PEER_AUTHENTICATION`].
 pub(super) const AUTHENTICATE: HeaderName = HeaderName::from_static("quorate-authenticate");
+/// The header with a side's cluster ID, if it has one. Earlier releases omit it.
+const CLUSTER: HeaderName = HeaderName::from_static("quorate-peer-cluster");
 /// The HTTP path at which peer connections are upgraded.
 pub const PATH: &str = "/internal/peer";
 /// The maximum size of a handshake frame, in bytes.
@@ -60,6 +61,11 @@ impl Lane {
         }
     }
 
+    /// Returns true if the lane must leave capacity for the heartbeats of the others.
+    pub(super) const fn is_bulk(self) -> bool {
+        !matches!(self, Self::Membership | Self::Raft)
+    }
+
     /// Returns the maximum frame size, in bytes.
     pub(super) const fn frame_bytes_max(self) -> u32 {
         match self {
@@ -71,11 +77,22 @@ impl Lane {
     }
 }
 
+/// The acknowledgements of a connection, which depend on the peer's release.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Acking {
+    Never,
+    /// Often enough to detect a stall.
+    Periodic,
+    /// Often enough to drive a send window.
+    Prompt,
+}
+
 /// The other side's headers of the HTTP upgrade.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Offer {
     pub(super) speaks: Level,
-    pub(super) acknowledges: bool,
+    pub(super) acking: Acking,
+    pub(super) cluster: Option<ClusterId>,
     /// True if the handshake includes the proofs of both sides' credentials.
     pub(super) authenticates: bool,
 }
@@ -85,7 +102,19 @@ impl Offer {
     pub(super) fn of(headers: &HeaderMap, demands: bool) -> Self {
         let speaks = spoken(headers);
         let authenticates = speaks >= Level::PEER_AUTHENTICATION && (demands || headers.contains_key(AUTHENTICATE));
-        Self { speaks, acknowledges: headers.contains_key(ACKS), authenticates }
+        let acking = match headers.get(ACKS) {
+            None => Acking::Never,
+            Some(value) if value == "1" => Acking::Periodic,
+            Some(_) => Acking::Prompt,
+        };
+        let cluster = headers.get(CLUSTER).and_then(|value| u128::from_str_radix(value.to_str().ok()?, 16).ok());
+        Self { speaks, acking, cluster: cluster.map(ClusterId), authenticates }
+    }
+
+    /// Returns true if an idle connection carries keepalives. One lane suffices to show that a process runs, but
+    /// earlier releases close every silent connection.
+    pub(super) fn has_keepalives(self, lane: Lane) -> bool {
+        lane == Lane::Membership || self.acking != Acking::Prompt
     }
 }
 
@@ -149,16 +178,18 @@ pub(super) fn speaks() -> String {
 }
 
 /// Returns this side's headers of the HTTP upgrade.
-pub(super) fn offer(demands_authentication: bool) -> HeaderMap {
-    let yes = HeaderValue::from_static("1");
+pub(super) fn offer(demands_authentication: bool, cluster: Option<ClusterId>) -> HeaderMap {
     let mut headers = HeaderMap::from_iter([
         (header::CONNECTION, HeaderValue::from_static("upgrade")),
         (header::UPGRADE, HeaderValue::from_static(UPGRADE)),
         (SPEAKS, speaks().parse().expect("digits and a dash")),
-        (ACKS, yes.clone()),
+        (ACKS, HeaderValue::from_static("2")),
     ]);
     if demands_authentication {
-        headers.insert(AUTHENTICATE, yes);
+        headers.insert(AUTHENTICATE, HeaderValue::from_static("1"));
+    }
+    if let Some(ClusterId(id)) = cluster {
+        headers.insert(CLUSTER, format!("{id:032x}").parse().expect("hexadecimal digits"));
     }
     headers
 }

@@ -7,20 +7,38 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_core::level::Level;
 use subtle::ConstantTimeEq as _;
-use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader};
+use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::ack::{Counted, Progress};
 use super::frame::{self, FrameError};
-use super::handshake::{self, HELLO_BYTES_MAX, HandshakeError, Hello, Offer, Verdict};
+use super::handshake::{self, Acking, HELLO_BYTES_MAX, HandshakeError, Hello, Lane, Offer, Verdict};
 use super::secret::{Key, Proof, Side};
 use super::{Receive, Shared, Warning, credentials};
 
 /// The timeout for each handshake frame.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
+/// The timeout between messages on a connection without keepalives. The sender closes an idle one long before.
+const QUIET_TIMEOUT: Duration = Duration::from_secs(300);
+/// The size of the read buffer, until the messages of one read fill half of it.
+const SMALL_BUFFER_BYTES: usize = 2 * 1_024;
+/// Its size from then on, on a bulk lane.
+const LARGE_BUFFER_BYTES: usize = 64 * 1_024;
+
+/// Reads the next messages. Returns none if the connection is closed or abandoned.
+async fn read_messages(
+    stream: &mut BufReader<impl AsyncRead + Unpin>,
+    lane: Lane,
+    offer: Offer,
+) -> Result<Vec<Bytes>, FrameError> {
+    if !offer.has_keepalives(lane) {
+        let Ok(filled) = timeout(QUIET_TIMEOUT, stream.fill_buf()).await else { return Ok(Vec::new()) };
+        filled?;
+    }
+    frame::read_together(stream, lane.frame_bytes_max()).await
+}
 
 async fn read_handshake(stream: &mut (impl AsyncRead + Unpin)) -> Result<Bytes, CloseReason> {
     let frame = timeout(HELLO_TIMEOUT, frame::read(stream, HELLO_BYTES_MAX)).await;
@@ -81,14 +99,12 @@ impl<R: Receive> Shared<R> {
                 return;
             }
         };
-        let _called = self.callers.enter(&hello);
         self.wake_links(&hello.address);
         let ((from, to), progress) = (tokio::io::split(stream), Arc::<Progress>::default());
-        let mut from = BufReader::with_capacity(64 * 1_024, Counted(from, progress.clone()));
         let acknowledging = async {
-            if offer.acknowledges {
+            if offer.acking != Acking::Never {
                 // After a failed write there may still be messages to read.
-                let _ = progress.acknowledge(to).await;
+                let _ = progress.acknowledge(to, offer.acking).await;
             }
             pending().await
         };
@@ -96,8 +112,12 @@ impl<R: Receive> Shared<R> {
         let ended = tokio::select! {
             biased;
             ended = acknowledging => ended,
-            ended = self.listen(&mut from, &hello, offer.speaks, &progress) => ended,
+            () = self.hold_name(&hello, offer) => Ok(()),
+            ended = self.listen(Counted(from, progress.clone()), &hello, offer, &progress) => ended,
         };
+        if matches!(ended, Err(CloseReason::Frame(FrameError::Silence))) {
+            self.callers.note_silence(&hello);
+        }
         match ended {
             Ok(()) => {}
             Err(CloseReason::Malformed(reason)) => {
@@ -105,6 +125,17 @@ impl<R: Receive> Shared<R> {
                 self.warn_once(&hello.node, Warning::Malformed, &reason);
             }
             Err(reason) => tracing::debug!("connection from {} closed: {reason}", hello.node),
+        }
+    }
+
+    /// Registers a connection whenever its peer is not foreign. That changes if this node enters another cluster.
+    async fn hold_name(&self, hello: &Hello, offer: Offer) {
+        let mut cluster = self.cluster.subscribe();
+        let enter = || (!self.is_foreign(offer)).then(|| self.callers.enter(hello));
+        let mut registration = enter();
+        while cluster.changed().await.is_ok() {
+            drop(std::mem::replace(&mut registration, enter()));
+            self.report_version(&hello.node, &hello.address, offer).await;
         }
     }
 
@@ -144,7 +175,7 @@ impl<R: Receive> Shared<R> {
         first: &[u8],
         offer: Offer,
     ) -> Result<Result<Option<Proof>, String>, CloseReason> {
-        if let Some(reason) = self.refusal(hello) {
+        if let Some(reason) = self.refusal(hello, offer) {
             return Ok(Err(reason));
         }
         let own = &self.identity.node;
@@ -207,14 +238,18 @@ impl<R: Receive> Shared<R> {
         Ok(challenge)
     }
 
-    /// Returns the reason for rejecting the peer's identity, if any.
-    fn refusal(&self, hello: &Hello) -> Option<String> {
+    /// Returns the reason for rejecting the peer's identity, if any. The core parses the start of these texts.
+    fn refusal(&self, hello: &Hello, offer: Offer) -> Option<String> {
         let own = &self.identity;
         if hello.cluster != own.cluster {
             return Some(format!(
                 "it belongs to cluster {}, but {} to cluster {}: give both the same --cluster",
                 own.cluster, hello.node, hello.cluster
             ));
+        }
+        // Names are unique only within a cluster, and polls and join requests must pass between clusters.
+        if self.is_foreign(offer) {
+            return None;
         }
         // If a node reaches itself through another address, the core detects that.
         let is_duplicate = hello.node == own.node && hello.instance != own.instance;
@@ -229,25 +264,34 @@ impl<R: Receive> Shared<R> {
 
     async fn listen(
         &self,
-        stream: &mut BufReader<impl AsyncRead + Unpin>,
+        stream: impl AsyncRead + Unpin,
         hello: &Hello,
-        speaks: Level,
+        offer: Offer,
         progress: &Progress,
     ) -> Result<(), CloseReason> {
-        self.receiver.speaks(&hello.node, &hello.address, speaks).await;
+        self.report_version(&hello.node, &hello.address, offer).await;
+        let (mut stream, mut is_small) = (BufReader::with_capacity(SMALL_BUFFER_BYTES, stream), true);
         let (objection, mut objected) = mpsc::channel(1);
         let objection = Objection(objection);
         loop {
             let frames = tokio::select! {
                 biased;
                 Some(reason) = objected.recv() => return Err(CloseReason::Malformed(reason)),
-                frames = frame::read_together(stream, hello.lane.frame_bytes_max()) => frames?,
+                frames = read_messages(&mut stream, hello.lane, offer) => frames?,
             };
             if frames.is_empty() {
                 return Ok(());
             }
-            if let Some(reason) = self.too_old(speaks) {
+            if let Some(reason) = self.too_old(offer.speaks) {
                 return Err(CloseReason::Refused(reason));
+            }
+            if hello.lane == Lane::View && self.is_foreign(offer) {
+                // Unlike the core's messages, these carry no cluster ID.
+                continue;
+            }
+            let is_busy = || frames.iter().map(Bytes::len).sum::<usize>() >= SMALL_BUFFER_BYTES / 2;
+            if is_small && hello.lane.is_bulk() && stream.buffer().is_empty() && is_busy() {
+                (stream, is_small) = (BufReader::with_capacity(LARGE_BUFFER_BYTES, stream.into_inner()), false);
             }
             self.counters.received.fetch_add(frames.len().try_into().unwrap_or(u64::MAX), Ordering::Relaxed);
             let receiving = self.receiver.receive(&hello.node, hello.lane, frames, &objection);

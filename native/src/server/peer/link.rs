@@ -7,16 +7,15 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_core::id::{Address, NodeId};
-use quorate_core::level::Level;
+use quorate_core::id::{Address, ClusterId, NodeId};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::ack::{Acks, Counted, Progress};
+use super::ack::{Acks, Flight, Windowed};
 use super::dial::{CONNECT_TIMEOUT, ConnectError, Dialer, Open};
 use super::frame::{KEEPALIVE_INTERVAL, Writer};
-use super::handshake::Lane;
+use super::handshake::{Acking, Lane, Offer};
 use super::{Receive, Shared};
 
 /// The maximum number of parcels queued for one connection. Further ones are dropped.
@@ -31,6 +30,9 @@ const BACKOFF_MIN: Duration = Duration::from_millis(50);
 const BACKOFF_MAX: Duration = Duration::from_millis(400);
 /// The idle timeout of a connection.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// The time for which a closing connection waits for the peer to read the rest.
+const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The polling interval while waiting for the queue to drain at shutdown.
 const FLUSH_POLL_INTERVAL: Duration = Duration::from_millis(2);
@@ -89,7 +91,8 @@ impl Link {
         let (queue, waiting) = mpsc::channel(QUEUE_PARCELS_MAX);
         let link = Self { queue, waiting_bytes: Arc::default(), woken: Arc::default() };
         let dialer = Dialer::new(shared.clone(), address, lane);
-        let task = Task { queue: Queue { shared, waiting }, dialer, woken: link.woken.clone(), last_failure: None };
+        let task =
+            Task { queue: Queue { shared, waiting, lane }, dialer, woken: link.woken.clone(), last_failure: None };
         tokio::spawn(task.run_to_the_end());
         link
     }
@@ -131,7 +134,9 @@ enum Ended {
     /// It broke, or it stalled and the peer is unreachable.
     Broken,
     /// It stalled, and this new one works.
-    Replaced(Open),
+    Replaced(Box<Open>),
+    /// This node has entered another cluster since the handshake.
+    Outdated,
     /// The link is idle.
     Unused,
 }
@@ -159,12 +164,14 @@ impl<R: Receive> Task<R> {
         loop {
             let Ok(Some(first)) = timeout(IDLE_TIMEOUT, self.queue.waiting.recv()).await else { return };
             let Some(first) = self.queue.skip_stale(Some(first)) else { continue };
-            match self.dialer.connect().await {
+            match Box::pin(self.dialer.connect()).await {
                 Ok(open) => {
                     self.last_failure = None;
                     let opened = Instant::now();
-                    if matches!(self.send_over(open, first).await, Ended::Unused) {
-                        return;
+                    match self.send_over(open, first).await {
+                        Ended::Unused => return,
+                        Ended::Outdated => continue,
+                        Ended::Broken | Ended::Replaced(_) => {}
                     }
                     if opened.elapsed() > BACKOFF_MAX {
                         backoff = BACKOFF_MIN;
@@ -189,21 +196,29 @@ impl<R: Receive> Task<R> {
     async fn send_over(&mut self, mut open: Open, first: Queued) -> Ended {
         let mut first = Some(first);
         loop {
-            let Open { peer, speaks, acknowledges, stream, reset } = open;
+            let Open { peer, offer, presented, round_trip, stream, reset } = open;
             tracing::debug!("connected to {peer} at {} ({:?})", self.dialer.address, self.dialer.lane);
-            let ((from, to), written) = (tokio::io::split(stream), Arc::<Progress>::default());
-            let (mut acks, mut to) = (Acks::new(from, written.clone()), Writer::new(Counted(to, written)));
+            let flight = Flight::new(offer.acking, self.dialer.lane.is_bulk(), round_trip);
+            let (from, to) = tokio::io::split(stream);
+            let (mut acks, mut to) = (Acks::new(from, &flight), Writer::new(Windowed(to, &flight)));
             let next = self.queue.skip_stale(first.take());
             let ended = tokio::select! {
                 biased;
-                ended = supervise(&mut self.dialer, &mut acks, acknowledges) => ended,
-                ended = self.queue.pump(&mut to, (&peer, speaks), next) => ended,
+                ended = supervise(&mut self.dialer, &mut acks, offer.acking) => ended,
+                ended = self.queue.pump(&mut to, (&peer, offer), presented, next) => ended,
             };
+            if matches!(ended, Ended::Outdated) {
+                let closing = async {
+                    let _ = to.shutdown().await;
+                    while acks.next().await.is_ok() {}
+                };
+                let _ = timeout(CLOSE_TIMEOUT, closing).await;
+            }
             if !matches!(ended, Ended::Unused) {
                 reset.on_close();
             }
             match ended {
-                Ended::Replaced(new) => open = new,
+                Ended::Replaced(new) => open = *new,
                 ended => return ended,
             }
         }
@@ -249,10 +264,10 @@ impl<R: Receive> Task<R> {
 /// its handshake, so a peer that is only paused or overloaded keeps it and loses no message.
 async fn supervise<R: Receive>(
     dialer: &mut Dialer<R>,
-    acks: &mut Acks<impl AsyncRead + Unpin>,
-    acknowledges: bool,
+    acks: &mut Acks<'_, impl AsyncRead + Unpin>,
+    acking: Acking,
 ) -> Ended {
-    if !acknowledges {
+    if acking == Acking::Never {
         // Such a peer sends nothing, so the read ends only with the connection.
         let _ = acks.next().await;
         return Ended::Broken;
@@ -261,8 +276,8 @@ async fn supervise<R: Receive>(
         tokio::select! {
             biased;
             ack = acks.next() => if ack.is_err() { break },
-            dialed = dialer.connect() => match dialed {
-                Ok(open) => return Ended::Replaced(open),
+            dialed = Box::pin(dialer.connect()) => match dialed {
+                Ok(open) => return Ended::Replaced(Box::new(open)),
                 Err(ConnectError::Unresponsive) => {}
                 Err(_) => break,
             },
@@ -275,21 +290,26 @@ async fn supervise<R: Receive>(
 struct Queue<R> {
     shared: Arc<Shared<R>>,
     waiting: mpsc::Receiver<Queued>,
+    lane: Lane,
 }
 
 impl<R> Queue<R> {
-    /// Sends parcels, and keepalives between them, until a write fails or the link is unused.
+    /// Sends parcels, and keepalives between them, until a write fails or the connection is unused or outdated.
     async fn pump(
         &mut self,
         to: &mut Writer<impl AsyncWrite + Unpin>,
-        (peer, speaks): (&NodeId, Level),
+        (peer, offer): (&NodeId, Offer),
+        presented: Option<ClusterId>,
         mut next: Option<Queued>,
     ) -> Ended {
-        let mut used = Instant::now();
+        let (mut used, mut cluster) = (Instant::now(), self.shared.cluster.subscribe());
+        let silence_max = if offer.has_keepalives(self.lane) { KEEPALIVE_INTERVAL } else { IDLE_TIMEOUT };
+        let outdated = async { cluster.wait_for(|cluster| *cluster != presented).await.is_ok() };
+        tokio::pin!(outdated);
         loop {
             if let Some(queued) = next.take() {
                 used = Instant::now();
-                if self.shared.too_old(speaks).is_some() {
+                if self.shared.too_old(offer.speaks).is_some() {
                     self.discard(&queued);
                     return Ended::Broken;
                 }
@@ -297,10 +317,15 @@ impl<R> Queue<R> {
                     return Ended::Broken;
                 }
             }
-            match timeout(KEEPALIVE_INTERVAL, self.waiting.recv()).await {
+            let received = tokio::select! {
+                biased;
+                _ = &mut outdated => return Ended::Outdated,
+                received = timeout(silence_max, self.waiting.recv()) => received,
+            };
+            match received {
                 Ok(Some(queued)) => next = Some(queued),
                 Ok(None) => return Ended::Unused,
-                Err(_) if used.elapsed() > IDLE_TIMEOUT => return Ended::Unused,
+                Err(_) if used.elapsed() >= IDLE_TIMEOUT => return Ended::Unused,
                 Err(_) => {
                     if to.write(&[]).await.is_err() || to.flush().await.is_err() {
                         return Ended::Broken;

@@ -12,6 +12,7 @@ mod link;
 mod secret;
 mod socket;
 mod upgrade;
+mod window;
 
 use std::collections::{HashMap, HashSet};
 use std::io;
@@ -20,19 +21,20 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_core::id::{Address, ClusterName, NodeId};
+use quorate_core::id::{Address, ClusterId, ClusterName, NodeId};
 use quorate_core::level::Level;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
+use tokio::sync::watch;
 
 use crate::server::security::tls::TlsClient;
 use crate::server::security::tokens::Tokens;
 use callers::Callers;
 use credentials::Credentials;
-use handshake::Offer;
 #[cfg(any(test, fuzzing))]
 pub(crate) use handshake::read_any as read_first_frame;
+use handshake::{Acking, Offer};
 pub use handshake::{Lane, PATH, UPGRADE};
 pub use inbound::Objection;
 use link::{Link, Parcel, Unsent};
@@ -111,6 +113,8 @@ enum Warning {
 
 struct Shared<R> {
     identity: PeerIdentity,
+    /// The ID of this node's cluster. It can change while the node is empty.
+    cluster: watch::Sender<Option<ClusterId>>,
     receiver: R,
     counters: PeerCounters,
     callers: Callers,
@@ -137,6 +141,7 @@ impl<R: Receive> Peers<R> {
         Self(Arc::new(Shared {
             credentials: Credentials::new(tokens),
             identity,
+            cluster: watch::Sender::new(None),
             receiver,
             counters: PeerCounters::default(),
             callers: Callers::default(),
@@ -156,6 +161,11 @@ impl<R: Receive> Peers<R> {
     /// Sets the cluster version that peers must support.
     pub fn set_needed(&self, level: Level) {
         self.0.needed.store(level.number(), Ordering::Relaxed);
+    }
+
+    /// Sets the ID of this node's cluster. Outbound connections that have presented another one are closed.
+    pub(crate) fn set_cluster(&self, cluster: Option<ClusterId>) {
+        self.0.cluster.send_replace(cluster);
     }
 
     /// Sets the key by which the members of this node's cluster authenticate each other.
@@ -187,7 +197,8 @@ impl<R: Receive> Peers<R> {
 
     /// Serves an inbound connection until it closes. Sends no acknowledgements.
     pub async fn serve(&self, stream: impl AsyncRead + AsyncWrite + Unpin, speaks: Level) {
-        self.0.clone().serve(stream, Offer { speaks, acknowledges: false, authenticates: false }).await;
+        let offer = Offer { speaks, acking: Acking::Never, cluster: None, authenticates: false };
+        self.0.clone().serve(stream, offer).await;
     }
 
     /// Returns true if a node has an open connection to this one.
@@ -227,6 +238,14 @@ impl<R: Receive> Shared<R> {
         self.dropped(parcel.frames.len());
     }
 
+    /// Reports a peer's cluster version, unless the peer only shares its name with a member.
+    async fn report_version(&self, node: &NodeId, address: &Address, offer: Offer) {
+        let is_namesake = self.is_foreign(offer) && locked(&self.book).contains_key(node);
+        if !is_namesake {
+            self.receiver.speaks(node, address, offer.speaks).await;
+        }
+    }
+
     fn link(self: &Arc<Self>, address: &Address, lane: Lane) -> Option<Link> {
         let mut links = locked(&self.links);
         if let Some(link) = links.get(&(address.clone(), lane)) {
@@ -243,6 +262,11 @@ impl<R: Receive> Shared<R> {
 }
 
 impl<R> Shared<R> {
+    /// Returns true if a peer is known to belong to another cluster.
+    fn is_foreign(&self, offer: Offer) -> bool {
+        self.cluster.borrow().zip(offer.cluster).is_some_and(|(ours, theirs)| ours != theirs)
+    }
+
     /// Returns the reason for rejecting a peer that supports cluster versions only up to `speaks`, if that is too old.
     fn too_old(&self, speaks: Level) -> Option<String> {
         let needed = self.needed.load(Ordering::Relaxed);

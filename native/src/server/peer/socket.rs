@@ -35,6 +35,9 @@ impl Socket {
         // The only limit for a peer whose release sends no acknowledgements.
         #[cfg(target_os = "linux")]
         SockRef::from(&stream).set_tcp_user_timeout(Some(Duration::from_secs(15)))?;
+        // Otherwise a write blocks until a third of the send buffer has drained, which times out on a slow link.
+        #[cfg(target_os = "linux")]
+        let _ = SockRef::from(&stream).set_tcp_notsent_lowat(256 * 1_024);
         Ok(Self { stream, reset: Reset::default() })
     }
 

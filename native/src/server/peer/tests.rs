@@ -18,6 +18,8 @@ use super::*;
 struct Collector {
     messages: mpsc::Sender<(NodeId, Bytes)>,
     refusals: mpsc::Sender<String>,
+    /// The address in the last version report of each node.
+    reported: Mutex<HashMap<NodeId, Address>>,
 }
 
 impl Receive for Collector {
@@ -35,7 +37,9 @@ impl Receive for Collector {
         Ok(())
     }
 
-    async fn speaks(&self, _: &NodeId, _: &Address, _: Level) {}
+    async fn speaks(&self, node: &NodeId, address: &Address, _: Level) {
+        locked(&self.reported).insert(node.clone(), address.clone());
+    }
 
     async fn refused(&self, _: &NodeId, _: &Address, reason: &str) {
         self.refusals.send(reason.into()).await.expect("the test listens");
@@ -53,6 +57,12 @@ struct TestNode {
 impl TestNode {
     async fn start(name: &str, cluster: &str) -> Self {
         Self::with_secret(name, cluster, None).await
+    }
+
+    async fn in_cluster(name: &str, id: u128) -> Self {
+        let node = Self::start(name, "c").await;
+        node.peers.set_cluster(Some(ClusterId(id)));
+        node
     }
 
     async fn with_secret(name: &str, cluster: &str, secret: Option<&str>) -> Self {
@@ -86,13 +96,14 @@ impl TestNode {
             node: id.clone(),
             cluster: cluster.parse().expect("a good name"),
             address: address.clone(),
-            instance: 1,
+            instance: listener.local_addr().expect("bound").port().into(),
             secret: secret.map(|secret| Secret::new(secret.as_bytes())),
             tls: None,
         };
         let (messages_in, messages) = mpsc::channel(1_000);
         let (refusals_in, refusals) = mpsc::channel(1_000);
-        let peers = Peers::with_tokens(identity, Collector { messages: messages_in, refusals: refusals_in }, tokens);
+        let collector = Collector { messages: messages_in, refusals: refusals_in, reported: Mutex::default() };
+        let peers = Peers::with_tokens(identity, collector, tokens);
         let acceptor = peers.clone();
         let accept = async move |mut request: Request| {
             upgrade(&acceptor, &mut request, ()).unwrap_or_else(|| StatusCode::UPGRADE_REQUIRED.into_response())
@@ -227,23 +238,62 @@ async fn a_stalled_connection_is_replaced() {
     }
 }
 
+/// `copies.rs` and `join.rs` in `core/src/node` parse the start of these texts.
 #[tokio::test]
 async fn nodes_of_other_clusters_and_duplicate_names_are_rejected_with_the_reason() {
-    let mut one = TestNode::start("a", "blue").await;
-    let other = TestNode::start("b", "red").await;
-    one.peers.contact(other.address.clone(), "hello".into());
-    let reason = timeout(Duration::from_secs(10), one.refusals.recv()).await.expect("in time").expect("open");
-    assert!(reason.contains("red") && reason.contains("blue"), "{reason}");
+    let mut node = TestNode::start("a", "red").await;
+    let taken = format!("the name a is taken by the node at {}: ", node.address);
+    for (name, cluster, start, flag) in
+        [("b", "blue", "it belongs to cluster red", "--cluster"), ("a", "red", taken.as_str(), "--node-id")]
+    {
+        let reason = TestNode::start(name, cluster).await.reaches(&mut node).await.expect_err("rejected");
+        assert!(reason.starts_with(start) && reason.contains(flag), "{reason}");
+    }
+}
 
-    let listener = TestNode::start("a", "blue").await;
-    let mut duplicate = TestNode::start("b", "blue").await;
-    let identity = PeerIdentity { node: one.id.clone(), instance: 2, ..duplicate.peers.0.identity.clone() };
-    let (messages, refusals) = (mpsc::channel(1).0, mpsc::channel(1));
-    duplicate.peers = Peers::new(identity, Collector { messages, refusals: refusals.0 });
-    duplicate.refusals = refusals.1;
-    duplicate.peers.contact(listener.address.clone(), "hello".into());
-    let reason = timeout(Duration::from_secs(10), duplicate.refusals.recv()).await.expect("in time").expect("open");
-    assert!(reason.contains("is taken") && reason.contains("--node-id"), "{reason}");
+#[tokio::test]
+async fn a_node_of_another_cluster_is_heard_but_not_taken_for_the_member_of_its_name() {
+    let (mut node, mut member) = (TestNode::in_cluster("a", 1).await, TestNode::in_cluster("b", 1).await);
+    node.knows(&member);
+    for (name, is_member_connected) in [("b", false), ("b", true), ("a", true)] {
+        let mut foreign = TestNode::in_cluster(name, 2).await;
+        foreign.knows(&node);
+        foreign.peers.send(&node.id, Lane::View, vec!["view".into()]);
+        foreign.peers.flushed().await;
+        assert_eq!((foreign.reaches(&mut node).await, node.reaches(&mut foreign).await), (Ok(()), Ok(())));
+        assert_eq!(node.peers.is_connected(&member.id), is_member_connected);
+        assert_ne!(locked(&node.peers.0.receiver.reported).get(&member.id), Some(&foreign.address));
+        assert_eq!(member.reaches(&mut node).await, Ok(()));
+        assert!(node.messages.is_empty(), "the live view gets nothing");
+    }
+    assert!(TestNode::in_cluster("b", 1).await.reaches(&mut node).await.is_err(), "a copy is still rejected");
+}
+
+#[tokio::test]
+async fn connections_follow_a_node_into_another_cluster() {
+    let (mut one, mut other) = (TestNode::in_cluster("a", 1).await, TestNode::start("b", "c").await);
+    for (cluster, is_connected) in [(None, true), (Some(2), false), (Some(1), true), (Some(3), false)] {
+        other.peers.set_cluster(cluster.map(ClusterId));
+        assert_eq!((other.reaches(&mut one).await, one.reaches(&mut other).await), (Ok(()), Ok(())));
+        let connected = [one.peers.is_connected(&other.id), other.peers.is_connected(&one.id)];
+        assert_eq!(connected, [is_connected; 2], "{cluster:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silent_connection_is_closed_only_if_it_should_carry_keepalives() {
+    let node = TestNode::start("a", "c").await;
+    for (acking, lane, is_closed) in [
+        (Acking::Prompt, Lane::Data, false),
+        (Acking::Prompt, Lane::Membership, true),
+        (Acking::Periodic, Lane::Data, true),
+    ] {
+        let ((mut near, far), hello) = (tokio::io::duplex(4_096), Hello { lane, ..Hello::example("b", 1, "b:1") });
+        frame::write(&mut near, &handshake::encode(&hello)).await.expect("writes");
+        let offer = Offer { speaks: Level::NEWEST, acking, cluster: None, authenticates: false };
+        let served = timeout(Duration::from_secs(120), node.peers.0.clone().serve(far, offer)).await;
+        assert_eq!(served.is_ok(), is_closed, "{acking:?}, {lane:?}");
+    }
 }
 
 #[tokio::test]

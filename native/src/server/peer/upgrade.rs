@@ -21,6 +21,7 @@ pub fn upgrade<R: Receive>(
     }
     let demands = peers.0.credentials.are_required();
     let offer = handshake::Offer::of(request.headers(), demands);
+    let headers = handshake::offer(demands, *peers.0.cluster.borrow());
     let (peers, upgraded) = (peers.clone(), hyper::upgrade::on(request));
     tokio::spawn(async move {
         if let Ok(stream) = upgraded.await {
@@ -30,6 +31,6 @@ pub fn upgrade<R: Receive>(
     });
     let mut response = Response::new(Body::empty());
     *response.status_mut() = StatusCode::SWITCHING_PROTOCOLS;
-    *response.headers_mut() = handshake::offer(demands);
+    *response.headers_mut() = headers;
     Some(response)
 }

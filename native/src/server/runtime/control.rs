@@ -47,7 +47,7 @@ pub(super) struct ControlMachine {
     /// The channel to subscribers of user events.
     events: broadcast::Sender<HeardEvent>,
     next_token: u64,
-    /// The cluster whose member key has been passed to the transport.
+    /// The cluster whose ID and member key have been passed to the transport.
     cluster: Option<ClusterId>,
     trace: trace::Membership,
     witness: EventSink,
@@ -96,7 +96,7 @@ impl ControlMachine {
 
     /// Passes the known members to the transport, because they may connect before the first step has reported them.
     fn prepare_admission(&mut self) {
-        self.share_member_key();
+        self.share_cluster();
         let members = self.node.membership().members().map(|known| &known.member);
         for member in members.filter(|member| member.node != *self.node.id()) {
             self.peers.set_needed(self.node.level());
@@ -148,7 +148,7 @@ impl ControlMachine {
                 }
             }
         }
-        self.share_member_key();
+        self.share_cluster();
         for (asker, id) in queries {
             // There is no application to handle the query, so the response only confirms receipt.
             let token = self.new_token();
@@ -162,12 +162,13 @@ impl ControlMachine {
         due
     }
 
-    fn share_member_key(&mut self) {
+    fn share_cluster(&mut self) {
         if self.cluster != self.node.cluster()
             && let Some(key) = self.node.member_key()
         {
             self.cluster = self.node.cluster();
             self.peers.set_member_key(key);
+            self.peers.set_cluster(self.cluster);
         }
     }
 
