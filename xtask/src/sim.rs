@@ -23,6 +23,8 @@ const MODES: [(Option<&str>, u64, u64); 5] = [
     (Some("--strong"), 60, 2_000),
     (Some("--crdt"), 100, 5_000),
 ];
+/// The number of `--slow-links` seeds in a sweep. The protocol tests run fixed ones.
+const SLOW_LINK_SEEDS: u64 = 1_000;
 /// Every seed that has failed, with its mode's flag.
 const FAILED_SEEDS: &str = "core/tests/failed-seeds.txt";
 /// The regression schedules.
@@ -64,6 +66,9 @@ pub(crate) fn slice(workspace: &Workspace, progress: &mut Progress) -> Result<Ou
 impl Sweep {
     /// Runs each mode from a random seed.
     pub(crate) fn run(&self, workspace: &Workspace, binary: &Path) -> Result<Outcome> {
+        let seeds = format!("--seeds={}", self.seeds.unwrap_or(SLOW_LINK_SEEDS));
+        let status = Command::new(binary).args(["sim", "--slow-links", &seeds]).status().context("cannot start quorate sim")?;
+        ensure!(status.success(), "a transfer over slow links failed");
         run_modes(workspace, binary, None, MODES.map(|(mode, _, seeds)| (mode, self.seeds.unwrap_or(seeds))))
     }
 }
