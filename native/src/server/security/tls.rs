@@ -9,6 +9,7 @@ use std::{fmt, fs, io};
 pub(crate) use quorate_client::transport::tls::{Duplex, over};
 pub use quorate_client::transport::tls::{TlsClient, TlsError};
 use quorate_client::transport::tls::{authority, certificates, client_builder, connector, pem, unfit, unusable};
+use quorate_core::id::Address;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, ring};
@@ -21,7 +22,8 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use crate::server::config::TlsFiles;
+use super::certificate::{Candidate, Check, Faults};
+use crate::server::config::{Origin, TlsFiles};
 use crate::server::process::reload::{self, Reload};
 
 /// The timeout of a TLS handshake.
@@ -36,12 +38,14 @@ impl TlsFiles {
         paths.into_iter().flatten().map(|path| fs::read(path).unwrap_or_default()).collect()
     }
 
-    /// Builds the acceptor and, if a CA is configured, the connector for peers.
-    fn load(&self) -> Result<(TlsAcceptor, Option<TlsConnector>), TlsError> {
+    /// Builds the acceptor and, if a CA is configured, the connector for peers. Also verifies the certificate.
+    fn load(&self, advertised: Option<&str>) -> Result<(TlsAcceptor, Option<TlsConnector>, Faults), TlsError> {
         let provider = Arc::new(ring::default_provider());
         let key = private_key(&self.key)?;
         let chain = self.chain(&key, &provider)?;
         let roots = self.authority.as_deref().map(authority).transpose()?;
+        let authorities = self.authority.as_deref().map(|path| certificates(path, "a CA (--tls-ca)")).transpose()?;
+        let faults = Candidate { chain: &chain, authorities, advertised, discovery: self.service.as_deref() }.faults();
         let builder = ServerConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions();
         let builder = builder.map_err(unfit)?;
         let builder = match &roots {
@@ -66,7 +70,7 @@ impl TlsFiles {
             }
             None => None,
         };
-        Ok((TlsAcceptor::from(Arc::new(server)), client))
+        Ok((TlsAcceptor::from(Arc::new(server)), client, faults))
     }
 
     /// Returns the certificate chain with the key's certificate first. Users' files often have it last.
@@ -75,8 +79,7 @@ impl TlsFiles {
         key: &PrivateKeyDer<'static>,
         provider: &CryptoProvider,
     ) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-        const WHAT: &str = "a certificate (--tls-cert)";
-        let mut chain = certificates(&self.certificate, WHAT)?;
+        let mut chain = certificates(&self.certificate, CERTIFICATE)?;
         let signing = provider.key_provider.load_private_key(key.clone_key());
         let signing = signing.map_err(|error| unusable(&self.key, KEY, &error))?;
         let is_of_key = |certificate: &CertificateDer<'static>| {
@@ -85,13 +88,15 @@ impl TlsFiles {
         };
         let Some(place) = chain.iter().position(is_of_key) else {
             let reason = format!("the key in {} belongs to another certificate", self.key.display());
-            return Err(unusable(&self.certificate, WHAT, &reason));
+            return Err(unusable(&self.certificate, CERTIFICATE, &reason));
         };
         chain[..=place].rotate_right(1);
         Ok(chain)
     }
 }
 
+/// The description of the certificate file in errors.
+const CERTIFICATE: &str = "a certificate (--tls-cert)";
 /// The description of the key file in errors.
 const KEY: &str = "the key of the certificate (--tls-key)";
 
@@ -159,17 +164,23 @@ impl ServerCertVerifier for NodeVerifier {
 
 impl Reload for Current {
     fn reload(&self) -> Result<Option<String>, String> {
-        let mut known = self.contents.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.loaded.lock().unwrap_or_else(PoisonError::into_inner);
         let contents = self.files.contents();
-        if *known == contents {
+        if known.contents == contents {
             return Ok(None);
         }
-        let (acceptor, connector) = self.files.load().map_err(|error| error.to_string())?;
+        let (acceptor, connector, faults) =
+            self.files.load(self.advertised.as_deref()).map_err(|error| error.to_string())?;
+        // A single node may run with a certificate that only its clients accept, and must be able to renew it.
+        let is_tolerated = |check: &Check| *check != Check::Validity && known.faults.contains_key(check);
+        if let Some((_, reason)) = faults.iter().find(|(check, _)| !is_tolerated(check)) {
+            return Err(unusable(&self.files.certificate, CERTIFICATE, reason).to_string());
+        }
         *self.acceptor.write().unwrap_or_else(PoisonError::into_inner) = acceptor;
         if let (Some(client), Some(connector)) = (&self.client, connector) {
             client.replace(connector);
         }
-        *known = contents;
+        *known = Loaded { contents, faults };
         Ok(Some("reloaded the TLS files; new connections use them".into()))
     }
 }
@@ -187,10 +198,17 @@ impl fmt::Debug for Tls {
 /// The configuration currently in effect.
 struct Current {
     files: TlsFiles,
-    /// The files' contents at the last successful load.
-    contents: Mutex<Contents>,
+    /// The host under which peers reach this node.
+    advertised: Option<String>,
+    loaded: Mutex<Loaded>,
     acceptor: RwLock<TlsAcceptor>,
     client: Option<TlsClient>,
+}
+
+/// The files at the last successful load.
+struct Loaded {
+    contents: Contents,
+    faults: Faults,
 }
 
 /// The bytes of each file.
@@ -207,10 +225,20 @@ impl Tls {
     /// Loads the files, and reloads them on change until the result is dropped. An invalid change is logged, and the
     /// previous configuration stays in effect. Must be called inside a tokio runtime.
     pub fn watch(files: TlsFiles) -> Result<Self, TlsError> {
+        Self::watch_as(files, None)
+    }
+
+    /// Like [`Self::watch`], but also verifies that certificates cover the advertised address.
+    pub(crate) fn watch_as(files: TlsFiles, advertise: Option<&Address>) -> Result<Self, TlsError> {
+        let advertised = advertise.and_then(|address| Origin::of(true, address)).map(|origin| origin.host);
         let contents = files.contents();
-        let (acceptor, connector) = files.load()?;
+        let (acceptor, connector, faults) = files.load(advertised.as_deref())?;
+        if let Some(reason) = faults.values().next() {
+            tracing::warn!("peers and clients may reject the certificate {}: {reason}", files.certificate.display());
+        }
+        let loaded = Mutex::new(Loaded { contents, faults });
         let client = connector.map(TlsClient::new);
-        let current = Current { files, contents: Mutex::new(contents), acceptor: RwLock::new(acceptor), client };
+        let current = Current { files, advertised, loaded, acceptor: RwLock::new(acceptor), client };
         let current = Arc::new(current);
         tokio::spawn(reload::follow(Arc::downgrade(&current)));
         Ok(Self(current))
