@@ -258,9 +258,10 @@ async fn run_node(arguments: ServeArguments) -> ExitCode {
     }
     let reloads = Reloads::default();
     log.follow(&reloads);
+    let given = Arc::new(running.options());
     reloads.add(Arc::new(running));
     tokio::spawn(signals.obey(reloads.clone()));
-    match serve::serve(settings, &reloads).await {
+    match serve::serve_with_options(settings, given, &reloads).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             let is_corrupt =

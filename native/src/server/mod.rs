@@ -3,6 +3,7 @@
 
 pub mod config;
 mod dashboard;
+mod diagnosis;
 mod discovery;
 pub mod http;
 pub mod limits;

@@ -3,7 +3,7 @@
 use std::fs;
 use std::net::TcpListener;
 
-use crate::support::{Cluster, Node, START_TIMEOUT, eventually, free_port, outcome, quorate, wait_until, write_file};
+use crate::support::{Cluster, Node, START_TIMEOUT, eventually, free_port, outcome, quorate, write_file};
 use serde_json::json;
 
 /// Runs a failing command, and returns its standard error and exit code.
@@ -147,16 +147,14 @@ fn a_node_joins_using_the_environment_variables_of_other_stores() {
 }
 
 #[test]
-fn nodes_that_all_wait_for_each_other_log_how_to_bootstrap() {
+fn a_node_whose_seed_is_down_logs_how_to_bootstrap() {
     let root = tempfile::tempdir().expect("a directory");
     let mut nodes = ["node-1", "node-2"].map(|id| Node::new(root.path(), id, &[]));
     let addresses = nodes.each_ref().map(Node::address);
-    nodes.iter_mut().for_each(|node| node.start(&addresses));
-    let waits = "start one node without seeds";
-    wait_until("both nodes log the hint", || nodes.iter().all(|node| node.log().contains(waits)));
     let [first, second] = &mut nodes;
-    first.kill();
-    first.start(&[]);
+    second.start(&addresses);
+    second.wait_log("start all seeds, or one node without seeds");
+    first.start(&addresses);
     second.wait_log("ready to serve");
 }
 

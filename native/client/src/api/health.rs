@@ -16,11 +16,11 @@ use super::upgrade::UpgradeResponse;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ClusterHealthResponse {
-    /// `ok` if all members responded, are ready and agree; otherwise `degraded`.
+    /// `ok` if all members responded, are ready, agree, and warn of nothing but settings; otherwise `degraded`.
     pub status: String,
     /// The node that queried the others.
     pub asked_through: String,
-    /// The members that have not left.
+    /// The members that have neither left nor been removed.
     pub members: usize,
     /// The members that responded.
     pub answered: usize,
@@ -81,7 +81,7 @@ pub struct MemberHealth {
     /// Why its status is missing; absent if it responded.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
-    /// True if it can serve requests.
+    /// True if `/ready` succeeds on it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ready: Option<bool>,
     /// Why it is not ready; null if it is.

@@ -25,6 +25,7 @@ mod strong;
 mod summary;
 mod transaction;
 mod upgrade;
+mod warning;
 mod whoami;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
@@ -51,6 +52,7 @@ pub use self::strong::*;
 pub use self::summary::*;
 pub use self::transaction::*;
 pub use self::upgrade::*;
+pub use self::warning::*;
 pub use self::whoami::*;
 
 /// The path of an eventual key, without the key.

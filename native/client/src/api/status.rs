@@ -20,7 +20,7 @@ pub struct StatusResponse {
     pub commit: Option<String>,
     /// The seconds since its process started.
     pub uptime_s: u64,
-    /// True if it can serve requests.
+    /// True if `/ready` succeeds on it.
     pub ready: bool,
     /// Why it is not ready; null if it is.
     pub not_ready_reason: Option<String>,

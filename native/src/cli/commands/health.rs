@@ -1,11 +1,11 @@
 //! `quorate health`: succeeds if an endpoint can reach a quorum. The check includes real quorum reads, because failure
 //! detection takes seconds.
 
-use std::io;
+use std::{io, iter};
 
 use clap::Args;
 use hyper::StatusCode;
-use quorate_client::api::{AffectedKeys, AffectedShare, DATA, STRONG_DATA, StatusResponse};
+use quorate_client::api::{AffectedKeys, AffectedShare, DATA, NodeWarning, STRONG_DATA, StatusResponse, WithWarnings};
 use quorate_client::transport::{Call, Response, first_success};
 use quorate_core::level::Level;
 use serde_json::json;
@@ -37,10 +37,14 @@ pub(super) async fn run(arguments: &HealthArguments, out: &mut impl io::Write) -
         check(arguments, endpoint).await.map_err(|reason| format!("{} is unhealthy: {reason}", endpoint.0))
     };
     match first_success(endpoints.iter().map(check).collect()).await {
-        Ok((index, ())) if client.json => {
-            print_json(json!({ "healthy": true, "endpoint": endpoints[index].0 }).to_string().as_bytes(), out)
+        Ok((index, warnings)) if client.json => {
+            let verdict = WithWarnings::new(json!({ "healthy": true, "endpoint": endpoints[index].0 }), warnings);
+            print_json(json!(verdict).to_string().as_bytes(), out)
         }
-        Ok((index, ())) => Ok(writeln!(out, "{} is healthy", endpoints[index].0)?),
+        Ok((index, warnings)) => {
+            writeln!(out, "{} is healthy", endpoints[index].0)?;
+            Ok(warnings.iter().try_for_each(|warning| writeln!(out, "warning: {}", warning.message))?)
+        }
         Err(reasons) => {
             if client.json {
                 print_json(json!({ "healthy": false, "reasons": reasons }).to_string().as_bytes(), out)?;
@@ -50,19 +54,22 @@ pub(super) async fn run(arguments: &HealthArguments, out: &mut impl io::Write) -
     }
 }
 
-async fn check(arguments: &HealthArguments, endpoint: &Endpoint) -> Result<(), String> {
+/// Returns the warnings of a healthy node. They do not fail the check, which may decide whether it stays in service.
+async fn check(arguments: &HealthArguments, endpoint: &Endpoint) -> Result<Vec<NodeWarning>, String> {
     let get = async |target: String| arguments.client.send_to(Call::get(target), endpoint).await;
     let status = get("/api/v1/status".into()).await.and_then(accepted).map_err(|error| error.to_string())?;
-    let status: StatusResponse = serde_json::from_slice(&status.body).map_err(|_| "it is not a Quorate node")?;
+    let WithWarnings::<StatusResponse> { response: status, warnings, .. } =
+        serde_json::from_slice(&status.body).map_err(|_| "it is not a Quorate node")?;
     if let Some(reason) = unavailable(&status) {
-        return Err(reason);
+        let others = warnings.iter().map(|warning| warning.message.as_str()).filter(|other| !reason.contains(other));
+        return Err(iter::once(reason.as_str()).chain(others).collect::<Vec<_>>().join("; "));
     }
     let read = async |kind: &str, path: &str| {
         get(format!("{path}{READ}")).await.and_then(reached_quorum).map_err(|error| format!("{kind} keys: {error}"))
     };
     let has_strong = status.cluster.level >= Some(Level::STRONG_KEYS.number());
     let strong = async { if has_strong && !arguments.eventual { read("strong", STRONG_DATA).await } else { Ok(()) } };
-    tokio::try_join!(read("eventual", DATA), strong).map(drop)
+    tokio::try_join!(read("eventual", DATA), strong).map(|_| warnings)
 }
 
 /// Returns the reason why a node with this status cannot serve every eventual key, if any.

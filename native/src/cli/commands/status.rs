@@ -4,8 +4,8 @@
 use std::io;
 
 use quorate_client::api::{
-    AffectedKeys, AffectedShare, ClusterHealthResponse, CollectionBlocker, RebalancingStatus, ReplicationStatus,
-    StatusResponse, StrongKeysSummary,
+    AffectedKeys, AffectedShare, ClusterHealthResponse, CollectionBlocker, NodeWarning, RebalancingStatus,
+    ReplicationStatus, StatusResponse, StrongKeysSummary, WithWarnings,
 };
 use quorate_client::transport::Call;
 
@@ -21,15 +21,15 @@ pub(super) async fn run(client: &ClientArguments, out: &mut impl io::Write) -> R
     if client.json {
         return print_json(&response.body, out);
     }
-    let mut status: StatusResponse = parsed(&response)?;
+    let WithWarnings::<StatusResponse> { response: mut status, warnings, .. } = parsed(&response)?;
     if status.affected.is_some() {
         let health = accepted(client.send(Call::get("/api/v1/cluster/health")).await?)?;
         status.affected = parsed::<ClusterHealthResponse>(&health)?.affected;
     }
-    Ok(out.write_all(status_text(status, client).as_bytes())?)
+    Ok(out.write_all(status_text(status, warnings, client).as_bytes())?)
 }
 
-fn status_text(status: StatusResponse, client: &ClientArguments) -> String {
+fn status_text(status: StatusResponse, warnings: Vec<NodeWarning>, client: &ClientArguments) -> String {
     let StatusResponse { cluster, storage, .. } = status;
     let ReplicationStatus { n, r, w, quorum_available } = status.replication;
     let quorum = if quorum_available { "available" } else { "not available" };
@@ -54,7 +54,8 @@ fn status_text(status: StatusResponse, client: &ClientArguments) -> String {
     let affected = status.affected.iter().flat_map(affected_texts).map(|text| ("affected", text));
     let blocker = status.collection.and_then(|collection| collection.held_up);
     let blocked = blocker.and_then(blocked_text).map(|text| ("collection", text));
-    let rows = rows.into_iter().chain(strong).chain(rebalancing).chain(affected).chain(blocked);
+    let warnings = warnings.into_iter().map(|warning| ("warning", warning.message));
+    let rows = rows.into_iter().chain(strong).chain(rebalancing).chain(affected).chain(blocked).chain(warnings);
     let rows: Vec<_> = rows.map(|(name, value)| vec![name.into(), value]).collect();
     table::render(&["WHAT", "VALUE"], &rows)
 }

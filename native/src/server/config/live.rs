@@ -51,6 +51,11 @@ impl Running {
     pub fn new(sources: Sources, options: Options, pages: PageRights) -> Self {
         Self { sources, options: Mutex::new(options), pages }
     }
+
+    /// Returns the options that were set explicitly.
+    pub(crate) fn options(&self) -> Options {
+        self.options.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
 }
 
 impl Reload for Running {

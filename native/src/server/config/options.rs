@@ -200,6 +200,26 @@ pub struct Options {
     pub audit_log: Option<PathBuf>,
 }
 
+impl Options {
+    /// Describes each option that the others leave without effect.
+    pub(crate) fn without_effect(&self) -> impl Iterator<Item = String> {
+        let in_memory = (self.storage == Some(StorageKind::Memory), "with --storage memory");
+        let standalone = (self.gossip == Some(false), "with --gossip false");
+        let unseeded = self.seed_node.as_ref().map_or_else(|| self.discovery_service.is_none(), Vec::is_empty);
+        let rules = [
+            ("data-dir", self.data_dir.is_some(), in_memory),
+            ("durability", self.durability.is_some(), in_memory),
+            ("cache-size", self.cache_size.is_some(), in_memory),
+            ("peer-secret-file", self.peer_secret_file.is_some(), standalone),
+            ("initial-nodes", self.initial_nodes.is_some(), (unseeded, "without --seed-node or --discovery-service")),
+            ("discovery-service", self.discovery_service.is_some(), (unseeded, "with BOOTSTRAP or an empty seed list")),
+            ("insecure", self.insecure == Some(true), (self.tokens_file.is_some(), "with --tokens-file")),
+        ];
+        let ignored = rules.into_iter().filter(|(_, is_given, (holds, _))| *is_given && *holds);
+        ignored.map(|(flag, _, (_, condition))| format!("--{flag} has no effect {condition}"))
+    }
+}
+
 /// Generates the methods that visit every option.
 macro_rules! every_option {
     ($($name:ident),* $(,)?) => {

@@ -14,6 +14,7 @@ use quorate_core::shard::Shard;
 use quorate_core::view::{LoadView, MemberView, MerkleView, NodeView, ProcessState, ReportView, VersionView};
 
 use super::frame::Subscription;
+use crate::server::diagnosis::{self, roster};
 use crate::server::observability::metrics::Metrics;
 use crate::server::runtime::{NoAnswer, Runtime};
 use crate::server::storage::Store;
@@ -28,33 +29,42 @@ const TREE_NODES_MAX: usize = 1_000;
 /// A snapshot of the control plane.
 pub(super) struct Control {
     view: NodeView,
+    /// The node of each store. It includes removed nodes, because their versions remain.
+    issuers: Arc<BTreeMap<ActorId, NodeId>>,
     pub(super) members: Vec<Arc<Member>>,
     pub(super) rings: Arc<Rings>,
 }
 
 impl Control {
     pub(super) async fn of(runtime: &Runtime) -> Result<Self, NoAnswer> {
-        runtime.node(Self::capture).await
+        let not_ready = diagnosis::not_ready(runtime).await?;
+        runtime.node(|node| Self::capture(node, not_ready)).await
     }
 
-    fn capture(node: &Node<Store>) -> Self {
+    fn capture(node: &Node<Store>, not_ready: Option<String>) -> Self {
         let (membership, rings) = (node.membership(), node.rings().clone());
         let me = membership.me();
         let view = NodeView {
             node: me.node.clone(),
             address: me.address.clone(),
-            zone: me.zone.clone(),
+            zone: roster::zone(node, me).clone(),
             process: ProcessState::Running,
-            not_ready: node.not_ready(),
+            not_ready,
             incarnation: me.incarnation,
             boot: me.boot,
             actor: me.actor,
             layout_version: rings.id.version,
             keys: 0,
             hints: BTreeMap::new(),
-            members: membership.members().map(MemberView::of).collect(),
+            members: roster::members(node).map(|known| MemberView::of(&known)).collect(),
         };
-        Self { view, members: membership.members().map(|known| known.member.clone()).collect(), rings }
+        let issuers = membership.members().map(|known| (known.member.actor, known.member.node.clone())).collect();
+        Self {
+            view,
+            issuers: Arc::new(issuers),
+            members: roster::members(node).map(|known| known.member).collect(),
+            rings,
+        }
     }
 }
 
@@ -113,9 +123,7 @@ impl Reporter {
         wanted: &Subscription,
         followed: u64,
     ) -> Result<ReportView, NoAnswer> {
-        let issuers: BTreeMap<ActorId, NodeId> =
-            control.members.iter().map(|member| (member.actor, member.node.clone())).collect();
-        let (subscription, issuers) = (Arc::new(wanted.clone()), Arc::new(issuers));
+        let (subscription, issuers) = (Arc::new(wanted.clone()), control.issuers.clone());
         let shards = runtime.shards(move |shard| ShardReport::capture(shard, &subscription, &issuers)).await?;
         let mut view = control.view.clone();
         let (mut trees, mut held) = (Vec::new(), BTreeMap::new());

@@ -9,9 +9,9 @@ use axum::response::Response;
 use hyper::{HeaderMap, Uri};
 use quorate_client::api::{
     AntiEntropyStatus, ClusterSummary, CollectionBlocker, CollectionStatus, HintCounts, KeyConflict, LivenessResponse,
-    MessageCounts, OperationLogEntries, OperationLogEntry, ReadinessResponse, ReplicationStatus, RequestCounts,
-    RingOwner, RingResponse, RingSummary, RingToken, StatusResponse, StorageStatus, StrongKeysSummary, VectorClock,
-    VectorClockResponse,
+    MessageCounts, NodeWarning, OperationLogEntries, OperationLogEntry, ReadinessResponse, ReplicationStatus,
+    RequestCounts, RingOwner, RingResponse, RingSummary, RingToken, StatusResponse, StorageStatus, StrongKeysSummary,
+    VectorClock, VectorClockResponse, WithWarnings,
 };
 use quorate_core::hash::Position;
 use quorate_core::id::NodeId;
@@ -30,6 +30,7 @@ use super::error::ApiError;
 use super::query::Query;
 use super::{App, rebalancing, response, siblings, strong};
 use crate::epoch;
+use crate::server::diagnosis::{self, roster};
 use crate::server::observability::trace::operation_text;
 use crate::server::operations::{Conflict, Entry};
 use crate::server::storage::Store;
@@ -40,12 +41,18 @@ pub(crate) async fn status(State(app): State<Arc<App>>) -> Result<Response, ApiE
 }
 
 /// Collects this node's status.
-pub(super) async fn status_of(app: &App) -> Result<StatusResponse, ApiError> {
+pub(super) async fn status_of(app: &App) -> Result<WithWarnings<StatusResponse>, ApiError> {
+    let given = app.given.get().cloned().unwrap_or_default();
+    Ok(WithWarnings::new(status_fields(app).await?, diagnosis::warnings(&app.runtime, given).await?))
+}
+
+async fn status_fields(app: &App) -> Result<StatusResponse, ApiError> {
     let (id, counts, rings, quorum) = app
         .runtime
-        .node(|node| (node.cluster(), node.membership().counts(), node.rings().clone(), live_owners(node)))
+        .node(|node| (node.cluster(), roster::counts(node), node.rings().clone(), live_owners(node)))
         .await?;
-    let (not_ready, handed_over) = app.runtime.node(|node| (node.not_ready(), node.slices_handed_over())).await?;
+    let not_ready = diagnosis::not_ready(&app.runtime).await?;
+    let handed_over = app.runtime.node(Node::slices_handed_over).await?;
     let coordinated = app.runtime.shards(Shard::requests_under_way).await?.into_iter().sum();
     let replication = app.settings.core.cluster.replication;
     let (n, r, w) = (replication.n.get(), replication.r.get(), replication.w.get());
@@ -148,8 +155,8 @@ async fn hints(app: &App) -> Result<HintCounts, ApiError> {
 }
 
 fn unreachable_members(node: &Node<Store>) -> Vec<String> {
-    let members = node.membership().members().map(|known| &known.member);
-    strings(members.filter(|member| member.state != MemberState::Alive).map(|member| &member.node))
+    let members = roster::members(node).map(|known| known.member);
+    members.filter(|member| member.state != MemberState::Alive).map(|member| member.node.to_string()).collect()
 }
 
 /// Counts the owners that are not known to be dead or to have left.
@@ -212,14 +219,21 @@ pub(crate) async fn health(State(app): State<Arc<App>>) -> Result<Response, ApiE
     Ok(response::json(&LivenessResponse { status: "ok".into(), node_id: app.settings.node_id.to_string() }))
 }
 
-/// Readiness probe: succeeds if the node can serve requests.
+/// Readiness probe: succeeds if the node serves requests and the next node may be stopped. It needs no token, so of
+/// the warnings it shows only the one that bears on readiness.
 pub(crate) async fn ready(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
     if app.is_stopping() {
         return Err(ApiError::shutting_down());
     }
-    match app.runtime.node(Node::not_ready).await? {
-        None => Ok(response::json(&ReadinessResponse { ready: true, node_id: app.settings.node_id.to_string() })),
-        Some(reason) => Err(ApiError::not_ready(reason)),
+    let node_id = app.settings.node_id.to_string();
+    match (diagnosis::not_ready(&app.runtime).await?, app.runtime.node(Node::foreign_seeds_warning).await?) {
+        (Some(reason), Some(seeds)) if reason != seeds => Err(ApiError::not_ready(format!("{reason}; also, {seeds}"))),
+        (Some(reason), _) => Err(ApiError::not_ready(reason)),
+        (None, seeds) => {
+            let warning = |message| NodeWarning::new(&node_id, NodeWarning::FOREIGN_SEEDS, message);
+            let warnings = seeds.into_iter().map(warning).collect();
+            Ok(response::json(&WithWarnings::new(ReadinessResponse { ready: true, node_id }, warnings)))
+        }
     }
 }
 

@@ -14,6 +14,7 @@ use quorate_core::membership::{Known, Rumor, State as MemberState};
 use super::error::ApiError;
 use super::form::Form;
 use super::{App, response};
+use crate::server::diagnosis::roster;
 use crate::server::observability::trace::state_text;
 
 /// The maximum body size of a join request.
@@ -25,7 +26,7 @@ pub(crate) async fn status(State(app): State<Arc<App>>) -> Result<Response, ApiE
         .runtime
         .node(|node| {
             let membership = node.membership();
-            (membership.counts(), membership.rumors().count(), membership.suspicion_timeout())
+            (roster::counts(node), membership.rumors().count(), membership.suspicion_timeout())
         })
         .await?;
     let timing = app.settings.core.timing;
@@ -48,8 +49,7 @@ pub(crate) async fn status(State(app): State<Arc<App>>) -> Result<Response, ApiE
 
 /// Lists the members and their states.
 pub(crate) async fn members(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
-    let (me, known) =
-        app.runtime.node(|node| (node.id().clone(), node.membership().members().cloned().collect::<Vec<_>>())).await?;
+    let (me, known) = app.runtime.node(|node| (node.id().clone(), roster::members(node).collect::<Vec<_>>())).await?;
     Ok(response::json(&GossipMembersResponse {
         cluster_members: known.iter().map(|one| (one.member.node.to_string(), member(&app, &me, one))).collect(),
         total_members: known.iter().filter(|one| one.member.state != MemberState::Left).count(),

@@ -11,8 +11,8 @@ use futures_util::future::join_all;
 use hyper::HeaderMap;
 use hyper::header::AUTHORIZATION;
 use quorate_client::api::{
-    AffectedKeys, ClusterHealthResponse, Disagreement, MemberHealth, MemberLag, MemberLoad, StatusResponse,
-    UnderReplicatedKeys,
+    AffectedKeys, ClusterHealthResponse, Disagreement, MemberHealth, MemberLag, MemberLoad, NodeWarning,
+    StatusResponse, UnderReplicatedKeys, WithWarnings,
 };
 use quorate_client::transport::Call;
 use quorate_core::id::{Address, NodeId};
@@ -26,6 +26,7 @@ use super::local_facts::LocalFacts;
 use super::{App, affected, cluster, response, siblings};
 use crate::epoch;
 use crate::server::config::Endpoint;
+use crate::server::diagnosis::roster;
 use crate::server::observability::trace::state_text;
 use crate::server::storage::Store;
 
@@ -47,6 +48,7 @@ struct View {
     candidate: Candidate,
     /// Its status, or the error.
     status: Result<StatusResponse, String>,
+    warnings: Vec<NodeWarning>,
     took: Duration,
 }
 
@@ -60,13 +62,13 @@ pub(crate) async fn gathered(State(app): State<Arc<App>>, request: Request) -> R
     health.siblings =
         siblings::merged(&app.operations, queried_at_s, statuses(&views).flat_map(|(_, status)| &status.siblings));
     local.add_to(&mut health, now);
-    Ok(response::json(&health))
+    Ok(response::json(&WithWarnings::new(health, views.into_iter().flat_map(|view| view.warnings).collect())))
 }
 
 /// Lists the members that have not left.
 pub(super) fn candidates(node: &Node<Store>) -> Vec<Candidate> {
-    let members = node.membership().members().map(|known| &known.member);
-    members
+    roster::members(node)
+        .map(|known| known.member)
         .filter(|member| member.state != MemberState::Left)
         .map(|member| Candidate { node: member.node.clone(), address: member.address.clone(), state: member.state })
         .collect()
@@ -81,7 +83,8 @@ async fn view(app: &App, candidate: Candidate, authorization: Option<&str>) -> V
     } else {
         Err(NOT_QUERIED.into())
     };
-    View { candidate, status, took: begun.elapsed() }
+    let warnings = status.iter().flat_map(|status| status.warnings.clone()).collect();
+    View { candidate, status: status.map(|status| status.response), warnings, took: begun.elapsed() }
 }
 
 impl App {
@@ -120,8 +123,9 @@ fn statuses(views: &[View]) -> impl Iterator<Item = (&NodeId, &StatusResponse)> 
 fn summary(me: &NodeId, views: &[View]) -> ClusterHealthResponse {
     let disagreements = disagreements(views);
     let ready = views.iter().all(|view| view.status.as_ref().is_ok_and(|status| status.ready));
+    let has_fault = views.iter().flat_map(|view| &view.warnings).any(NodeWarning::degrades_health);
     ClusterHealthResponse {
-        status: if ready && disagreements.is_empty() { "ok" } else { "degraded" }.into(),
+        status: if ready && !has_fault && disagreements.is_empty() { "ok" } else { "degraded" }.into(),
         asked_through: me.to_string(),
         members: views.len(),
         answered: statuses(views).count(),
@@ -238,6 +242,7 @@ mod tests {
         View {
             candidate: Candidate { node, address, state: MemberState::Alive },
             status: Ok(status),
+            warnings: Vec::new(),
             took: MEMBER_TIMEOUT,
         }
     }

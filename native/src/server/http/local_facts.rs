@@ -14,6 +14,7 @@ use quorate_core::time::Time;
 
 use super::convert::percent;
 use super::{layout, rebalancing, upgrade};
+use crate::server::diagnosis::roster;
 use crate::server::storage::Store;
 
 /// A snapshot of the control plane.
@@ -28,7 +29,7 @@ pub(super) struct LocalFacts {
 impl LocalFacts {
     pub(super) fn of(node: &Node<Store>) -> Self {
         Self {
-            members: node.membership().members().cloned().collect(),
+            members: roster::members(node).collect(),
             rings: node.rings().clone(),
             outlook: node.outlook(),
             layout: layout::newest_layout(node),
@@ -43,7 +44,7 @@ impl LocalFacts {
             let Some(row) = health.nodes.get_mut(member.node.as_str()) else { continue };
             row.status_for_s = Some(Duration::from_nanos(now.0.saturating_sub(since.0)).as_secs());
             row.stopped = member.stopped;
-            row.zone = Some(layout.role(&member.node).map_or(&member.zone, |role| &role.zone).to_string());
+            row.zone = Some(member.zone.to_string());
             row.share_percent = Some(shares.get(&member.node).copied().unwrap_or(0.0));
         }
         health.voters_wanted = Some(layout.preferred_seats(|_| true, |_| false).len());

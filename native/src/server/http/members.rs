@@ -20,6 +20,7 @@ use super::error::ApiError;
 use super::form::Form;
 use super::{App, response};
 use crate::server::config::{Endpoint, UnitError};
+use crate::server::diagnosis::roster;
 use crate::server::observability::trace::state_text;
 
 /// The maximum body size.
@@ -55,8 +56,9 @@ pub(crate) async fn list(State(app): State<Arc<App>>) -> Result<Response, ApiErr
         .runtime
         .node(|node| {
             let layout = node.rings().layout();
+            let known: Vec<_> = roster::members(node).collect();
             let members: BTreeMap<&NodeId, &Member> =
-                node.membership().members().map(|known| (&known.member.node, &*known.member)).collect();
+                known.iter().map(|known| (&known.member.node, &*known.member)).collect();
             let unknown = layout.roles().filter(|(owner, _)| !members.contains_key(owner));
             let listed = members
                 .values()

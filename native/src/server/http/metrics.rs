@@ -17,6 +17,7 @@ use super::cluster::seconds_since;
 use super::convert::percent;
 use super::error::ApiError;
 use super::{App, response, strong};
+use crate::server::diagnosis::{self, roster};
 use crate::server::observability::metrics::{self, LookedUp, gauged, set};
 use crate::server::storage::Store;
 
@@ -26,9 +27,13 @@ pub(crate) async fn metrics(State(app): State<Arc<App>>) -> Result<Response, Api
     let shards = app.runtime.shards(ShardNumbers::of).await?;
     let served = app.served().await?;
     let strong = app.runtime.strong_status().await?;
+    let is_ready = diagnosis::not_ready(&app.runtime).await?.is_none();
+    let stalled_for = diagnosis::transfer_stalled_for(&app.runtime).await?;
     // One scrape at a time, because sampled metrics are reset and then set again.
     let _turn = app.scraping.lock().await;
     let to = &app.metrics.looked_up;
+    to.diagnosis.ready.set(i64::from(is_ready));
+    to.diagnosis.transfer_stalled.set(gauged(stalled_for.as_secs()));
     control.write(to);
     ShardNumbers::write(&shards, to);
     for (state, ppm, keys) in served.amounts() {
@@ -42,7 +47,7 @@ pub(crate) async fn metrics(State(app): State<Arc<App>>) -> Result<Response, Api
 
 /// The metrics sampled from the control plane.
 struct ControlNumbers {
-    ready: bool,
+    foreign_seeds: usize,
     members: [(&'static str, u64); 4],
     rumors: usize,
     local_health: u8,
@@ -58,12 +63,12 @@ struct ControlNumbers {
 impl ControlNumbers {
     fn of(node: &Node<Store>) -> Self {
         let (membership, rings, progress) = (node.membership(), node.rings(), node.progress());
-        let counts = membership.counts();
+        let counts = roster::counts(node);
         let synced = progress.synced.get(node.id()).copied().unwrap_or(0);
         let voters = rings.layout().preferred_seats(|_| true, |_| false).len();
         let alive = membership.members().filter(|known| known.member.state == MemberState::Alive);
         Self {
-            ready: node.not_ready().is_none(),
+            foreign_seeds: node.foreign_seeds().len(),
             members: [
                 ("alive", counts.alive),
                 ("suspected", counts.suspect),
@@ -83,7 +88,7 @@ impl ControlNumbers {
     }
 
     fn write(&self, to: &LookedUp) {
-        to.ready.set(i64::from(self.ready));
+        to.diagnosis.foreign_seeds.set(gauged(self.foreign_seeds));
         for (status, count) in self.members {
             to.members.with_label_values(&[status]).set(gauged(count));
         }

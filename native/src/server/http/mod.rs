@@ -79,7 +79,7 @@ pub use self::routes::Routes;
 pub use self::server::Server;
 #[cfg(any(test, fuzzing))]
 pub(crate) use self::untrusted::{read_body, read_target};
-use crate::server::config::Settings;
+use crate::server::config::{Options, Settings};
 use crate::server::memory::Memory;
 use crate::server::observability::audit::AuditLog;
 use crate::server::observability::history::History;
@@ -97,6 +97,8 @@ const BODY_OVERHEAD_BYTES: usize = 128 * 1_024;
 /// The state that all request handlers share.
 pub struct App {
     settings: Settings,
+    /// The options that were set explicitly.
+    given: OnceLock<Arc<Options>>,
     runtime: Arc<Runtime>,
     operations: OperationLog,
     origins: Origins,
@@ -151,6 +153,7 @@ impl App {
             origins: Origins::new(&settings),
             strong_watchers: strong::Watchers::new(runtime.clone(), watches_max, memory.events.clone()),
             settings,
+            given: OnceLock::new(),
             runtime,
             operations,
             trust,
@@ -165,6 +168,11 @@ impl App {
             in_flight: AtomicUsize::new(0),
             ended: Notify::new(),
         })
+    }
+
+    /// Reports those of these options that are not in effect.
+    pub(crate) fn check_options(&self, given: Arc<Options>) {
+        self.given.get_or_init(|| given);
     }
 
     /// Records all changes from now on in this log.

@@ -265,14 +265,14 @@ pub(crate) const ROUTES: &[Route] = &[
     .with(strong::ADVANCE)
     .returns::<api::StrongAdvanceResponse>(),
     reads("/api/v1/status", Access::Read, || get(cluster::status), "Get the status of this node and the cluster.")
-        .returns::<api::StatusResponse>(),
+        .returns::<api::WithWarnings<api::StatusResponse>>(),
     reads(
         "/status",
         Access::Read,
         || get(cluster::status),
         "Get the node and cluster status; alias of /api/v1/status.",
     )
-    .returns::<api::StatusResponse>(),
+    .returns::<api::WithWarnings<api::StatusResponse>>(),
     reads("/api/v1/ring", Access::Read, || get(cluster::ring), "Get the hash ring, and optionally a key's owners.")
         .with(&[
             Parameter("key", Kind::Text, "also return the owners and fallback nodes of this key"),
@@ -317,7 +317,7 @@ pub(crate) const ROUTES: &[Route] = &[
         || get(health::gathered),
         "Get the health of every member, and where their views of the cluster disagree.",
     )
-    .returns::<api::ClusterHealthResponse>(),
+    .returns::<api::WithWarnings<api::ClusterHealthResponse>>(),
     reads(
         "/api/v1/cluster/history",
         Access::Read,
@@ -431,9 +431,9 @@ pub(crate) const ROUTES: &[Route] = &[
         "/ready",
         Access::Anyone,
         || get(cluster::ready),
-        "Readiness probe: succeeds if the node can serve requests.",
+        "Readiness probe: succeeds if the node serves requests and the next node may be stopped.",
     )
-    .returns::<api::ReadinessResponse>(),
+    .returns::<api::WithWarnings<api::ReadinessResponse>>(),
     reads("/metrics", Access::Read, || get(metrics::metrics), "Get this node's metrics in the Prometheus text format.")
         .content_type("text/plain"),
     reads("/debug/pprof/profile", Access::Admin, || get(profile::profile), "Record a CPU profile for `go tool pprof`.")

@@ -14,6 +14,7 @@ use quorate_core::node::{Node, Wish};
 use super::convert::strings;
 use super::error::ApiError;
 use super::{App, response};
+use crate::server::diagnosis::roster;
 use crate::server::storage::Store;
 
 /// Returns the cluster version, and the nodes that do not support the newest one.
@@ -22,14 +23,14 @@ pub(crate) async fn status(State(app): State<Arc<App>>) -> Result<Response, ApiE
 }
 
 pub(super) fn progress(node: &Node<Store>) -> UpgradeResponse {
-    let members = node.membership().members().map(|known| &known.member.node);
-    let nodes: BTreeSet<&NodeId> = members.chain(node.rings().layout().owners()).collect();
+    let members = roster::members(node).map(|known| known.member.node.clone());
+    let nodes: BTreeSet<NodeId> = members.chain(node.rings().layout().owners().cloned()).collect();
     let row = |id: &NodeId| UpgradeNode { node_id: id.to_string(), speaks: node.speaks(id).map(Level::number) };
     UpgradeResponse {
         level: node.level().number(),
         newest: Level::NEWEST.number(),
         finished: node.level() >= Level::NEWEST,
-        nodes: nodes.into_iter().map(row).collect(),
+        nodes: nodes.iter().map(row).collect(),
         waits_for: strings(node.unable(Level::NEWEST)),
     }
 }

@@ -132,7 +132,7 @@ impl RedisMeters {
 #[derive(Debug)]
 pub(crate) struct LookedUp {
     pub(crate) uptime: IntGauge,
-    pub(crate) ready: IntGauge,
+    pub(crate) diagnosis: DiagnosisGauges,
     pub(crate) members: IntGaugeVec,
     pub(crate) rumors: IntGauge,
     pub(crate) local_health: IntGauge,
@@ -161,6 +161,14 @@ pub(crate) struct LookedUp {
     pub(crate) client_memory: IntGaugeVec,
     pub(crate) coordinated: IntGauge,
     pub(crate) strong: StrongGauges,
+}
+
+/// The node's readiness, and the causes of its warnings.
+#[derive(Debug)]
+pub(crate) struct DiagnosisGauges {
+    pub(crate) ready: IntGauge,
+    pub(crate) foreign_seeds: IntGauge,
+    pub(crate) transfer_stalled: IntGauge,
 }
 
 /// The state of the strong keys, as this node sees it.
@@ -418,7 +426,7 @@ impl LookedUp {
     fn new(names: &Registrar) -> Self {
         Self {
             uptime: names.gauge("uptime_seconds", "Time since this node started."),
-            ready: names.gauge("ready", "1 if the node can serve requests, else 0."),
+            diagnosis: DiagnosisGauges::new(names),
             members: names.gauges("members", "Cluster members by status, as seen by this node.", "status"),
             rumors: names.gauge("gossip_rumors", "Membership updates that this node is currently gossiping."),
             local_health: names
@@ -485,6 +493,19 @@ impl LookedUp {
             coordinated: names
                 .gauge("coordinated_requests_in_progress", "In-flight requests that this node coordinates."),
             strong: StrongGauges::new(names),
+        }
+    }
+}
+
+impl DiagnosisGauges {
+    fn new(names: &Registrar) -> Self {
+        Self {
+            ready: names.gauge("ready", "1 if the node serves requests and the next node may be stopped, else 0."),
+            foreign_seeds: names.gauge("foreign_seeds", "Seeds of this node that belong to another cluster."),
+            transfer_stalled: names.gauge(
+                "transfer_stalled_seconds",
+                "Longest time without progress of a rebalancing, hinted handoff or Raft snapshot on this node.",
+            ),
         }
     }
 }

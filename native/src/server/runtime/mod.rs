@@ -301,6 +301,11 @@ impl Runtime {
         inspect(&self.strong, StrongInput::Inspect, Strong::status).await
     }
 
+    /// Inspects the state machine of the strong keys.
+    pub(crate) async fn inspect_strong<T: Send + 'static>(&self, look: fn(&Strong<Store>) -> T) -> Result<T, NoAnswer> {
+        inspect(&self.strong, StrongInput::Inspect, look).await
+    }
+
     /// Returns this node's state as a Raft member, with log entries: the last ones, or those starting at `from`.
     /// Returns `None` if it has no replica.
     ///

@@ -1,6 +1,6 @@
 //! The lifecycle of a node: startup, serving, and graceful shutdown. Every startup error is reported in one sentence.
 
-mod readiness;
+mod monitor;
 mod supervisor;
 
 use std::io;
@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use self::supervisor::Supervisor;
-use crate::server::config::Settings;
+use crate::server::config::{Options, Settings};
 use crate::server::dashboard::Gatherer;
 use crate::server::http::{App, Routes, Server, Trust};
 use crate::server::listener::Listener;
@@ -128,19 +128,38 @@ async fn open_store(settings: &Settings) -> Result<Store, ServeError> {
     Ok(store)
 }
 
+fn log_start(settings: &Settings) {
+    let Settings { node_id, listen, advertise, client_memory, .. } = settings;
+    let scheme = if settings.tls.is_some() { "https" } else { "http" };
+    tracing::info!("{node_id} listens on {scheme}://{listen}, advertised as {advertise}");
+    tracing::info!("using up to {} MiB for clients (--client-memory)", client_memory >> 20);
+    if page::IS_OMITTED {
+        tracing::warn!("this binary was built without the web UI; to get it, {}", page::REMEDY);
+    }
+}
+
 /// Runs a node until SIGINT or SIGTERM, or until it has left its cluster, then shuts it down. Its reloadable files are
 /// added to `reloads`.
 ///
 /// # Errors
 /// [`ServeError`] if startup or shutdown failed.
 pub async fn serve(settings: Settings, reloads: &Reloads) -> Result<(), ServeError> {
+    serve_with_options(settings, Arc::default(), reloads).await
+}
+
+/// Like [`serve`], but reports those of the explicitly `given` options that are not in effect.
+pub(crate) async fn serve_with_options(
+    settings: Settings,
+    given: Arc<Options>,
+    reloads: &Reloads,
+) -> Result<(), ServeError> {
     let listen = settings.listen;
     // Catch the signals first: a stop request may arrive right after the process starts.
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     let supervisor = Arc::new(Supervisor::of_environment());
     let tokens = settings.tokens_file.clone().map(Tokens::watch).transpose()?;
     let secret = settings.peer_secret_file.clone().map(Secret::watch).transpose()?;
-    let tls = settings.tls.clone().map(Tls::watch).transpose()?;
+    let tls = settings.tls.clone().map(|files| Tls::watch_as(files, Some(&settings.advertise))).transpose()?;
     tokens.iter().for_each(|tokens| reloads.add(tokens.clone()));
     secret.iter().for_each(|secret| reloads.add(secret.reader()));
     tls.iter().for_each(|tls| reloads.add(tls.reader()));
@@ -161,13 +180,10 @@ pub async fn serve(settings: Settings, reloads: &Reloads) -> Result<(), ServeErr
     let runtime = Runtime::start(&settings, secret, peer_tls.clone(), tokens.clone(), store, &metrics, watch.clone());
     let runtime = runtime.inspect_err(|_| restart::if_corrupt())?;
     Gatherer::start(&runtime, &metrics, &settings, watch, watched);
-    let scheme = if settings.tls.is_some() { "https" } else { "http" };
-    tracing::info!("{} listens on {scheme}://{listen}, advertised as {}", settings.node_id, settings.advertise);
-    if page::IS_OMITTED {
-        tracing::warn!("this binary was built without the web UI; to get it, {}", page::REMEDY);
-    }
+    log_start(&settings);
     let trust = Trust { tokens: tokens.clone(), tls: peer_tls };
     let app = App::new(settings.clone(), runtime.clone(), operations.clone(), metrics.clone(), trust);
+    app.check_options(given.clone());
     audit.iter().for_each(|log| app.audit_to(log.clone()));
     let service = Service::new(settings, runtime.clone(), metrics, app.memory(), operations.clone(), tokens, audit);
     let stop_redis = serve_redis(&service, redis_listeners);
@@ -179,7 +195,7 @@ pub async fn serve(settings: Settings, reloads: &Reloads) -> Result<(), ServeErr
         let beside = second.map(|second| second.run(routes.clone(), stopped.clone()));
         tokio::join!(server.run(routes, stopped), OptionFuture::from(beside));
     });
-    let logging_readiness = tokio::spawn(readiness::log_until_ready(runtime.clone()));
+    let monitoring = tokio::spawn(monitor::run(runtime.clone(), given));
     supervisor.listens();
     let reporting = {
         let (supervisor, runtime) = (supervisor.clone(), runtime.clone());
@@ -190,7 +206,7 @@ pub async fn serve(settings: Settings, reloads: &Reloads) -> Result<(), ServeErr
         _ = terminate.recv() => tracing::info!("stopping: received SIGTERM"),
         () = runtime.left() => tracing::info!("stopping: this node has left its cluster permanently"),
     }
-    logging_readiness.abort();
+    monitoring.abort();
     reporting.abort();
     supervisor.stops();
     let end = Instant::now() + SHUTDOWN_TIMEOUT;

@@ -10,9 +10,9 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_core::node::Node;
 use tokio::time::interval;
 
+use crate::server::diagnosis;
 use crate::server::runtime::Runtime;
 
 /// The interval between checks of the node's state.
@@ -74,7 +74,7 @@ impl Supervisor {
             if manager.watchdog.is_some() && runtime.check().is_ok() {
                 self.notify("WATCHDOG=1");
             }
-            let Ok(reason) = runtime.node(Node::not_ready).await else { continue };
+            let Ok(reason) = diagnosis::not_ready(&runtime).await else { continue };
             let status = reason.map_or_else(|| "serving".to_owned(), |reason| format!("not ready yet: {reason}"));
             if reported.as_ref() != Some(&status) {
                 self.notify(&format!("STATUS={}", status.replace('\n', " ")));

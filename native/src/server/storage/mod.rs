@@ -119,7 +119,7 @@ impl Store {
         let engine = match kind {
             StorageKind::Lsm => DiskEngine::Lsm,
             StorageKind::Btree => DiskEngine::Btree,
-            StorageKind::Memory => return Ok(Self::in_memory()),
+            StorageKind::Memory => return open::check_no_store(path).map(|()| Self::in_memory()),
         };
         Ok(Self::on_disk(open::open(path, engine, durability, cache)?))
     }

@@ -74,6 +74,14 @@ fn absolute_path(path: &Path) -> String {
     std::path::absolute(path).unwrap_or_else(|_| path.into()).display().to_string()
 }
 
+/// Fails if the directory holds a store, which an in-memory node would ignore.
+pub(super) fn check_no_store(path: &Path) -> Result<(), OpenError> {
+    let Ok(Some(made)) = DataDirectory::engine_of(path) else { return Ok(()) };
+    let made = made.as_str();
+    let reason = format!("it was created with --storage {made}, not memory; use that engine, or another --data-dir");
+    Err(DirectoryError::Io { path: path.into(), source: io::Error::other(reason) }.into())
+}
+
 /// Opens the store in a directory, creating it if necessary.
 pub(super) fn open(
     path: &Path,

@@ -1,6 +1,8 @@
 //! Alerts about nodes: failures, partitions, disks and clocks. Nodes with the same fault share one alert. Pure.
 
-use quorate_client::api::MemberHealth;
+use std::collections::BTreeMap;
+
+use quorate_client::api::{MemberHealth, NodeWarning};
 
 use super::alert::{Alert, Cli, Severity};
 use super::availability::{RaftGroup, eventual_failures, is_out_of_space};
@@ -44,7 +46,35 @@ pub(super) fn all(report: &Report, cli: &Cli) -> Vec<Alert> {
         let first = report.nodes.get(*nodes.first()?)?;
         Some(describe(&Group { report, cli, nodes, first }))
     };
-    faults.into_iter().filter_map(alert).collect()
+    faults.into_iter().filter_map(alert).chain(warnings(report, cli)).collect()
+}
+
+/// Returns one alert for each kind of warning that the nodes report themselves.
+fn warnings(report: &Report, cli: &Cli) -> Vec<Alert> {
+    let mut by_code: BTreeMap<&str, (&NodeWarning, Vec<&str>)> = BTreeMap::new();
+    for warning in &report.warnings {
+        let (_, nodes) = by_code.entry(warning.code.as_str()).or_insert_with(|| (warning, Vec::new()));
+        nodes.push(warning.node_id.as_str());
+        nodes.dedup();
+    }
+    let alerts = by_code.into_values().filter_map(|(warning, nodes)| {
+        Some(warned(&Group { report, cli, nodes, first: report.nodes.get(&warning.node_id)? }, warning))
+    });
+    alerts.collect()
+}
+
+fn warned(group: &Group<'_>, warning: &NodeWarning) -> Alert {
+    let fault = match warning.code.as_str() {
+        NodeWarning::FOREIGN_SEEDS => "seeds in another cluster",
+        NodeWarning::DUPLICATE_NODE => "a duplicate",
+        NodeWarning::TRANSFER_STALLED => "a stalled transfer",
+        NodeWarning::SETTING_NOT_APPLIED => "a setting that is not in effect",
+        _ => "a warning",
+    };
+    let severity = if warning.degrades_health() { Severity::Warning } else { Severity::Notice };
+    let detail = format!("{} reports: {}.", warning.node_id, warning.message);
+    Alert::new(severity, format!("{} {fault}", group.subject("has", "have")), detail)
+        .step(format!("List the warnings of {}", warning.node_id), group.ask_first("status"))
 }
 
 impl Group<'_> {
@@ -164,7 +194,7 @@ fn unresponsive(group: &Group<'_>) -> Alert {
 
 fn not_ready(group: &Group<'_>) -> Alert {
     let reason = group.first.not_ready_reason.clone().flatten().unwrap_or_else(|| "no reason given".into());
-    let detail = format!("{} rejects requests: {reason}.", group.nodes[0]);
+    let detail = format!("{} reports: {reason}.", group.nodes[0]);
     Alert::new(Severity::Warning, group.subject("is not ready", "are not ready"), detail)
         .step("See what it waits for", group.ask_first("status"))
 }

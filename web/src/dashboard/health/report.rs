@@ -2,7 +2,7 @@
 
 use std::ops::Deref;
 
-use quorate_client::api::{ClusterHealthResponse, MemberHealth, StorageStatus};
+use quorate_client::api::{ClusterHealthResponse, MemberHealth, NodeWarning, StorageStatus, WithWarnings};
 use serde::Deserialize;
 
 /// The free disk space below which a node is low on space, as in the Prometheus alert `QuorateDiskLow`.
@@ -10,16 +10,18 @@ const FREE_BYTES_MIN: u64 = 2 << 30;
 
 /// The cluster's health, as the serving node reported it.
 #[derive(Debug, Deserialize)]
-#[serde(from = "ClusterHealthResponse")]
+#[serde(from = "WithWarnings<ClusterHealthResponse>")]
 pub struct Report {
     /// The response, without the nodes in `removed`.
     response: ClusterHealthResponse,
-    /// The dead members that own nothing. Gossip still lists them after their removal, but no key depends on them.
+    /// The dead members outside the newest layout. The server lists them until their keys have moved.
     pub removed: Vec<String>,
+    /// The warnings of all members.
+    pub warnings: Vec<NodeWarning>,
 }
 
-impl From<ClusterHealthResponse> for Report {
-    fn from(mut response: ClusterHealthResponse) -> Self {
+impl From<WithWarnings<ClusterHealthResponse>> for Report {
+    fn from(WithWarnings { mut response, warnings, .. }: WithWarnings<ClusterHealthResponse>) -> Self {
         let layout = response.layout.as_ref();
         let owns_nothing =
             |name: &str| layout.is_some_and(|layout| layout.owners.iter().all(|owner| owner.node_id != name));
@@ -27,7 +29,7 @@ impl From<ClusterHealthResponse> for Report {
         let removed: Vec<String> = dead.map(|(name, _)| name.clone()).filter(|name| owns_nothing(name)).collect();
         response.nodes.retain(|name, _| !removed.contains(name));
         response.members = response.members.saturating_sub(removed.len());
-        Self { response, removed }
+        Self { response, removed, warnings }
     }
 }
 
@@ -56,7 +58,7 @@ pub enum NodeState {
     DiskFull,
     /// It runs, but too few owners are alive for it to be ready.
     NoQuorum,
-    /// It runs, but cannot serve requests for another reason.
+    /// It runs, but is not ready for another reason.
     NotReady,
     /// It is being decommissioned.
     Leaving,

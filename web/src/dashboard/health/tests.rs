@@ -197,6 +197,20 @@ fn failed_nodes_are_reported_as_far_as_the_serving_node_can_know() {
 }
 
 #[test]
+fn the_warnings_of_nodes_raise_alerts() {
+    let warned = |code: &str| {
+        let warnings = ["b", "b", "c"].map(|node| json!({ "node_id": node, "code": code, "message": "the remedy" }));
+        healthy().set("warnings", json!(warnings))
+    };
+    check(vec![
+        (warned("foreign_seeds"), Level::Degraded, &["\nb and c have seeds in another cluster", "the remedy"]),
+        (warned("transfer_stalled"), Level::Degraded, &["a stalled transfer", "status --endpoint b:1"]),
+        (warned("setting_not_applied"), Level::Healthy, &["not in effect"]),
+        (warned("of_a_later_release"), Level::Degraded, &["have a warning", "the remedy"]),
+    ]);
+}
+
+#[test]
 fn disks_clocks_and_the_raft_group_raise_alerts() {
     let lagging = json!([
         { "node_id": "a", "votes": true },

@@ -1,0 +1,61 @@
+//! Conditions that need an operator, whether or not the node is ready.
+
+use serde::{Deserialize, Serialize};
+
+/// A status, health or readiness response, with its warnings.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(rename = "{T}", description = ""))]
+#[non_exhaustive]
+pub struct WithWarnings<T> {
+    /// The other fields.
+    #[serde(flatten)]
+    #[cfg_attr(feature = "schema", schemars(description = ""))]
+    pub response: T,
+    /// The conditions that need an operator; absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<NodeWarning>,
+}
+
+impl<T> WithWarnings<T> {
+    /// Adds warnings to a response.
+    #[must_use]
+    pub const fn new(response: T, warnings: Vec<NodeWarning>) -> Self {
+        Self { response, warnings }
+    }
+}
+
+/// A condition of one node that needs an operator.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct NodeWarning {
+    /// The node that reports it.
+    pub node_id: String,
+    /// `foreign_seeds`, `duplicate_node`, `transfer_stalled` or `setting_not_applied`. Later releases may add codes.
+    pub code: String,
+    /// The cause and the remedy.
+    pub message: String,
+}
+
+impl NodeWarning {
+    /// Some of the node's seeds belong to another cluster.
+    pub const FOREIGN_SEEDS: &str = "foreign_seeds";
+    /// Another process runs under the node's id.
+    pub const DUPLICATE_NODE: &str = "duplicate_node";
+    /// A rebalancing, a hinted handoff or a Raft snapshot makes no progress.
+    pub const TRANSFER_STALLED: &str = "transfer_stalled";
+    /// The cluster's layout overrides one of the node's settings.
+    pub const SETTING_NOT_APPLIED: &str = "setting_not_applied";
+
+    /// Creates a warning.
+    #[must_use]
+    pub fn new(node_id: &str, code: &str, message: String) -> Self {
+        Self { node_id: node_id.into(), code: code.into(), message }
+    }
+
+    /// Returns true if it makes the cluster's health `degraded`.
+    #[must_use]
+    pub fn degrades_health(&self) -> bool {
+        self.code != Self::SETTING_NOT_APPLIED
+    }
+}

@@ -1,0 +1,50 @@
+//! Settings that the cluster's layout overrides. A restart does not apply them, because that would move data without a
+//! plan, and would undo an operator's `quorate layout apply`.
+
+use std::collections::BTreeSet;
+use std::fmt::Display;
+
+use quorate_core::config::Strategies;
+use quorate_core::id::NodeId;
+use quorate_core::node::Node;
+
+use crate::server::config::Options;
+use crate::server::storage::Store;
+
+const NOT_STANDALONE: &str = "--gossip false cuts this node off from the other owners of its cluster. Remove the \
+                              setting, and run `quorate leave` before you use the node on its own";
+
+/// Describes each given option that is not in effect, with the command that applies it.
+pub(super) fn not_applied(node: &Node<Store>, given: &Options) -> [Option<String>; 4] {
+    let (id, layout) = (node.id(), node.rings().layout());
+    let Some(role) = layout.role(id) else { return Default::default() };
+    let strategies = given.strategy.clone().and_then(|entries| Strategies::new(entries).ok());
+    [
+        given.zone.as_ref().and_then(|zone| of_owner("zone", id, zone, &role.zone)),
+        given.weight.and_then(|weight| of_owner("weight", id, &weight, &role.weight.get())),
+        strategies.zip(layout.strategies()).and_then(|(given, actual)| of_strategies(&given, actual)),
+        (given.gossip == Some(false) && layout.len() > 1).then(|| NOT_STANDALONE.into()),
+    ]
+}
+
+fn of_owner<T: Display + PartialEq>(flag: &str, node: &NodeId, given: &T, actual: &T) -> Option<String> {
+    (given != actual).then(|| describe(flag, given, actual, &format!("{node}={given}")))
+}
+
+/// `layout apply` changes only the prefixes that it names, so the command also resets those that are not given.
+fn of_strategies(given: &Strategies, actual: &Strategies) -> Option<String> {
+    let prefixes: BTreeSet<&str> = given.iter().chain(actual.iter()).map(|(prefix, _)| prefix).collect();
+    let change = |prefix: &str| {
+        let longest = given.iter().filter(|(shorter, _)| prefix.starts_with(shorter)).last();
+        format!("{prefix}={}", longest.unwrap_or_default().1.as_str())
+    };
+    let changes = prefixes.into_iter().map(change).collect::<Vec<_>>().join(",");
+    (given != actual).then(|| describe("strategy", given, actual, &format!("'{}'", changes.replace('\'', r"'\''"))))
+}
+
+fn describe<T: Display>(flag: &str, given: &T, actual: &T, change: &str) -> String {
+    format!(
+        "--{flag} {given} is not in effect, because the layout has {actual}. Apply it with \
+         `quorate layout apply --{flag} {change}`, or remove the setting"
+    )
+}

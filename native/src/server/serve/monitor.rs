@@ -1,0 +1,65 @@
+//! Logs the node's readiness and warnings as they change.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_client::api::NodeWarning;
+use quorate_core::node::Node;
+use tokio::time::sleep;
+
+use crate::server::config::Options;
+use crate::server::diagnosis;
+use crate::server::runtime::Runtime;
+
+/// The interval between checks.
+const INTERVAL: Duration = Duration::from_secs(1);
+/// The number of failed readiness checks between log lines. A normal start finishes before the first one.
+const CHECKS_PER_LINE: u64 = 5;
+
+/// Polls until cancelled. A check that gets no response is skipped.
+pub(super) async fn run(runtime: Arc<Runtime>, given: Arc<Options>) {
+    given.without_effect().for_each(|warning| tracing::warn!("{warning}"));
+    if given.initial_nodes.is_some() && matches!(runtime.node(Node::cluster).await, Ok(Some(_))) {
+        tracing::info!("--initial-nodes applies only to an empty data directory; this node already has a cluster");
+    }
+    let mut logged = Logged::default();
+    loop {
+        if let Ok(reason) = diagnosis::not_ready(&runtime).await {
+            logged.update_readiness(reason);
+        }
+        if let Ok(warnings) = diagnosis::warnings(&runtime, given.clone()).await {
+            logged.update_warnings(warnings);
+        }
+        sleep(INTERVAL).await;
+    }
+}
+
+/// The state that the log shows.
+#[derive(Default)]
+struct Logged {
+    readiness: String,
+    failed_checks: u64,
+    warnings: Vec<NodeWarning>,
+}
+
+impl Logged {
+    fn update_readiness(&mut self, reason: Option<String>) {
+        self.failed_checks = if reason.is_some() { self.failed_checks + 1 } else { 0 };
+        let line = reason.map_or_else(|| "ready to serve".into(), |reason| format!("not ready to serve yet: {reason}"));
+        if self.failed_checks.is_multiple_of(CHECKS_PER_LINE) && self.readiness != line {
+            tracing::info!("{line}");
+            self.readiness = line;
+        }
+    }
+
+    fn update_warnings(&mut self, warnings: Vec<NodeWarning>) {
+        for warning in warnings.iter().filter(|warning| !self.warnings.contains(warning)) {
+            if warning.code == NodeWarning::DUPLICATE_NODE {
+                tracing::error!("{}", warning.message);
+            } else {
+                tracing::warn!("{}", warning.message);
+            }
+        }
+        self.warnings = warnings;
+    }
+}
