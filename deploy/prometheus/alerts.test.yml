@@ -54,6 +54,28 @@ tests:
         exp_samples: [{ labels: '{alertname="QuorateNodeUnreachable", instance="a"}', value: 1 }]
       - { expr: ALERTS, eval_time: 20m, exp_samples: [] }
 
+  - name: seeds in another cluster
+    interval: 1m
+    input_series:
+      - { series: 'quorate_foreign_seeds{instance="a"}', values: "0x9 1x9 0x9" }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 9m, exp_samples: [] }
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 11m
+        exp_samples: [{ labels: '{alertname="QuorateForeignSeeds", instance="a"}', value: 1 }]
+      - { expr: ALERTS, eval_time: 20m, exp_samples: [] }
+
+  - name: a transfer without progress
+    interval: 1m
+    input_series:
+      - { series: 'quorate_transfer_stalled_seconds{instance="a"}', values: "0+60x19 0x9" }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 4m, exp_samples: [] }
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{ labels: '{alertname="QuorateTransferStalled", instance="a"}', value: 1 }]
+      - { expr: ALERTS, eval_time: 20m, exp_samples: [] }
+
   - name: unreadable keys, even without client requests
     interval: 1m
     input_series:

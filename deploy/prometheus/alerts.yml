@@ -26,8 +26,30 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} is not ready to serve requests"
-          description: "The response of /ready shows what the node is waiting for."
+          summary: "{{ $labels.instance }} is not ready"
+          description: "The response of /ready shows what the node is waiting for. Do not stop another node meanwhile."
+          manual: docs/monitoring.md#readiness
+
+      - alert: QuorateForeignSeeds
+        expr: quorate_foreign_seeds > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has seeds that belong to another cluster"
+          description: >-
+            /ready lists them. If they are wrong, correct --seed-nodes. If the two clusters should be one, back up one
+            of them, restart its nodes with empty data directories, and restore the backup.
+          manual: docs/operate.md#seeds-in-another-cluster
+
+      - alert: QuorateTransferStalled
+        expr: quorate_transfer_stalled_seconds >= 300
+        labels: { severity: warning }
+        annotations:
+          summary: "A transfer on {{ $labels.instance }} has made no progress for {{ $value | humanizeDuration }}"
+          description: >-
+            A rebalancing, hinted handoff or Raft snapshot is stuck. Find the other node with `quorate layout show` or
+            `quorate strong status`, and check its disk and the link to it.
+          manual: docs/monitoring.md#warnings
 
       - alert: QuorateMemberDead
         expr: max without (instance) (quorate_members{status="dead"}) > 0
