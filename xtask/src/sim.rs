@@ -67,7 +67,8 @@ impl Sweep {
     /// Runs each mode from a random seed.
     pub(crate) fn run(&self, workspace: &Workspace, binary: &Path) -> Result<Outcome> {
         let seeds = format!("--seeds={}", self.seeds.unwrap_or(SLOW_LINK_SEEDS));
-        let status = Command::new(binary).args(["sim", "--slow-links", &seeds]).status().context("cannot start quorate sim")?;
+        let status =
+            Command::new(binary).args(["sim", "--slow-links", &seeds]).status().context("cannot start quorate sim")?;
         ensure!(status.success(), "a transfer over slow links failed");
         run_modes(workspace, binary, None, MODES.map(|(mode, _, seeds)| (mode, self.seeds.unwrap_or(seeds))))
     }

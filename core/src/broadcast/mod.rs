@@ -89,6 +89,8 @@ pub struct Broadcast {
     asking: OutgoingQueries,
     answering: IncomingQueries,
     is_ready: bool,
+    /// The dead members that [`HEALTH`] omits, because they were removed.
+    pub(crate) removed: u64,
     /// Set once the first anti-entropy round has reached out to a peer.
     is_started: bool,
     next_round: Time,
@@ -111,6 +113,7 @@ impl Broadcast {
             asking: OutgoingQueries::default(),
             answering: IncomingQueries::default(),
             is_ready: false,
+            removed: 0,
             is_started: false,
             next_round: Time::ZERO,
             next_compare: Time::ZERO,
@@ -367,7 +370,7 @@ impl Broadcast {
             local_health: members.local_health(),
             alive: count(counts.alive),
             suspect: count(counts.suspect),
-            dead: count(counts.dead),
+            dead: count(counts.dead.saturating_sub(self.removed)),
         }
     }
 

@@ -12,7 +12,7 @@ use crate::config::ClusterConfig;
 use crate::id::{ActorId, Address, ClusterId, NodeId};
 use crate::layout::{Active, Change, ChangeError, Layout, Outlook, Plan, Progress, Rings};
 use crate::level::Level;
-use crate::membership::{Membership, State};
+use crate::membership::{Member, Membership, State};
 use crate::storage::Storage;
 
 impl<S: Storage> Node<S> {
@@ -180,6 +180,17 @@ impl<S: Storage> Node<S> {
     #[must_use]
     pub fn awaits_readmission(&self) -> bool {
         self.layouts.newest().role(self.id()).is_some_and(|role| role.store != self.actor())
+    }
+
+    /// Returns true if a member is dead, and an owner under no active layout. Gossip keeps its record in case it returns.
+    #[must_use]
+    pub fn is_removed(&self, member: &Member) -> bool {
+        let is_owner = || self.layouts.history().active().any(|layout| layout.is_owner(&member.node));
+        member.state == State::Dead && member.node != *self.id() && !is_owner()
+    }
+
+    pub(super) fn health(&self) -> (bool, u64) {
+        (self.not_ready().is_none(), self.membership.records().map(|member| u64::from(self.is_removed(member))).sum())
     }
 
     fn unconfirmed_reason(&self) -> String {

@@ -30,8 +30,9 @@ impl UserEvents {
         self.broadcast.events()
     }
 
-    /// Sets the readiness that this node reports in responses to queries.
-    pub(super) const fn set_ready(&mut self, is_ready: bool) {
+    /// Sets the readiness and the number of removed members, for responses to queries.
+    pub(super) const fn set_health(&mut self, (is_ready, removed): (bool, u64)) {
+        self.broadcast.removed = removed;
         self.broadcast.set_ready(is_ready);
     }
 

@@ -56,6 +56,8 @@ use crate::transaction::StrongRequest;
 
 /// The interval of the background jobs.
 const UPKEEP_INTERVAL: Duration = Duration::from_millis(100);
+/// The further pause between them on a node without a replica or requests.
+const IDLE_PAUSE: Duration = Duration::from_millis(1_900);
 /// The cause and the recovery steps for a follower whose committed entries the leader lacks.
 const TORN: &str = "the leader of the strong keys lacks entries that this node knows as committed, so other \
     nodes have lost data. This node's data is unchanged. To continue without those entries, move this node's data \
@@ -262,8 +264,11 @@ impl<S: Storage> Strong<S> {
         if self.context.picture.is_none() {
             return now + UPKEEP_INTERVAL;
         }
+        // Most nodes of a large cluster have nothing to do.
+        let is_idle = self.membership.is_empty() && self.requests.pending.count() == 0 && self.not_ready().is_none();
+        let upkeep_due = if is_idle { self.upkeep_due + IDLE_PAUSE } else { self.upkeep_due };
         let raft = replica.map(|replica| if replica.can_apply() { now } else { replica.raft.next_wake() });
-        [raft, self.requests.next_due(&self.context, replica)].into_iter().flatten().fold(self.upkeep_due, Time::min)
+        [raft, self.requests.next_due(&self.context, replica)].into_iter().flatten().fold(upkeep_due, Time::min)
     }
 
     /// Returns the store.

@@ -1,6 +1,6 @@
-//! The cost of growing a cluster.
+//! Large clusters. `QUORATE_LARGE_SEEDS` sets the number of generated schedules.
 
-use quorate_core::sim::{Setting, growth};
+use quorate_core::sim::{Mode, Schedule, Setting, growth};
 
 #[test]
 fn growth_takes_a_quadratic_number_of_messages() {
@@ -10,4 +10,15 @@ fn growth_takes_a_quadratic_number_of_messages() {
     // Gossip needs a logarithmic number of rounds, each of a quadratic size.
     assert!(large.bytes <= 16 * small.bytes * 3 / 2, "{small:?} {large:?}");
     assert!(large.layouts <= 2, "nodes that start together are admitted together");
+}
+
+/// Such a cluster batches its control plane's work and its comparisons.
+#[test]
+fn generated_faults_violate_no_invariant_with_sixteen_nodes() {
+    let seeds: u64 = std::env::var("QUORATE_LARGE_SEEDS").map_or(1, |seeds| seeds.parse().expect("a number"));
+    for (seed, mode) in (1..=seeds).flat_map(|seed| [(seed, Mode::Safety), (seed, Mode::Crdt)]) {
+        let mut schedule = Schedule::swarm(seed, mode);
+        schedule.setting.nodes = 16;
+        assert_eq!(schedule.judge().violations, [], "seed {seed} of {mode:?}");
+    }
 }

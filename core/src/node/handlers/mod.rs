@@ -51,7 +51,7 @@ impl<S: Storage> Node<S> {
             Input::Leave { token } => self.on_leave_request(token),
             Input::Fire { token, name, payload } => self.user_events.fire(context, membership, token, name, payload),
             Input::Ask { token, asked } => {
-                self.user_events.set_ready(self.not_ready().is_none());
+                self.user_events.set_health(self.health());
                 self.user_events.send_query(&mut self.context, &self.membership, token, asked);
             }
             Input::Answer { token, asker, id, payload } => {
@@ -105,7 +105,7 @@ impl<S: Storage> Node<S> {
             NodeMessage::LifeAnswer { actor, nonce, verdict } => self.on_verdict(from, actor, nonce, verdict),
             NodeMessage::Broadcast(message) => {
                 if matches!(message, BroadcastMessage::Question(_)) {
-                    self.user_events.set_ready(self.not_ready().is_none());
+                    self.user_events.set_health(self.health());
                 }
                 self.user_events.on_message(&mut self.context, &self.membership, from, message);
             }

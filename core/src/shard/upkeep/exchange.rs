@@ -17,20 +17,19 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::compare::{find, group, list};
+use super::compare::{find, group};
+use super::descent::{Awaiting, Exchange, Next, next_step};
 use super::job::{Job, RoutingChange};
 use super::probes;
 use super::pushes::{self, note_repair};
+use super::root_batches::{self, RootBatches};
 use crate::causality::SiblingSet;
-use crate::event::{EventId, EventKind};
+use crate::event::EventKind;
 use crate::hash::{Position, Slice, StableHasher};
 use crate::id::{Key, NodeId, RequestId};
 use crate::limits;
-use crate::merkle::{Arcs, LISTED_AT_ONCE, Sum, TreeNode};
-use crate::message::{
-    Difference, Entry, ExchangeMessage, Finding, Listing, NodeDigests, Question, Refusal, ShardMessage,
-};
-use crate::ring::Span;
+use crate::merkle::{Arcs, Sum, TreeNode};
+use crate::message::{ExchangeMessage, Finding, Question, Refusal, ShardMessage};
 use crate::shard::replica::RequestHeader;
 use crate::shard::store::{Context, rows};
 use crate::sorted::{SortedMap, SortedSet};
@@ -39,8 +38,6 @@ use crate::time::Time;
 
 /// The time after which a response is late. That of the first request then aborts the exchange.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(2_000);
-/// The longest wait for a late response that is not known to be lost.
-const LATE_RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The delay before rechecking a differing key. It is longer than a write takes to reach all owners.
 const RECHECK_DELAY: Duration = Duration::from_millis(500);
 /// The lower bound on the configured interval between exchanges.
@@ -59,47 +56,7 @@ pub(super) struct Exchanges {
     waiting: SortedMap<NodeId, SortedSet<Slice>>,
     /// The exchanges in progress, at most one per peer.
     running: SortedMap<NodeId, Exchange>,
-}
-
-/// An exchange in progress.
-#[derive(Clone, Debug)]
-struct Exchange {
-    slice: Slice,
-    arcs: Arc<SortedMap<NodeId, Arcs>>,
-    request: RequestId,
-    asked: Awaiting,
-    sent_at: Time,
-    due: Time,
-    cause: Option<EventId>,
-    /// Tree nodes that differ and still have to be searched.
-    nodes: BTreeSet<TreeNode>,
-    /// Ranges whose entries still have to be listed, as first and last position.
-    spans: BTreeMap<Position, Position>,
-    /// Positions that differed in the first comparison.
-    found: VecDeque<Difference>,
-    /// The number of keys that still differed on the recheck.
-    differing: u32,
-}
-
-/// The response or timer that an exchange is waiting for.
-#[derive(Clone, Debug)]
-enum Awaiting {
-    Root,
-    Below(Vec<TreeNode>),
-    /// The differing entries in these ranges.
-    Entries(Vec<Span>),
-    /// The end of the delay before the recheck.
-    RecheckDelay,
-    Again(Vec<Difference>),
-    /// The arrival of large objects.
-    Pushes,
-}
-
-/// The next step of an exchange.
-enum Next {
-    Ask(Question, Awaiting),
-    Wait,
-    Done,
+    batches: Option<RootBatches>,
 }
 
 impl Exchanges {
@@ -136,11 +93,68 @@ impl Exchanges {
 
     /// Queues a due slice for each peer with which this node initiates exchanges.
     fn queue_turns<S: Storage>(&mut self, context: &mut Context<S>, slice: Slice) {
+        if context.picture.as_ref().is_some_and(|picture| picture.rings.layout().len() >= root_batches::OWNERS_MIN) {
+            return self.send_roots(context, slice);
+        }
         let Some(picture) = context.picture.clone().filter(|_| context.can_compare(slice)) else { return };
         let shared = self.shared(context, slice);
         for peer in shared.keys().filter(|peer| **peer > picture.me && !picture.down.contains(*peer)) {
             self.waiting.entry(peer.clone()).or_default().insert(slice);
         }
+    }
+
+    fn send_roots<S: Storage>(&mut self, context: &mut Context<S>, turn: Slice) {
+        let picture = context.routing().clone();
+        let mut batches = self.batches.take().unwrap_or_else(|| {
+            let mut pairs = Vec::new();
+            for slice in context.start.slices.clone() {
+                let shared = self.shared(context, slice);
+                pairs.extend(shared.keys().filter(|peer| **peer > picture.me).map(|peer| (peer.clone(), slice)));
+            }
+            RootBatches::new(pairs, &context.start.slices)
+        });
+        for (peer, slice) in batches.of_turn(turn) {
+            let Some(root) = self.root(context, &peer, slice) else { continue };
+            let (request, layout, question) = (context.new_request(), picture.rings.id, Question::Root(root));
+            batches.pending.insert((peer.clone(), slice), request);
+            context.send_once_durable(
+                peer,
+                slice,
+                ShardMessage::Exchange(ExchangeMessage::Ask { request, layout, question }),
+            );
+        }
+        self.batches = Some(batches);
+    }
+
+    /// Handles the response to a root, if that was sent in a batch.
+    fn on_root<S: Storage>(
+        &mut self,
+        context: &mut Context<S>,
+        pair: (NodeId, Slice),
+        request: RequestId,
+        is_same: bool,
+    ) {
+        let Some(batches) = self.batches.as_mut().filter(|all| all.pending.get(&pair) == Some(&request)) else {
+            return;
+        };
+        batches.pending.remove(&pair);
+        let (peer, slice) = pair;
+        if is_same {
+            note_compared(context, &peer, slice, 0);
+        } else {
+            self.waiting.entry(peer).or_default().insert(slice);
+            self.begin_waiting(context);
+        }
+    }
+
+    /// Returns the sum of the arcs that are shared with a peer, or `None` if they cannot be compared now.
+    fn root<S: Storage>(&mut self, context: &mut Context<S>, peer: &NodeId, slice: Slice) -> Option<Sum> {
+        if context.picture.as_ref()?.down.contains(peer) || !context.can_compare(slice) {
+            return None;
+        }
+        let shared = self.shared(context, slice);
+        let sums = context.sums_on(slice, shared.get(peer)?, [TreeNode::ROOT]);
+        sums.map(|sums| sums[0].unwrap_or(UNKNOWN)).map_err(|error| context.note_failure(&error)).ok()
     }
 
     /// Starts queued exchanges with idle peers.
@@ -159,19 +173,10 @@ impl Exchanges {
     }
 
     fn begin<S: Storage>(&mut self, context: &mut Context<S>, peer: &NodeId, slice: Slice) {
-        let is_down = context.picture.as_ref().is_none_or(|picture| picture.down.contains(peer));
-        if is_down || !context.can_compare(slice) {
-            return;
-        }
-        let all = self.shared(context, slice);
-        let Some(arcs) = all.get(peer) else { return };
-        let root = match context.sums_on(slice, arcs, [TreeNode::ROOT]) {
-            Ok(sums) => sums[0],
-            Err(error) => return context.note_failure(&error),
-        };
+        let Some(root) = self.root(context, peer, slice) else { return };
         let exchange = Exchange {
             slice,
-            arcs: all.clone(),
+            arcs: self.shared(context, slice),
             request: RequestId(0),
             asked: Awaiting::Root,
             sent_at: context.effects.now,
@@ -182,7 +187,7 @@ impl Exchanges {
             found: VecDeque::new(),
             differing: 0,
         };
-        self.ask_peer(context, peer, exchange, Question::Root(root.unwrap_or(UNKNOWN)), Awaiting::Root);
+        self.ask_peer(context, peer, exchange, Question::Root(root), Awaiting::Root);
     }
 
     fn ask_peer<S: Storage>(
@@ -258,10 +263,7 @@ impl Exchanges {
                 self.running.insert(peer.clone(), exchange);
             }
             Ok(Next::Done) => {
-                let (slice, differing) = (exchange.slice.number(), exchange.differing);
-                context.effects.detail(|| EventKind::Compared { peer: peer.clone(), slice, differing });
-                context.numbers.exchanges += 1;
-                context.numbers.last_exchange = Some(context.effects.now);
+                note_compared(context, peer, exchange.slice, exchange.differing);
                 self.begin_waiting(context);
             }
             Err(error) => {
@@ -346,170 +348,10 @@ impl Exchanges {
     }
 }
 
-impl Exchange {
-    fn may_get_response<S: Storage>(&self, context: &mut Context<S>, peer: &NodeId) -> bool {
-        !matches!(self.asked, Awaiting::Root)
-            && context.effects.now.since(self.sent_at) < LATE_RESPONSE_TIMEOUT
-            && !probes::is_lost(context, peer, self.slice, self.sent_at)
-    }
-
-    /// Records the peer's response. Fails if it does not match the request.
-    fn take(&mut self, finding: &Finding) -> Result<(), &'static str> {
-        match (core::mem::replace(&mut self.asked, Awaiting::Root), finding) {
-            (Awaiting::Root, Finding::Root { same }) => {
-                if !same {
-                    self.nodes.insert(TreeNode::ROOT);
-                }
-                Ok(())
-            }
-            (Awaiting::Below(nodes), Finding::Below(bits)) if nodes.len() == bits.len() => {
-                for (node, bits) in nodes.into_iter().zip(bits) {
-                    let differing = node.children().zip(0..).filter(|(_, place)| bits & (1 << place) != 0);
-                    self.nodes.extend(differing.map(|(child, _): (TreeNode, u32)| child));
-                }
-                Ok(())
-            }
-            (Awaiting::Entries(spans), Finding::Entries { differing, upto }) => {
-                self.take_entries(&spans, differing, *upto)
-            }
-            _ => Err("the response does not match the request"),
-        }
-    }
-
-    fn take_entries(
-        &mut self,
-        spans: &[Span],
-        differing: &[Difference],
-        upto: Option<Position>,
-    ) -> Result<(), &'static str> {
-        let first = spans.first().expect("a request has at least one range").first;
-        let looked_upto = upto.unwrap_or(Position::MAX);
-        if looked_upto < first {
-            return Err("the response covers none of the requested ranges");
-        }
-        for span in spans.iter().filter(|span| span.last > looked_upto) {
-            self.spans.insert(span.first.max(looked_upto.next()), span.last);
-        }
-        let asked = |at: Position| spans.iter().any(|span| span.first <= at && at <= span.last);
-        let known = differing.iter().filter(|found| asked(found.at) && found.asker != found.answerer);
-        self.found.extend(known.copied());
-        Ok(())
-    }
-}
-
-fn next_step<S: Storage>(context: &mut Context<S>, exchange: &mut Exchange, arcs: &Arcs) -> Result<Next, StorageError> {
-    if matches!(exchange.asked, Awaiting::RecheckDelay | Awaiting::Again(_) | Awaiting::Pushes)
-        && !exchange.found.is_empty()
-    {
-        let again = unchanged_differences(context, exchange)?;
-        if !again.is_empty() {
-            let entries = again.iter().map(|found| Entry { at: found.at, digest: found.answerer }).collect();
-            return Ok(Next::Ask(Question::Again(entries), Awaiting::Again(again)));
-        }
-    }
-    loop {
-        let searched = exchange.nodes.is_empty() && exchange.spans.is_empty();
-        if exchange.found.len() >= limits::EXCHANGE_KEYS_MAX || searched && !exchange.found.is_empty() {
-            return Ok(Next::Wait);
-        }
-        if !exchange.nodes.is_empty() {
-            let nodes = digests_below(context, exchange, arcs)?;
-            if !nodes.is_empty() {
-                let asked = nodes.iter().map(|node| node.node).collect();
-                return Ok(Next::Ask(Question::Below(nodes), Awaiting::Below(asked)));
-            }
-        } else if !exchange.spans.is_empty() {
-            let listings = listings(context, exchange, arcs)?;
-            if !listings.is_empty() {
-                let asked = listings.iter().map(Listing::span).collect();
-                return Ok(Next::Ask(Question::Entries(listings), Awaiting::Entries(asked)));
-            }
-        } else {
-            return Ok(Next::Done);
-        }
-    }
-}
-
-/// Returns differences that are still unchanged locally, limited to as many as one response can carry objects for.
-fn unchanged_differences<S: Storage>(
-    context: &mut Context<S>,
-    exchange: &mut Exchange,
-) -> Result<Vec<Difference>, StorageError> {
-    let budget = usize::try_from(limits::PAGE_BYTES_MAX).expect("a page fits memory");
-    let (mut bytes, mut again) = (0, Vec::new());
-    for _ in 0..limits::STEP_WRITES_MAX {
-        if bytes > budget {
-            break;
-        }
-        let Some(found) = exchange.found.pop_front() else { break };
-        let group = group(context, found.at)?;
-        if group.digest == found.asker {
-            bytes += group.bytes;
-            again.push(found);
-        }
-    }
-    // Positions in a message must be sorted. Differences can be out of order if the peer checked only some of them and
-    // the rest were requeued.
-    again.sort_unstable_by_key(|found| found.at);
-    again.dedup_by_key(|found| found.at);
-    Ok(again)
-}
-
-/// Returns the child digests of some differing nodes. A node with few entries is queued for listing instead.
-fn digests_below<S: Storage>(
-    context: &mut Context<S>,
-    exchange: &mut Exchange,
-    arcs: &Arcs,
-) -> Result<Vec<NodeDigests>, StorageError> {
-    let mut questions = Vec::new();
-    while questions.len() < limits::EXCHANGE_NODES_MAX {
-        let Some(node) = exchange.nodes.pop_first() else { break };
-        let span = node.span(exchange.slice);
-        if node.is_leaf() || context.tree(exchange.slice).tree().sum(node).count <= LISTED_AT_ONCE {
-            exchange.spans.insert(span.first, span.last);
-            continue;
-        }
-        let sums = context.sums_on(exchange.slice, arcs, node.children())?;
-        let (mut occupied, mut digests) = (0_u16, Vec::new());
-        for ((child, sum), bit) in node.children().zip(sums).zip(0_u32..) {
-            match sum {
-                Some(sum) if sum.is_empty() => {}
-                Some(sum) => {
-                    occupied |= 1 << bit;
-                    digests.push(sum.digest());
-                }
-                // Summing this child would take too many reads in one step, so search it regardless.
-                None => _ = exchange.nodes.insert(child),
-            }
-        }
-        questions.push(NodeDigests { node, occupied, digests });
-    }
-    Ok(questions)
-}
-
-/// Lists as many entries as fit in one message.
-fn listings<S: Storage>(
-    context: &mut Context<S>,
-    exchange: &mut Exchange,
-    arcs: &Arcs,
-) -> Result<Vec<Listing>, StorageError> {
-    let mut listings = Vec::new();
-    let mut rows_left = limits::STEP_ROWS_MAX;
-    while rows_left > 0 && listings.len() < limits::EXCHANGE_NODES_MAX {
-        let Some((first, last)) = exchange.spans.pop_first() else { break };
-        if arcs.within(Span { first, last }).next().is_none() {
-            continue;
-        }
-        let listed = list(context, exchange.slice, arcs, Span { first, last }, rows_left)?;
-        rows_left = rows_left.saturating_sub(listed.rows);
-        let upto = listed.upto.unwrap_or(last);
-        listings.push(Listing { first, last: upto, entries: listed.entries });
-        if upto < last {
-            exchange.spans.insert(upto.next(), last);
-            break;
-        }
-    }
-    Ok(listings)
+fn note_compared<S: Storage>(context: &mut Context<S>, peer: &NodeId, slice: Slice, differing: u32) {
+    context.effects.detail(|| EventKind::Compared { peer: peer.clone(), slice: slice.number(), differing });
+    context.numbers.exchanges += 1;
+    context.numbers.last_exchange = Some(context.effects.now);
 }
 
 impl Job for Exchanges {
@@ -571,6 +413,9 @@ impl Job for Exchanges {
                 self.serve(context, RequestHeader { from, request, layout }, slice, &question);
             }
             ShardMessage::Exchange(ExchangeMessage::Answer { request, result }) => {
+                if let Ok(Finding::Root { same }) = result {
+                    self.on_root(context, (from.clone(), slice), request, same);
+                }
                 self.on_finding(context, from, request, result);
             }
             other => return Some(other),
@@ -584,6 +429,7 @@ impl Job for Exchanges {
             self.shared.clear();
             self.waiting.clear();
             self.running.clear();
+            self.batches = None;
         }
     }
 }

@@ -5,6 +5,7 @@
 mod agreement;
 mod clocks;
 mod compare;
+mod descent;
 mod exchange;
 mod expiry;
 mod hinted_handoff;
@@ -17,6 +18,7 @@ mod probes;
 mod pushes;
 mod rebuilds;
 mod repair;
+mod root_batches;
 mod scrub;
 mod sources;
 mod survey;

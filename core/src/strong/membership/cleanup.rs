@@ -53,9 +53,13 @@ impl Cleanup {
         self.is_planned = false;
     }
 
+    pub(super) const fn is_done(&self) -> bool {
+        self.is_planned && self.ranges.is_empty()
+    }
+
     /// Removes one page of the rows that `replica` does not use.
     pub(super) fn run<S: Storage>(&mut self, storage: &mut S, replica: Option<&Replica>) -> Result<(), StorageError> {
-        if self.is_planned && self.ranges.is_empty() {
+        if self.is_done() {
             return Ok(());
         }
         let mut generations: Vec<Generation> = replica.into_iter().flat_map(Replica::generations).collect();

@@ -134,6 +134,11 @@ impl Membership {
         }
     }
 
+    /// Returns true if this store has no replica, and no rows of one.
+    pub(super) const fn is_empty(&self) -> bool {
+        self.replica.is_none() && self.unreadable.is_none() && self.retired.is_none() && self.cleanup.is_done()
+    }
+
     /// Repairs the replica, and removes one page of unused rows.
     pub(super) fn run_background_jobs<S: Storage>(
         &mut self,

@@ -180,7 +180,10 @@ impl Sending {
     ) -> Result<SnapshotPage, StorageError> {
         self.sent_at = now;
         self.is_probed = self.page.is_some();
-        if self.is_probed || self.number == 0 {
+        if let Some(page) = self.page.as_ref().filter(|_| self.is_unbounded) {
+            return Ok(page.clone());
+        }
+        if self.is_probed || self.number == 0 && !self.is_unbounded {
             let number = self.number.saturating_sub(1);
             let empty = SnapshotPage { group, seat, snapshot: self.id, number, rows: Vec::new(), is_last: false };
             self.page.get_or_insert_with(|| empty.clone());

@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use quorate_core::hash::Slice;
 use quorate_core::id::Zone;
 use quorate_core::membership::{Counts, Known, Member, State};
 use quorate_core::node::Node;
@@ -12,7 +11,7 @@ use crate::server::storage::Store;
 
 /// Lists the members that have not been removed, each in the zone that is in effect.
 pub(crate) fn members(node: &Node<Store>) -> impl Iterator<Item = Known> {
-    node.membership().members().filter(|known| !is_removed(node, &known.member)).map(|known| {
+    node.membership().members().filter(|known| !node.is_removed(&known.member)).map(|known| {
         let (zone, mut listed) = (zone(node, &known.member), known.clone());
         if *zone != known.member.zone {
             Arc::make_mut(&mut listed.member).zone.clone_from(zone);
@@ -30,10 +29,4 @@ pub(crate) fn counts(node: &Node<Store>) -> Counts {
 /// Returns the zone that is in effect for a member.
 pub(crate) fn zone<'a>(node: &'a Node<Store>, member: &'a Member) -> &'a Zone {
     node.rings().layout().role(&member.node).map_or(&member.zone, |role| &role.zone)
-}
-
-/// Returns true if a member is dead, and an owner under no active layout.
-fn is_removed(node: &Node<Store>, member: &Member) -> bool {
-    let mut active = Slice::all().flat_map(|slice| node.rings().writing(slice));
-    member.state == State::Dead && member.node != *node.id() && !active.any(|one| one.layout.is_owner(&member.node))
 }
