@@ -5,8 +5,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
+use futures_util::future::join_all;
 use tokio::sync::Mutex;
-use tokio::time::sleep;
+use tokio::task::JoinHandle;
+use tokio::time::{sleep, timeout_at};
 
 use crate::api::LAYOUT;
 use crate::error::{Error, ErrorKind};
@@ -18,10 +20,9 @@ use crate::request::{Request, random};
 use crate::response::{all_succeeded, check_status};
 use crate::sessions::Sessions;
 use crate::transport::tls::TlsClient;
-use crate::transport::{Access, Connection, ConnectionError, Endpoint, Response, first_success};
+use crate::transport::{Access, ClusterPin, Connection, ConnectionError, Endpoint, Response, first_success};
 
-/// The timeout of one attempt, after which the next node is tried. It doubles after each round over all nodes, since a
-/// large value may need longer on a slow link.
+/// The silence after which an attempt fails, and the next node is tried. It doubles after each round over all nodes.
 pub const TRY_MAX: Duration = Duration::from_secs(2);
 /// The minimum timeout of one attempt.
 pub(crate) const TRY_MIN: Duration = Duration::from_millis(100);
@@ -32,6 +33,8 @@ pub(crate) const PAUSE_MIN: Duration = Duration::from_millis(10);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// The minimum interval between layout refreshes.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(200);
+/// The time for which a new client waits for its probes of the advertised addresses.
+const PROBES_WAIT: Duration = Duration::from_millis(200);
 
 /// Options for a [`Client`].
 #[derive(Clone, Debug)]
@@ -40,7 +43,8 @@ pub struct ClientOptions {
     pub token: Option<String>,
     /// The TLS settings. Defaults to no TLS.
     pub tls: Option<TlsClient>,
-    /// The total timeout of a request, including retries. Defaults to 10 s.
+    /// The total timeout of a request, including retries. Defaults to 10 s. The transfer of a large value may exceed
+    /// it, unlike a timeout in the options of a request.
     pub timeout: Duration,
 }
 
@@ -56,6 +60,9 @@ impl Default for ClientOptions {
 /// The client sends each request directly to an owner of the key, and refreshes its layout when a response reports a
 /// change. Connections are pooled.
 ///
+/// It stays with the cluster of the first endpoint that responds. It uses an advertised address only once that cluster
+/// has responded there, and its endpoints otherwise. See [`ErrorKind::WrongCluster`].
+///
 /// After a transient failure, a request is retried immediately on the next node, and with exponential backoff once all
 /// nodes have been tried, until its timeout expires. Each plain write carries an idempotency key, so retries are safe.
 /// A [`Change`](crate::Change), or a put of a CRDT, is retried only if it certainly was not applied.
@@ -66,7 +73,7 @@ pub struct Client(pub(crate) Arc<Shared>);
 
 #[derive(Debug)]
 pub(crate) struct Shared {
-    endpoints: Vec<Endpoint>,
+    pub(crate) endpoints: Vec<Endpoint>,
     pub(crate) timeout: Duration,
     pub(crate) nodes: Nodes,
     layout: RwLock<Arc<Layout>>,
@@ -109,20 +116,33 @@ impl Client {
         if let Some(token) = &token {
             check_token(token).map_err(Error::invalid)?;
         }
-        let nodes = Nodes::new(Access { token, tls });
+        let pin = Some(ClusterPin::new(None, &endpoints));
+        Self::connect_to(endpoints, Access { token, tls, pin }, timeout).await
+    }
+
+    /// As [`Self::connect_with`], for a caller whose other connections share the pinned cluster.
+    #[doc(hidden)]
+    pub async fn connect_to(endpoints: Vec<Endpoint>, access: Access, timeout: Duration) -> Result<Self, Error> {
+        let nodes = Nodes::new(access);
         let (layout, refreshed_at, sessions, group) = Default::default();
         let probes_watches = AtomicBool::new(false);
         let shared = Shared { endpoints, timeout, nodes, layout, refreshed_at, sessions, group, probes_watches };
         let attempts = shared.endpoints.iter().map(|endpoint| shared.fetch_layout(endpoint)).collect();
         let (first, ()) = first_success(attempts).await.map_err(|errors: Vec<Error>| {
             // An error response is more informative than a failed connection.
-            let error = errors.into_iter().max_by_key(|error| error.kind() != ErrorKind::Unreachable);
+            let error = errors
+                .into_iter()
+                .max_by_key(|error| !matches!(error.kind(), ErrorKind::Unreachable | ErrorKind::WrongCluster));
             error.unwrap_or_else(|| Error::invalid("a client needs at least one endpoint, host:port"))
         })?;
         for endpoint in shared.endpoints[..first].iter().filter(|endpoint| !shared.nodes.is_silent(endpoint)) {
             shared.nodes.hangs(endpoint);
         }
-        Ok(Self(Arc::new(shared)))
+        let shared = Arc::new(shared);
+        let probes = shared.keep_confirmed(&mut shared.layout().endpoints().cloned().collect());
+        // Slower probes finish in the background.
+        let _ = tokio::time::timeout(PROBES_WAIT, join_all(probes)).await;
+        Ok(Self(shared))
     }
 
     /// Makes idle watches probe their node, so they fail over within 2 s if it hangs. That costs a connection for each watch.
@@ -135,7 +155,7 @@ impl Client {
     /// Sends a request, and retries it until it completes or the timeout expires.
     #[doc(hidden)]
     pub async fn execute(&self, request: Request, timeout: Option<Duration>) -> Result<Response, Error> {
-        let deadline = Instant::now() + timeout.unwrap_or(self.0.timeout);
+        let mut deadline = Deadline::new(timeout, self.0.timeout);
         let (mut failure, mut pause, mut attempt_timeout) = (None::<Error>, PAUSE_MIN, TRY_MAX);
         loop {
             let nodes = if request.is_strong {
@@ -143,22 +163,30 @@ impl Client {
             } else {
                 self.0.nodes_for(request.key.as_deref())
             };
+            let mut foreign = Vec::new();
             for endpoint in nodes {
-                let left = deadline.saturating_duration_since(Instant::now());
+                let left = deadline.at.saturating_duration_since(Instant::now());
                 if let (true, Some(failure)) = (left.is_zero(), &failure) {
                     return Err(failure.clone());
                 }
                 let limit = attempt_limit(left, attempt_timeout, request.is_change);
-                let tried = self.try_at(&endpoint, &request, limit).await;
+                let tried = deadline.attempt(&endpoint, limit, self.try_at(&endpoint, &request, limit)).await;
+                if tried.as_ref().is_err_and(|error| error.kind() == ErrorKind::WrongCluster) {
+                    foreign.push(endpoint);
+                }
                 match tried.map_err(|error| request.failed(error)) {
                     Ok(response) => return Ok(response),
                     Err(error) if !error.is_retryable() => return Err(error.after(failure)),
                     Err(error) => failure = Some(error.after(failure)),
                 }
             }
+            let is_replaced = self.0.endpoints.iter().all(|endpoint| foreign.contains(endpoint));
+            if let Some(error) = failure.take_if(|error| is_replaced && error.kind() == ErrorKind::WrongCluster) {
+                return Err(error.permanent());
+            }
             // The nodes' addresses may have changed.
             self.refresh_layout(None);
-            self.pause(&mut pause, deadline).await;
+            self.pause(&mut pause, deadline.at).await;
             attempt_timeout = attempt_timeout.saturating_mul(2);
         }
     }
@@ -173,8 +201,7 @@ impl Client {
         let mut order = self.0.group.nodes_for(is_read, turn);
         let others = self.0.all_nodes().into_iter().filter(|endpoint| !order.contains(endpoint)).collect::<Vec<_>>();
         order.extend(others);
-        self.0.nodes.sort(&mut order);
-        order
+        self.0.usable(order)
     }
 
     /// Returns all known nodes, each with a flag that is true if it recently failed to respond. Those come last.
@@ -255,15 +282,14 @@ impl Shared {
     }
 
     /// Returns all known nodes, with recently unresponsive ones last.
-    pub(crate) fn all_nodes(&self) -> Vec<Endpoint> {
+    pub(crate) fn all_nodes(self: &Arc<Self>) -> Vec<Endpoint> {
         let mut all: Vec<_> = self.layout().endpoints().cloned().collect();
         all.extend(self.endpoints.iter().filter(|endpoint| !all.contains(endpoint)).cloned().collect::<Vec<_>>());
-        self.nodes.sort(&mut all);
-        all
+        self.usable(all)
     }
 
     /// Returns the nodes to try for a key, in order: its owners, then the other nodes, which forward the request.
-    pub(crate) fn nodes_for(&self, key: Option<&str>) -> Vec<Endpoint> {
+    pub(crate) fn nodes_for(self: &Arc<Self>, key: Option<&str>) -> Vec<Endpoint> {
         let Some(key) = key else { return self.all_nodes() };
         let layout = self.layout();
         let mut order = layout.replicas_of(key).to_vec();
@@ -272,8 +298,27 @@ impl Shared {
                 order.push(endpoint.clone());
             }
         }
-        self.nodes.sort(&mut order);
-        order
+        self.usable(order)
+    }
+
+    /// Returns the addresses that may be sent requests, with recently unresponsive ones last.
+    fn usable(self: &Arc<Self>, mut addresses: Vec<Endpoint>) -> Vec<Endpoint> {
+        self.keep_confirmed(&mut addresses);
+        self.nodes.sort(&mut addresses);
+        addresses
+    }
+
+    /// Removes the unconfirmed addresses and probes them in the background, so that no request waits for one.
+    fn keep_confirmed(self: &Arc<Self>, addresses: &mut Vec<Endpoint>) -> Vec<JoinHandle<()>> {
+        let probe = |address| {
+            let (shared, mut connection) = (self.clone(), self.nodes.connection(&address));
+            tokio::spawn(async move {
+                if connection.open(TRY_MAX).await.is_ok() {
+                    shared.nodes.responded(connection);
+                }
+            })
+        };
+        self.nodes.remove_unconfirmed(addresses, &self.endpoints).into_iter().map(probe).collect()
     }
 
     async fn fetch_layout(&self, endpoint: &Endpoint) -> Result<(), Error> {
@@ -283,6 +328,44 @@ impl Shared {
         let layout = fetched?;
         *self.layout.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(layout);
         Ok(())
+    }
+}
+
+/// The time after which a request is not retried.
+#[derive(Clone, Copy)]
+pub(crate) struct Deadline {
+    pub(crate) at: Instant,
+    /// True if it also ends a transfer in progress.
+    is_strict: bool,
+    is_extended: bool,
+}
+
+impl Deadline {
+    pub(crate) fn new(of_request: Option<Duration>, of_client: Duration) -> Self {
+        Self {
+            at: Instant::now() + of_request.unwrap_or(of_client),
+            is_strict: of_request.is_some(),
+            is_extended: false,
+        }
+    }
+
+    /// Runs an attempt with the timeout `limit`. The first long transfer does not use up the time for retries.
+    pub(crate) async fn attempt<T>(
+        &mut self,
+        endpoint: &Endpoint,
+        limit: Duration,
+        attempt: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Error> {
+        let due = Instant::now() + limit + TRY_MIN;
+        if self.is_strict {
+            let late = |_| ConnectionError::Timeout { endpoint: endpoint.as_ref().into(), limit };
+            return timeout_at(self.at.max(due).into(), attempt).await.map_err(late)?;
+        }
+        let result = attempt.await;
+        if !self.is_extended && due.elapsed() > TRY_MAX {
+            (self.at, self.is_extended) = (self.at + due.elapsed(), true);
+        }
+        result
     }
 }
 

@@ -49,6 +49,9 @@ pub enum ErrorKind {
     WrongType,
     /// The key whose TTL was to change does not exist.
     NotFound,
+    /// The endpoints now belong to another cluster, for example a rebuilt one. Connect again to use it, and discard all
+    /// contexts, revisions and locks.
+    WrongCluster,
 }
 
 impl Error {
@@ -113,6 +116,11 @@ impl Error {
         Self { kind, message, may_appear: false, is_retryable: false, details: None }
     }
 
+    /// Marks the error as one that no retry can overcome.
+    pub(crate) fn permanent(self) -> Self {
+        Self { is_retryable: false, ..self }
+    }
+
     /// Clears `may_appear`, for a request that writes nothing.
     pub(crate) fn of_a_read(self) -> Self {
         Self { may_appear: false, ..self }
@@ -154,7 +162,8 @@ impl Error {
     pub(crate) fn after(self, earlier: Option<Self>) -> Self {
         let Some(earlier) = earlier else { return self };
         let may_appear = self.may_appear || earlier.may_appear;
-        let says_more = earlier.kind != ErrorKind::Unreachable && self.kind == ErrorKind::Unreachable;
+        let rank = |error: &Self| (error.kind != ErrorKind::Unreachable, error.kind != ErrorKind::WrongCluster);
+        let says_more = rank(&earlier) > rank(&self);
         let mut reported = if says_more { earlier } else { self };
         if may_appear && !reported.may_appear {
             reported.message += "; the outcome of another attempt is unknown, so the write may have been applied";
@@ -201,6 +210,9 @@ fn stated_outcome(body: &[u8]) -> Option<bool> {
 impl From<ConnectionError> for Error {
     fn from(error: ConnectionError) -> Self {
         let may_appear = match &error {
+            ConnectionError::WrongCluster { .. } => {
+                return Self { kind: ErrorKind::WrongCluster, ..Self::broken(error.to_string()) };
+            }
             ConnectionError::Unreachable { .. } | ConnectionError::Tls { .. } => false,
             // A node closes connections that are idle or exceed its size limit. The next request on one is cancelled
             // unsent.

@@ -96,7 +96,7 @@ impl Client {
         self.execute(Request::read(key, &options)?.in_full(), options.timeout).await
     }
 
-    /// Writes a key, or deletes it if `value` is `None`. Returns the full response.
+    /// Writes a key, or deletes it if `value` is `None`. Returns the response, which need not repeat the value.
     #[doc(hidden)]
     pub async fn write_in_full(
         &self,

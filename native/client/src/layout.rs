@@ -52,8 +52,14 @@ impl Layout {
     }
 
     /// Returns the addresses of all nodes.
-    pub(crate) fn endpoints(&self) -> impl Iterator<Item = &Endpoint> {
+    pub fn endpoints(&self) -> impl Iterator<Item = &Endpoint> {
         self.nodes.iter().map(|(_, endpoint)| endpoint)
+    }
+
+    /// Forgets an address.
+    pub fn remove(&mut self, address: &Endpoint) {
+        self.nodes.retain(|(_, endpoint)| endpoint != address);
+        self.tokens.iter_mut().for_each(|(_, owners)| owners.retain(|owner| owner != address));
     }
 
     /// Returns the owners of a key, in preference order.

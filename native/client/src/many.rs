@@ -9,7 +9,7 @@ use hyper::{Method, StatusCode};
 
 use crate::api::{BATCH, LAYOUT};
 use crate::change::{Change, Changed};
-use crate::client::{Client, PAUSE_MIN, TRY_MAX, attempt_limit};
+use crate::client::{Client, Deadline, PAUSE_MIN, TRY_MAX, attempt_limit};
 use crate::error::Error;
 use crate::request::{ReadOptions, Request, WriteOptions};
 use crate::response::{batch_results, document, found, reply_of, written_context};
@@ -147,7 +147,7 @@ impl Client {
         requests: Vec<Result<Request, Error>>,
         timeout: Option<Duration>,
     ) -> Vec<Result<Reply, Error>> {
-        let deadline = Instant::now() + timeout.unwrap_or(self.0.timeout);
+        let deadline = Deadline::new(timeout, self.0.timeout);
         let (mut outcomes, mut waiting) = (Vec::with_capacity(requests.len()), Vec::new());
         for (place, request) in requests.into_iter().enumerate() {
             let taken = request.map(|request| {
@@ -165,7 +165,7 @@ impl Client {
             for (item, outcome) in tried.into_iter().flatten() {
                 let outcome = outcome.map_err(|error| item.request.failed(error));
                 match outcome.map_err(|error| error.after(item.failure.clone())) {
-                    Err(error) if error.is_retryable() && Instant::now() < deadline => {
+                    Err(error) if error.is_retryable() && Instant::now() < deadline.at => {
                         waiting.push(Item { failure: Some(error), ..item });
                     }
                     outcome => outcomes[item.place] = Some(outcome),
@@ -176,7 +176,7 @@ impl Client {
             }
             if round % self.0.layout().nodes.len().max(1) == 0 {
                 self.refresh_layout(None);
-                self.pause(&mut pause, deadline).await;
+                self.pause(&mut pause, deadline.at).await;
                 attempt_timeout = attempt_timeout.saturating_mul(2);
             }
         }
@@ -213,17 +213,18 @@ impl Client {
     async fn try_batch(
         &self,
         batch: Batch,
-        deadline: Instant,
+        mut deadline: Deadline,
         attempt_timeout: Duration,
     ) -> Vec<(Item, Result<Reply, Error>)> {
         let Batch { endpoint, mut items, .. } = batch;
         let has_change = items.iter().any(|item| item.request.is_change);
-        let limit = attempt_limit(deadline.saturating_duration_since(Instant::now()), attempt_timeout, has_change);
+        let limit = attempt_limit(deadline.at.saturating_duration_since(Instant::now()), attempt_timeout, has_change);
         if let [Item { request, operation: None, .. }] = &items[..] {
-            let reply = self.try_at(&endpoint, request, limit).await.map(Reply::Alone);
+            let reply =
+                deadline.attempt(&endpoint, limit, self.try_at(&endpoint, request, limit)).await.map(Reply::Alone);
             return items.pop().map(|item| (item, reply)).into_iter().collect();
         }
-        match self.send_batch(&endpoint, &items, limit).await {
+        match deadline.attempt(&endpoint, limit, self.send_batch(&endpoint, &items, limit)).await {
             Ok(outcomes) => items.into_iter().zip(outcomes).collect(),
             Err(error) => items.into_iter().map(|item| (item, Err(error.clone()))).collect(),
         }

@@ -13,6 +13,10 @@ const IDLE_TIME: Duration = Duration::from_secs(20);
 /// The initial time for which an unresponsive node is tried last. It doubles with each further failure.
 const SILENCE_MIN: Duration = Duration::from_millis(500);
 const SILENCE_MAX: Duration = Duration::from_secs(30);
+/// The interval between probes of an advertised address at which the cluster has never responded.
+const PROBE_INTERVAL: Duration = Duration::from_secs(2);
+/// The most probes that one request starts.
+const PROBES_MAX: usize = 8;
 
 /// The state of all known nodes.
 #[derive(Debug)]
@@ -25,6 +29,8 @@ pub(crate) struct Nodes {
 struct Node {
     idle: Vec<(Connection, Instant)>,
     silence: Option<Silence>,
+    has_responded: bool,
+    probed_at: Option<Instant>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -65,7 +71,7 @@ impl Nodes {
             Some(node) => node,
             None => known.entry(connection.endpoint().to_owned()).or_default(),
         };
-        node.silence = None;
+        (node.silence, node.has_responded) = (None, true);
         if node.idle.len() < IDLE_MAX && connection.is_open() {
             node.idle.push((connection, Instant::now()));
         }
@@ -93,6 +99,23 @@ impl Nodes {
     pub(crate) fn is_silent(&self, endpoint: &(impl AsRef<str> + ?Sized)) -> bool {
         let silence = self.known().get(endpoint.as_ref()).and_then(|node| node.silence);
         silence.is_some_and(|silence| silence.until > Instant::now())
+    }
+
+    /// Removes the advertised addresses at which the cluster has never responded. Returns those that are due for a probe.
+    pub(crate) fn remove_unconfirmed(&self, addresses: &mut Vec<Endpoint>, endpoints: &[Endpoint]) -> Vec<Endpoint> {
+        let (mut known, mut due) = (self.known(), Vec::new());
+        addresses.retain(|address| {
+            if known.get(address.as_ref()).is_some_and(|node| node.has_responded) || endpoints.contains(address) {
+                return true;
+            }
+            let node = known.entry(address.as_ref().to_owned()).or_default();
+            if due.len() < PROBES_MAX && node.probed_at.is_none_or(|at| at.elapsed() >= PROBE_INTERVAL) {
+                node.probed_at = Some(Instant::now());
+                due.push(address.clone());
+            }
+            false
+        });
+        due
     }
 
     /// Moves recently unresponsive nodes to the end, until their backoff expires.

@@ -101,7 +101,7 @@ impl Request {
     }
 
     /// Builds a write, or a delete if `value` is `None`.
-    pub(crate) fn write(key: &str, value: Option<Value>, options: WriteOptions) -> Result<Self, Error> {
+    pub fn write(key: &str, value: Option<Value>, options: WriteOptions) -> Result<Self, Error> {
         let method = if value.is_some() { Method::PUT } else { Method::DELETE };
         let mut request = Self::new(method, key)?;
         request.set("w", options.w.map(quorum_text));
@@ -133,7 +133,8 @@ impl Request {
     }
 
     /// Sets the TTL of the written value, rounded up to whole seconds.
-    pub(crate) fn with_ttl(mut self, ttl: Duration) -> Self {
+    #[must_use]
+    pub fn with_ttl(mut self, ttl: Duration) -> Self {
         self.ttl_s = Some(whole_seconds(ttl));
         self.set("ttl_s", self.ttl_s);
         self
@@ -141,8 +142,9 @@ impl Request {
 
     /// Builds a request for a page of the keys with a prefix, with their values.
     #[must_use]
-    pub fn list_with_values(prefix: &str, after: Option<&str>) -> Self {
-        let mut request = Self::list(prefix, after);
+    pub fn list_with_values(prefix: &str, after: Option<&str>, limit: usize) -> Self {
+        let mut request = Self::for_prefix(Method::GET, prefix, after);
+        request.set("limit", Some(limit));
         request.set("values", Some(true));
         request
     }
@@ -304,6 +306,9 @@ impl Request {
             None if self.has_idempotency_key() => head.header("idempotency-key", &self.name),
             None => head,
         };
+        if self.is_json && self.accept != "application/json" {
+            head = head.header("prefer", "return=minimal");
+        }
         for (name, value) in [(CONTENT_TYPE.as_str(), &self.content_type), (CONTEXT, &self.context)] {
             if let Some(value) = value {
                 head = head.header(name, value);

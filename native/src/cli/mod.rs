@@ -111,6 +111,11 @@ enum Command {
         #[arg(value_parser = PathBufValueParser::new().map(config::path_without_line_end))]
         data_dir: PathBuf,
     },
+    /// Turn a copy of a data directory into a node of a new cluster, which cannot affect the original.
+    ///
+    /// No node may be using the directory. Copies of several nodes that are forked under the same name form one cluster.
+    /// This cannot be undone.
+    Fork(commands::fork::ForkArguments),
     #[command(flatten)]
     Client(ClientCommand),
 }
@@ -161,6 +166,9 @@ pub fn run() -> ExitCode {
         Command::Completions { shell } => complete(shell),
         Command::Page { out } => write_page(&out),
         Command::Repair { data_dir } => repair(&data_dir),
+        Command::Fork(arguments) => {
+            commands::fork::run(&arguments, &mut Stdout).map_or_else(|error| fail(&error, 1), |()| ExitCode::SUCCESS)
+        }
         Command::Client(command) => run_client(command),
     }
 }

@@ -28,7 +28,7 @@ pub const HEADERS_MAX: usize = 100;
 pub const PARAMETERS_MAX: usize = 100;
 /// Timeout for receiving the request line and headers of an HTTP request.
 pub const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
-/// Timeout for receiving the body of an HTTP request.
+/// Longest time by which the body of an HTTP request may fall behind the slowest supported upload.
 pub const BODY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Idle timeout of a client connection. It exceeds those of load balancers (at most 600 s), so that they never send a
 /// request on a closing connection.

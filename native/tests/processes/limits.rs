@@ -65,7 +65,7 @@ fn request_rows() -> Vec<Row> {
         ("Headers", server::HEADERS_MAX.to_string(), "`431`"),
         ("Query parameters", server::PARAMETERS_MAX.to_string(), INVALID),
         ("Time to send the headers", seconds(server::HEAD_TIMEOUT), CLOSED),
-        ("Time to send the body", seconds(server::BODY_TIMEOUT), "`408`"),
+        ("Delay of a body behind 32 KiB/s", seconds(server::BODY_TIMEOUT), "`408`"),
         ("Idle time of a connection", seconds(server::IDLE_MAX), CLOSED),
         ("`timeout_ms`", seconds(core::TIMEOUT_MAX), INVALID),
         ("Key", size(core::KEY_BYTES_MAX), INVALID),

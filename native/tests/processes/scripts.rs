@@ -112,21 +112,23 @@ fn commands_fail_over_from_a_hanging_endpoint() {
 #[test]
 fn a_change_with_an_unknown_outcome_is_not_sent_to_a_second_node() {
     let ((first, first_address), (second, second_address)) = (hanging(), hanging());
-    // The mock responds to the probe, then reads the change and drops the connection.
+    // The mock responds to the probes, then reads the change and drops the connection.
     let server = thread::spawn(move || {
-        let request = |response: &[u8]| {
+        loop {
             let mut stream = BufReader::new(first.accept().expect("a connection").0);
             let head: Vec<_> =
                 (&mut stream).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
+            if !head[0].starts_with("GET") {
+                return head[0].clone();
+            }
+            let response = b"HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: 0\r\n\r\n";
             stream.get_mut().write_all(response).expect("writes");
-            head[0].clone()
-        };
-        [request(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n"), request(b"")]
+        }
     });
     let endpoints = format!("{first_address},{second_address}");
     let (code, _, errors) = outcome(&mut at(&endpoints, &["layout", "revert"]));
     assert!(code == 1 && errors.contains("may have been applied"), "{errors}");
-    assert!(server.join().expect("no panic")[1].starts_with("POST /api/v1/layout/revert"));
+    assert!(server.join().expect("no panic").starts_with("POST /api/v1/layout/revert"));
 
     // The first endpoint is down now, and another node must not leave in its place.
     let (code, _, errors) = outcome(&mut at(&endpoints, &["leave"]));

@@ -63,6 +63,10 @@ pub const BATCH: &str = "/api/v1/batch";
 pub const CONTEXT: &str = "x-quorate-context";
 /// The header that carries the layout version which a client has cached, or which a node has if it is newer.
 pub const LAYOUT: &str = "x-quorate-layout";
+/// The header that carries the ID of the cluster which a request is for, or which has responded.
+pub const CLUSTER: &str = "x-quorate-cluster";
+/// The response header that repeats the request's cluster ID, if the node has left that empty cluster for its present one.
+pub const FORMER_CLUSTER: &str = "x-quorate-former-cluster";
 
 /// Percent-encodes a key or a parameter for a path or a query.
 #[must_use]

@@ -131,17 +131,27 @@ impl Changes {
         let mut call = Call::get(format!("{}{since}", self.target));
         let access = self.client.0.nodes.access();
         call.headers.extend(access.token.as_ref().map(|token| ("authorization", format!("Bearer {token}"))));
+        call.pin.clone_from(&access.pin);
         let broken = |error: ConnectionError| Error::broken(error.to_string());
         let attempts = endpoints.iter().map(|endpoint| call.clone().stream(endpoint, access.tls.as_ref())).collect();
         let opened = timeout(OPEN_TIMEOUT, first_success(attempts)).await;
         let (_, stream) = opened
             .map_err(|_| Error::broken("no node opened the watch in time"))?
-            .map_err(|mut errors| broken(errors.pop().expect("a client has an endpoint")))?;
+            .map_err(|errors| self.failure(errors))?;
         if stream.status.is_success() {
             return Ok(stream);
         }
         let refusal = stream.into_response().await.map_err(broken)?;
         Err(Error::of_response(&refusal))
+    }
+
+    /// Returns the error once every node has failed. It ends the watch if all endpoints belong to another cluster.
+    fn failure(&self, mut errors: Vec<ConnectionError>) -> Error {
+        let is_foreign = |error: &ConnectionError| matches!(error, ConnectionError::WrongCluster { .. });
+        let is_replaced = errors.iter().filter(|error| is_foreign(error)).count() >= self.client.0.endpoints.len();
+        errors.sort_by_key(is_foreign);
+        let error = errors.pop().expect("a client has an endpoint");
+        if is_replaced { Error::from(error).permanent() } else { Error::broken(error.to_string()) }
     }
 }
 

@@ -9,7 +9,8 @@ use hyper::http::request::Builder;
 use hyper::{Method, Request, StatusCode};
 use tokio::time::sleep;
 
-use super::connection::{Access, Connection, ConnectionError, Response, broken, within};
+use super::connection::{Access, Connection, ConnectionError, PROBE, Response, broken};
+use super::pin::ClusterPin;
 use super::tls::TlsClient;
 
 /// The timeout of a GET request.
@@ -20,8 +21,6 @@ const CHANGE_TIMEOUT: Duration = Duration::from_secs(70);
 const PROBE_INTERVAL: Duration = Duration::from_millis(700);
 /// The time after which a node that ignores a probe counts as hanging.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
-/// The route for probes. It needs no token.
-pub const PROBE: &str = "/health";
 
 /// A request to be sent.
 #[derive(Clone, Debug)]
@@ -34,25 +33,27 @@ pub struct Call {
     pub headers: Vec<(&'static str, String)>,
     /// The body.
     pub body: Bytes,
+    /// The cluster that it is for; `None` for any.
+    pub pin: Option<ClusterPin>,
 }
 
 impl Call {
     /// Creates a GET request.
     pub fn get(target: impl Into<String>) -> Self {
-        Self { method: Method::GET, target: target.into(), headers: Vec::new(), body: Bytes::new() }
+        Self { method: Method::GET, target: target.into(), headers: Vec::new(), body: Bytes::new(), pin: None }
     }
 
     /// Sends the request and reads the whole response.
     pub async fn send(self, endpoint: impl AsRef<str>, tls: Option<&TlsClient>) -> Result<Response, ConnectionError> {
         let limit = if self.method == Method::GET { READ_TIMEOUT } else { CHANGE_TIMEOUT };
-        connection(endpoint.as_ref(), tls).send(self.head(), self.body, limit).await
+        connection(endpoint.as_ref(), tls, self.pin.clone()).send(self.head(), self.body, limit).await
     }
 
     /// Sends the request, and returns once the head of the response has arrived.
     pub async fn stream(self, endpoint: impl AsRef<str>, tls: Option<&TlsClient>) -> Result<Streamed, ConnectionError> {
         let endpoint = endpoint.as_ref();
-        let connection = connection(endpoint, tls);
-        let (_, response) = within(READ_TIMEOUT, endpoint, connection.start(None, self.head(), self.body)).await?;
+        let connection = connection(endpoint, tls, self.pin.clone());
+        let (_, response) = connection.start(None, self.head(), self.body, READ_TIMEOUT).await?;
         Ok(Streamed { status: response.status(), endpoint: endpoint.into(), response })
     }
 
@@ -62,8 +63,8 @@ impl Call {
     }
 }
 
-fn connection(endpoint: &str, tls: Option<&TlsClient>) -> Connection {
-    Connection::new(endpoint, Access { token: None, tls: tls.cloned() })
+fn connection(endpoint: &str, tls: Option<&TlsClient>, pin: Option<ClusterPin>) -> Connection {
+    Connection::new(endpoint, Access { token: None, tls: tls.cloned(), pin })
 }
 
 /// A response whose body is read incrementally.
@@ -108,18 +109,18 @@ impl Streamed {
     /// # Errors
     /// [`ConnectionError::Broken`].
     pub async fn into_response(self) -> Result<Response, ConnectionError> {
-        Response::collect(self.response, &self.endpoint).await
+        Response::collect(self.response, &self.endpoint, READ_TIMEOUT).await
     }
 }
 
 /// Returns true if a probe times out. A refused connection does not count as a hang.
 pub async fn is_hanging(endpoint: impl AsRef<str>, tls: Option<&TlsClient>) -> bool {
-    probe_times_out(&mut connection(endpoint.as_ref(), tls)).await
+    probe_times_out(&mut connection(endpoint.as_ref(), tls, None)).await
 }
 
 /// Probes a node over one connection, and returns once a probe times out.
 pub async fn until_hanging(endpoint: impl AsRef<str>, tls: Option<&TlsClient>) {
-    let mut connection = connection(endpoint.as_ref(), tls);
+    let mut connection = connection(endpoint.as_ref(), tls, None);
     loop {
         sleep(PROBE_INTERVAL).await;
         if probe_times_out(&mut connection).await {

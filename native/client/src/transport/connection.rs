@@ -7,19 +7,31 @@ use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{SendRequest, handshake};
-use hyper::header::{AUTHORIZATION, HOST};
+use hyper::header::{AUTHORIZATION, HOST, HeaderValue};
 use hyper::http::request::Builder;
-use hyper::{HeaderMap, StatusCode};
+use hyper::{HeaderMap, Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
+use super::pin::ClusterPin;
 use super::tls::{self, Duplex, TlsClient};
+use crate::api::CLUSTER;
 
 /// The timeout of a TCP connect.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// The timeout of a TLS handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The route for probes. It needs no token.
+pub const PROBE: &str = "/health";
+/// The slowest upload that completes, in bytes per second. Buffers and tunnels hide its progress from the sender.
+pub const UPLOAD_RATE_MIN: u32 = 32 * 1_024;
+/// The size from which a request body is given time for its upload.
+const UPLOAD_BYTES_MIN: usize = 64 * 1_024;
+/// The longest silence in a response that has already been arriving for a while.
+const STALL_MAX: Duration = Duration::from_secs(30);
+
+type Sender = SendRequest<Full<Bytes>>;
 
 /// The credentials for a cluster.
 #[derive(Clone, Debug, Default)]
@@ -28,6 +40,8 @@ pub struct Access {
     pub token: Option<String>,
     /// The TLS settings; `None` for plain connections.
     pub tls: Option<TlsClient>,
+    /// The cluster that a node must belong to before it is sent a request; `None` for any.
+    pub pin: Option<ClusterPin>,
 }
 
 /// A connection to one node, opened lazily.
@@ -35,7 +49,7 @@ pub struct Access {
 pub struct Connection {
     endpoint: String,
     access: Access,
-    sender: Option<SendRequest<Full<Bytes>>>,
+    sender: Option<Sender>,
 }
 
 /// A complete response.
@@ -56,6 +70,9 @@ pub enum ConnectionError {
     /// No connection; nothing was sent.
     #[error("cannot connect to {endpoint}: {source}")]
     Unreachable { endpoint: String, source: io::Error },
+    /// An endpoint belongs to another cluster; nothing was executed.
+    #[error("{endpoint} belongs to another cluster than the one that this client has connected to (wrong_cluster)")]
+    WrongCluster { endpoint: String },
     /// The TLS handshake failed; nothing was sent.
     #[error("the TLS handshake with {endpoint} failed: {source}")]
     Tls { endpoint: String, source: io::Error },
@@ -86,60 +103,194 @@ impl Connection {
         self.sender.as_ref().is_some_and(|sender| !sender.is_closed())
     }
 
-    /// Sends one request, and waits at most `limit` for the whole response, including the time to connect.
+    /// Sends one request, and reads the response. It times out once the node has been silent for `limit`.
     ///
     /// # Errors
     /// [`ConnectionError`]. The next request opens a new connection.
     pub async fn send(&mut self, request: Builder, body: Bytes, limit: Duration) -> Result<Response, ConnectionError> {
         // The sender is put back only on success, so it is not reused after a timeout, an error or a cancellation.
         let kept = self.sender.take();
-        let exchange = async {
-            let (sender, response) = self.start(kept, request, body).await?;
-            Ok((sender, Response::collect(response, &self.endpoint).await?))
-        };
-        let (sender, response) = within(limit, &self.endpoint, exchange).await?;
+        let (sender, response) = self.start(kept, request, body, limit).await?;
+        let response = Response::collect(response, &self.endpoint, limit).await?;
         self.sender = Some(sender);
         Ok(response)
+    }
+
+    /// Connects, and verifies the node's cluster.
+    ///
+    /// # Errors
+    /// [`ConnectionError`].
+    pub async fn open(&mut self, limit: Duration) -> Result<(), ConnectionError> {
+        let kept = self.sender.take();
+        self.sender = Some(self.verified(kept, self.authorization().as_ref(), limit).await?);
+        Ok(())
+    }
+
+    fn authorization(&self) -> Option<HeaderValue> {
+        format!("Bearer {}", self.access.token.as_ref()?).try_into().ok()
     }
 
     /// Sends a request, over `kept` or a new connection, and returns once the head of the response has arrived.
     pub(super) async fn start(
         &self,
-        mut kept: Option<SendRequest<Full<Bytes>>>,
-        request: Builder,
+        kept: Option<Sender>,
+        mut request: Builder,
         body: Bytes,
-    ) -> Result<(SendRequest<Full<Bytes>>, hyper::Response<Incoming>), ConnectionError> {
-        let Self { endpoint, access, .. } = self;
-        let mut request = request.header(HOST, endpoint);
-        if let Some(token) = &access.token {
-            request = request.header(AUTHORIZATION, format!("Bearer {token}"));
+        limit: Duration,
+    ) -> Result<(Sender, hyper::Response<Incoming>), ConnectionError> {
+        if let Some(authorization) = self.authorization() {
+            request = request.header(AUTHORIZATION, authorization);
         }
-        let request = request.body(Full::new(body)).expect("targets are encoded, and headers are validated");
-        // Nothing has been sent yet, so a connection that the node has closed must not cause an unknown outcome.
-        if let Some(sender) = &mut kept
-            && sender.ready().await.is_err()
-        {
-            kept = None;
-        }
-        let mut sender = match kept {
-            Some(sender) => sender,
-            None => {
-                let stream = TokioIo::new(connect(endpoint, access.tls.as_ref()).await?);
-                let (mut sender, connection) = handshake(stream).await.map_err(broken(endpoint))?;
-                tokio::spawn(connection);
-                sender.ready().await.map_err(broken(endpoint))?;
-                sender
+        let upload = upload_time(body.len());
+        let mut sender = match within(limit, &self.endpoint, async { Ok(if_usable(kept).await) }).await? {
+            // Before an upload, a probe detects a hanging node sooner than the longer timeout would.
+            Some(sender) if upload.is_zero() => sender,
+            kept => {
+                let authorization = request.headers_ref().and_then(|headers| headers.get(AUTHORIZATION)).cloned();
+                Box::pin(self.verified(kept, authorization.as_ref(), limit)).await?
             }
         };
-        let response = sender.send_request(request).await.map_err(broken(endpoint))?;
+        let exchange = self.exchange(&mut sender, request, body);
+        let response = within(limit.saturating_add(upload), &self.endpoint, exchange).await?;
         Ok((sender, response))
+    }
+
+    /// Sends a request that names the pinned cluster.
+    async fn exchange(
+        &self,
+        sender: &mut Sender,
+        mut request: Builder,
+        body: Bytes,
+    ) -> Result<hyper::Response<Incoming>, ConnectionError> {
+        let Self { endpoint, access, .. } = self;
+        if let Some(id) = access.pin.as_ref().and_then(ClusterPin::id) {
+            request = request.header(CLUSTER, id);
+        }
+        let request = request.header(HOST, endpoint).body(Full::new(body));
+        let request = request.expect("targets are encoded, and headers are validated");
+        let response = sender.send_request(request).await.map_err(broken(endpoint))?;
+        if let Some(pin) = &access.pin {
+            if response.status() == StatusCode::MISDIRECTED_REQUEST {
+                return Err(self.foreign(pin, response.headers()));
+            }
+            pin.learn(endpoint, response.headers());
+        }
+        Ok(response)
+    }
+
+    /// Returns `kept` if it is still open, or else a new connection.
+    async fn connected(&self, kept: Option<Sender>) -> Result<Sender, ConnectionError> {
+        if let Some(sender) = if_usable(kept).await {
+            return Ok(sender);
+        }
+        let stream = TokioIo::new(connect(&self.endpoint, self.access.tls.as_ref()).await?);
+        let (mut sender, connection) = handshake(stream).await.map_err(broken(&self.endpoint))?;
+        tokio::spawn(connection);
+        sender.ready().await.map_err(broken(&self.endpoint))?;
+        Ok(sender)
+    }
+
+    /// Returns a connection to a node of the pinned cluster. No error leaves the outcome of a request unknown.
+    async fn verified(
+        &self,
+        kept: Option<Sender>,
+        authorization: Option<&HeaderValue>,
+        limit: Duration,
+    ) -> Result<Sender, ConnectionError> {
+        let Some(pin) = &self.access.pin else { return within(limit, &self.endpoint, self.connected(kept)).await };
+        // A proxy may close the connection after each response.
+        let verify = async { self.connected(Some(self.verify(pin, kept, authorization, limit).await?)).await };
+        within(limit, &self.endpoint, verify).await.map_err(|error| match error {
+            ConnectionError::Broken { source, .. } => self.unreachable(source.to_string()),
+            ConnectionError::Timeout { .. } => self.unreachable(format!("it did not respond within {limit:.1?}")),
+            error => error,
+        })
+    }
+
+    /// Checks the node's cluster. An address that is merely advertised is not sent the token meanwhile.
+    async fn verify(
+        &self,
+        pin: &ClusterPin,
+        kept: Option<Sender>,
+        authorization: Option<&HeaderValue>,
+        limit: Duration,
+    ) -> Result<Sender, ConnectionError> {
+        let is_endpoint = pin.is_endpoint(&self.endpoint);
+        let (mut sender, mut response) = self.probe(kept, Request::get(PROBE), limit).await?;
+        if !response.headers.contains_key(CLUSTER) {
+            // Earlier releases report their cluster only in their status.
+            let mut request = Request::get("/api/v1/status");
+            if let Some(authorization) = authorization.filter(|_| is_endpoint) {
+                request = request.header(AUTHORIZATION, authorization);
+            }
+            (sender, response) = self.probe(Some(sender), request, limit).await?;
+            if let Some(id) = cluster_in_status(&response.body) {
+                response.headers.insert(CLUSTER, id);
+                pin.learn(&self.endpoint, &response.headers);
+            }
+        }
+        let is_accepted = match (response.headers.get(CLUSTER), pin.id()) {
+            (Some(found), pinned) => Some(found) == pinned.as_ref(),
+            // A token with prefixes may not read the status.
+            (None, pinned) => is_endpoint && (pinned.is_none() || response.status == StatusCode::FORBIDDEN),
+        };
+        if is_accepted { Ok(sender) } else { Err(self.foreign(pin, &response.headers)) }
+    }
+
+    async fn probe(
+        &self,
+        kept: Option<Sender>,
+        request: Builder,
+        limit: Duration,
+    ) -> Result<(Sender, Response), ConnectionError> {
+        let mut sender = self.connected(kept).await?;
+        let response = self.exchange(&mut sender, request, Bytes::new()).await?;
+        Ok((sender, Response::collect(response, &self.endpoint, limit).await?))
+    }
+
+    /// Returns the error for a response from outside the pinned cluster.
+    fn foreign(&self, pin: &ClusterPin, headers: &HeaderMap) -> ConnectionError {
+        if pin.is_endpoint(&self.endpoint) && headers.contains_key(CLUSTER) {
+            return ConnectionError::WrongCluster { endpoint: self.endpoint.clone() };
+        }
+        self.unreachable("it does not identify itself as a node of this cluster".into())
+    }
+
+    fn unreachable(&self, reason: String) -> ConnectionError {
+        ConnectionError::Unreachable { endpoint: self.endpoint.clone(), source: io::Error::other(reason) }
     }
 }
 
+/// Drops a connection that the node has closed. Sending on it would cause an unknown outcome.
+async fn if_usable(kept: Option<Sender>) -> Option<Sender> {
+    let mut sender = kept?;
+    sender.ready().await.is_ok().then_some(sender)
+}
+
+/// Returns the time that a request body adds to the timeout.
+fn upload_time(bytes: usize) -> Duration {
+    if bytes < UPLOAD_BYTES_MIN { Duration::ZERO } else { Duration::from_secs(bytes as u64) / UPLOAD_RATE_MIN }
+}
+
+fn cluster_in_status(body: &[u8]) -> Option<HeaderValue> {
+    serde_json::from_slice::<serde_json::Value>(body).ok()?["cluster"]["id"].as_str()?.parse().ok()
+}
+
 impl Response {
-    pub(super) async fn collect(response: hyper::Response<Incoming>, endpoint: &str) -> Result<Self, ConnectionError> {
-        let (head, body) = response.into_parts();
-        let body = body.collect().await.map_err(broken(endpoint))?.to_bytes();
+    /// Reads a body for as long as it keeps arriving.
+    pub(super) async fn collect(
+        response: hyper::Response<Incoming>,
+        endpoint: &str,
+        limit: Duration,
+    ) -> Result<Self, ConnectionError> {
+        let ((head, mut body), mut chunks) = (response.into_parts(), Vec::new());
+        // After a packet loss, TCP delivers nothing until the retransmission has passed the link's queue.
+        let begun = Instant::now();
+        let silence_max = || limit.max(begun.elapsed().saturating_mul(2).min(STALL_MAX));
+        while let Some(frame) = within(silence_max(), endpoint, async { Ok(body.frame().await) }).await? {
+            chunks.extend(frame.map_err(broken(endpoint))?.into_data().ok());
+        }
+        let body = if chunks.len() == 1 { chunks.swap_remove(0) } else { chunks.concat().into() };
         Ok(Self { status: head.status, headers: head.headers, body })
     }
 
@@ -172,7 +323,7 @@ pub async fn connect(endpoint: &str, tls: Option<&TlsClient>) -> Result<Box<dyn 
     secure.await.map_err(|source| ConnectionError::Tls { endpoint: endpoint.into(), source })
 }
 
-pub(super) async fn within<T>(
+async fn within<T>(
     limit: Duration,
     endpoint: &str,
     work: impl Future<Output = Result<T, ConnectionError>>,

@@ -38,12 +38,21 @@ pub(crate) struct Head {
     /// The revision of the strong keys, if they could be read. Earlier releases neither write nor read this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) revision: Option<u64>,
+    /// The ID of the cluster. Earlier releases neither write nor read this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) cluster: Option<String>,
 }
 
 impl Head {
     /// Creates a header. `has_strong` is true if the file will contain strong keys.
     pub(crate) fn new(prefix: &str, begun: String, has_strong: bool, revision: Option<u64>) -> Self {
-        Self { quorate_backup: if has_strong { FORMAT_STRONG } else { FORMAT }, prefix: prefix.into(), begun, revision }
+        Self {
+            quorate_backup: if has_strong { FORMAT_STRONG } else { FORMAT },
+            prefix: prefix.into(),
+            begun,
+            revision,
+            cluster: None,
+        }
     }
 
     /// True if the file has strong keys.

@@ -14,6 +14,7 @@ mod strong;
 mod target;
 mod value;
 mod verify;
+mod window;
 mod write;
 
 use std::io::{self, BufRead, Write};
@@ -43,14 +44,24 @@ pub(crate) async fn save(
     let unwritable =
         |error| ClientError::Backup(format!("the backup cannot be written to {}: {error}", path.display()));
     let target = Target::create(path).map_err(unwritable)?;
-    let (target, tail) = save::save(&client.connect().await?, prefix, target).await.map_err(|error| match error {
+    let (cluster, id) = (client.connect().await?, client.pin().text());
+    let (target, tail) = save::save(&cluster, id.clone(), prefix, target).await.map_err(|error| match error {
         SaveError::Cluster(error) => error.into(),
         SaveError::Output(error) => unwritable(error),
     })?;
     let (Tail { keys, strong_keys, missing }, is_stdout) = (tail, target.is_stdout);
-    let diverted = target.finish(missing.is_empty()).map_err(unwritable)?;
+    let is_foreign =
+        missing.is_empty() && target.path().is_some_and(|older| is_larger_and_foreign(older, id, keys + strong_keys));
+    let suffix = if missing.is_empty() { is_foreign.then_some(".other-cluster") } else { Some(".incomplete") };
+    let diverted = target.finish(suffix).map_err(unwritable)?;
     let file = diverted.as_deref().unwrap_or(path).display().to_string();
     let summary = format!("{} saved in {file}", amount(keys, strong_keys));
+    if is_foreign {
+        return Err(ClientError::Backup(format!(
+            "{summary}; {} is a larger backup of another cluster, and is unchanged: check --endpoint, or move that file",
+            path.display()
+        )));
+    }
     if client.json && !is_stdout {
         let mut counts = json!({ "keys": keys, "strong_keys": strong_keys });
         if !missing.is_empty() {
@@ -62,6 +73,13 @@ pub(crate) async fn save(
     }
     let kept = diverted.map(|_| format!("; {} is unchanged", path.display())).unwrap_or_default();
     fail_if_incomplete(&missing, &format!("{summary}{kept}"))
+}
+
+/// Returns true if a file is a backup of a cluster other than `id`, with more than `keys` keys.
+fn is_larger_and_foreign(path: &Path, id: Option<String>, keys: u64) -> bool {
+    let Ok(mut older) = open(path) else { return false };
+    let is_foreign = older.head.cluster.take().zip(id).is_some_and(|(older, id)| older != id);
+    is_foreign && (0..=keys).all(|_| matches!(older.next(), Ok(Some(_))))
 }
 
 /// Runs `quorate backup --verify`.

@@ -22,13 +22,13 @@ const BATCH_BYTES_MAX: usize = 1_000_000;
 pub(super) type Expiring = (Value, Option<u64>);
 
 /// Reads a page with its values, with one attempt per node. Prefers an error about the page to one about a node.
-pub(super) async fn probe_page(client: &Client, prefix: &str, after: Option<&str>) -> Result<Response, Error> {
-    let (request, mut failure) = (Request::list_with_values(prefix, after), Error::invalid("no node is known"));
+pub(super) async fn probe_page(client: &Client, request: &Request) -> Result<Response, Error> {
+    let mut failure = Error::invalid("no node is known");
     for (endpoint, is_silent) in client.nodes() {
         if failure.is_unreadable() && is_silent {
             continue;
         }
-        match client.try_at(&endpoint, &request, TRY_MAX).await {
+        match client.try_at(&endpoint, request, TRY_MAX).await {
             Ok(response) => return Ok(response),
             Err(error) if !failure.is_unreadable() => failure = error,
             Err(_) => {}

@@ -2,11 +2,12 @@
 //! skipped.
 
 use std::io::{self, Write};
-use std::time::SystemTime;
+use std::time::{Duration, Instant, SystemTime};
 
 use quorate_client::api::{KeyValues, ListResponse};
 use quorate_client::raw::{Request, parse};
-use quorate_client::{Client, Error};
+use quorate_client::transport::Response;
+use quorate_client::{Client, Error, ErrorKind};
 use quorate_core::hash::Position;
 use quorate_core::listing::{cursor_text, parse_cursor};
 
@@ -16,8 +17,15 @@ use super::requests;
 use super::spool::Spool;
 use super::strong::StrongScan;
 use super::value::{SavedValue, Visibility, listed_key, without_replaced};
+use super::window::Window;
 use crate::cli::remote::progress::Progress;
 use crate::epoch;
+use crate::server::limits::LIST_KEYS_MAX;
+
+/// The keys in the first page, and in every page while the links are slow.
+const PAGE_KEYS_MIN: usize = 16;
+/// The timeout of a page whose owners are up, but have not responded within the usual one.
+const SLOW_PAGE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// An error that aborts the backup.
 #[derive(Debug, thiserror::Error)]
@@ -32,7 +40,12 @@ pub(super) enum SaveError {
 type Page = ListResponse<(SavedKey, bool)>;
 
 /// Saves all readable keys with a prefix. Returns the output, and the trailer with counts and gaps.
-pub(super) async fn save<W: Write>(cluster: &Client, prefix: &str, to: W) -> Result<(W, Tail), SaveError> {
+pub(super) async fn save<W: Write>(
+    cluster: &Client,
+    id: Option<String>,
+    prefix: &str,
+    to: W,
+) -> Result<(W, Tail), SaveError> {
     let begun = humantime::format_rfc3339_seconds(SystemTime::now()).to_string();
     let mut strong = StrongScan::begin(cluster, prefix).await;
     let (mut page, mut spool, progress) = (strong.next().await, Spool::default(), Progress::start());
@@ -42,7 +55,9 @@ pub(super) async fn save<W: Write>(cluster: &Client, prefix: &str, to: W) -> Res
         page = strong.next().await;
     }
     let has_strong = spool.keys() > 0 || !page.is_empty();
-    let mut writer = Writer::begin(to, &Head::new(prefix, begun, has_strong, strong.highest_revision))?;
+    let mut head = Head::new(prefix, begun, has_strong, strong.highest_revision);
+    head.cluster = id;
+    let mut writer = Writer::begin(to, &head)?;
     spool.drain(|key| writer.add_strong(key))?;
     while !page.is_empty() {
         page.iter().try_for_each(|key| writer.add_strong(key))?;
@@ -60,16 +75,19 @@ async fn save_eventual(
     writer: &mut Writer<impl Write>,
     progress: &Progress,
 ) -> Result<(), SaveError> {
-    let (mut after, mut is_degraded) = (None::<String>, false);
+    // With a prefix, the owners send whole pages whatever the limit.
+    let window = Window::new(if prefix.is_empty() { PAGE_KEYS_MIN } else { LIST_KEYS_MAX }..=LIST_KEYS_MAX);
+    let (mut pages, mut after) =
+        (Pages { cluster, prefix, window, is_degraded: false, is_slow: false }, None::<String>);
     loop {
-        after = match read_page(cluster, prefix, after.as_deref(), is_degraded).await {
+        after = match pages.read(after.as_deref()).await {
             Ok(page) => {
                 page.keys.into_iter().try_for_each(|(key, is_lost)| add(writer, &key, is_lost))?;
                 page.after
             }
             Err(error) if !error.is_unreadable() && writer.keys() == 0 => return Err(error.into()),
             Err(error) => {
-                is_degraded = true;
+                pages.is_degraded = true;
                 let first = after.as_deref().and_then(parse_cursor).map_or(Position::MIN, Position::next);
                 let last = end_of_gap(first, &error);
                 let reason = error.to_string();
@@ -82,20 +100,51 @@ async fn save_eventual(
     }
 }
 
-/// Reads a page. Only the first unavailable range is retried until the timeout: an outage has hundreds of them.
-async fn read_page(cluster: &Client, prefix: &str, after: Option<&str>, is_degraded: bool) -> Result<Page, Error> {
-    if is_degraded {
-        match requests::probe_page(cluster, prefix, after).await {
-            Err(error) if !error.is_unreadable() => {}
-            probed => return parse_page(&probed?.body),
+/// Reads the pages of eventual keys.
+struct Pages<'a> {
+    cluster: &'a Client,
+    prefix: &'a str,
+    window: Window,
+    /// True once a range was unavailable. Only the first is retried until the timeout: an outage has hundreds of them.
+    is_degraded: bool,
+    /// True once a page has needed [`SLOW_PAGE_TIMEOUT`].
+    is_slow: bool,
+}
+
+impl Pages<'_> {
+    async fn read(&mut self, after: Option<&str>) -> Result<Page, Error> {
+        let (begun, prefix, limit) = (Instant::now(), self.prefix, self.window.size);
+        let response = self.fetch(|| Request::list_with_values(prefix, after, limit)).await?;
+        self.window.adapt(limit, begun.elapsed());
+        parse_page(&response.body)
+    }
+
+    async fn fetch(&mut self, request: impl Fn() -> Request) -> Result<Response, Error> {
+        if self.is_slow
+            && let Some(response) = self.fetch_slowly(&request()).await
+        {
+            return Ok(response);
+        }
+        if self.is_degraded {
+            match requests::probe_page(self.cluster, &request()).await {
+                Err(error) if !error.is_unreadable() => {}
+                probed => return probed,
+            }
+        }
+        match self.cluster.execute(request(), None).await {
+            // The last error may concern only one node, while another node can report which range to skip.
+            Err(error) if !error.is_unreadable() => requests::probe_page(self.cluster, &request()).await,
+            Err(error) if error.kind() == ErrorKind::QuorumNotMet => self.fetch_slowly(&request()).await.ok_or(error),
+            response => response,
         }
     }
-    let answer = match cluster.execute(Request::list_with_values(prefix, after), None).await {
-        // The last error may concern only one node, while another node can report which range to skip.
-        Err(error) if !error.is_unreadable() => requests::probe_page(cluster, prefix, after).await,
-        answer => answer,
-    };
-    parse_page(&answer?.body)
+
+    async fn fetch_slowly(&mut self, request: &Request) -> Option<Response> {
+        let (endpoint, _) = self.cluster.nodes().into_iter().next()?;
+        let response = self.cluster.try_at(&endpoint, request, SLOW_PAGE_TIMEOUT).await.ok();
+        self.is_slow = response.is_some();
+        response
+    }
 }
 
 fn parse_page(body: &[u8]) -> Result<Page, Error> {

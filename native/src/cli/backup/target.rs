@@ -59,24 +59,29 @@ impl Target {
         Ok(Self { file: BufWriter::new(file), pending: Some((temporary, resolved)), is_stdout: false })
     }
 
-    /// Makes the backup durable under its final name. An incomplete backup does not replace an older file, which may be
-    /// the only copy of the missing keys: it is saved under another name, which is returned.
-    pub(super) fn finish(self, is_complete: bool) -> io::Result<Option<PathBuf>> {
+    /// Returns the path of the regular file that the backup creates or replaces.
+    pub(super) fn path(&self) -> Option<&Path> {
+        self.pending.as_ref().map(|(_, path)| path.as_path())
+    }
+
+    /// Makes the backup durable under its final name. With a `suffix`, it does not replace an older file, which may be
+    /// the only copy of some keys: it is saved under a name with that suffix, which is returned.
+    pub(super) fn finish(self, suffix: Option<&str>) -> io::Result<Option<PathBuf>> {
         let file = self.file.into_inner().map_err(io::IntoInnerError::into_error)?;
         let Some((temporary, mut path)) = self.pending else { return sync(&file).map(|()| None) };
         let older = fs::metadata(&path).ok();
         if let Some(older) = &older {
             inherit_access(&file, older)?;
         }
-        let is_diverted = !is_complete && older.is_some_and(|older| older.len() > 0);
-        if is_diverted {
-            path.as_mut_os_string().push(".incomplete");
+        let suffix = suffix.filter(|_| older.is_some_and(|older| older.len() > 0));
+        if let Some(suffix) = suffix {
+            path.as_mut_os_string().push(suffix);
         }
         sync(&file)?;
         temporary.persist(&path)?;
         // A directory that may be written but not read cannot be opened.
         File::open(directory_of(&path)).map_or(Ok(()), |directory| sync(&directory))?;
-        Ok(is_diverted.then_some(path))
+        Ok(suffix.map(|_| path))
     }
 }
 

@@ -84,6 +84,12 @@ impl SavedValue {
         Ok(value)
     }
 
+    /// Returns its size in the file, which approximates that in a request.
+    pub(super) fn bytes(&self) -> usize {
+        let json = self.value.as_ref().or(self.crdt.as_ref()).map_or(0, |json| json.get().len());
+        json + self.value_base64.as_ref().map_or(0, String::len)
+    }
+
     pub(super) fn is_expired(&self, now_ms: u64) -> bool {
         self.deadline_ms.is_some_and(|deadline_ms| deadline_ms <= now_ms)
     }

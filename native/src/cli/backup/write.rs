@@ -18,6 +18,8 @@ use crate::epoch;
 
 /// Expiry times that are this close count as equal. TTLs are rounded up to seconds when they are read and when they are written.
 const EXPIRY_TOLERANCE_MS: u64 = 3_000;
+/// The size from which sending a value costs more than another request.
+const LARGE_BYTES: usize = 4_096;
 
 /// The outcome for one key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -151,16 +153,19 @@ async fn restore_strong(cluster: &Client, key: Key, wanted: Vec<Version>, replac
     let Some(version) = wanted.first() else { return Ok(Outcome::Expired) };
     let put = || put_step(&key, &version.to_write());
     let absent = TransactionCondition { key: key.to_string(), exists: Some(false), ..TransactionCondition::default() };
-    let create =
-        TransactionRequest { conditions: vec![absent], then: vec![put()], otherwise: vec![get_step(key.as_str())] };
+    // A large value that may have to replace another is not sent twice.
+    let creates = !replaces || version.value.bytes.len() < LARGE_BYTES;
+    let get = || get_step(key.as_str());
+    let then = vec![if creates { put() } else { get() }];
+    let create = TransactionRequest { conditions: vec![absent], then, otherwise: vec![get()] };
     let read = match requests::transact(cluster, create).await {
-        Ok(response) if parse::<TransactionResponse<&RawValue>>(&response.body)?.succeeded => {
+        Ok(response) if creates && parse::<TransactionResponse<&RawValue>>(&response.body)?.succeeded => {
             return Ok(Outcome::Written);
         }
         Ok(response) => Some(response),
         // The largest values leave no space for a condition in their transaction. A read in a transaction reports the
         // current TTL even in an idle cluster.
-        Err(error) if error.kind() == ErrorKind::TooLarge => Some(execute_step(cluster, get_step(key.as_str())).await?),
+        Err(error) if error.kind() == ErrorKind::TooLarge => Some(execute_step(cluster, get()).await?),
         // A write replaces a corrupt key.
         Err(error) if replaces && error.kind() == ErrorKind::Storage && !error.is_retryable() => None,
         Err(error) => return Err(error),

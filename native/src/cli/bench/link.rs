@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::pin::Pin;
 
 use httparse::Status;
-use quorate_client::api::CONTEXT;
+use quorate_client::api::{CLUSTER, CONTEXT};
 use quorate_client::transport::{Access, ConnectionError, Endpoint, connect};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{Instant, Sleep, sleep};
@@ -80,7 +80,9 @@ impl Link {
     /// Must be called inside a tokio runtime.
     pub(super) fn new(endpoint: Endpoint, access: Access) -> Self {
         let token = access.token.as_ref().map(|token| format!("authorization: Bearer {token}\r\n"));
-        let headers = format!("host: {}\r\n{}", endpoint.as_ref(), token.unwrap_or_default());
+        let cluster = access.pin.as_ref().and_then(|pin| Some(format!("{CLUSTER}: {}\r\n", pin.text()?)));
+        let headers =
+            format!("host: {}\r\n{}{}", endpoint.as_ref(), token.unwrap_or_default(), cluster.unwrap_or_default());
         let timer = Box::pin(sleep(REQUEST_TIMEOUT));
         Self { endpoint, access, headers, stream: None, timer, sending: Vec::new(), received: Vec::new() }
     }

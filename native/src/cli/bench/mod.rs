@@ -22,7 +22,8 @@ use std::time::{Duration, Instant};
 
 use clap::{Args, value_parser};
 use futures_util::future::join_all;
-use quorate_client::transport::{self, Access};
+use quorate_client::raw::TRY_MAX;
+use quorate_client::transport::{self, Access, ConnectionError};
 use tokio::task::JoinSet;
 
 use self::choice::Mix;
@@ -37,7 +38,7 @@ use crate::cli::console;
 use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
 use crate::server::config::{Endpoint, Size, Span};
-use crate::server::security::tls::{TlsClient, TlsError};
+use crate::server::security::tls::TlsError;
 
 /// The timeout of one operation.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -157,9 +158,9 @@ pub async fn run(arguments: &BenchArguments, out: &mut impl Write) -> Result<(),
         error => BenchError::AllFailed(error.to_string()),
     })?;
     let (token, is_strong) = (client.token().map(Into::into), arguments.strong);
-    let access = Access { token, tls };
+    let access = Access { token, tls, pin: Some(client.pin()) };
     let mix = Mix::new(arguments.keys, arguments.zipfian, arguments.read_share);
-    let nodes = Nodes::new(&responsive(client.endpoints(), access.tls.as_ref()).await, access, is_strong);
+    let nodes = Nodes::new(&responsive(client, &access).await, access, is_strong);
     let nodes = if arguments.direct { nodes.fetch_layout().await? } else { nodes };
     let values = Values::new(arguments.value_size, arguments.ttl.map(|Span(ttl)| ttl.as_secs()));
     let shared = Arc::new(Shared::new(nodes, mix, values, arguments.blind || is_strong));
@@ -198,19 +199,31 @@ pub async fn run(arguments: &BenchArguments, out: &mut impl Write) -> Result<(),
     }
 }
 
-/// Returns the endpoints that respond, or all of them if none does.
-async fn responsive(endpoints: Vec<Endpoint>, tls: Option<&TlsClient>) -> Vec<Endpoint> {
-    let hanging = join_all(endpoints.iter().map(|endpoint| transport::is_hanging(endpoint, tls))).await;
-    if !hanging.contains(&false) {
+/// Returns the endpoints that neither hang nor belong to another cluster, or all of them if none is left.
+async fn responsive(client: &ClientArguments, access: &Access) -> Vec<Endpoint> {
+    let endpoints = client.endpoints();
+    // This pins the cluster in the order of the endpoints.
+    if client.responsive().await.is_err() {
         return endpoints;
     }
-    let keep = |(endpoint, is_hanging): (Endpoint, bool)| {
-        if is_hanging {
-            console::note(format_args!("quorate: warning: {} does not respond; skipping it", endpoint.0));
-        }
-        (!is_hanging).then_some(endpoint)
+    let faults = join_all(endpoints.iter().map(|endpoint| fault_of(endpoint, access))).await;
+    if !faults.contains(&None) {
+        return endpoints;
+    }
+    let keep = |(endpoint, fault): (Endpoint, Option<&str>)| {
+        let Some(fault) = fault else { return Some(endpoint) };
+        console::note(format_args!("quorate: warning: {} {fault}; skipping it", endpoint.0));
+        None
     };
-    endpoints.into_iter().zip(hanging).filter_map(keep).collect()
+    endpoints.into_iter().zip(faults).filter_map(keep).collect()
+}
+
+async fn fault_of(endpoint: &Endpoint, access: &Access) -> Option<&'static str> {
+    if transport::is_hanging(endpoint, access.tls.as_ref()).await {
+        return Some("does not respond");
+    }
+    let opened = transport::Connection::new(endpoint, access.clone()).open(TRY_MAX).await;
+    matches!(opened, Err(ConnectionError::WrongCluster { .. })).then_some("belongs to another cluster")
 }
 
 /// Writes every key once, so that reads return a value and writes have a context.

@@ -1,13 +1,15 @@
 //! Routing of a connection's operations. By default they go to one endpoint until it fails, then to the next. Direct
 //! routing works as in `quorate::Client`: operations go to an owner of the key, and strong writes to the Raft leader.
 
+use futures_util::future::join_all;
 use quorate_client::Error;
 use quorate_client::api::{DATA, STRONG_DATA};
-use quorate_client::raw::{Group, Layout};
+use quorate_client::raw::{Group, Layout, TRY_MAX};
 use quorate_client::transport::{Access, Connection, ConnectionError, Endpoint};
 
 use super::link::Link;
 use super::{BenchError, REQUEST_TIMEOUT};
+use crate::cli::console;
 use crate::server::config;
 
 /// The nodes under load.
@@ -59,11 +61,27 @@ impl Nodes {
     ) -> Result<Result<(Layout, Option<Endpoint>), Error>, ConnectionError> {
         let mut connection = Connection::new(endpoint, self.access.clone());
         let layout = match Layout::fetch(&mut connection, REQUEST_TIMEOUT).await? {
-            Ok(layout) if self.is_strong => layout,
-            fetched => return Ok(fetched.map(|layout| (layout, None))),
+            Ok(layout) => self.confirmed(layout).await,
+            Err(error) => return Ok(Err(error)),
         };
+        if !self.is_strong {
+            return Ok(Ok((layout, None)));
+        }
         let group = Group::fetch(&mut connection, &layout, REQUEST_TIMEOUT).await?;
         Ok(group.map(|group| (layout, group.leader)))
+    }
+
+    /// Removes the advertised addresses at which the cluster does not respond.
+    async fn confirmed(&self, mut layout: Layout) -> Layout {
+        let probe = |address: Endpoint| async move {
+            Connection::new(&address, self.access.clone()).open(TRY_MAX).await.err().map(|error| (address, error))
+        };
+        let probes: Vec<_> = layout.endpoints().cloned().map(probe).collect();
+        for (address, error) in join_all(probes).await.into_iter().flatten() {
+            console::note(format_args!("quorate: warning: {error}; skipping it"));
+            layout.remove(&address);
+        }
+        layout
     }
 
     /// Returns the candidate nodes for a key. Strong writes go to the leader until a failure suggests that it may have

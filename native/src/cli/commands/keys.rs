@@ -7,6 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use quorate_client::api::{ReadResponse, ReplicationResult, StoredValue, WriteResponse};
+use quorate_client::raw::Request;
 use quorate_client::{Quorum, ReadOptions, WriteOptions};
 use serde_json::value::RawValue;
 
@@ -43,7 +44,8 @@ pub(super) async fn write(
     options: WriteOptions,
     out: &mut impl io::Write,
 ) -> Result<(), ClientError> {
-    let answer = client.connect().await?.write_in_full(key, value, ttl, options).await?;
+    let request = ttl.into_iter().fold(Request::write(key, value, options)?, Request::with_ttl);
+    let answer = client.connect().await?.execute(if client.json { request.in_full() } else { request }, None).await?;
     show_body(answer, client, out, written_text)
 }
 

@@ -34,7 +34,7 @@ pub(super) async fn delete(
     out: &mut impl io::Write,
 ) -> Result<(), ClientError> {
     let which = if prefix.is_empty() { "of the cluster".into() } else { format!("with the prefix {prefix:?}") };
-    confirm(yes, out, &format!("Delete all keys {which}?"))?;
+    confirm(yes, out, &format!("Delete all keys {which} at {}?", client.endpoints_text()))?;
     let cluster = client.connect().await?;
     let (mut deleted, mut after, progress) = (0, None::<String>, Progress::start());
     let result = loop {

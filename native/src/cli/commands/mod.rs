@@ -4,6 +4,7 @@
 mod command;
 mod crdts;
 mod events;
+pub(super) mod fork;
 mod health;
 mod keys;
 mod list;

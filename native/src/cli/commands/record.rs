@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::Args;
 use futures_util::{SinkExt as _, StreamExt as _};
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
-use quorate_client::api::ErrorBody;
+use quorate_client::api::{CLUSTER, ErrorBody};
 use quorate_client::transport;
 use quorate_core::id::Key;
 use quorate_core::sim::Judge;
@@ -91,6 +91,10 @@ async fn record(arguments: &RecordArguments, path: &Path) -> Result<(), ClientEr
     let keys = arguments.key.iter().map(|key| Key::new(key)).collect::<Result<Vec<Key>, _>>();
     let keys = keys.map_err(|error| ClientError::Recording(error.to_string()))?;
     let unwritable = |error| ClientError::Recording(format!("{} cannot be written: {error}", path.display()));
+    if path.exists() {
+        // An unreachable cluster must not cost the earlier recording.
+        arguments.client.responsive().await?;
+    }
     let mut file = BufWriter::new(File::create(path).map_err(unwritable)?);
     let recorded = tokio::select! {
         recorded = timeout(arguments.length, record_messages(arguments, &keys, &mut file)) => recorded,
@@ -162,6 +166,9 @@ async fn open(
         let value =
             format!("Bearer {token}").parse().map_err(|_| ClientError::Recording("the token is malformed".into()))?;
         request.headers_mut().insert("authorization", value);
+    }
+    if let Some(cluster) = client.pin().id() {
+        request.headers_mut().insert(CLUSTER, cluster);
     }
     // The first message is large: it holds each member's view of every other member.
     let config = WebSocketConfig::default().max_message_size(None).max_frame_size(None);

@@ -2,13 +2,13 @@
 
 use std::ffi::OsStr;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use hyper::Method;
-use quorate_client::transport::{Call, ConnectionError, PROBE, Response, Streamed, first_success};
+use quorate_client::transport::{Access, Call, ClusterPin, ConnectionError, PROBE, Response, Streamed, first_success};
 use quorate_client::{Client, ClientOptions, ErrorKind};
 
 use super::error::ClientError;
@@ -41,6 +41,8 @@ pub struct ClientArguments {
     /// The index of the endpoint to try first: the one that responded last.
     #[arg(skip)]
     preferred: Arc<AtomicUsize>,
+    #[arg(skip)]
+    pin: Arc<OnceLock<ClusterPin>>,
 }
 
 /// One value of `--endpoint`.
@@ -85,6 +87,11 @@ impl ClientArguments {
         self.endpoint.iter().flat_map(|list| list.endpoints.clone()).collect()
     }
 
+    /// Returns the cluster that all requests of this command are for: that of the first endpoint to respond.
+    pub(crate) fn pin(&self) -> ClusterPin {
+        self.pin.get_or_init(|| ClusterPin::new(None, self.endpoints())).clone()
+    }
+
     /// Formats the endpoints as a value of `--endpoint`.
     pub(crate) fn endpoints_text(&self) -> String {
         self.endpoints().iter().map(|endpoint| endpoint.0.as_str()).collect::<Vec<_>>().join(",")
@@ -115,7 +122,8 @@ impl ClientArguments {
 
     /// Returns the first endpoint that responds to a probe.
     pub(crate) async fn responsive(&self) -> Result<Endpoint, ClientError> {
-        Ok(self.at_any(async |endpoint, tls| Call::get(PROBE).send(endpoint, tls).await).await?.0)
+        let probe = self.authorized(Call::get(PROBE));
+        Ok(self.at_any(async |endpoint, tls| probe.clone().send(endpoint, tls).await).await?.0)
     }
 
     /// Makes the next attempt start after the endpoint that responded last.
@@ -152,12 +160,14 @@ impl ClientArguments {
 
     /// Connects a [`Client`] to these endpoints.
     pub(crate) async fn connect(&self) -> Result<Client, ClientError> {
-        let options = ClientOptions { token: self.token.clone(), tls: self.tls()?, ..ClientOptions::default() };
-        let endpoints: Vec<String> = self.endpoints().iter().map(|endpoint| endpoint.0.to_string()).collect();
-        let client = Client::connect_with(endpoints, options).await.map_err(|error| match error.kind() {
-            ErrorKind::Unreachable => self.unreachable(&error.to_string()),
-            _ => error.into(),
-        })?;
+        let access = Access { token: self.token.clone(), tls: self.tls()?, pin: Some(self.pin()) };
+        let endpoints = self.endpoints().iter().flat_map(|endpoint| endpoint.as_ref().parse()).collect();
+        let client = Client::connect_to(endpoints, access, ClientOptions::default().timeout).await.map_err(
+            |error| match error.kind() {
+                ErrorKind::Unreachable => self.unreachable(&error.to_string()),
+                _ => error.into(),
+            },
+        )?;
         Ok(client.probing_watches())
     }
 
@@ -170,7 +180,7 @@ impl ClientArguments {
 
     fn authorized(&self, mut call: Call) -> Call {
         call.headers.extend(self.token.as_ref().map(|token| ("authorization", format!("Bearer {token}"))));
-        call
+        Call { pin: Some(self.pin()), ..call }
     }
 
     /// Returns the token, if any.

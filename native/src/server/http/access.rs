@@ -1,4 +1,4 @@
-//! The access check that every request passes: shutdown state, origin and authorisation. Reads only the request's head,
+//! The access check that every request passes: cluster, shutdown state, origin and authorisation. Reads only the request's head,
 //! never its body.
 
 use std::sync::Arc;
@@ -23,16 +23,16 @@ use super::headers::list_items;
 use super::origin::Sender;
 use super::route::{Access, Route};
 use super::schema::Field;
-use super::{App, InFlight, audit, event_source, names, request_id};
+use super::{App, InFlight, audit, event_source, identity, names, request_id};
 use crate::server::security::tokens::{Prefixes, Role, Token, Tokens};
 
 /// The response headers that CORS exposes to scripts.
 const EXPOSED: &str = "etag, retry-after, traceresponse, x-quorate-context, x-quorate-fallback, x-quorate-ignored, \
-                       x-quorate-layout, x-quorate-ttl-s, x-request-id";
+                       x-quorate-cluster, x-quorate-former-cluster, x-quorate-layout, x-quorate-ttl-s, x-request-id";
 /// The request headers that CORS allows.
 const ALLOWED: &str = "accept, authorization, content-encoding, content-type, idempotency-key, idempotency-number, if-match, \
                        if-none-match, last-event-id, traceparent, tracestate, x-quorate-context, x-quorate-layout, \
-                       x-request-id";
+                       prefer, x-quorate-cluster, x-request-id";
 
 /// The access check of one route.
 #[derive(Clone)]
@@ -61,6 +61,7 @@ impl Gate {
         let method = request.method().clone();
         let name = request_id::name(request.headers());
         request.extensions_mut().insert(name);
+        let cluster = request.headers().get(identity::HEADER).cloned();
         let browser = event_source::is_event_source(&request).then(|| request.headers().get(ORIGIN).cloned());
         let mut response = match self.app.audit.get().and_then(|log| log.trail(self.route, &request)) {
             // Boxed, so that the future of every other request stays small.
@@ -74,6 +75,7 @@ impl Gate {
             share(response.headers_mut(), origin);
         }
         request_id::insert(response.headers_mut(), name);
+        self.app.add_cluster(cluster, response.headers_mut());
         // Without this header, a cache may serve stale responses.
         response.headers_mut().entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
         if response.status() == StatusCode::OK && method == self.method {
@@ -90,13 +92,20 @@ impl Gate {
         answer: impl FnOnce(Request) -> A,
     ) -> Response {
         let Self { app, route, .. } = self;
+        if let Err(error) = app.check_cluster(request.headers()) {
+            return error.into_response();
+        }
+        let origin = request.headers().get(ORIGIN).cloned();
         if route.access == Access::Anyone {
-            return answer(request).await;
+            // The dashboard reads the cluster ID from a probe before it fails over.
+            let is_allowed = app.sender(request.headers()).await.is_ok();
+            let mut response = answer(request).await;
+            share(response.headers_mut(), origin.filter(|_| is_allowed));
+            return response;
         }
         if app.is_stopping() {
             return ApiError::shutting_down().into_response();
         }
-        let origin = request.headers().get(ORIGIN).cloned();
         let _in_flight = InFlight::begin(app);
         let sender = match app.known_sender(request.headers()).await {
             Ok(sender) => sender,

@@ -2,6 +2,7 @@
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use axum::body::{Body, HttpBody};
 use axum::response::{IntoResponse as _, Response};
@@ -9,6 +10,7 @@ use bytes::Bytes;
 use http_body_util::BodyExt as _;
 use hyper::HeaderMap;
 use hyper::body::{Frame, SizeHint};
+use quorate_client::transport::UPLOAD_RATE_MIN;
 use tokio::time::{Instant, timeout_at};
 
 use super::encoding::Encoding;
@@ -53,12 +55,14 @@ async fn receive(
     length: Option<usize>,
     bytes_max: usize,
 ) -> Result<Option<Bytes>, ApiError> {
-    let deadline = Instant::now() + BODY_TIMEOUT;
+    let mut deadline = Instant::now() + BODY_TIMEOUT;
     let (mut held, mut charged) = (Vec::new(), SMALL_BYTES);
     while let Some(frame) = timeout_at(deadline, body.frame()).await.map_err(|_| ApiError::slow_body())? {
         let frame = frame.map_err(|error| ApiError::invalid(format!("the request body is incomplete: {error}")))?;
         // Trailers are ignored.
         let Ok(data) = frame.into_data() else { continue };
+        let earned = Duration::from_secs(data.len() as u64) / UPLOAD_RATE_MIN;
+        deadline = (deadline + earned).min(Instant::now() + BODY_TIMEOUT);
         let received = held.len() + data.len();
         if received > bytes_max {
             return Ok(None);
@@ -147,7 +151,7 @@ mod tests {
     use std::convert::Infallible;
     use std::sync::Arc;
 
-    use futures_util::stream;
+    use futures_util::{FutureExt as _, StreamExt as _, stream};
     use hyper::StatusCode;
 
     use super::*;
@@ -164,6 +168,12 @@ mod tests {
     /// Returns a body of unknown length with `count` chunks of 64 KiB.
     fn pieces(count: usize) -> Body {
         Body::from_stream(stream::iter((0..count).map(|_| Ok::<_, Infallible>(Bytes::from_static(&[7; 65_536])))))
+    }
+
+    /// Returns 100 chunks of 64 KiB, each after a pause.
+    fn paced(pause_s: u64) -> Body {
+        let delayed = move |chunk| tokio::time::sleep(Duration::from_secs(pause_s)).map(|()| chunk);
+        Body::from_stream(pieces(100).into_data_stream().then(delayed))
     }
 
     fn silent() -> Body {
@@ -184,6 +194,8 @@ mod tests {
             (pieces(256), 16 * MIB, Ok(16 * MIB)),
             (Body::from("123456"), 5, Err(StatusCode::PAYLOAD_TOO_LARGE)),
             (pieces(4), 3 * 65_536, Err(StatusCode::PAYLOAD_TOO_LARGE)),
+            (paced(1), 16 * MIB, Ok(100 * 65_536)),
+            (paced(4), 16 * MIB, Err(StatusCode::REQUEST_TIMEOUT)),
             (silent(), 100, Err(StatusCode::REQUEST_TIMEOUT)),
         ] {
             assert_eq!(length(Account::new(memory()), body, bytes_max).await, expected);

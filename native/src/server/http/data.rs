@@ -53,8 +53,9 @@ const FALLBACK: HeaderName = HeaderName::from_static("x-quorate-fallback");
 
 /// The header with the idempotency key of a write.
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
+const PREFER: HeaderName = HeaderName::from_static("prefer");
 
-/// A value to write, and its JSON if it was sent as JSON.
+/// A value to write, and its JSON if the response is to repeat that.
 pub(crate) struct Given<'a> {
     pub(crate) value: Value,
     pub(crate) json: Option<&'a RawValue>,
@@ -102,7 +103,10 @@ pub(crate) async fn put(State(app): State<Arc<App>>, request: Request) -> Result
         Some(_) => crdt::read_body(&parts.headers, body).await?,
         None => app.read_value_body(&parts, body).await?,
     };
-    let (given, named) = written_value(&parts, &body)?;
+    let (mut given, named) = written_value(&parts, &body)?;
+    if list_items(&parts.headers, PREFER).any(|preference| preference.trim() == "return=minimal") {
+        given.json = None;
+    }
     app.write(key, Some(given), named, &query, &parts).await
 }
 

@@ -119,6 +119,12 @@ impl ApiError {
         Self::new(Failure::Conflict, message)
     }
 
+    /// The request names another cluster.
+    pub(crate) fn wrong_cluster(named: &HeaderValue) -> Self {
+        let message = format!("this node does not belong to the cluster {named:?}: check the address");
+        Self::new(Failure::WrongCluster, message).retryable(true)
+    }
+
     /// The body exceeds the limit on the size of a value.
     pub(crate) fn too_large(bytes_max: usize) -> Self {
         let message = format!("the body is too large: values are limited to {bytes_max} bytes");

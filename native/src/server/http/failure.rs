@@ -21,6 +21,7 @@ pub(crate) enum Failure {
     Compacted,
     PreconditionFailed,
     TooLarge,
+    WrongCluster,
     TooManySiblings,
     UpgradeRequired,
     Overloaded,
@@ -57,6 +58,11 @@ const PRECONDITION_FAILED: Described = (
     StatusCode::PRECONDITION_FAILED,
     "the `If-Match` or `If-None-Match` condition failed; `found` holds the key's current state",
 );
+const WRONG_CLUSTER: Described = (
+    "wrong_cluster",
+    StatusCode::MISDIRECTED_REQUEST,
+    "the node does not belong to the cluster in `X-Quorate-Cluster`",
+);
 const UPGRADE_UNFINISHED: Described = (
     "upgrade_unfinished",
     StatusCode::SERVICE_UNAVAILABLE,
@@ -70,7 +76,7 @@ const CLOCK_OFF: Described = (
 
 impl Failure {
     /// All kinds, ordered by status.
-    pub(crate) const ALL: [Self; 27] = [
+    pub(crate) const ALL: [Self; 28] = [
         Self::InvalidArgument,
         Self::FutureRevision,
         Self::Unauthenticated,
@@ -86,6 +92,7 @@ impl Failure {
         Self::PreconditionFailed,
         Self::TooLarge,
         Self::UnknownEncoding,
+        Self::WrongCluster,
         Self::TooManySiblings,
         Self::UpgradeRequired,
         Self::Overloaded,
@@ -128,6 +135,7 @@ impl Failure {
                 "raw bytes were requested, but the key has siblings: read it as JSON",
             ),
             Self::Conflict => ("conflict", StatusCode::CONFLICT, "the request conflicts with the cluster's state"),
+            Self::WrongCluster => WRONG_CLUSTER,
             Self::WrongType => WRONG_TYPE,
             Self::FutureRevision => FUTURE_REVISION,
             Self::Superseded => SUPERSEDED,

@@ -56,7 +56,7 @@ fn treatment(name: &str, value: &HeaderValue, method: &Method) -> Option<Treatme
         // A read is idempotent anyway.
         "idempotency-key" if method != Method::GET => Treatment::Report,
         "content-md5" | "content-digest" | "repr-digest" | "digest" => Treatment::Report,
-        "x-quorate-layout" => return None,
+        "x-quorate-cluster" | "x-quorate-layout" => return None,
         _ if name.starts_with("x-quorate-") => Treatment::Report,
         _ => return None,
     })

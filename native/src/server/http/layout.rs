@@ -18,6 +18,7 @@ use super::change::{self, ChangesBody, removal};
 use super::convert::{percent, strings};
 use super::error::ApiError;
 use super::form::Form;
+use super::health::authorization;
 use super::risk::Risk;
 use super::{App, rebalancing, response};
 use crate::server::storage::Store;
@@ -148,6 +149,7 @@ impl Form<'_> for LayoutForceRequest<NodeId> {
 
 /// Removes nodes without the owners' agreement, because a majority is lost or rebalancing is blocked on those nodes.
 pub(crate) async fn force(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
+    let token = authorization(request.headers());
     let LayoutForceRequest::<NodeId> { mut lost, i_know_what_is_lost } = app.read_json(request, BODY_BYTES_MAX).await?;
     lost.sort_unstable();
     lost.dedup();
@@ -158,6 +160,7 @@ pub(crate) async fn force(State(app): State<Arc<App>>, request: Request) -> Resu
             app.settings.node_id
         )));
     }
+    app.check_layout_force(lost.clone(), token.as_deref()).await?;
     let changes: Vec<Change> = lost.iter().cloned().map(removal).collect();
     let replication = app.settings.core.cluster.replication;
     let planned = changes.clone();

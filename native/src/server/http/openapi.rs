@@ -20,6 +20,7 @@ const BYTES: &str = "application/octet-stream";
 const COMMON_HEADERS: &[Parameter] = &[
     Parameter("X-Request-Id", Kind::Text, "the id of the request in the logs of all nodes"),
     Parameter("traceresponse", Kind::Text, "the W3C trace context of the request, if it had a traceparent header"),
+    Parameter("X-Quorate-Cluster", Kind::Text, "the cluster's ID; other clusters reject a request with this header"),
     Parameter("X-Quorate-Ignored", Kind::Text, "the unknown parameters, fields and headers that the node ignored"),
 ];
 const ERROR_HEADERS: &[Parameter] = &[

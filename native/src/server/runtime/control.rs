@@ -15,6 +15,7 @@ use tokio::sync::{broadcast, oneshot};
 use super::HeardEvent;
 use super::announcements::Announcements;
 use super::callers::respond;
+use super::cluster_ids::ClusterIds;
 use super::event_sink::EventSink;
 use super::fatal::die;
 use super::inbox::Inbox;
@@ -49,6 +50,7 @@ pub(super) struct ControlMachine {
     next_token: u64,
     /// The cluster whose member key has been passed to the transport.
     cluster: Option<ClusterId>,
+    pub(super) cluster_ids: ClusterIds,
     trace: trace::Membership,
     witness: EventSink,
     /// Notified once the shutdown announcement is durable and has been sent.
@@ -85,6 +87,7 @@ impl ControlMachine {
             events,
             next_token,
             cluster: None,
+            cluster_ids: ClusterIds::default(),
             trace,
             witness,
             stopping,
@@ -167,6 +170,7 @@ impl ControlMachine {
             && let Some(key) = self.node.member_key()
         {
             self.cluster = self.node.cluster();
+            self.cluster_ids.enter(self.cluster);
             self.peers.set_member_key(key);
         }
     }

@@ -6,6 +6,7 @@ mod announcements;
 mod arrival;
 mod callers;
 mod clock;
+mod cluster_ids;
 mod control;
 mod evaluators;
 mod event_sink;
@@ -116,6 +117,7 @@ pub struct HeardEvent {
 
 /// A running node.
 pub struct Runtime {
+    pub(crate) cluster_ids: cluster_ids::ClusterIds,
     clock: Clock,
     store: Store,
     peers: Peers<Inbox>,
@@ -197,9 +199,11 @@ impl Runtime {
         let heard = events.clone();
         let announcements = Announcements::new(shards.clone(), strong.clone());
         let machine = ControlMachine::new(node, peers.clone(), discovery, announcements, heard, witness, leaves);
+        let cluster_ids = machine.cluster_ids.clone();
         pulses.extend(machine::spawn("control".into(), clock, store.clone(), machine, control_inputs)?);
         let (left, interval) = (Mutex::new(Some(left)), Interval::start(store.clone())?);
         Ok(Arc::new(Self {
+            cluster_ids,
             clock,
             store,
             peers,

@@ -31,7 +31,7 @@ const JOURNAL: [&str; 2] = ["journal.0", "journal.1"];
 /// The directory with the files of large rows.
 const VALUES: &str = "values";
 /// The engine's own directory.
-const STORE: &str = "store";
+pub(super) const STORE: &str = "store";
 /// The engine's directory during creation. A crash may leave it behind; it holds no acknowledged data.
 const STORE_UNFINISHED: &str = "store.new";
 /// A complete store with the salvaged rows, until it has replaced the corrupt one.

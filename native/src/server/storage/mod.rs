@@ -9,6 +9,7 @@ mod change;
 mod directory;
 mod disk;
 mod engine;
+mod fork;
 mod journal;
 mod journaled;
 mod lsm;
@@ -37,6 +38,7 @@ use quorate_core::storage::{Batch, FreeSpace, MemoryStore, Page, PageLimit, Room
 pub use directory::{DataDirectory, DirectoryError};
 use disk::Disk;
 use engine::Engine;
+pub(crate) use fork::fork;
 pub use open::{OpenError, repair};
 pub use salvage::Salvaged;
 use volume::Volume;

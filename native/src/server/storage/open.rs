@@ -70,7 +70,7 @@ fn quoted(path: &str) -> String {
     if is_plain { path.into() } else { format!("'{}'", path.replace('\'', r"'\''")) }
 }
 
-fn absolute_path(path: &Path) -> String {
+pub(super) fn absolute_path(path: &Path) -> String {
     std::path::absolute(path).unwrap_or_else(|_| path.into()).display().to_string()
 }
 
@@ -122,7 +122,7 @@ fn salvage_in(path: &Path, directory: &DataDirectory, caller: Caller) -> Result<
     })
 }
 
-fn chown_recursively(path: &Path, owner: &fs::Metadata) -> io::Result<()> {
+pub(super) fn chown_recursively(path: &Path, owner: &fs::Metadata) -> io::Result<()> {
     lchown(path, Some(owner.uid()), Some(owner.gid()))?;
     if fs::symlink_metadata(path)?.is_dir() {
         fs::read_dir(path)?.try_for_each(|entry| chown_recursively(&entry?.path(), owner))?;

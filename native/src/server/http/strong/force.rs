@@ -10,6 +10,7 @@ use quorate_core::transaction::{Found, Revision, StrongAnswer, StrongQuery};
 
 use crate::server::http::error::ApiError;
 use crate::server::http::form::Form;
+use crate::server::http::health::authorization;
 use crate::server::http::{App, response};
 
 /// The maximum body size, enough to list every node of the largest cluster.
@@ -21,6 +22,7 @@ impl Form<'_> for StrongForceRequest {
 
 /// Bootstraps a new Raft group from the longest log among the given nodes.
 pub(crate) async fn force(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
+    let token = authorization(request.headers());
     let StrongForceRequest { nodes, empty, i_know_what_is_lost } = app.read_json(request, BODY_BYTES_MAX).await?;
     let nodes = nodes.iter().map(|node| NodeId::new(node)).collect::<Result<Vec<_>, _>>()?;
     if nodes.is_empty() {
@@ -28,6 +30,7 @@ pub(crate) async fn force(State(app): State<Arc<App>>, request: Request) -> Resu
             "\"nodes\" must list the surviving nodes that have a replica of the strong keys",
         ));
     }
+    app.check_strong_force(&nodes, token.as_deref()).await?;
     if !i_know_what_is_lost {
         let risk = "writes to strong keys that none of these nodes has will be lost, even if the others return";
         return Err(ApiError::unacknowledged(&risk));
