@@ -10,6 +10,7 @@ use yew::platform::spawn_local;
 use super::event_stream::{Link, LinkEvent};
 use super::failover::{Contact, Endpoints};
 use super::http::{Error, Request};
+use super::identity;
 use super::live::is_hidden;
 use super::rights::Rights;
 use super::session::{Session, UNAUTHORIZED};
@@ -29,8 +30,8 @@ const FORBIDDEN: u16 = 403;
 
 /// Something that happened in one attempt.
 pub enum Event {
-    /// The response to the request for the rights; `None` from a release that does not report them.
-    Whoami(Result<Option<WhoamiResponse>, Error>),
+    /// The node's cluster ID, and its response to the request for the rights; `None` from a release without them.
+    Whoami(Option<String>, Result<Option<WhoamiResponse>, Error>),
     /// An event on the stream.
     Stream(LinkEvent),
 }
@@ -51,6 +52,8 @@ pub struct Connection {
     pub received_ms: Option<f64>,
     /// The stream id and sequence number after which a new stream resumes.
     pub resume_after: Option<(u32, u64)>,
+    /// The ID of the cluster that the dashboard stays with until the page is reloaded.
+    cluster: Option<String>,
     endpoints: Endpoints,
     stream: Option<Link>,
     /// What the stream has been asked to watch; `None` until its first message.
@@ -78,6 +81,7 @@ impl Connection {
             cluster_name: None,
             received_ms: None,
             resume_after: None,
+            cluster: None,
             endpoints: Endpoints::new(location.host().unwrap_or_default()),
             stream: None,
             watched: None,
@@ -133,7 +137,7 @@ impl Connection {
     pub fn handle(&mut self, attempt: u32, event: Event) -> Option<String> {
         match event {
             _ if attempt != self.attempt => {}
-            Event::Whoami(result) => self.handle_whoami(result),
+            Event::Whoami(cluster, result) => self.handle_whoami(cluster, result),
             Event::Stream(LinkEvent::Ended) => self.stream_ended(),
             Event::Stream(LinkEvent::Text(text)) => {
                 self.contact = Contact::Connected;
@@ -170,12 +174,22 @@ impl Connection {
         let session = Session { is_suspended: false, ..self.session.at(self.endpoints.current()) };
         let (attempt, on_event) = (self.attempt, self.on_event.clone());
         let path = format!("/api/v1/whoami?origin={}", encoded(&window().location().origin().unwrap_or_default()));
+        let (pinned, is_own) = (self.cluster.clone(), self.endpoints.is_own());
         spawn_local(async move {
-            on_event.emit((attempt, Event::Whoami(whoami(&session, path).await)));
+            let verified = identity::verify(&session, pinned, is_own).await;
+            let event = match verified {
+                Ok(cluster) => Event::Whoami(cluster.clone(), whoami(&Session { cluster, ..session }, path).await),
+                Err(error) => Event::Whoami(None, Err(error)),
+            };
+            on_event.emit((attempt, event));
         });
     }
 
-    fn handle_whoami(&mut self, result: Result<Option<WhoamiResponse>, Error>) {
+    fn handle_whoami(&mut self, cluster: Option<String>, result: Result<Option<WhoamiResponse>, Error>) {
+        if result.is_ok() {
+            self.cluster = cluster.clone().or_else(|| self.cluster.take());
+            self.session.cluster = cluster;
+        }
         match result {
             Ok(Some(whoami)) => {
                 self.session.rights = Rights::of(&whoami);

@@ -56,6 +56,12 @@ impl Endpoints {
         self.known.get(self.at).map_or("", String::as_str)
     }
 
+    /// Returns true if the current node is the one that served the dashboard.
+    #[must_use]
+    pub const fn is_own(&self) -> bool {
+        self.at == 0
+    }
+
     /// Records that the current node responded.
     pub const fn succeeded(&mut self) {
         self.failures = 0;

@@ -12,6 +12,7 @@ pub mod frame;
 pub mod header;
 pub mod health;
 pub mod http;
+mod identity;
 pub mod keys;
 pub mod live;
 pub mod nodes;

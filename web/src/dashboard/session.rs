@@ -1,6 +1,6 @@
 //! `Session`, through which pages send requests: the serving node, the token and the user's rights.
 
-use quorate_client::api::encoded;
+use quorate_client::api::{CLUSTER, encoded};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use yew::Callback;
@@ -23,6 +23,8 @@ pub struct Session {
     pub rights: Rights,
     /// The bearer token; empty for none.
     pub(super) token: String,
+    /// The cluster ID that every request names; `None` if the node's release would not allow the header.
+    pub(super) cluster: Option<String>,
     /// True while the sign-in is shown. The pages behind it send nothing.
     pub(super) is_suspended: bool,
     /// True if the node is of a release that lacks some of the dashboard's routes.
@@ -110,6 +112,9 @@ impl Session {
         }
         if !self.token.is_empty() {
             request = request.header("authorization", format!("Bearer {}", self.token));
+        }
+        if let Some(cluster) = &self.cluster {
+            request = request.header(CLUSTER, cluster.as_str());
         }
         let exchange = Exchange::start(&self.base, &request).await?;
         if exchange.status() == UNAUTHORIZED {
