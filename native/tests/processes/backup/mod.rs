@@ -4,6 +4,7 @@ mod crdts;
 mod files;
 mod gaps;
 mod revisions;
+mod slow_link;
 mod values;
 
 use std::collections::BTreeMap;
