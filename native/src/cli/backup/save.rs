@@ -5,8 +5,8 @@ use std::io::{self, Write};
 use std::time::{Duration, Instant, SystemTime};
 
 use quorate_client::api::{KeyValues, ListResponse};
-use quorate_client::raw::{Request, parse};
-use quorate_client::transport::Response;
+use quorate_client::raw::{Request, TRY_MAX, parse};
+use quorate_client::transport::{PROBE, Response};
 use quorate_client::{Client, Error, ErrorKind};
 use quorate_core::hash::Position;
 use quorate_core::listing::{cursor_text, parse_cursor};
@@ -131,16 +131,23 @@ impl Pages<'_> {
                 probed => return probed,
             }
         }
-        match self.cluster.execute(request(), None).await {
+        let result = match self.cluster.execute(request(), None).await {
             // The last error may concern only one node, while another node can report which range to skip.
             Err(error) if !error.is_unreadable() => requests::probe_page(self.cluster, &request()).await,
-            Err(error) if error.kind() == ErrorKind::QuorumNotMet => self.fetch_slowly(&request()).await.ok_or(error),
-            response => response,
+            result => result,
+        };
+        match result {
+            Err(error) if matches!(error.kind(), ErrorKind::QuorumNotMet | ErrorKind::Unreachable) => {
+                self.fetch_slowly(&request()).await.ok_or(error)
+            }
+            result => result,
         }
     }
 
+    /// Makes one long attempt, unless the node hangs.
     async fn fetch_slowly(&mut self, request: &Request) -> Option<Response> {
         let (endpoint, _) = self.cluster.nodes().into_iter().next()?;
+        self.cluster.try_at(&endpoint, &Request::get(format!("{PROBE}?")), TRY_MAX).await.ok()?;
         let response = self.cluster.try_at(&endpoint, request, SLOW_PAGE_TIMEOUT).await.ok();
         self.is_slow = response.is_some();
         response
