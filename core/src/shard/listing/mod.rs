@@ -52,6 +52,7 @@ struct SentQuery {
     parts: Vec<usize>,
     known: bool,
     state: State,
+    sent_at: Time,
 }
 
 /// The state of a query.
@@ -214,7 +215,10 @@ impl Listing {
         self.parts = Part::all(&picture.rings, self.request.slice(), self.request.from);
         self.asked.clear();
         (self.asks_all, self.interval) = (false, RETRY_INTERVAL);
-        (self.lead_deadline, self.retry_at) = (now + LEAD_TIMEOUT, now + RETRY_INTERVAL);
+        // Values may take long on a slow link, and every other owner would send them too.
+        let for_values =
+            if self.request.detail == Detail::Values { self.deadline.since(now) / 2 } else { Duration::ZERO };
+        (self.lead_deadline, self.retry_at) = (now + LEAD_TIMEOUT.max(for_values), now + RETRY_INTERVAL);
         let leads = |node: &NodeId, part: &Part| lead_of(&picture, part) == Some(node);
         self.ask(context, &picture, leads);
         self.advance(context);
@@ -239,7 +243,14 @@ impl Listing {
         }
         for (node, parts) in parts_by_node {
             let name = context.new_request();
-            let asked = SentQuery { node, name, parts, known: self.asks_all, state: State::Waiting };
+            let asked = SentQuery {
+                node,
+                name,
+                parts,
+                known: self.asks_all,
+                state: State::Waiting,
+                sent_at: context.effects.now,
+            };
             self.send(context, picture, &asked);
             self.asked.push(asked);
         }
@@ -343,8 +354,12 @@ impl Listing {
                 if matches!(asked.state, State::Waiting | State::Deferred) && is_up(&picture, &asked.node) {
                     if asked.state == State::Waiting {
                         context.tell(FromShard::NoAnswer(asked.node.clone()));
+                        let is_bulk = self.request.detail == Detail::Values && asked.node != picture.me;
+                        if is_bulk && !context.is_request_lost(&asked.node, self.request.slice(), asked.sent_at) {
+                            continue;
+                        }
                     }
-                    asked.state = State::Waiting;
+                    (asked.state, asked.sent_at) = (State::Waiting, now);
                     let asked = self.asked[index].clone();
                     self.send(context, &picture, &asked);
                 }

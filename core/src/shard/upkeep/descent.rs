@@ -6,7 +6,6 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::compare::{group, list};
-use super::probes;
 use crate::event::EventId;
 use crate::hash::{Position, Slice};
 use crate::id::{NodeId, RequestId};
@@ -67,7 +66,7 @@ impl Exchange {
     pub(super) fn may_get_response<S: Storage>(&self, context: &mut Context<S>, peer: &NodeId) -> bool {
         !matches!(self.asked, Awaiting::Root)
             && context.effects.now.since(self.sent_at) < LATE_RESPONSE_TIMEOUT
-            && !probes::is_lost(context, peer, self.slice, self.sent_at)
+            && !context.is_request_lost(peer, self.slice, self.sent_at)
     }
 
     /// Records the peer's response. Fails if it does not match the request.

@@ -7,7 +7,7 @@
 use core::time::Duration;
 
 use super::job::Job;
-use super::probes::{self, CHECK_INTERVAL};
+use super::probes::CHECK_INTERVAL;
 use crate::causality::SiblingSet;
 use crate::event::EventKind;
 use crate::hash::{Position, Slice};
@@ -95,7 +95,7 @@ fn serve_offer<S: Storage>(context: &mut Context<S>, from: &NodeId, request: Req
 
 fn has_failed<S: Storage>(context: &mut Context<S>, peer: &NodeId, key: &Key, since: Time, timeout: Duration) -> bool {
     let waited = context.effects.now.since(since);
-    waited >= LATE_AFTER && (waited >= timeout || probes::is_lost(context, peer, Position::of(key).slice(), since))
+    waited >= LATE_AFTER && (waited >= timeout || context.is_request_lost(peer, Position::of(key).slice(), since))
 }
 
 /// The job that receives pushes, and drives this node's own.

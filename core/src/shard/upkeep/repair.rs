@@ -8,7 +8,6 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::job::{Job, RoutingChange};
-use super::probes;
 use crate::causality::SiblingSet;
 use crate::event::EventKind;
 use crate::hash::Position;
@@ -87,7 +86,7 @@ impl Repairs {
             owners.into_iter().filter(|node| silent(node) && !picture.down.contains(node)).collect();
         for node in asked {
             let slice = Position::of(key).slice();
-            if heal.pending.get(&node).is_some_and(|sent_at| !probes::is_lost(context, &node, slice, *sent_at)) {
+            if heal.pending.get(&node).is_some_and(|sent_at| !context.is_request_lost(&node, slice, *sent_at)) {
                 continue;
             }
             heal.pending.insert(node.clone(), context.effects.now);

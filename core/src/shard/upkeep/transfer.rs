@@ -189,7 +189,7 @@ impl Pulls {
         };
         pull.asked.take_if(|(node, _)| !wanted.contains(node) || !up(&&*node));
         if let (Some((source, _)), Some(requested_at)) = (&pull.asked, pull.requested_at)
-            && !probes::is_lost(context, source, slice, requested_at)
+            && !context.is_request_lost(source, slice, requested_at)
         {
             pull.due = Some(context.effects.now + probes::CHECK_INTERVAL);
             return;

@@ -120,6 +120,16 @@ impl Pages<'_> {
     }
 
     async fn fetch(&mut self, request: impl Fn() -> Request) -> Result<Response, Error> {
+        if !self.is_slow
+            && !self.is_degraded
+            && let Some((endpoint, _)) = self.cluster.nodes().into_iter().next()
+        {
+            // On a slow link, each quick retry would make the owners send the page again.
+            match self.cluster.try_at(&endpoint, &request(), TRY_MAX).await {
+                Ok(response) => return Ok(response),
+                Err(error) => self.is_slow = error.kind() == ErrorKind::QuorumNotMet,
+            }
+        }
         if self.is_slow
             && let Some(response) = self.fetch_slowly(&request()).await
         {
