@@ -13,6 +13,8 @@ pub(super) const SAMPLE_BYTES: u64 = 2 * 1_024;
 const WINDOW_MIN: u64 = 2 * SAMPLE_BYTES;
 /// The queueing delay that bulk data may cause. Well below the timeouts of probes and elections.
 const TARGET_DELAY: Duration = Duration::from_millis(100);
+/// A window of this size shows a fast link. There, data may wait a round trip for TCP's own slow start.
+const FAST_WINDOW: u64 = 96 * 1_024;
 /// Delays below this are noise.
 const JITTER: Duration = Duration::from_millis(12);
 /// A delay that a shrinking window has not removed within this time has another cause, such as a new route.
@@ -100,11 +102,14 @@ impl Window {
     /// Adapts to a round trip in which `delivered` bytes were acknowledged, `bytes` of them just now.
     fn resize(&mut self, bytes: u64, delivered: u64, round_trip: Duration, now: Instant) {
         self.sampled_at = now;
-        let target = self.base + TARGET_DELAY;
-        let fitting = u128::from(delivered) * target.as_micros() / round_trip.as_micros().max(1);
-        let fitting = u64::try_from(fitting).unwrap_or(u64::MAX);
+        let delay = if self.size < FAST_WINDOW { TARGET_DELAY } else { TARGET_DELAY.max(self.shortest + JITTER) };
+        let target = self.base + delay;
+        let scaled = |bytes: u64| {
+            u64::try_from(u128::from(bytes) * target.as_micros() / round_trip.as_micros().max(1)).unwrap_or(u64::MAX)
+        };
         if round_trip > target {
-            self.size = fitting.clamp(WINDOW_MIN, self.size);
+            // Each acknowledgement scales only its share of the window, so a single late one does little harm.
+            self.size = self.size.saturating_sub(bytes - scaled(bytes)).max(WINDOW_MIN);
             if now - *self.congested_since.get_or_insert(now) > REBASE_AFTER && self.size == WINDOW_MIN {
                 self.base = self.base.max(round_trip.min(REBASE_MAX));
             }
@@ -115,7 +120,7 @@ impl Window {
         let grown = if self.shortest > JITTER && round_trip < self.shortest + JITTER {
             (4 * delivered).min(self.size + 3 * bytes)
         } else {
-            (2 * delivered).min(self.size + bytes).min(fitting)
+            (2 * delivered).min(self.size + bytes).min(scaled(delivered))
         };
         self.size = self.size.max(grown);
     }
@@ -144,6 +149,15 @@ mod tests {
             now = at;
             windows[index].on_ack(offset, now);
         }
+    }
+
+    #[test]
+    fn one_late_acknowledgement_keeps_most_of_the_window() {
+        let now = Instant::now();
+        let mut window = Window { size: 1_000_000, ..Window::new(Duration::ZERO, now) };
+        window.on_write(1_000_000, now);
+        window.on_ack(SAMPLE_BYTES, now + 5 * TARGET_DELAY);
+        assert!(window.size > 990_000);
     }
 
     #[test]
