@@ -40,14 +40,12 @@ impl CopyGuard {
     ) -> Option<Address> {
         let me = &membership.me().node;
         let holder = reason.strip_prefix(&format!("the name {me} is taken by the node at "))?.split_once(": ")?.0;
-        if membership.members().any(|known| known.member.node != *me && known.last_seen.is_some()) {
-            return None;
-        }
         if from == me {
             self.is_duplicate |= self.holder.as_ref() == Some(at);
             return None;
         }
-        membership.member(from).filter(|known| known.member.address == *at)?;
+        // A process that this member has accepted before is the original.
+        membership.member(from).filter(|known| known.member.address == *at && known.last_seen.is_none())?;
         self.holder = Address::new(holder).ok();
         self.holder.clone()
     }

@@ -78,7 +78,8 @@ impl Joining {
     }
 
     fn plan(&self, context: &Context<impl Storage>, membership: &Membership) -> Option<Plan> {
-        (self.follows_polls && self.due.is_some() && !self.is_established(membership)).then(|| self.polls.plan(context))
+        (self.follows_polls && self.due.is_some() && !self.is_established(membership))
+            .then(|| self.polls.plan(context, self.refusal.is_some()))
     }
 
     /// Returns true if this node may be about to give up its empty cluster for that of a seed.
@@ -96,17 +97,20 @@ impl Joining {
     ) {
         let before = self.plan(context, membership);
         self.polls.on_message(context, Standing { nonce, is_established: self.is_established(membership) }, payload);
-        if self.plan(context, membership) != before {
+        if !matches!(before, Some(Plan::Join(_))) && self.plan(context, membership) != before {
             self.due = Some(context.now());
         }
     }
 
     /// Describes why this node has no cluster yet.
-    pub(super) fn status(&self) -> String {
+    pub(super) fn status(&self, now: Time) -> String {
         let seeds: Vec<&str> = self.seeds.iter().map(Address::as_str).collect();
-        let reason = self.refusal.as_deref().unwrap_or(
-            "no seed has responded as a member yet; to bootstrap a new cluster, start all seeds, or one node without seeds",
-        );
+        let remedy = if self.polls.is_contacted(now) {
+            "no seed has responded as a member yet, but a running cluster contacts this node; name one of its nodes as a seed"
+        } else {
+            "no seed has responded as a member yet; to bootstrap a new cluster, start all seeds, or one node without seeds"
+        };
+        let reason = self.refusal.as_deref().unwrap_or(remedy);
         format!("it is not yet a member of a cluster ({}: {reason})", seeds.join(", "))
     }
 
@@ -157,7 +161,7 @@ impl Joining {
             None => self.seeds.clone(),
             Some(Plan::Wait) => return false,
             Some(Plan::Bootstrap) => return true,
-            Some(Plan::Join(best)) => alloc::vec![best],
+            Some(Plan::Join(best)) => best,
             Some(Plan::TrySilentSeeds) => {
                 self.seeds.iter().filter(|seed| !self.polls.has_responded(seed)).cloned().collect()
             }

@@ -18,7 +18,7 @@ use super::{Output, Start, rows};
 use crate::broadcast::{BroadcastMessage, Reply};
 use crate::id::{Address, ClusterId, NodeId};
 use crate::limits;
-use crate::membership::Membership;
+use crate::membership::{Membership, State};
 use crate::message::{Envelope, Message, NodeMessage, SEED_POLL};
 use crate::storage::Storage;
 use crate::time::Time;
@@ -29,6 +29,8 @@ const SEARCH_INTERVAL: Duration = Duration::from_millis(250);
 const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 /// The time for which a node waits for all seeds before it chooses among those that have responded.
 const GRACE: Duration = Duration::from_millis(1_500);
+/// The time before a node bootstraps, in which a cluster that still counts on it makes contact.
+const BOOTSTRAP_DELAY: Duration = Duration::from_secs(3);
 /// The time for which a report is valid.
 const REPORT_TTL: Duration = Duration::from_secs(7);
 /// The number of highest-ranking nodes that a report names besides the seeds.
@@ -74,7 +76,8 @@ impl Report {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Plan {
     Wait,
-    Join(Address),
+    /// Try these nodes in turn.
+    Join(Vec<Address>),
     /// No known node has a cluster, and this one ranks highest.
     Bootstrap,
     /// No better cluster is known. Silent seeds may still have one, because earlier releases ignore polls.
@@ -90,6 +93,10 @@ pub(super) struct Seeds {
     responded: BTreeMap<Address, Time>,
     /// The time at which each seed last showed that it belongs to another cluster.
     foreign: BTreeMap<Address, Time>,
+    /// The seeds that have responded as members.
+    members: BTreeMap<Address, NodeId>,
+    /// The last time at which an established cluster contacted this node, which may be a member that has lost its disk.
+    contacted_at: Option<Time>,
     first_poll_at: Option<Time>,
     poll_due: Option<Time>,
     /// True if the runtime decides who bootstraps.
@@ -148,14 +155,26 @@ impl Seeds {
         }
     }
 
-    const fn is_passive(&self, context: &Context<impl Storage>) -> bool {
-        self.is_bootstrap_external && !context.has_cluster()
+    pub(super) const fn note_contact(&mut self, now: Time) {
+        self.contacted_at = Some(now);
+    }
+
+    pub(super) fn is_contacted(&self, now: Time) -> bool {
+        self.contacted_at.is_some_and(|at| now.since(at) < REPORT_TTL * 4)
+    }
+
+    /// Returns true if this node takes no part in a bootstrap, and only sends join requests.
+    fn is_passive(&self, context: &Context<impl Storage>) -> bool {
+        !context.has_cluster() && (self.is_bootstrap_external || self.is_contacted(context.now()))
     }
 
     /// Polls if that is due. It has no timer of its own, because every node wakes several times a second.
     pub(super) fn on_time(&mut self, context: &mut Context<impl Storage>, membership: &Membership, standing: Standing) {
         let now = context.now();
-        if self.poll_due.is_none_or(|due| due > now) || self.is_passive(context) {
+        if self.is_passive(context) {
+            return self.responded.clear();
+        }
+        if self.poll_due.is_none_or(|due| due > now) {
             return;
         }
         let searched = now.since(*self.first_poll_at.get_or_insert(now));
@@ -163,17 +182,23 @@ impl Seeds {
         self.reports.retain(|_, (at, _)| now.since(*at) < REPORT_TTL && !standing.is_established);
         self.responded.retain(|_, at| now.since(*at) < REPORT_TTL);
         self.foreign.retain(|_, at| now.since(*at) < REPORT_TTL);
-        self.configured.retain(|seed| membership.peers().all(|member| member.address != *seed));
-        for address in self.targets() {
+        let is_live_member = |seed: &Address| {
+            let mut live = membership.records().filter(|member| member.state != State::Dead);
+            live.any(|member| member.address == *seed || self.members.get(seed) == Some(&member.node))
+        };
+        for address in self.targets().into_iter().filter(|seed| !standing.is_established || !is_live_member(seed)) {
             send(context, address.clone(), &self.own_report(context, standing, address.clone()));
         }
     }
 
     pub(super) fn on_message(&mut self, context: &mut Context<impl Storage>, standing: Standing, payload: &[u8]) {
-        let Some(mut report) = postcard::from_bytes::<Report>(payload).ok().filter(|_| !self.is_passive(context))
-        else {
+        let Ok(mut report) = postcard::from_bytes::<Report>(payload) else { return };
+        if report.is_established && !report.is_response {
+            self.note_contact(context.now());
+        }
+        if self.is_passive(context) {
             return;
-        };
+        }
         let (now, is_own) = (context.now(), report.nonce == standing.nonce);
         if !report.is_response && !is_own {
             let response = Report { is_response: true, ..self.own_report(context, standing, report.polled.clone()) };
@@ -181,8 +206,8 @@ impl Seeds {
         } else if self.targets().contains(&report.polled) {
             self.responded.insert(report.polled.clone(), now);
             if report.cluster == context.cluster() && standing.is_established {
-                // The seed is another address of a member.
-                self.configured.retain(|seed| *seed != report.polled);
+                self.members.insert(report.polled.clone(), report.node.clone());
+                self.foreign.remove(&report.polled);
             } else if report.is_established && standing.is_established {
                 self.note_foreign(now, &report.polled);
             }
@@ -228,10 +253,30 @@ impl Seeds {
         })
     }
 
-    pub(super) fn plan(&self, context: &Context<impl Storage>) -> Plan {
+    /// Returns the established nodes, first those of the cluster with the most seeds, and then in the order of the seeds.
+    fn established(&self) -> Vec<&Report> {
+        let all = || self.reports.values().map(|(_, report)| report).filter(|report| report.is_established);
+        let mut sorted: Vec<&Report> = all().collect();
+        sorted.sort_by_cached_key(|one| {
+            let position = self.configured.iter().position(|seed| *seed == one.polled).unwrap_or(usize::MAX);
+            (Reverse(all().filter(|other| other.cluster == one.cluster).count()), position)
+        });
+        sorted
+    }
+
+    /// `was_refused` is true once a node has rejected this one, so that other clusters are tried too.
+    pub(super) fn plan(&self, context: &Context<impl Storage>, was_refused: bool) -> Plan {
         if self.is_passive(context) || self.configured.is_empty() {
             return Plan::TrySilentSeeds;
         }
+        let (now, established) = (context.now(), self.established());
+        if let Some(first) = established.first() {
+            let chosen = established.iter().filter(|report| was_refused || report.cluster == first.cluster);
+            let chosen: Vec<Address> = chosen.map(|report| report.address.clone()).collect();
+            let may_change = 2 * chosen.len() <= self.configured.len() && self.is_awaiting_responses(now);
+            return if may_change { Plan::Wait } else { Plan::Join(chosen) };
+        }
+        let has_waited = self.first_poll_at.is_some_and(|at| now.since(at) >= BOOTSTRAP_DELAY);
         // While a seed is silent, a node that only polls this one must not draw it away from that seed's cluster.
         let is_complete = self.have_all_responded();
         let is_eligible =
@@ -240,11 +285,10 @@ impl Seeds {
             self.reports.values().map(|(_, report)| report).filter(is_eligible).max_by_key(|report| report.rank());
         let own = (false, context.has_cluster(), false, Reverse(context.me()));
         match best.filter(|best| best.rank() > own) {
-            Some(best) if best.is_established => Plan::Join(best.address.clone()),
             None if self.configured.len() == 1 && !context.has_cluster() && !is_complete => Plan::TrySilentSeeds,
             _ if self.is_awaiting_responses(context.now()) => Plan::Wait,
-            Some(best) if best.cluster.is_some() => Plan::Join(best.address.clone()),
-            None if is_complete && !context.has_cluster() => Plan::Bootstrap,
+            Some(best) if best.cluster.is_some() => Plan::Join(Vec::from([best.address.clone()])),
+            None if is_complete && has_waited && !context.has_cluster() => Plan::Bootstrap,
             _ => Plan::TrySilentSeeds,
         }
     }

@@ -145,10 +145,14 @@ impl<S: Storage> Node<S> {
     pub fn not_ready(&self) -> Option<String> {
         let layout = self.layouts.newest();
         if !self.context.has_cluster() || self.joining.is_undecided(&self.context, &self.membership) {
-            return Some(self.joining.status());
+            return Some(self.joining.status(self.context.now()));
         }
         if let Some(duplicate) = self.duplicate_warning() {
             return Some(duplicate);
+        }
+        if !self.joining.is_established(&self.membership) && self.joining.polls.is_contacted(self.context.now()) {
+            let remedy = "if it has lost its disk, restart it with a node of that cluster in --seed-nodes";
+            return Some(format!("it is empty and alone, but a running cluster contacts it; {remedy}"));
         }
         // A few stray seeds do not outweigh a cluster, and of a split one at most the larger part serves.
         if self.foreign_seeds().len() >= layout.len().max(1) {

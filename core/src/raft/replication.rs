@@ -261,6 +261,13 @@ impl Raft {
             follower.flow = Flow::Snapshot;
             return must_send.then(|| self.bare_heartbeat());
         };
+        // Every log matches at its start. The response to a bare heartbeat would overtake a large probe, and repeat it.
+        if index == Index(0)
+            && matches!(follower.flow, Flow::Probe { .. })
+            && self.log.bytes_after(index) > BACKLOG_BYTES
+        {
+            follower.flow = Flow::Stream { pending: Vec::new() };
+        }
         let may_send = match &mut follower.flow {
             Flow::Probe { is_sent } => !core::mem::replace(is_sent, true),
             Flow::Stream { pending } => pending.len() < IN_FLIGHT_MAX,

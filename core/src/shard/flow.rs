@@ -16,6 +16,8 @@ pub(super) struct Flow {
     pub(super) push_bytes: u64,
     /// The offers that this node has accepted, with their senders and times, until the objects arrive.
     pub(super) awaited: BTreeMap<Key, (NodeId, Time)>,
+    /// The owners that have failed to send the values of a listing in time, and when.
+    pub(super) late_leads: BTreeMap<NodeId, Time>,
     /// The time at which `pushes` and `awaited` are next checked for losses.
     pub(super) check_due: Option<Time>,
 }

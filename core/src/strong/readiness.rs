@@ -58,16 +58,20 @@ impl Readiness {
             return;
         }
         let Some(group) = context.open_group() else { return self.note_unneeded() };
+        let may_be_spare = context.layout().is_some_and(|layout| layout.len() > layout.voter_count());
         if let Some(replica) = replica {
             self.follow_replica(now, context.node(), replica);
         } else if self.query_due <= now {
             self.query_due = now + QUERY_INTERVAL;
             match leader {
+                Some(_) if !may_be_spare => {}
                 Some(leader) => context.send(leader, StrongMessage::Seated { group, seat: NO_MEMBER }),
                 None => discover_leader(context),
             }
         }
-        self.is_ready |= !context.is_new_store() && now.since(self.leader_heard_at) >= LEADERLESS_AFTER;
+        let is_voter = |replica: &Replica| replica.raft.log().seats().may_vote(replica.raft.seat());
+        let has_kept_data = !context.is_new_store() && (may_be_spare || replica.is_some_and(is_voter));
+        self.is_ready |= has_kept_data && now.since(self.leader_heard_at) >= LEADERLESS_AFTER;
     }
 
     fn follow_replica(&mut self, now: Time, me: &NodeId, replica: &Replica) {

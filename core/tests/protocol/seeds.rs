@@ -43,7 +43,7 @@ fn empty_nodes_that_seed_each_other_form_one_cluster_in_any_order() {
             rng.shuffle(nodes.in_flight.make_contiguous());
             nodes.run(Duration::from_millis(*rng.pick(&[0, 0, 10, 250, 1_500, 3_000]).expect("a pause")));
         }
-        nodes.run(SECONDS(4));
+        nodes.run(SECONDS(7));
         assert_eq!(nodes.clusters(), [all], "seed {seed}");
     }
 }
@@ -54,7 +54,7 @@ fn new_nodes_with_different_seeds_form_one_cluster() {
     for seeds in [["c", "d", "b", "a"], ["d", "d", "d", "c"], ["c", "d", "d", "c"]] {
         let mut nodes = Nodes::default();
         NAMES.iter().zip(seeds).for_each(|(name, seed)| restart(&mut nodes, name, &[seed]));
-        nodes.run(SECONDS(5));
+        nodes.run(SECONDS(10));
         assert_eq!(nodes.clusters(), [&NAMES[..4]], "{seeds:?}");
     }
 }
@@ -82,4 +82,42 @@ fn foreign_seeds_are_reported_and_make_only_the_smaller_cluster_unready() {
     nodes.run(SECONDS(10));
     assert_eq!(nodes.clusters(), [&NAMES[..5]]);
     assert_eq!(nodes.nodes["a"].foreign_seeds_warning(), None);
+}
+
+#[test]
+fn seeds_that_lose_their_disks_do_not_bootstrap_a_second_cluster() {
+    for downtime in [0, 30] {
+        let mut nodes = Nodes::default();
+        NAMES[..5].iter().for_each(|name| restart(&mut nodes, name, &["a", "b"]));
+        nodes.run(SECONDS(10));
+        drop(["a", "b"].map(|name| nodes.stop(name)));
+        nodes.run(SECONDS(downtime));
+        ["a", "b"].iter().for_each(|name| restart(&mut nodes, name, &["a", "b"]));
+        nodes.run(SECONDS(90));
+        assert_eq!(nodes.clusters(), [["c", "d", "e"]], "after {downtime} s");
+    }
+}
+
+#[test]
+fn a_former_member_that_has_bootstrapped_another_cluster_is_reported() {
+    let mut nodes = Nodes::started(&[("a", &[]), ("b", &["a"]), ("c", &["a"])]);
+    nodes.run(SECONDS(5));
+    drop(nodes.stop("a"));
+    restart(&mut nodes, "a", &[]);
+    nodes.run(SECONDS(2));
+    assert!(nodes.nodes["a"].not_ready().is_some_and(|reason| reason.contains("lost its disk")));
+    restart(&mut nodes, "d", &["a"]);
+    nodes.run(SECONDS(20));
+    assert_eq!(nodes.nodes["b"].foreign_seeds().len(), 1);
+}
+
+#[test]
+fn a_new_node_joins_the_cluster_of_most_seeds_or_else_of_the_first() {
+    for seeds in [&["a", "d", "e"][..], &["d", "e", "a"], &["d", "a"]] {
+        let mut nodes = Nodes::started(&[("a", &[]), ("b", &["a"]), ("d", &[]), ("e", &["d"])]);
+        nodes.run(SECONDS(2));
+        nodes.begin("f", seeds);
+        nodes.run(SECONDS(2));
+        assert_eq!(nodes.clusters(), [&["a", "b"][..], &["d", "e", "f"]], "{seeds:?}");
+    }
 }

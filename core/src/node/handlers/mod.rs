@@ -92,6 +92,7 @@ impl<S: Storage> Node<S> {
                 }
             }
             _ if !ours => {
+                self.joining.polls.note_contact(self.context.now());
                 self.context.reject(from, "the sender belongs to another cluster, or one side has none yet");
             }
             NodeMessage::Membership(message) => self.on_membership(from, message),

@@ -36,6 +36,8 @@ use crate::time::{Time, WallTime};
 
 /// The time to wait for the lead of a part before requesting all objects from the other owners.
 const LEAD_TIMEOUT: Duration = Duration::from_millis(150);
+/// The time for which a late lead is avoided, so that it delays one page instead of all.
+const LATE_LEAD_AVOIDED_FOR: Duration = Duration::from_secs(300);
 /// The initial retry interval for an unanswered query.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 /// The maximum retry interval.
@@ -219,7 +221,9 @@ impl Listing {
         let for_values =
             if self.request.detail == Detail::Values { self.deadline.since(now) / 2 } else { Duration::ZERO };
         (self.lead_deadline, self.retry_at) = (now + LEAD_TIMEOUT.max(for_values), now + RETRY_INTERVAL);
-        let leads = |node: &NodeId, part: &Part| lead_of(&picture, part) == Some(node);
+        context.flow.late_leads.retain(|_, at| now.since(*at) < LATE_LEAD_AVOIDED_FOR);
+        let late = context.flow.late_leads.clone();
+        let leads = |node: &NodeId, part: &Part| lead_of(&picture, part, &late) == Some(node);
         self.ask(context, &picture, leads);
         self.advance(context);
     }
@@ -320,6 +324,8 @@ impl Listing {
         let is_awaited = |asked: &SentQuery| asked.state == State::Waiting && is_up(&picture, &asked.node);
         let is_late = context.effects.now >= self.lead_deadline;
         if !self.asks_all && (is_late || !self.asked.iter().any(is_awaited)) {
+            let late = self.asked.iter().filter(|asked| is_awaited(asked) && self.request.detail == Detail::Values);
+            context.flow.late_leads.extend(late.map(|asked| (asked.node.clone(), context.effects.now)));
             self.truncate_to_leads();
             self.asks_all = true;
         }
@@ -441,8 +447,8 @@ fn is_up(picture: &Picture, node: &NodeId) -> bool {
     *node == picture.me || !picture.down.contains(node)
 }
 
-/// Returns the lead of a part: this node if it is an owner, otherwise the first live owner.
-fn lead_of<'a>(picture: &'a Picture, part: &'a Part) -> Option<&'a NodeId> {
+/// Returns the lead of a part: this node if it is an owner, otherwise the first live owner that was not late.
+fn lead_of<'a>(picture: &'a Picture, part: &'a Part, late: &BTreeMap<NodeId, Time>) -> Option<&'a NodeId> {
     let own = part.owners.iter().find(|node| **node == picture.me);
-    own.or_else(|| part.owners.iter().find(|node| is_up(picture, node)))
+    own.or_else(|| part.owners.iter().filter(|node| is_up(picture, node)).min_by_key(|node| late.get(*node)))
 }

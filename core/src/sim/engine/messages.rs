@@ -11,7 +11,7 @@ use super::{HELD_FOR, World};
 use crate::event::{EventId, EventKind, LossReason, MessageKind};
 use crate::id::NodeId;
 use crate::level::Level;
-use crate::message::{Envelope, Message};
+use crate::message::{Envelope, Message, NodeMessage};
 use crate::sim::check::check_message;
 use crate::sim::clients::ClientCall;
 use crate::sim::world::bandwidth::{Bandwidth, Downlinks};
@@ -93,6 +93,14 @@ impl World {
     pub(super) fn send(&mut self, from: HostIndex, to: &NodeId, envelope: &Envelope) {
         // Only a made-up name has no host.
         let Some(to) = self.cluster.index(to) else { return };
+        let is_unreachable = !self.cluster.hosts[to].is_running() || self.cluster.network.is_cut(from, to);
+        if is_unreachable
+            && matches!(envelope.message, Message::Node(NodeMessage::Broadcast(_)))
+            && envelope.cluster.is_none()
+        {
+            // The futile polls of a dead seed would only clutter the trace.
+            return;
+        }
         let mut fate = if from == to {
             Fate { due_at: self.cluster.now, lost: None, again_at: None }
         } else {

@@ -141,7 +141,7 @@ impl Cluster {
                 Input::Node(input) => node.step(self.now, input).for_each(|output| match output {
                     node::Output::Send { to, envelope } => send(&to, envelope),
                     node::Output::Contact { address, envelope } => {
-                        send(&NodeId::new(address.as_str()).expect("a name"), envelope)
+                        send(&NodeId::new(address.as_str()).expect("a name"), envelope);
                     }
                     node::Output::Sync { upto } => inputs.push_back(Input::Node(node::Input::Durable { upto })),
                     node::Output::Shards(event) => inputs.push_back(Input::Shard(shard::Input::Control(event))),

@@ -24,7 +24,7 @@ use crate::server::limits::LIST_KEYS_MAX;
 
 /// The keys in the first page, and in every page while the links are slow.
 const PAGE_KEYS_MIN: usize = 16;
-/// The timeout of a page whose owners are up, but have not responded within the usual one.
+/// The timeout of a page whose owners are up. On a slow link, each quicker retry would make them send it again.
 const SLOW_PAGE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// An error that aborts the backup.
@@ -78,7 +78,7 @@ async fn save_eventual(
     // With a prefix, the owners send whole pages whatever the limit.
     let window = Window::new(if prefix.is_empty() { PAGE_KEYS_MIN } else { LIST_KEYS_MAX }..=LIST_KEYS_MAX);
     let (mut pages, mut after) =
-        (Pages { cluster, prefix, window, is_degraded: false, is_slow: false }, None::<String>);
+        (Pages { cluster, prefix, window, is_degraded: false, is_patient: true }, None::<String>);
     loop {
         after = match pages.read(after.as_deref()).await {
             Ok(page) => {
@@ -107,8 +107,8 @@ struct Pages<'a> {
     window: Window,
     /// True once a range was unavailable. Only the first is retried until the timeout: an outage has hundreds of them.
     is_degraded: bool,
-    /// True once a page has needed [`SLOW_PAGE_TIMEOUT`].
-    is_slow: bool,
+    /// True while the attempts with [`SLOW_PAGE_TIMEOUT`] succeed.
+    is_patient: bool,
 }
 
 impl Pages<'_> {
@@ -120,17 +120,7 @@ impl Pages<'_> {
     }
 
     async fn fetch(&mut self, request: impl Fn() -> Request) -> Result<Response, Error> {
-        if !self.is_slow
-            && !self.is_degraded
-            && let Some((endpoint, _)) = self.cluster.nodes().into_iter().next()
-        {
-            // On a slow link, each quick retry would make the owners send the page again.
-            match self.cluster.try_at(&endpoint, &request(), TRY_MAX).await {
-                Ok(response) => return Ok(response),
-                Err(error) => self.is_slow = error.kind() == ErrorKind::QuorumNotMet,
-            }
-        }
-        if self.is_slow
+        if self.is_patient
             && let Some(response) = self.fetch_slowly(&request()).await
         {
             return Ok(response);
@@ -159,7 +149,7 @@ impl Pages<'_> {
         let (endpoint, _) = self.cluster.nodes().into_iter().next()?;
         self.cluster.try_at(&endpoint, &Request::get(format!("{PROBE}?")), TRY_MAX).await.ok()?;
         let response = self.cluster.try_at(&endpoint, request, SLOW_PAGE_TIMEOUT).await.ok();
-        self.is_slow = response.is_some();
+        self.is_patient = response.is_some();
         response
     }
 }

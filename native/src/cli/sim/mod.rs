@@ -295,7 +295,7 @@ fn slow_link_seeds(arguments: &SimArguments, out: &mut impl Write) -> Result<Exi
         let scenario = slow_links::Scenario::swarm(seed);
         match scenario.check() {
             Ok((took, percent)) => {
-                writeln!(out, "seed {seed}: {:?} in {took:.0?}, {percent} % of the data sent", scenario.transfer)?
+                writeln!(out, "seed {seed}: {:?} in {took:.0?}, {percent} % of the data sent", scenario.transfer)?;
             }
             Err(violation) => {
                 writeln!(out, "{violation}\nagain with `quorate sim --slow-links --seed {seed} --seeds 1`")?;

@@ -8,8 +8,6 @@ use std::time::{Duration, Instant};
 use axum::extract::{Request, State};
 use axum::response::Response;
 use futures_util::future::join_all;
-use hyper::HeaderMap;
-use hyper::header::AUTHORIZATION;
 use quorate_client::api::{
     AffectedKeys, ClusterHealthResponse, Disagreement, MemberHealth, MemberLag, MemberLoad, NodeWarning,
     StatusResponse, UnderReplicatedKeys, WithWarnings,
@@ -22,6 +20,7 @@ use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 
 use super::error::ApiError;
+use super::identity::authorization;
 use super::local_facts::LocalFacts;
 use super::{App, affected, cluster, response, siblings};
 use crate::epoch;
@@ -108,11 +107,6 @@ impl App {
         let value = serde_json::from_slice(&response.body);
         Ok((value.map_err(|error| format!("invalid response: {error}"))?, response.body.len()))
     }
-}
-
-/// Returns the caller's credentials for forwarding: a token that may read here may read on other members.
-pub(super) fn authorization(headers: &HeaderMap) -> Option<String> {
-    headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok()).map(str::to_owned)
 }
 
 /// Returns the members that responded, each with its status.

@@ -12,7 +12,8 @@ use quorate_core::view::LATENCY_BOUNDS_US;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use super::error::ApiError;
-use super::health::{Candidate, NOT_QUERIED, authorization, candidates};
+use super::health::{Candidate, NOT_QUERIED, candidates};
+use super::identity::authorization;
 use super::query::Query;
 use super::route::{Kind, Parameter};
 use super::{App, response};

@@ -1,7 +1,7 @@
 //! The cluster ID in requests and responses. An address may lead to another cluster than the one that its user expects.
 
 use hyper::HeaderMap;
-use hyper::header::{HeaderName, HeaderValue};
+use hyper::header::{AUTHORIZATION, HeaderName, HeaderValue};
 use quorate_client::api::{CLUSTER, FORMER_CLUSTER};
 use quorate_client::transport::ClusterPin;
 use quorate_core::id::Address;
@@ -12,6 +12,11 @@ use super::error::ApiError;
 
 /// The header name, in lower case.
 pub(super) const HEADER: HeaderName = HeaderName::from_static(CLUSTER);
+
+/// Returns the caller's credentials for forwarding: a token that may read here may read on other members.
+pub(super) fn authorization(headers: &HeaderMap) -> Option<String> {
+    headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok()).map(str::to_owned)
+}
 
 impl App {
     /// Rejects a request that names another cluster.

@@ -18,7 +18,7 @@ use super::change::{self, ChangesBody, removal};
 use super::convert::{percent, strings};
 use super::error::ApiError;
 use super::form::Form;
-use super::health::authorization;
+use super::identity::authorization;
 use super::risk::Risk;
 use super::{App, rebalancing, response};
 use crate::server::storage::Store;

@@ -18,7 +18,7 @@ use quorate_core::view::{MerkleNodeView, MerkleView};
 use tokio::time::sleep;
 
 use super::error::ApiError;
-use super::health::authorization;
+use super::identity::authorization;
 use super::query::Query;
 use super::{App, response};
 

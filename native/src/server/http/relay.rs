@@ -7,7 +7,7 @@ use quorate_core::membership::State;
 use serde_json::value::RawValue;
 
 use super::error::ApiError;
-use super::health::authorization;
+use super::identity::authorization;
 use super::query::Query;
 use super::route::{Kind, Parameter};
 use super::{App, response};

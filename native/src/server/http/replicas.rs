@@ -16,7 +16,7 @@ use quorate_core::time::WallTime;
 
 use super::access::check_key;
 use super::error::ApiError;
-use super::health::authorization;
+use super::identity::authorization;
 use super::query::Query;
 use super::{App, response};
 use crate::server::observability::clocks::Clocks;

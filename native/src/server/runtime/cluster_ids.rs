@@ -15,6 +15,12 @@ impl ClusterIds {
         self.0.write().unwrap_or_else(PoisonError::into_inner).extend(id);
     }
 
+    /// Presents only this ID from now on.
+    pub(super) fn replace(&self, cluster: ClusterId) {
+        *self.0.write().unwrap_or_else(PoisonError::into_inner) =
+            Vec::from_iter(HeaderValue::try_from(cluster.to_string()));
+    }
+
     pub(crate) fn current(&self) -> Option<HeaderValue> {
         self.0.read().unwrap_or_else(PoisonError::into_inner).last().cloned()
     }

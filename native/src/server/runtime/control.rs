@@ -192,7 +192,14 @@ impl Machine for ControlMachine {
                 self.step(now, Input::Message { from, envelope: *envelope })
             }
             ControlInput::Speaks { node, address, level } => self.step(now, Input::Speaks { node, address, level }),
-            ControlInput::Refused { node, address, reason } => self.step(now, Input::Refused { node, address, reason }),
+            ControlInput::Refused { node, address, reason } => {
+                let due = self.step(now, Input::Refused { node, address, reason });
+                if let Some(ClusterId(id)) = self.cluster.filter(|_| self.node.duplicate_warning().is_some()) {
+                    // The clients of a copy must not follow its ring to the original cluster.
+                    self.cluster_ids.replace(ClusterId(!id));
+                }
+                due
+            }
             ControlInput::Shard(event) => self.step(now, Input::Shard(event)),
             ControlInput::Introduce { address, outcome } => {
                 let token = self.new_token();

@@ -10,7 +10,7 @@ use quorate_core::transaction::{Found, Revision, StrongAnswer, StrongQuery};
 
 use crate::server::http::error::ApiError;
 use crate::server::http::form::Form;
-use crate::server::http::health::authorization;
+use crate::server::http::identity::authorization;
 use crate::server::http::{App, response};
 
 /// The maximum body size, enough to list every node of the largest cluster.
