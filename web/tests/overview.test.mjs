@@ -119,7 +119,7 @@ test("a full disk is shown with its node", async (context) => {
 });
 
 test("a node that only this node cannot query is not called dead", async () => {
-  proxies.block(({ target, opening }) => target === "node-3" && opening.startsWith("GET /api/"));
+  proxies.block(({ target, opening }) => target === "node-3" && /^GET \/(api|health)/.test(opening));
   await banner(/node-3 does not respond to node-1/, /node-2 still sees node-3 as alive/, /is unknown/);
   await shows(".key-findings", /Unavailable eventual keys unknown/);
   assert.equal(await text(cell("node-3", "Keys")), "unknown");

@@ -165,16 +165,18 @@ impl Seeds {
 
     /// Returns true if this node takes no part in a bootstrap, and only sends join requests.
     fn is_passive(&self, context: &Context<impl Storage>) -> bool {
-        !context.has_cluster() && (self.is_bootstrap_external || self.is_contacted(context.now()))
+        !context.has_cluster() && self.is_bootstrap_external
+    }
+
+    /// Returns true if this node may belong to a running cluster. It then ignores polls, so that no node bootstraps.
+    fn blocks_bootstrap(&self, context: &Context<impl Storage>) -> bool {
+        !context.has_cluster() && self.is_contacted(context.now())
     }
 
     /// Polls if that is due. It has no timer of its own, because every node wakes several times a second.
     pub(super) fn on_time(&mut self, context: &mut Context<impl Storage>, membership: &Membership, standing: Standing) {
         let now = context.now();
-        if self.is_passive(context) {
-            return self.responded.clear();
-        }
-        if self.poll_due.is_none_or(|due| due > now) {
+        if self.is_passive(context) || self.poll_due.is_none_or(|due| due > now) {
             return;
         }
         let searched = now.since(*self.first_poll_at.get_or_insert(now));
@@ -196,10 +198,10 @@ impl Seeds {
         if report.is_established && !report.is_response {
             self.note_contact(context.now());
         }
-        if self.is_passive(context) {
+        let (now, is_own) = (context.now(), report.nonce == standing.nonce);
+        if self.is_passive(context) || self.blocks_bootstrap(context) && !report.is_response && !is_own {
             return;
         }
-        let (now, is_own) = (context.now(), report.nonce == standing.nonce);
         if !report.is_response && !is_own {
             let response = Report { is_response: true, ..self.own_report(context, standing, report.polled.clone()) };
             send(context, report.address.clone(), &response);
@@ -288,7 +290,9 @@ impl Seeds {
             None if self.configured.len() == 1 && !context.has_cluster() && !is_complete => Plan::TrySilentSeeds,
             _ if self.is_awaiting_responses(context.now()) => Plan::Wait,
             Some(best) if best.cluster.is_some() => Plan::Join(Vec::from([best.address.clone()])),
-            None if is_complete && has_waited && !context.has_cluster() => Plan::Bootstrap,
+            None if is_complete && has_waited && !context.has_cluster() && !self.blocks_bootstrap(context) => {
+                Plan::Bootstrap
+            }
             _ => Plan::TrySilentSeeds,
         }
     }

@@ -9,6 +9,7 @@ use core::time::Duration;
 use super::context::Context;
 use super::leader::discover_leader;
 use super::replica::Replica;
+use super::requests::NotReady;
 use crate::id::{ActorId, ClusterId, NodeId, SeatId};
 use crate::message::StrongMessage;
 use crate::time::Time;
@@ -57,7 +58,13 @@ impl Readiness {
         if self.is_ready || store.is_none() {
             return;
         }
-        let Some(group) = context.open_group() else { return self.note_unneeded() };
+        let Some(group) = context.open_group() else {
+            // A group that is about to open may start without this store.
+            let opens_soon = NotReady::of(context.layout()).is_some_and(|reason| reason.opens_soon);
+            let is_alone = context.layout().is_some_and(|layout| layout.len() == 1);
+            self.is_ready = !opens_soon || is_alone || !context.is_new_store() && self.is_leaderless(now);
+            return;
+        };
         let may_be_spare = context.layout().is_some_and(|layout| layout.len() > layout.voter_count());
         if let Some(replica) = replica {
             self.follow_replica(now, context.node(), replica);
@@ -71,7 +78,11 @@ impl Readiness {
         }
         let is_voter = |replica: &Replica| replica.raft.log().seats().may_vote(replica.raft.seat());
         let has_kept_data = !context.is_new_store() && (may_be_spare || replica.is_some_and(is_voter));
-        self.is_ready |= has_kept_data && now.since(self.leader_heard_at) >= LEADERLESS_AFTER;
+        self.is_ready |= has_kept_data && self.is_leaderless(now);
+    }
+
+    fn is_leaderless(&self, now: Time) -> bool {
+        now.since(self.leader_heard_at) >= LEADERLESS_AFTER
     }
 
     fn follow_replica(&mut self, now: Time, me: &NodeId, replica: &Replica) {

@@ -269,12 +269,13 @@ fn the_strong_keys_are_recovered_from_nodes_that_have_all_lost_wal_records() {
         node.wait_log("gives up its vote");
     }
     let node = &cluster.nodes[0];
-    cluster.nodes.iter().for_each(Node::wait_ready);
+    cluster.nodes.iter().for_each(|node| node.wait_log("to readmit its new store"));
     let force = |arguments: &[&str]| run(quorate(arguments).args(["--yes", "--endpoint", &node.address()])).status;
     assert!(force(&["layout", "force", "node-3"]).success());
     wait_until("the group is recovered", || force(&["strong", "force", "node-1", "node-2", "node-3"]).success());
     assert_eq!(read_strong(node), "acknowledged");
     cluster.wait_voters();
+    cluster.nodes.iter().for_each(Node::wait_ready);
     wait_until("every key is back", || count_readable(node, "?r=3", &keys) == keys.len());
 }
 

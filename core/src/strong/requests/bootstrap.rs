@@ -16,7 +16,7 @@ const ADVICE: &str = "retry shortly. This needs a majority of the owners: if hal
 pub(in crate::strong) struct NotReady {
     pub(in crate::strong) reason: String,
     /// True if requests should wait for the bootstrap.
-    pub(super) opens_soon: bool,
+    pub(in crate::strong) opens_soon: bool,
 }
 
 impl NotReady {

@@ -145,6 +145,8 @@ fn a_refusal_stays_visible_after_the_next_election() {
     world.apply(&Action::Heal);
     run_until(&mut world, |view| activity(view).in_flight.is_empty());
     world.apply(&Action::Elect { node: node("E") });
+    world.run_until(world.now() + Duration::from_millis(300));
+    world.apply(&Action::Elect { node: node("B") });
     run_until(&mut world, |view| group(view).leader().is_some());
     assert_readable(&model(&world));
     world.run_until(world.now() + Duration::from_secs(4));
