@@ -37,6 +37,7 @@ pub mod message;
 pub mod node;
 pub mod outage;
 pub mod planted;
+pub mod prefetch;
 pub mod raft;
 pub mod request;
 pub mod ring;

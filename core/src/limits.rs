@@ -121,6 +121,8 @@ pub const HAND_OFF_BYTES_MAX: u32 = 1_024 * 1_024;
 pub(crate) const PUSHES_MAX: usize = 4_096;
 /// The size of a shard's pushes in flight at which it starts no further one.
 pub(crate) const PUSH_BYTES_MAX: u64 = 64 * 1_024 * 1_024;
+/// Most messages and requests that wait for a shard's disk. Their values take at most [`VALUE_BYTES_UNDER_WAY_MAX`].
+pub const LOADING_MAX: usize = 4 * REQUESTS_MAX;
 /// Most inventories of [`PAGE_ROWS_MAX`] keys that a shard keeps until their pulls arrive.
 pub(crate) const INVENTORIES_MAX: usize = 32;
 /// Most nodes whose responses to seed polls a node keeps, and most addresses in one response.

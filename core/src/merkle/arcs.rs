@@ -13,6 +13,12 @@ use crate::sorted::SortedMap;
 pub struct Arcs(Vec<Span>);
 
 impl Arcs {
+    pub(crate) fn of(span: Span) -> Self {
+        let mut arcs = Self::default();
+        arcs.push(span);
+        arcs
+    }
+
     /// Returns, for each other owner, the arcs of the slice in which both it and `me` are primaries. Fallback nodes do
     /// not count, because they do not own the hints that they store.
     #[must_use]

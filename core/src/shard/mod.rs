@@ -16,6 +16,7 @@ mod counting;
 mod flow;
 mod interface;
 mod listing;
+mod load_queue;
 mod replica;
 mod report;
 mod requests;
@@ -31,6 +32,7 @@ use core::time::Duration;
 
 pub use self::interface::{Input, Output, Start};
 use self::listing::Listings;
+use self::load_queue::Waiter;
 use self::replica::{ReplicaWrite, RequestHeader};
 pub use self::report::SharedParts;
 use self::requests::Requests;
@@ -50,6 +52,7 @@ use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId, RequestId};
 use crate::message::{Answer, Envelope, Message, Refusal, ShardMessage};
 use crate::node::{Picture, StartError, ToShard};
+use crate::prefetch::{POLL_INTERVAL, Prefetch, Prefetcher};
 pub use crate::request::{Operation, Quorum, Reply, Request, Success};
 use crate::storage::{Seq, Storage, StorageError};
 use crate::time::Time;
@@ -75,6 +78,14 @@ impl<S: Storage> Shard<S> {
         Ok(Self { context, requests: Requests::default(), listings: Listings::default(), upkeep })
     }
 
+    /// Makes work wait for its rows, instead of blocking a step. Deliver [`Input::Timer`] when rows have been loaded.
+    pub fn enable_prefetch(&mut self)
+    where
+        S: Prefetch,
+    {
+        self.context.prefetcher = Prefetcher::enabled();
+    }
+
     /// Handles one input. Execute the outputs in order before the next step.
     ///
     /// # Panics
@@ -85,7 +96,7 @@ impl<S: Storage> Shard<S> {
             Input::Message { from, envelope } => self.on_message(&from, envelope),
             Input::Request { token, request } => self.requests.on_request(&mut self.context, token, request),
             Input::List { token, request } => self.listings.begin(&mut self.context, token, request),
-            Input::Timer => {}
+            Input::Timer => self.resume_loaded(),
             Input::Durable { upto } => self.on_durable(upto),
             Input::Wall(wall) => self.context.set_wall(wall),
             Input::Control(event) => self.on_control(event.0),
@@ -122,6 +133,37 @@ impl<S: Storage> Shard<S> {
         if !context.has_slice(slice) {
             return context.reject(from, "a message for a slice of another shard");
         }
+        self.serve_once_loaded(from, slice, message);
+    }
+
+    /// Retries everything that waits for rows, in order.
+    fn resume_loaded(&mut self) {
+        for (cause, waiter) in self.context.loading.take() {
+            self.context.effects.cause = cause;
+            match waiter {
+                Waiter::Message { from, slice, message } => self.serve_once_loaded(&from, slice, message),
+                Waiter::Request { id, .. } => self.requests.resume_loaded(&mut self.context, id),
+            }
+            self.run_tasks();
+        }
+    }
+
+    fn serve_once_loaded(&mut self, from: &NodeId, slice: Slice, message: ShardMessage) {
+        let context = &self.context;
+        let reads = || match &message {
+            ShardMessage::Forward { .. } | ShardMessage::ForwardAnswer { .. } | ShardMessage::ChangeAnswer { .. } => {}
+            ShardMessage::List(message) => listing::prefetch(context, slice, message),
+            message if let Some(key) = load_queue::key_of(message) => context.prefetch_for_replica(key, message),
+            message => self.upkeep.prefetch(context, from, slice, message),
+        };
+        if context.loading.precedes(from, slice, &message) || !context.is_loaded(reads) {
+            return self.context.wait_for_rows(Waiter::Message { from: from.clone(), slice, message });
+        }
+        self.serve(from, slice, message);
+    }
+
+    fn serve(&mut self, from: &NodeId, slice: Slice, message: ShardMessage) {
+        let context = &mut self.context;
         match message {
             ShardMessage::Read { request, layout, under, key } => {
                 context.serve_read(RequestHeader { from, request, layout }, under, &key);
@@ -173,6 +215,7 @@ impl<S: Storage> Shard<S> {
             ToShard::Entered => {
                 self.requests.end_all(&mut self.context);
                 self.listings.end_all(&mut self.context);
+                self.context.loading.take();
                 self.context.enter_cluster();
                 self.upkeep.on_task(&mut self.context, &Task::Entered);
             }
@@ -238,11 +281,11 @@ impl<S: Storage> Shard<S> {
                 Task::ClockReported => self.requests.on_clock_report(&mut self.context),
                 Task::Collect { slice, message } => {
                     let me = self.context.start.node.clone();
-                    self.upkeep.on_message(&mut self.context, &me, slice, ShardMessage::Collection(message));
+                    self.serve_once_loaded(&me, slice, ShardMessage::Collection(message));
                 }
                 Task::List { slice, message } => {
                     let me = self.context.start.node.clone();
-                    self.listings.on_message(&mut self.context, &me, slice, message);
+                    self.serve_once_loaded(&me, slice, ShardMessage::List(message));
                 }
                 task => self.upkeep.on_task(&mut self.context, &task),
             }
@@ -250,7 +293,8 @@ impl<S: Storage> Shard<S> {
     }
 
     fn schedule_wake(&mut self, upkeep_due: Option<Time>) {
-        let due = [self.requests.due(), self.listings.due(), upkeep_due].into_iter().flatten().min();
+        let poll_due = (!self.context.loading.is_empty()).then(|| self.context.effects.now + POLL_INTERVAL);
+        let due = [self.requests.due(), self.listings.due(), upkeep_due, poll_due].into_iter().flatten().min();
         if let Some(at) = due {
             let at = at.max(self.context.effects.now);
             self.context.effects.push(Output::Wake { at });

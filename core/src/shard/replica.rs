@@ -9,7 +9,7 @@ use crate::event::EventKind;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId, RequestId};
 use crate::layout::{Layout, LayoutId};
-use crate::message::{Answer, Refusal};
+use crate::message::{Answer, Refusal, ShardMessage};
 use crate::planted::PlantedBug;
 use crate::storage::Storage;
 
@@ -35,6 +35,19 @@ pub(super) struct ReplicaWrite<'a> {
 }
 
 impl<S: Storage> Context<S> {
+    /// Prefetches what a request to this replica reads.
+    pub(super) fn prefetch_for_replica(&self, key: &Key, message: &ShardMessage) {
+        let (at, hints) = (Position::of(key), self.hints());
+        match message {
+            ShardMessage::Hint { target, .. } => self.prefetch_hint(target, key),
+            ShardMessage::Read { .. } if !hints.is_empty() && !self.routing().rings.owns(&self.start.node, at) => {
+                hints.targets_in(at.slice()).for_each(|target| self.prefetch_hint(target, key));
+            }
+            ShardMessage::Read { .. } => self.prefetch_keys([key]),
+            _ => self.prefetch_for_write(key),
+        }
+    }
+
     /// Serves a read addressed to the owners of layout version `under`.
     pub(super) fn serve_read(&mut self, header: RequestHeader<'_>, under: u64, key: &Key) {
         let RequestHeader { from, request, layout } = header;

@@ -16,6 +16,7 @@ use crate::level::Level;
 use crate::message::{Envelope, Message, StrongMessage};
 use crate::node::{FromShard, NodeEvent, Picture};
 use crate::planted::{Planted, PlantedBug};
+use crate::prefetch::Prefetcher;
 use crate::rng::Rng;
 use crate::storage::Seq;
 use crate::time::{Time, WallTime};
@@ -24,6 +25,9 @@ use crate::time::{Time, WallTime};
 #[derive(Clone, Debug)]
 pub(super) struct Context<S> {
     pub(super) storage: S,
+    pub(super) prefetcher: Prefetcher<S>,
+    /// True if some work has had to wait for rows since the last timer.
+    pub(super) is_loading: bool,
     pub(super) rng: Rng,
     pub(super) effects: Effects<Output>,
     pub(super) wall: WallTime,
@@ -41,7 +45,26 @@ impl<S> Context<S> {
         // The lower numbers belong to the shards.
         let effects = Effects::new(start.node.clone(), start.boot, u64::MAX, start.config.trace);
         let (wall, picture, held, durable, saved) = Default::default();
-        Self { storage, rng, effects, wall, picture, start, held, durable, saved }
+        Self {
+            storage,
+            prefetcher: Prefetcher::DISABLED,
+            is_loading: false,
+            rng,
+            effects,
+            wall,
+            picture,
+            start,
+            held,
+            durable,
+            saved,
+        }
+    }
+
+    /// Makes a dry run of reads; see [`crate::prefetch`]. After a miss, the next timer comes soon.
+    pub(super) fn is_loaded<T>(&mut self, reads: impl Fn(&S) -> T) -> bool {
+        let is_loaded = self.prefetcher.is_loaded(&self.storage, || reads(&self.storage));
+        self.is_loading |= !is_loaded;
+        is_loaded
     }
 
     pub(super) const fn now(&self) -> Time {

@@ -49,6 +49,7 @@ pub(crate) use self::state_machine::{key_of, model};
 pub use self::status::{SeatStatus, StrongStatus};
 use crate::effects::Outputs;
 use crate::node::StartError;
+use crate::prefetch::{POLL_INTERVAL, Prefetch, Prefetcher};
 use crate::rng::Rng;
 use crate::storage::{Storage, StorageError};
 use crate::time::{Time, WallTime};
@@ -102,6 +103,14 @@ impl<S: Storage> Strong<S> {
             #[cfg(feature = "sim")]
             applied: Default::default(),
         })
+    }
+
+    /// Makes work wait for its rows, instead of blocking a step. Deliver [`Input::Timer`] when rows have been loaded.
+    pub fn enable_prefetch(&mut self)
+    where
+        S: Prefetch,
+    {
+        self.context.prefetcher = Prefetcher::enabled();
     }
 
     /// Handles one input. Execute the outputs in order before the next step.
@@ -164,8 +173,12 @@ impl<S: Storage> Strong<S> {
     fn on_time(&mut self) -> Result<(), StorageError> {
         let Self { context, membership, requests, leadership, recovery, .. } = self;
         let now = context.now();
+        let was_loading = core::mem::take(&mut context.is_loading);
         if let Some(replica) = membership.replica_mut() {
             replica.raft.on_time(now);
+            if was_loading {
+                leadership.resume_loaded(context, replica)?;
+            }
             if replica.manage_space(context) {
                 requests.pending.postpone_local();
             }
@@ -204,6 +217,7 @@ impl<S: Storage> Strong<S> {
         if let Some(replica) = membership.replica_mut() {
             requests.run_programs(context, replica)?;
             requests.flush(context, replica);
+            replica.prefetch_entries(context);
         }
         Ok(())
     }
@@ -268,7 +282,8 @@ impl<S: Storage> Strong<S> {
         let is_idle = self.membership.is_empty() && self.requests.pending.count() == 0 && self.not_ready().is_none();
         let upkeep_due = if is_idle { self.upkeep_due + IDLE_PAUSE } else { self.upkeep_due };
         let raft = replica.map(|replica| if replica.can_apply() { now } else { replica.raft.next_wake() });
-        [raft, self.requests.next_due(&self.context, replica)].into_iter().flatten().fold(upkeep_due, Time::min)
+        let poll = self.context.is_loading.then(|| now + POLL_INTERVAL);
+        [raft, poll, self.requests.next_due(&self.context, replica)].into_iter().flatten().fold(upkeep_due, Time::min)
     }
 
     /// Returns the store.

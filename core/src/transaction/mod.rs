@@ -227,6 +227,12 @@ impl Transaction {
         self.conditions.len() + self.then.len() + self.otherwise.len()
     }
 
+    /// Returns the key of each condition and operation.
+    pub(crate) fn all_keys(&self) -> impl Iterator<Item = &StrongKey> {
+        let conditions = self.conditions.iter().map(|condition| &condition.key);
+        conditions.chain(self.then.iter().chain(&self.otherwise).map(Op::key))
+    }
+
     /// Checks the size limits.
     ///
     /// # Errors

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use quorate_core::membership::State;
 use quorate_core::sim::{
-    Action, ClientOperation, DiskFate, Fault, Mode, Schedule, Setting, Tally, World, fingerprint, node_name,
+    Action, ClientOperation, DiskFate, Fault, Mode, SLOW_READ_SEEDS, Schedule, Setting, Tally, World, fingerprint,
+    node_name,
 };
 use quorate_core::view::OutcomeView;
 use quorate_protocol::node;
@@ -214,6 +215,13 @@ fn all_invariants_hold_under_any_faults() {
     assert!(written > 20_000, "only {written} writes were acknowledged: the schedules test nothing");
     let kinds = tally.faults.len();
     assert!(kinds >= 18, "only {kinds} kinds of faults: {:?}", tally.faults);
+}
+
+#[test]
+fn all_invariants_hold_while_work_waits_for_slow_reads() {
+    for mode in [Mode::Safety, Mode::Liveness, Mode::Reconfiguration, Mode::Strong, Mode::Crdt] {
+        swarm(mode, SLOW_READ_SEEDS.start..SLOW_READ_SEEDS.start + 4);
+    }
 }
 
 #[test]

@@ -19,6 +19,7 @@ mod diagnosis;
 mod events;
 mod examples;
 mod history;
+mod hung_reads;
 mod identity;
 mod inspect_keys;
 mod interface;

@@ -16,6 +16,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+pub(super) use self::owner::prefetch;
 use self::owner::{ListQuery, serve};
 use self::page::{Object, Part, Verdict, evaluate};
 use super::clocks;

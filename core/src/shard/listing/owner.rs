@@ -27,6 +27,15 @@ pub(super) struct ListQuery {
     pub(super) parts: Vec<ListPart>,
 }
 
+/// Prefetches what [`serve`] reads for a message.
+pub(in crate::shard) fn prefetch<S: Storage>(context: &Context<S>, slice: Slice, message: &ListMessage) {
+    let ListMessage::Ask { wanted, parts, .. } = message else { return };
+    let differs =
+        |part: &&ListPart| part.known.is_none_or(|known| known != context.prefetch_sums(slice, &Arcs::of(part.span())));
+    let spans = parts.iter().filter(differs).map(|part| part.span());
+    context.prefetch_spans(slice, spans, wanted.rows_max.clamp(1, limits::STEP_ROWS_MAX));
+}
+
 /// Responds to a query once everything in the response is durable.
 pub(super) fn serve<S: Storage>(context: &mut Context<S>, from: &NodeId, slice: Slice, query: &ListQuery) {
     let (Some(first), Some(last)) = (query.parts.first(), query.parts.last()) else { return };
@@ -103,9 +112,7 @@ impl Reader<'_> {
         }
         self.rows_left -= rows;
         self.rows += rows;
-        let mut arcs = Arcs::default();
-        arcs.push(span);
-        Ok(context.sums_on(self.slice, &arcs, [TreeNode::ROOT])?[0])
+        Ok(context.sums_on(self.slice, &Arcs::of(span), [TreeNode::ROOT])?[0])
     }
 
     /// Lists the objects of a range, within the remaining budget.

@@ -19,6 +19,7 @@ use crate::limits;
 use crate::node::Picture;
 use crate::request::{Operation, Reply};
 use crate::shard::clocks;
+use crate::shard::load_queue::Waiter;
 use crate::shard::store::Context;
 use crate::storage::Storage;
 
@@ -86,11 +87,21 @@ impl<S: Storage> Coordinator<'_, S> {
     }
 
     /// Coordinates the request if this node owns the key, and otherwise forwards it.
-    fn route(&mut self) {
+    pub(super) fn route(&mut self) {
         if !self.picture.rings.will_own(&self.picture.me, self.at()) {
             return self.forward_request();
         }
-        let request = &self.operation.request;
+        let (request, context) = (&self.operation.request, &*self.context);
+        // A read need not wait for the local replica, because the others may make up its quorum.
+        let is_ready = match request.operation {
+            Operation::Get => !context.loading.has_request(&request.key),
+            _ => {
+                !context.loading.has_key(&request.key) && context.is_loaded(|| context.prefetch_for_write(&request.key))
+            }
+        };
+        if !is_ready {
+            return self.context.wait_for_rows(Waiter::Request { id: self.operation.id, key: request.key.clone() });
+        }
         match &request.operation {
             Operation::Get => self.begin_reading(),
             // Last-writer-wins and idempotency keys need a read first, to find the versions to replace or an earlier

@@ -181,6 +181,11 @@ impl Requests {
         }
     }
 
+    /// Continues a request that has waited for its row, unless it has ended in the meantime.
+    pub(super) fn resume_loaded<S: Storage>(&mut self, context: &mut Context<S>, id: RequestId) {
+        self.with(context, id, |coordinator| coordinator.route());
+    }
+
     /// Starts a write that has reached the head of its key's queue, unless it has ended in the meantime.
     pub(super) fn start_queued<S: Storage>(&mut self, context: &mut Context<S>, id: RequestId) {
         if self.operations.get(&id).is_some_and(|operation| matches!(operation.stage, Stage::Queued)) {

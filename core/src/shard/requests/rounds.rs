@@ -21,6 +21,7 @@ use crate::message::{Answer, Refusal, ShardMessage};
 use crate::node::FromShard;
 use crate::planted::PlantedBug;
 use crate::request::Operation;
+use crate::shard::load_queue::Waiter;
 use crate::shard::replica::{ReplicaWrite, RequestHeader};
 use crate::shard::task::Task;
 use crate::sorted::SortedSet;
@@ -154,7 +155,14 @@ impl<S: Storage> Coordinator<'_, S> {
         }
         self.reschedule();
         let from = &self.picture.me;
+        let key = &self.operation.request.key;
         match own {
+            Some(message @ ShardMessage::Read { .. })
+                if matches!(self.operation.request.operation, Operation::Get)
+                    && (self.context.loading.has_key(key) || !self.context.is_key_loaded(key)) =>
+            {
+                self.context.wait_for_rows(Waiter::Message { from: from.clone(), slice, message });
+            }
             Some(ShardMessage::Write { request, layout, key, set, fresh }) => {
                 let write = ReplicaWrite { key: &key, set: &set, fresh };
                 self.context.serve_write(RequestHeader { from, request, layout }, write, self.held.take());
@@ -222,6 +230,10 @@ impl<S: Storage> Coordinator<'_, S> {
         let at = self.at();
         if self.picture.rings.owns(from, at) {
             return Ok(Answer::Holds { set, synced });
+        }
+        if !self.context.is_key_loaded(&self.operation.request.key) {
+            // The response is ignored, and the request retried.
+            return Err(Refusal::NotSynced);
         }
         let held = self.context.peek(&self.operation.request.key).map_err(Refusal::Storage)?;
         Ok(Answer::Holds { set: self.context.strip(at, &held, &set).into_owned(), synced })

@@ -22,9 +22,11 @@ use crate::id::{Key, NodeId, RequestId, TraceId};
 use crate::message::{CollectionMessage, Envelope, Message, ShardMessage};
 use crate::node::{FromShard, NodeEvent, Picture, StartError};
 use crate::planted::{Planted, PlantedBug};
+use crate::prefetch::Prefetcher;
 use crate::shard::clocks::Clocks;
 use crate::shard::flow::Flow;
 use crate::shard::interface::{Output, Start};
+use crate::shard::load_queue::LoadQueue;
 use crate::shard::task::Task;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::{Batch, Seq, Storage, StorageError};
@@ -48,6 +50,8 @@ pub(in crate::shard) struct Context<S> {
     pub(in crate::shard) flow: Flow,
     next_request: u64,
     pub(in crate::shard) storage: S,
+    pub(in crate::shard) prefetcher: Prefetcher<S>,
+    pub(in crate::shard) loading: LoadQueue,
     pub(super) barrier: Barrier,
     /// The dot issuer of each slice.
     pub(super) issuers: BySlice<Issuer>,
@@ -93,6 +97,8 @@ impl<S: Storage> Context<S> {
             clocks: Clocks::new(now),
             flow: Flow::default(),
             next_request: first_request(&start),
+            prefetcher: Prefetcher::DISABLED,
+            loading: LoadQueue::default(),
             barrier: Barrier::default(),
             issuers: rows.issuers,
             leasing: SortedMap::new(),

@@ -68,10 +68,14 @@ impl<S: Storage> Context<S> {
         self.later(Task::WantFloor { slice, floor: below });
     }
 
-    /// Folds the keys that were waiting for a slice's floor, since no request may ever read them.
-    pub(in crate::shard) fn fold_waiting(&mut self, slice: Slice) {
+    /// Folds the keys that were waiting for a slice's floor, since no request may ever read them. Returns false if
+    /// they are not loaded yet.
+    pub(in crate::shard) fn fold_waiting(&mut self, slice: Slice) -> bool {
         let floor = self.floor(slice);
         let keys: Vec<Key> = self.long_keys.reached_by(slice, &floor).take(FOLDED_MAX).cloned().collect();
+        if !self.is_loaded(|| self.prefetch_keys(&keys)) {
+            return false;
+        }
         for key in keys {
             let Ok(before) = self.load(&key) else { continue };
             let mut set = before.clone();
@@ -81,6 +85,7 @@ impl<S: Storage> Context<S> {
                 let _ = self.store(&key, &before, &set);
             }
         }
+        true
     }
 
     /// Folds the context that a client sent with a write.

@@ -18,6 +18,7 @@ mod long_keys;
 mod lost;
 pub(super) mod marks;
 mod objects;
+mod prefetch;
 pub(super) mod probes;
 mod responses;
 pub(super) mod rows;

@@ -280,11 +280,14 @@ pub(in crate::shard) fn merge(held: &mut SiblingSet, set: &SiblingSet) -> Result
 }
 
 pub(crate) fn load<S: Storage>(storage: &S, key: &Key) -> Result<SiblingSet, StorageError> {
-    let read = |place: &[u8]| match storage.get(Space::Objects, place)? {
+    with_object_key(key, |place| match storage.get(Space::Objects, place)? {
         Some(row) => decode(place, &row),
         None => Ok(SiblingSet::default()),
-    };
-    // Avoid allocating the storage key of a typical key.
+    })
+}
+
+/// Calls `read` with [`object_key`], without allocating that of a typical key.
+pub(super) fn with_object_key<T>(key: &Key, read: impl FnOnce(&[u8]) -> T) -> T {
     let mut buffer = [0; 64];
     let Some(place) = buffer.get_mut(..8 + key.as_bytes().len()) else { return read(&object_key(key)) };
     place[..8].copy_from_slice(&Position::of(key).0.to_be_bytes());

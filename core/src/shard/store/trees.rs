@@ -24,9 +24,10 @@ use crate::limits;
 use crate::merkle::{Arcs, Sum, Tree, TreeNode};
 use crate::node::FromShard;
 use crate::planted::PlantedBug;
+use crate::prefetch::POLL_INTERVAL;
 use crate::ring::Span;
 use crate::shard::task::Task;
-use crate::storage::{Batch, PageLimit, Seq, Space, Storage, StorageError};
+use crate::storage::{Batch, Page, PageLimit, Seq, Space, Storage, StorageError};
 use crate::time::Time;
 
 /// The pause between two pages of a rebuild, which gives client requests priority.
@@ -203,6 +204,13 @@ impl<S: Storage> Context<S> {
         Ok(sums)
     }
 
+    /// Sums part of a leaf in a dry run.
+    pub(super) fn peek_sum_of_part(&self, slice: Slice, part: Span) -> Sum {
+        let state = &self.trees[slice];
+        let mut cached = state.cut.get(&part).map(|sums| (part, *sums)).into_iter().collect();
+        sum_of_part(&self.storage, &state.tree, &mut cached, part, &mut Vec::new()).unwrap_or(Sum::EMPTY)
+    }
+
     pub(in crate::shard) fn tree(&self, slice: Slice) -> &SliceTree {
         &self.trees[slice]
     }
@@ -247,9 +255,24 @@ impl<S: Storage> Context<S> {
         }
     }
 
+    fn prefetch_rebuild(&self, slice: Slice) {
+        let end = rows::bounds(slice).1;
+        let from = self.trees[slice].rebuild.as_ref().and_then(|rebuild| rebuild.from.as_ref());
+        if from.is_none_or(|from| !self.prefetch_page(from, end.as_ref().map(|end| &end[..]), REBUILD_PAGE.rows).more) {
+            let _ = self.tree_rows(slice);
+        }
+    }
+
+    fn tree_rows(&self, slice: Slice) -> Result<Page, StorageError> {
+        let (first, end) = rows::tree_bounds(slice);
+        let all = PageLimit { rows: u32::from(crate::merkle::LEAVES) + 1, bytes: u32::MAX };
+        self.storage.scan(Space::Tree, &first, Some(&end), all)
+    }
+
     /// Reads the next page of a rebuild, or installs the finished tree.
     fn advance_rebuild(&mut self, slice: Slice) -> Result<(), StorageError> {
-        let due = self.effects.now + REBUILD_PAUSE;
+        let is_loaded = self.is_loaded(|| self.prefetch_rebuild(slice));
+        let due = self.effects.now + if is_loaded { REBUILD_PAUSE } else { POLL_INTERVAL };
         let state = self.trees.get_mut(slice).expect("a slice of this shard");
         let Some(rebuild) = &mut state.rebuild else { return Ok(()) };
         rebuild.due = due;
@@ -260,6 +283,9 @@ impl<S: Storage> Context<S> {
                 let state = self.trees.get_mut(slice).expect("a slice of this shard");
                 state.rebuild.iter_mut().for_each(|rebuild| rebuild.marked = true);
             });
+        }
+        if !is_loaded {
+            return Ok(());
         }
         let Some(from) = rebuild.from.take() else { return self.finish_rebuild(slice) };
         let end = rows::bounds(slice).1;
@@ -282,12 +308,10 @@ impl<S: Storage> Context<S> {
 
     fn finish_rebuild(&mut self, slice: Slice) -> Result<(), StorageError> {
         let mut batch = Batch::default();
-        let (first, end) = rows::tree_bounds(slice);
-        let all = PageLimit { rows: u32::from(crate::merkle::LEAVES) + 1, bytes: u32::MAX };
-        match self.storage.scan(Space::Tree, &first, Some(&end), all) {
+        match self.tree_rows(slice) {
             // The keys in a corrupt block are unknown, so remove every possible one.
             Err(StorageError::Corrupt(_)) => {
-                batch.remove(Space::Tree, first.to_vec());
+                batch.remove(Space::Tree, rows::tree_bounds(slice).0.to_vec());
                 (0..crate::merkle::LEAVES).for_each(|leaf| rows::put_leaf(&mut batch, slice, leaf, Sum::EMPTY));
             }
             page => page?.rows.into_iter().for_each(|(key, _)| batch.remove(Space::Tree, key)),

@@ -37,6 +37,18 @@ pub(super) struct Group {
     pub(super) bytes: usize,
 }
 
+/// Prefetches what [`find`] reads.
+pub(super) fn prefetch<S: Storage>(context: &Context<S>, slice: Slice, arcs: &Arcs, question: &Question) {
+    match question {
+        Question::Root(_) | Question::Below(_) => _ = context.prefetch_sums(slice, arcs),
+        Question::Entries(listings) => {
+            let parts = listings.iter().flat_map(|listing| arcs.within(listing.span()));
+            context.prefetch_spans(slice, parts, limits::STEP_ROWS_MAX);
+        }
+        Question::Again(entries) => context.prefetch_positions(entries.iter().map(|entry| entry.at)),
+    }
+}
+
 pub(super) fn find<S: Storage>(
     context: &mut Context<S>,
     slice: Slice,

@@ -30,6 +30,8 @@ pub(super) struct Exchange {
     pub(super) asked: Awaiting,
     pub(super) sent_at: Time,
     pub(super) due: Time,
+    /// True if the next request waits for rows.
+    pub(super) is_loading: bool,
     pub(super) cause: Option<EventId>,
     /// Tree nodes that differ and still have to be searched.
     pub(super) nodes: BTreeSet<TreeNode>,
@@ -59,10 +61,23 @@ pub(super) enum Awaiting {
 pub(super) enum Next {
     Ask(Question, Awaiting),
     Wait,
+    /// Retry once the rows are loaded.
+    Load,
     Done,
 }
 
 impl Exchange {
+    /// Prefetches what the next step of the descent reads.
+    fn prefetch<S: Storage>(&self, context: &Context<S>, arcs: &Arcs) {
+        if self.nodes.is_empty() {
+            let spans = self.spans.iter().map(|(first, last)| Span { first: *first, last: *last });
+            let shared = spans.filter(|span| arcs.within(*span).next().is_some()).take(limits::EXCHANGE_NODES_MAX);
+            context.prefetch_spans(self.slice, shared.flat_map(|span| arcs.within(span)), limits::STEP_ROWS_MAX);
+        } else {
+            context.prefetch_sums(self.slice, arcs);
+        }
+    }
+
     pub(super) fn may_get_response<S: Storage>(&self, context: &mut Context<S>, peer: &NodeId) -> bool {
         !matches!(self.asked, Awaiting::Root)
             && context.effects.now.since(self.sent_at) < LATE_RESPONSE_TIMEOUT
@@ -121,6 +136,9 @@ pub(super) fn next_step<S: Storage>(
     if matches!(exchange.asked, Awaiting::RecheckDelay | Awaiting::Again(_) | Awaiting::Pushes)
         && !exchange.found.is_empty()
     {
+        if !context.is_loaded(|| context.prefetch_positions(exchange.found.iter().map(|found| found.at))) {
+            return Ok(Next::Load);
+        }
         let again = unchanged_differences(context, exchange)?;
         if !again.is_empty() {
             let entries = again.iter().map(|found| Entry { at: found.at, digest: found.answerer }).collect();
@@ -131,6 +149,9 @@ pub(super) fn next_step<S: Storage>(
         let searched = exchange.nodes.is_empty() && exchange.spans.is_empty();
         if exchange.found.len() >= limits::EXCHANGE_KEYS_MAX || searched && !exchange.found.is_empty() {
             return Ok(Next::Wait);
+        }
+        if !context.is_loaded(|| exchange.prefetch(context, arcs)) {
+            return Ok(Next::Load);
         }
         if !exchange.nodes.is_empty() {
             let nodes = digests_below(context, exchange, arcs)?;

@@ -17,7 +17,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::compare::{find, group};
+use super::compare::{self, find, group};
 use super::descent::{Awaiting, Exchange, Next, next_step};
 use super::job::{Job, RoutingChange};
 use super::probes;
@@ -30,6 +30,7 @@ use crate::id::{Key, NodeId, RequestId};
 use crate::limits;
 use crate::merkle::{Arcs, Sum, TreeNode};
 use crate::message::{ExchangeMessage, Finding, Question, Refusal, ShardMessage};
+use crate::prefetch::POLL_INTERVAL;
 use crate::shard::replica::RequestHeader;
 use crate::shard::store::{Context, rows};
 use crate::sorted::{SortedMap, SortedSet};
@@ -57,6 +58,8 @@ pub(super) struct Exchanges {
     /// The exchanges in progress, at most one per peer.
     running: SortedMap<NodeId, Exchange>,
     batches: Option<RootBatches>,
+    /// The exchanges whose roots wait for rows, with the time of the next attempt.
+    loading: BTreeMap<(NodeId, Slice), Time>,
 }
 
 impl Exchanges {
@@ -153,7 +156,12 @@ impl Exchanges {
             return None;
         }
         let shared = self.shared(context, slice);
-        let sums = context.sums_on(slice, shared.get(peer)?, [TreeNode::ROOT]);
+        let arcs = shared.get(peer)?;
+        if !context.is_loaded(|| context.prefetch_sums(slice, arcs)) {
+            self.loading.insert((peer.clone(), slice), context.effects.now + POLL_INTERVAL);
+            return None;
+        }
+        let sums = context.sums_on(slice, arcs, [TreeNode::ROOT]);
         sums.map(|sums| sums[0].unwrap_or(UNKNOWN)).map_err(|error| context.note_failure(&error)).ok()
     }
 
@@ -181,6 +189,7 @@ impl Exchanges {
             asked: Awaiting::Root,
             sent_at: context.effects.now,
             due: context.effects.now,
+            is_loading: false,
             cause: context.effects.cause,
             nodes: BTreeSet::new(),
             spans: BTreeMap::new(),
@@ -217,7 +226,7 @@ impl Exchanges {
         result: Result<Finding, Refusal>,
     ) {
         let Some(exchange) = self.running.get_mut(from).filter(|exchange| exchange.request == request) else { return };
-        if matches!(exchange.asked, Awaiting::RecheckDelay | Awaiting::Pushes) {
+        if exchange.is_loading || matches!(exchange.asked, Awaiting::RecheckDelay | Awaiting::Pushes) {
             return;
         }
         exchange.cause = context.effects.cause;
@@ -241,6 +250,7 @@ impl Exchanges {
     fn advance<S: Storage>(&mut self, context: &mut Context<S>, peer: &NodeId) {
         let Some(mut exchange) = self.running.remove(peer) else { return };
         context.effects.cause = exchange.cause;
+        exchange.is_loading = false;
         let all = exchange.arcs.clone();
         let Some(arcs) = all.get(peer) else { return };
         if !context.can_compare(exchange.slice) {
@@ -260,6 +270,10 @@ impl Exchanges {
             Ok(Next::Wait) => {
                 exchange.asked = Awaiting::RecheckDelay;
                 exchange.due = context.effects.now + RECHECK_DELAY;
+                self.running.insert(peer.clone(), exchange);
+            }
+            Ok(Next::Load) => {
+                (exchange.is_loading, exchange.due) = (true, context.effects.now + POLL_INTERVAL);
                 self.running.insert(peer.clone(), exchange);
             }
             Ok(Next::Done) => {
@@ -371,13 +385,36 @@ impl Job for Exchanges {
 
     fn due<S: Storage>(&self, _: &Context<S>) -> Option<Time> {
         let turn = self.due.first().map(|(at, _)| *at);
-        turn.into_iter().chain(self.running.values().map(|exchange| exchange.due)).min()
+        turn.into_iter()
+            .chain(self.running.values().map(|exchange| exchange.due))
+            .chain(self.loading.values().copied())
+            .min()
+    }
+
+    fn prefetch<S: Storage>(&self, context: &Context<S>, from: &NodeId, slice: Slice, message: &ShardMessage) {
+        match message {
+            ShardMessage::Exchange(ExchangeMessage::Ask { question, .. }) if context.can_compare(slice) => {
+                let compute = || Arc::new(Arcs::shared(context.routing().rings.ring(), slice, &context.start.node));
+                if let Some(arcs) = self.shared.get(&slice).map_or_else(compute, Arc::clone).get(from) {
+                    compare::prefetch(context, slice, arcs, question);
+                }
+            }
+            ShardMessage::Exchange(ExchangeMessage::Answer {
+                result: Ok(Finding::Again { differing, .. }), ..
+            }) => {
+                context.prefetch_positions(differing.iter().copied());
+            }
+            _ => {}
+        }
     }
 
     fn on_time<S: Storage>(&mut self, context: &mut Context<S>) {
         let now = context.effects.now;
         let interval = context.start.config.repair.exchange_interval.max(INTERVAL_MIN);
-        let mut turns = false;
+        let mut turns = !self.loading.is_empty();
+        for (peer, slice) in core::mem::take(&mut self.loading).into_keys() {
+            self.waiting.entry(peer).or_default().insert(slice);
+        }
         while let Some(&(at, slice)) = self.due.first()
             && at <= now
         {
@@ -392,6 +429,7 @@ impl Job for Exchanges {
             let exchange = self.running.get_mut(&peer).expect("it is due");
             match exchange.asked {
                 Awaiting::RecheckDelay | Awaiting::Pushes => self.advance(context, &peer),
+                _ if exchange.is_loading => self.advance(context, &peer),
                 _ if exchange.may_get_response(context, &peer) => exchange.due = now + probes::CHECK_INTERVAL,
                 _ => self.abort(context, &peer),
             }

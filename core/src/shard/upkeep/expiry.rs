@@ -10,6 +10,7 @@ use crate::hash::Slice;
 use crate::id::Key;
 use crate::limits;
 use crate::planted::PlantedBug;
+use crate::prefetch::POLL_INTERVAL;
 use crate::shard::store::{Context, rows};
 use crate::shard::task::Task;
 use crate::storage::{Storage, StorageError};
@@ -49,6 +50,10 @@ impl ExpiryScan {
         };
         let begin = || Reading { from: rows::expiry_bounds(slice, WallTime::default()).0, keys: 0, bytes: 0 };
         let mut reading = self.reading.take().unwrap_or_else(begin);
+        if !context.is_loaded(|| prefetch_page(context, slice, &reading.from)) {
+            (self.reading, self.due) = (Some(reading), context.effects.now + POLL_INTERVAL);
+            return;
+        }
         match read_page(context, slice, &mut reading) {
             Ok((true, dropped)) => {
                 self.reading = Some(reading);
@@ -62,6 +67,19 @@ impl ExpiryScan {
     }
 }
 
+/// Returns the time by which a value must have expired to be dropped.
+fn long_ago<S: Storage>(context: &Context<S>) -> WallTime {
+    let trusted =
+        if context.has_bug(PlantedBug::ListDroppedValues) { context.wall_now() } else { context.trusted_time() };
+    trusted.before(context.start.config.repair.collect_after * GRACE_FACTOR)
+}
+
+fn prefetch_page<S: Storage>(context: &Context<S>, slice: Slice, from: &[u8]) {
+    context.prefetch_expiry_index(slice, from, limits::STEP_WRITES_MAX);
+    let (page, _) = context.expired_keys(slice, from, long_ago(context), limits::STEP_WRITES_MAX).unwrap_or_default();
+    context.prefetch_keys(page.iter().filter(|entry| entry.bytes > 0).map(|entry| &entry.key));
+}
+
 /// Drops the long-expired values in one page, and counts the others. Returns whether more pages follow, and the number
 /// of keys whose values were dropped.
 fn read_page<S: Storage>(
@@ -69,9 +87,7 @@ fn read_page<S: Storage>(
     slice: Slice,
     reading: &mut Reading,
 ) -> Result<(bool, usize), StorageError> {
-    let now = context.wall_now();
-    let trusted = if context.has_bug(PlantedBug::ListDroppedValues) { now } else { context.trusted_time() };
-    let long_ago = trusted.before(context.start.config.repair.collect_after * GRACE_FACTOR);
+    let (now, long_ago) = (context.wall_now(), long_ago(context));
     let (page, next) = context.expired_keys(slice, &reading.from, now, limits::STEP_WRITES_MAX)?;
     let mut dropped = 0;
     for ending in page {

@@ -18,10 +18,12 @@ use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId, RequestId};
 use crate::layout::LayoutId;
 use crate::limits;
-use crate::message::{Answer, Refusal};
+use crate::message::{Answer, Refusal, ShardMessage};
 use crate::node::{FromShard, Picture};
 use crate::planted::PlantedBug;
+use crate::prefetch::POLL_INTERVAL;
 use crate::ring::Ring;
+use crate::shard::load_queue::Waiter;
 use crate::shard::replica::RequestHeader;
 use crate::shard::store::{Context, hint_rows, rows};
 use crate::shard::task::Task;
@@ -106,6 +108,10 @@ impl Delivery {
         };
         let limit = PageLimit { rows: limits::HAND_OFFS_MAX, bytes: limits::HAND_OFF_BYTES_MAX };
         let from = place.from.take().unwrap_or_default();
+        if !context.is_loaded(|| context.hints_from((place.slice, &place.target), &from, limit)) {
+            (self.place, self.due) = (Some(Cursor { from: Some(from), ..place }), Some(now + POLL_INTERVAL));
+            return;
+        }
         match context.hints_from((place.slice, &place.target), &from, limit) {
             Ok(page) => {
                 place.all_blocked &= self.send_page(context, &picture, &page);
@@ -203,7 +209,10 @@ impl Delivery {
         for node in waiting {
             let request = context.new_request();
             self.in_flight.insert(request, place.clone());
-            if node == context.start.node {
+            if node == context.start.node && !context.is_key_loaded(&key) {
+                let message = ShardMessage::HandOff { request, layout, key: key.clone(), set: hint.set.clone() };
+                context.wait_for_rows(Waiter::Message { from: node, slice: at.slice(), message });
+            } else if node == context.start.node {
                 context.serve_hand_off(RequestHeader { from: &node, request, layout }, &key, &hint.set);
             } else {
                 pushes::push(context, node, request, key.clone(), hint.set.clone());
@@ -258,6 +267,14 @@ impl Job for Delivery {
 
     fn waiting_since<S: Storage>(&self, _: &Context<S>) -> Option<Time> {
         self.undelivered_since.values().copied().min()
+    }
+
+    fn prefetch<S: Storage>(&self, context: &Context<S>, _: &NodeId, _: Slice, message: &ShardMessage) {
+        if let ShardMessage::Answer { request, .. } = message
+            && let Some(Ok((target, key))) = self.in_flight.get(request).map(|place| hint_rows::read_place(place))
+        {
+            context.prefetch_hint(&target, &key);
+        }
     }
 
     fn on_time<S: Storage>(&mut self, context: &mut Context<S>) {

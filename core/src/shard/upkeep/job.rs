@@ -26,6 +26,9 @@ pub(super) trait Job: Sized {
     /// Does all work that is due. A job cannot rely on being called before the time that `due` returns.
     fn on_time<S: Storage>(&mut self, context: &mut Context<S>);
 
+    /// Prefetches what handling a message or a response reads, if it belongs to this job.
+    fn prefetch<S: Storage>(&self, _context: &Context<S>, _from: &NodeId, _slice: Slice, _message: &ShardMessage) {}
+
     /// Handles a peer's message if it belongs to this job, and otherwise returns it.
     fn on_message<S: Storage>(
         &mut self,

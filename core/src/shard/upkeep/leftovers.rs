@@ -21,9 +21,10 @@ use crate::id::{Key, NodeId, RequestId};
 use crate::layout::{LayoutId, bit};
 use crate::limits;
 use crate::merkle::Sum;
-use crate::message::{Answer, Refusal, ShardMessage};
+use crate::message::{Answer, FLOW_CONTROL, Refusal, ShardMessage};
 use crate::node::FromShard;
 use crate::planted::PlantedBug;
+use crate::prefetch::POLL_INTERVAL;
 use crate::ring::{Ring, Span};
 use crate::shard::replica::RequestHeader;
 use crate::shard::store::{Context, rows};
@@ -70,6 +71,21 @@ struct Search {
 impl Search {
     fn new(slice: Slice, due: Time) -> Self {
         Self { from: rows::bounds(slice).0.to_vec(), due, offer: None, again: None }
+    }
+
+    /// Prefetches the objects of the current offer, or else of the next.
+    fn prefetch<S: Storage>(&self, context: &Context<S>, slice: Slice) {
+        if let Some(offer) = &self.offer {
+            return context.prefetch_keys(offer.objects.keys().map(|(_, key)| key));
+        }
+        let ranges = unowned_ranges(context.routing().rings.ring(), slice, &context.start.node).map(rows::places);
+        let ahead = ranges.filter(|(_, end)| end.as_ref().is_none_or(|end| self.from < *end));
+        for (first, end) in ahead.take(EMPTY_RANGES_MAX) {
+            let page = context.prefetch_page((&self.from).max(&first), end.as_deref(), limits::STEP_WRITES_MAX);
+            if !page.rows.is_empty() {
+                return;
+            }
+        }
     }
 }
 
@@ -118,6 +134,10 @@ impl Leftovers {
         search.due = context.effects.now + (waited / 4).clamp(RETRY, RETRY_MAX);
         if search.offer.as_ref().is_some_and(|offer| context.flow.is_pushing(offer.sent.keys())) {
             self.searches.insert(slice, search);
+            return;
+        }
+        if !context.is_loaded(|| search.prefetch(context, slice)) {
+            self.searches.insert(slice, Search { due: context.effects.now + POLL_INTERVAL, ..search });
             return;
         }
         if search.offer.is_none() {
@@ -258,6 +278,10 @@ impl Leftovers {
     /// Drops a page of objects that all owners hold, except those that have changed since.
     fn drop_page<S: Storage>(&mut self, context: &mut Context<S>, slice: Slice) {
         let Some(mut search) = self.searches.remove(&slice) else { return };
+        if !context.is_loaded(|| search.prefetch(context, slice)) {
+            self.searches.insert(slice, Search { due: context.effects.now + POLL_INTERVAL, ..search });
+            return;
+        }
         let Some(offer) = search.offer.take() else { return };
         for ((_, key), (sum, owners)) in &offer.objects {
             assert!(owners.is_empty(), "every owner has confirmed {key:?}");
@@ -386,6 +410,16 @@ impl Job for Leftovers {
 
     fn waiting_since<S: Storage>(&self, _: &Context<S>) -> Option<Time> {
         self.searches.values().filter_map(|search| Some(search.offer.as_ref()?.began_at)).min()
+    }
+
+    fn prefetch<S: Storage>(&self, context: &Context<S>, _: &NodeId, _: Slice, message: &ShardMessage) {
+        match message {
+            ShardMessage::Leftovers { layout, entries, .. } if *layout != FLOW_CONTROL => {
+                context.prefetch_keys(entries.iter().map(|(key, _)| key))
+            }
+            ShardMessage::LeftoversAnswer { result: Ok(differing), .. } => context.prefetch_keys(differing),
+            _ => {}
+        }
     }
 
     fn on_time<S: Storage>(&mut self, context: &mut Context<S>) {

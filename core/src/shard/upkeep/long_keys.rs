@@ -7,6 +7,7 @@ use core::time::Duration;
 use super::job::Job;
 use crate::causality::Floor;
 use crate::hash::Slice;
+use crate::prefetch::POLL_INTERVAL;
 use crate::shard::store::Context;
 use crate::shard::task::Task;
 use crate::storage::Storage;
@@ -19,9 +20,17 @@ pub(super) struct LongKeys {
     wanted: BTreeMap<Slice, (Time, Floor)>,
     /// The time of each slice's last request.
     asked: BTreeMap<Slice, Time>,
+    /// The slices whose keys are folded once they are loaded, with the time of the next attempt.
+    loading: BTreeMap<Slice, Time>,
 }
 
 impl LongKeys {
+    fn fold<S: Storage>(&mut self, context: &mut Context<S>, slice: Slice) {
+        if !context.fold_waiting(slice) {
+            self.loading.insert(slice, context.effects.now + POLL_INTERVAL);
+        }
+    }
+
     /// Merges the needs of a slice's long keys into a single, rate-limited request.
     fn want<S: Storage>(&mut self, context: &Context<S>, slice: Slice, floor: &Floor) {
         let now = context.effects.now;
@@ -42,13 +51,14 @@ impl Job for LongKeys {
     }
 
     fn due<S: Storage>(&self, context: &Context<S>) -> Option<Time> {
-        let due = self.wanted.values().map(|(due, _)| *due).min();
+        let due = self.wanted.values().map(|(due, _)| *due).chain(self.loading.values().copied()).min();
         due.filter(|_| context.picture.is_some())
     }
 
     /// Retries until each floor is reached, because a leader ignores requests while it is agreeing on a lower one.
     fn on_time<S: Storage>(&mut self, context: &mut Context<S>) {
         let now = context.effects.now;
+        core::mem::take(&mut self.loading).into_keys().for_each(|slice| self.fold(context, slice));
         let due = self.wanted.iter().filter(|(_, (due, _))| *due <= now && context.picture.is_some());
         let due: Vec<(Slice, Floor)> = due.map(|(slice, (_, floor))| (*slice, floor.clone())).collect();
         for (slice, wanted) in due {
@@ -65,7 +75,7 @@ impl Job for LongKeys {
     fn on_task<S: Storage>(&mut self, context: &mut Context<S>, task: &Task) {
         match task {
             Task::WantFloor { slice, floor } => self.want(context, *slice, floor),
-            Task::FloorRaised(slice) => context.fold_waiting(*slice),
+            Task::FloorRaised(slice) => self.fold(context, *slice),
             Task::Entered => *self = Self::default(),
             _ => {}
         }

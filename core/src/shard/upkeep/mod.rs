@@ -69,6 +69,16 @@ macro_rules! jobs {
                 )*
             }
 
+            pub(super) fn prefetch<S: Storage>(
+                &self,
+                context: &Context<S>,
+                from: &NodeId,
+                slice: Slice,
+                message: &ShardMessage,
+            ) {
+                $(self.$name.prefetch(context, from, slice, message);)*
+            }
+
             /// Dispatches a peer's message to its job.
             pub(super) fn on_message<S: Storage>(
                 &mut self,

@@ -10,7 +10,7 @@ use core::time::Duration;
 use super::job::{Job, RoutingChange};
 use crate::causality::SiblingSet;
 use crate::event::EventKind;
-use crate::hash::Position;
+use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId, RequestId};
 use crate::limits;
 use crate::message::{Answer, Refusal, ShardMessage};
@@ -156,6 +156,14 @@ impl Job for Repairs {
 
     fn due<S: Storage>(&self, _: &Context<S>) -> Option<Time> {
         self.0.values().map(|heal| heal.due).min()
+    }
+
+    fn prefetch<S: Storage>(&self, context: &Context<S>, _: &NodeId, _: Slice, message: &ShardMessage) {
+        if let ShardMessage::Answer { request, .. } = message
+            && let Some((key, _)) = self.0.iter().find(|(_, repair)| repair.request == *request)
+        {
+            context.prefetch_for_write(key);
+        }
     }
 
     fn on_time<S: Storage>(&mut self, context: &mut Context<S>) {

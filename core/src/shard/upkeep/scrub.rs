@@ -8,6 +8,7 @@ use core::time::Duration;
 use super::job::Job;
 use crate::hash::{Position, Slice};
 use crate::limits;
+use crate::prefetch::POLL_INTERVAL;
 use crate::shard::store::{Context, rows};
 use crate::storage::{PageLimit, Storage};
 use crate::time::Time;
@@ -28,11 +29,14 @@ pub(super) struct Scrub {
     fast_pages: u32,
     /// The number of repaired objects as of the last page.
     healed: u64,
+    /// The part of the page that was read before the rest had to be loaded.
+    read: Read,
 }
 
-/// The totals read in one step.
-#[derive(Default)]
+/// The totals of a page.
+#[derive(Clone, Debug, Default)]
 struct Read {
+    scans: usize,
     rows: usize,
     bytes: usize,
     corrupt: usize,
@@ -72,20 +76,27 @@ impl Scrub {
         }
     }
 
-    fn read_page<S: Storage>(&mut self, context: &mut Context<S>) -> Read {
-        let mut read = Read::default();
-        for _ in Slice::all() {
+    /// Returns `None` if the page has to wait for rows.
+    fn read_page<S: Storage>(&mut self, context: &mut Context<S>) -> Option<Read> {
+        let mut read = core::mem::take(&mut self.read);
+        for _ in Slice::all().skip(read.scans) {
             let left = limits::STEP_ROWS_MAX.saturating_sub(u32::try_from(read.rows).unwrap_or(u32::MAX));
             if left == 0 || read.corrupt >= limits::HEALS_MAX {
                 break;
             }
             if context.has_slice(self.slice) {
+                let end = rows::bounds(self.slice).1;
+                if !context.is_loaded(|| context.prefetch_page(&self.from, end.as_ref().map(|end| &end[..]), left)) {
+                    self.read = read;
+                    return None;
+                }
                 self.read(context, left, &mut read);
             } else {
                 self.next_slice();
             }
+            read.scans += 1;
         }
-        read
+        Some(read)
     }
 }
 
@@ -93,7 +104,7 @@ impl Job for Scrub {
     fn new<S: Storage>(context: &Context<S>) -> Self {
         let slice = Position::MIN.slice();
         let from = rows::bounds(slice).0.to_vec();
-        Self { due: context.effects.now, slice, from, fast_pages: FAST_PAGES, healed: 0 }
+        Self { due: context.effects.now, slice, from, fast_pages: FAST_PAGES, healed: 0, read: Read::default() }
     }
 
     fn due<S: Storage>(&self, context: &Context<S>) -> Option<Time> {
@@ -109,7 +120,10 @@ impl Job for Scrub {
         if core::mem::replace(&mut self.healed, healed) < healed {
             self.fast_pages = FAST_PAGES;
         }
-        let read = self.read_page(context);
+        let Some(read) = self.read_page(context) else {
+            self.due = now + POLL_INTERVAL;
+            return;
+        };
         self.fast_pages = self.fast_pages.saturating_sub(1);
         let pages = u32::try_from(read.bytes).unwrap_or(u32::MAX) / limits::PAGE_BYTES_MAX;
         let usual = context.start.config.repair.scrub_interval();

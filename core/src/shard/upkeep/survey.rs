@@ -93,8 +93,12 @@ impl Surveys {
             return;
         }
         let mut left = limits::STEP_ROWS_MAX;
-        while left > 0
+        let is_loaded = survey.reading.is_some()
+            || context.is_loaded(|| context.prefetch_spans(slice, survey.parts.iter().copied(), left));
+        while is_loaded
+            && left > 0
             && let Some(part) = survey.parts.front().copied()
+            && context.is_loaded(|| prefetch_part(context, &survey, part, left))
         {
             match read_part(context, slice, &mut survey, part, left) {
                 Ok(rows) => left = left.saturating_sub(rows.max(1)),
@@ -125,10 +129,8 @@ fn survey_tree<S: Storage>(
     let mut parts: Vec<(TreeNode, Span)> = Vec::new();
     let mut digests = BTreeMap::new();
     for run in runs_of(picture.rings.ring(), slice).iter().filter(|run| run.owners.contains(&&picture.me)) {
-        let mut arcs = Arcs::default();
-        arcs.push(run.span);
         let (nodes, spans): (Vec<TreeNode>, Vec<Span>) = run.parts(slice).unzip();
-        let sums = context.sums_on(slice, &arcs, nodes.iter().copied())?;
+        let sums = context.sums_on(slice, &Arcs::of(run.span), nodes.iter().copied())?;
         for (part, sum) in spans.iter().zip(sums) {
             // A leaf that contains the end of an arc may have too many rows to sum.
             sum.map(|sum| digests.insert(part.first, sum.hash.to_be_bytes()));
@@ -163,6 +165,11 @@ fn sample<S: Storage>(
         has_budget
     });
     few.map(|(_, part)| part).collect()
+}
+
+fn prefetch_part<S: Storage>(context: &Context<S>, survey: &Survey, part: Span, rows: u32) {
+    let (first, end) = rows::places(part);
+    context.prefetch_page(survey.reading.as_ref().map_or(&first, |(from, _)| from), end.as_deref(), rows);
 }
 
 /// Reads one page of a part, and returns the number of rows read.
@@ -271,6 +278,15 @@ impl Job for Surveys {
 
     fn due<S: Storage>(&self, context: &Context<S>) -> Option<Time> {
         self.0.values().map(|survey| survey.due).min().filter(|_| context.picture.is_some())
+    }
+
+    fn prefetch<S: Storage>(&self, context: &Context<S>, _: &NodeId, slice: Slice, message: &ShardMessage) {
+        if let ShardMessage::Collection(CollectionMessage::Compare { .. }) = message {
+            let runs = runs_of(context.routing().rings.ring(), slice);
+            for run in runs.iter().filter(|run| run.owners.contains(&&context.start.node)) {
+                context.prefetch_sums(slice, &Arcs::of(run.span));
+            }
+        }
     }
 
     fn on_time<S: Storage>(&mut self, context: &mut Context<S>) {

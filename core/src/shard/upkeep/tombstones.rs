@@ -19,6 +19,7 @@ use crate::id::NodeId;
 use crate::limits;
 use crate::message::{CollectionMessage, ShardMessage};
 use crate::planted::PlantedBug;
+use crate::prefetch::POLL_INTERVAL;
 use crate::shard::store::{Collectable, Context, rows};
 use crate::shard::task::Task;
 use crate::sorted::SortedMap;
@@ -42,6 +43,8 @@ pub(super) struct Tombstones {
     sweeps: SortedMap<Slice, Sweep>,
     /// The earliest time at which another page of any slice may be swept.
     page_due: Time,
+    /// The age limit of a scan that waits for rows. With a later one it would need others.
+    loading: Option<WallTime>,
 }
 
 /// The sweep of one slice.
@@ -64,7 +67,17 @@ impl Tombstones {
         let turn = self.turn % context.start.slices.len().max(1);
         self.turn = turn + 1;
         let Some(&slice) = context.start.slices.get(turn).filter(|slice| context.may_collect(**slice)) else { return };
-        let Ok((upto, horizon)) = self.old_tombstones(context, slice) else { return };
+        let long_ago = context.trusted_time().before(context.start.config.repair.collect_after);
+        let long_ago = self.loading.take().map_or(long_ago, |earlier| earlier.min(long_ago));
+        let reads = || {
+            context.prefetch_expiry_index(slice, &rows::expiry_bounds(slice, long_ago).0, 1);
+            prefetch(context, candidates(context, slice, self.cursors.get(&slice).map(Vec::as_slice), long_ago));
+        };
+        if !context.is_loaded(reads) {
+            (self.turn, self.turn_due, self.loading) = (turn, context.effects.now + POLL_INTERVAL, Some(long_ago));
+            return;
+        }
+        let Ok((upto, horizon)) = self.old_tombstones(context, slice, long_ago) else { return };
         if context.has_bug(PlantedBug::CollectEarly) {
             context.adopt_floor(slice, &upto);
         } else if !upto.is_empty() {
@@ -78,14 +91,9 @@ impl Tombstones {
         &mut self,
         context: &Context<S>,
         slice: Slice,
+        long_ago: WallTime,
     ) -> Result<(Floor, WallTime), StorageError> {
-        let long_ago = context.trusted_time().before(context.start.config.repair.collect_after);
-        let from = self.cursors.remove(&slice);
-        let (mut keys, next) =
-            context.collectable_keys(slice, from.as_deref(), long_ago, limits::TOMBSTONES_PER_LOOK)?;
-        // The keys that expired last were mostly written last too, so a floor above them covers any number of earlier
-        // ones.
-        keys.extend(context.latest_expired(slice, long_ago, limits::STEP_WRITES_MAX)?);
+        let (keys, next) = candidates(context, slice, self.cursors.remove(&slice).as_deref(), long_ago)?;
         if let Some(next) = next {
             self.cursors.insert(slice, next);
         }
@@ -116,6 +124,11 @@ impl Tombstones {
     /// Removes a page of tombstones below the floor.
     fn sweep<S: Storage>(&mut self, context: &mut Context<S>, slice: Slice) {
         let Some(Sweep { from, until, .. }) = self.sweeps.remove(&slice) else { return };
+        let page = || context.collectable_keys(slice, Some(&from), until, limits::STEP_WRITES_MAX);
+        if !context.is_loaded(|| prefetch(context, page())) {
+            self.sweeps.insert(slice, Sweep { due: context.effects.now + POLL_INTERVAL, from, until });
+            return;
+        }
         let floor = context.floor(slice);
         let until = if context.has_bug(PlantedBug::SweepByOwnClock) { context.wall_now() } else { until };
         let mut upto = floor.clone();
@@ -136,6 +149,21 @@ impl Tombstones {
             Err(_) => _ = self.sweeps.insert(slice, Sweep { due: now + SWEEP_RETRY, from, until }),
         }
     }
+}
+
+/// Keys, and a cursor if there are more.
+type Candidates = Result<(Vec<Collectable>, Option<Vec<u8>>), StorageError>;
+
+/// Lists the keys that one scan examines.
+fn candidates<S: Storage>(context: &Context<S>, slice: Slice, from: Option<&[u8]>, long_ago: WallTime) -> Candidates {
+    let (mut keys, next) = context.collectable_keys(slice, from, long_ago, limits::TOMBSTONES_PER_LOOK)?;
+    // The keys that expired last were mostly written last too, so a floor above them covers any number of earlier ones.
+    keys.extend(context.latest_expired(slice, long_ago, limits::STEP_WRITES_MAX)?);
+    Ok((keys, next))
+}
+
+fn prefetch<S: Storage>(context: &Context<S>, candidates: Candidates) {
+    context.prefetch_keys(candidates.unwrap_or_default().0.iter().map(|candidate| &candidate.key));
 }
 
 /// Removes a deleted key if its whole context is below the floor. Skips a corrupt object, which the next job to read it
@@ -172,7 +200,14 @@ fn sweep_key<S: Storage>(
 impl Job for Tombstones {
     fn new<S: Storage>(context: &Context<S>) -> Self {
         let now = context.effects.now;
-        Self { turn_due: now, turn: 0, cursors: SortedMap::new(), sweeps: SortedMap::new(), page_due: now }
+        Self {
+            turn_due: now,
+            turn: 0,
+            cursors: SortedMap::new(),
+            sweeps: SortedMap::new(),
+            page_due: now,
+            loading: None,
+        }
     }
 
     fn due<S: Storage>(&self, context: &Context<S>) -> Option<Time> {

@@ -36,6 +36,7 @@ use crate::limits;
 use crate::message::{FLOW_CONTROL, Refusal, ShardMessage, TransferPage};
 use crate::node::FromShard;
 use crate::planted::PlantedBug;
+use crate::prefetch::POLL_INTERVAL;
 use crate::shard::replica::RequestHeader;
 use crate::shard::store::marks::{Marks, SyncMark};
 use crate::shard::store::{Context, rows};
@@ -206,6 +207,10 @@ impl Pulls {
         }
         pull.asked = Some((source.clone(), request));
         pull.asked_for = share;
+        if !context.is_loaded(|| context.prefetch_after(slice, pull.after.as_ref(), limits::PAGE_ROWS_MAX)) {
+            (pull.requested_at, pull.due) = (None, Some(context.effects.now + POLL_INTERVAL));
+            return;
+        }
         pull.pace.on_request(context.effects.now, pull.after.is_none());
         pull.requested_at = Some(context.effects.now);
         pull.inventory = Inventory::read(context, slice, pull.after.as_ref());
@@ -433,6 +438,23 @@ impl Job for Pulls {
 
     fn waiting_since<S: Storage>(&self, _: &Context<S>) -> Option<Time> {
         (!self.by_slice.is_empty()).then_some(self.progressed_at)
+    }
+
+    fn prefetch<S: Storage>(&self, context: &Context<S>, _: &NodeId, slice: Slice, message: &ShardMessage) {
+        match message {
+            ShardMessage::Pull { after, .. } => {
+                let after = after.as_ref().filter(|(at, _)| at.slice() == slice);
+                context.prefetch_after(slice, after, limits::PAGE_ROWS_MAX);
+            }
+            ShardMessage::Pulled { result: Ok(page), .. } => {
+                context.prefetch_keys(page.objects.iter().map(|(key, _)| key));
+                if !page.floor.is_empty() {
+                    let (from, to) = self.span_of(slice, page);
+                    context.prefetch_page(&from, to.as_deref(), limits::STEP_ROWS_MAX);
+                }
+            }
+            _ => {}
+        }
     }
 
     fn on_time<S: Storage>(&mut self, context: &mut Context<S>) {

@@ -7,6 +7,8 @@ use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use bytes::Bytes;
 
+use super::slow_reads::SlowReads;
+use crate::prefetch::Prefetch;
 use crate::rng::Rng;
 use crate::storage::{Batch, MemoryStore, Page, PageLimit, Room, Seq, Space, Storage, StorageError};
 
@@ -106,6 +108,7 @@ fn stack_address() -> usize {
 pub struct SimStore {
     memory: MemoryStore,
     meter: Meter,
+    pub(super) slow_reads: SlowReads,
     /// The stack address at the start of the current step.
     step_began_at: usize,
     pub(super) unreadable: bool,
@@ -230,6 +233,9 @@ impl SimStore {
     }
 
     fn note_cost(&self, cost: StepCost) {
+        if self.slow_reads.is_dry_run() {
+            return;
+        }
         let stack_bytes = self.step_began_at.abs_diff(stack_address());
         self.meter.note(StepCost { stack_bytes, ..cost });
     }
@@ -308,10 +314,19 @@ fn corrupt() -> StorageError {
     StorageError::Corrupt("simulated checksum mismatch".into())
 }
 
+impl Prefetch for SimStore {
+    fn is_loaded(&self, reads: &mut dyn FnMut()) -> bool {
+        self.slow_reads.dry_run(reads)
+    }
+}
+
 impl Storage for SimStore {
     fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
         if self.unreadable {
             return Err(failing());
+        }
+        if self.slow_reads.misses(key) {
+            return Ok(None);
         }
         let row = self.memory.get(space, key)?;
         self.note_cost(StepCost { bytes: row.as_ref().map_or(0, Bytes::len), ..StepCost::default() });
@@ -324,6 +339,9 @@ impl Storage for SimStore {
     fn scan(&self, space: Space, from: &[u8], to: Option<&[u8]>, limit: PageLimit) -> Result<Page, StorageError> {
         if self.unreadable {
             return Err(failing());
+        }
+        if self.slow_reads.misses(from) {
+            return Ok(Page::default());
         }
         let mut page = self.memory.scan(space, from, to, limit)?;
         let bytes = page.rows.iter().map(|(_, row)| row.len()).sum();

@@ -37,11 +37,17 @@ pub(super) struct Maintenance {
     reached: (Revision, Revision),
     /// The entry that advances the revision after a recovery.
     advance: Option<Index>,
+    /// True if the next command waits for rows.
+    pub(super) is_loading: bool,
 }
 
 impl Maintenance {
     /// Proposes the commands that are due.
-    pub(super) fn run<S: Storage>(&mut self, context: &Context<S>, replica: &mut Replica) -> Result<(), StorageError> {
+    pub(super) fn run<S: Storage>(
+        &mut self,
+        context: &mut Context<S>,
+        replica: &mut Replica,
+    ) -> Result<(), StorageError> {
         self.forget_applied(replica.map().state.applied.index);
         self.propose(context, replica)
     }
@@ -49,7 +55,7 @@ impl Maintenance {
     /// Continues immediately after a command that made progress, so that a backlog is cleared at full speed.
     pub(super) fn resume<S: Storage>(
         &mut self,
-        context: &Context<S>,
+        context: &mut Context<S>,
         replica: &mut Replica,
     ) -> Result<(), StorageError> {
         let state = &replica.map().state;
@@ -89,7 +95,7 @@ impl Maintenance {
         self.advance.is_some_and(|index| replica.map().state.applied.index >= index)
     }
 
-    fn propose<S: Storage>(&mut self, context: &Context<S>, replica: &mut Replica) -> Result<(), StorageError> {
+    fn propose<S: Storage>(&mut self, context: &mut Context<S>, replica: &mut Replica) -> Result<(), StorageError> {
         loop {
             match self.propose_next(context, replica) {
                 Ok(true) => {}
@@ -100,15 +106,26 @@ impl Maintenance {
     }
 
     /// Proposes one command, if one is due. Returns true if another may follow immediately.
-    fn propose_next<S: Storage>(&mut self, context: &Context<S>, replica: &mut Replica) -> Result<bool, StorageError> {
+    fn propose_next<S: Storage>(
+        &mut self,
+        context: &mut Context<S>,
+        replica: &mut Replica,
+    ) -> Result<bool, StorageError> {
         let (now, clock_ms, level) = (context.now(), replica.clock_ms(context.now()), context.level());
         let history_ms = if replica.is_short_of_space(context) { SHORT_HISTORY_MS } else { HISTORY_MS };
-        let (map, storage) = (replica.map(), &context.storage);
-        if self.in_flight.len() >= IN_FLIGHT_MAX {
+        let (map, has_capacity) = (replica.map(), self.in_flight.len() < IN_FLIGHT_MAX);
+        let from = self.in_flight.back().map_or_else(Bytes::new, |(_, position)| position.clone());
+        let reads = |storage: &S| {
+            let _ = map.first_deadline(storage);
+            map.prefetch_expiry(storage, &from, clock_ms);
+            map.next_floor(storage, clock_ms, history_ms)
+        };
+        self.is_loading = has_capacity && !context.is_loaded(reads);
+        if !has_capacity || self.is_loading {
             return Ok(false);
         }
+        let storage = &context.storage;
         let has_deadlines = self.has_deadlines(map, storage)?;
-        let from = self.in_flight.back().map_or_else(Bytes::new, |(_, position)| position.clone());
         let batch = if has_deadlines {
             map.next_expiry_batch(storage, &from, clock_ms)?
         } else {

@@ -70,6 +70,18 @@ impl Leadership {
         self.maintenance.resume(context, replica)
     }
 
+    /// Continues the snapshots and the maintenance that wait for rows.
+    pub(super) fn resume_loaded<S: Storage>(
+        &mut self,
+        context: &mut Context<S>,
+        replica: &mut Replica,
+    ) -> Result<(), StorageError> {
+        if replica.is_elected() {
+            replica.send_loaded_pages(context, self.reconfiguration.lost())?;
+        }
+        if self.maintenance.is_loading && replica.leads() { self.maintenance.run(context, replica) } else { Ok(()) }
+    }
+
     /// Runs the leader's jobs, or looks for the leader. `is_needed` is true if requests are waiting for one.
     pub(super) fn run_background_jobs<S: Storage>(
         &mut self,

@@ -6,6 +6,7 @@ use crate::id::SeatId;
 use crate::limits;
 use crate::raft::Index;
 use crate::storage::{Batch, PageLimit, Space, Storage, StorageError};
+use crate::strong::context::Context;
 use crate::strong::replica::{LOG, LOG_END, Replica, log_key};
 use crate::strong::state_machine::{Generation, successor};
 
@@ -58,7 +59,11 @@ impl Cleanup {
     }
 
     /// Removes one page of the rows that `replica` does not use.
-    pub(super) fn run<S: Storage>(&mut self, storage: &mut S, replica: Option<&Replica>) -> Result<(), StorageError> {
+    pub(super) fn run<S: Storage>(
+        &mut self,
+        context: &mut Context<S>,
+        replica: Option<&Replica>,
+    ) -> Result<(), StorageError> {
         if self.is_done() {
             return Ok(());
         }
@@ -68,12 +73,24 @@ impl Cleanup {
         if !self.is_planned || kept != self.kept {
             *self = Self::new(kept);
         }
-        match self.step(storage) {
+        if !self.is_loaded(context) {
+            return Ok(());
+        }
+        match self.step(&mut context.storage) {
             // No request reads these rows. The next start retries.
             Err(StorageError::Corrupt(_)) => self.ranges.clear(),
             result => result?,
         }
+        // The next page loads during the pause.
+        self.is_loaded(context);
         Ok(())
+    }
+
+    fn is_loaded<S: Storage>(&self, context: &mut Context<S>) -> bool {
+        context.is_loaded(|storage| {
+            let scan = |range: &Range| storage.scan(range.space, &range.from, range.to.as_deref(), PAGE);
+            self.ranges.iter().rev().map(scan).all(|page| page.is_ok_and(|page| page.rows.is_empty()))
+        })
     }
 
     /// Removes the next page of rows, if there is one.

@@ -158,7 +158,7 @@ impl Membership {
             self.cleanup.request();
         }
         if self.unreadable.is_none() && self.retired.is_none() {
-            self.cleanup.run(&mut context.storage, self.replica.as_ref())?;
+            self.cleanup.run(context, self.replica.as_ref())?;
         }
         if let Some(replica) = self.replica_mut().filter(|_| context.has_bug(PlantedBug::CompactAlone)) {
             replica.compact_alone();

@@ -28,7 +28,10 @@ impl Replica {
     /// Returns whether a committed entry is ready to be applied.
     pub(in crate::strong) fn can_apply(&self) -> bool {
         let next = self.map.state.applied.index.next();
-        !self.health.is_stalled() && next <= self.raft.commit_index() && self.raft.log().get(next).is_some()
+        !self.health.is_stalled()
+            && !self.entry_rows.is_waiting
+            && next <= self.raft.commit_index()
+            && self.raft.log().get(next).is_some()
     }
 
     /// Applies committed entries, up to the budget of one step.
@@ -44,8 +47,10 @@ impl Replica {
             self.health.stall(now);
             return Ok(ApplyOutcome::Idle);
         }
+        let loaded = self.loaded_index(context);
         let with_id = |(index, entry): (Index, &Entry)| (Point { term: entry.term, index }, entry.clone());
-        let mut entries: Vec<_> = self.unapplied().take(APPLY_MAX).map(with_id).collect();
+        let mut entries: Vec<_> =
+            self.unapplied().take_while(|(index, _)| *index <= loaded).take(APPLY_MAX).map(with_id).collect();
         if entries.is_empty() {
             return Ok(ApplyOutcome::Idle);
         }

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! metadata  log_rows    the stored membership, vote and log
-//! apply                 applies committed entries, and compacts the log
+//! prefetch  apply       applies committed entries, and compacts the log
 //! clock                 the group's clock, for TTLs
 //! admission  quota      full disks and backpressure
 //! transfer  snapshot    sends and installs snapshots
@@ -15,6 +15,7 @@ mod apply;
 mod clock;
 mod log_rows;
 mod metadata;
+mod prefetch;
 mod quota;
 mod repair;
 mod snapshot;
@@ -29,6 +30,7 @@ pub(super) use self::log_rows::{LOG, LOG_END, LogRows, log_key};
 pub(crate) use self::metadata::seat_of;
 use self::metadata::vote_key;
 pub(super) use self::metadata::{MEMBER_KEY, MemberRow, read_generation, read_row, save_row};
+use self::prefetch::EntryRows;
 use self::quota::Quotas;
 use self::repair::Health;
 use self::snapshot::{Pause, Receiving, Sending};
@@ -50,6 +52,7 @@ pub(super) struct Replica {
     pub(super) raft: Raft,
     map: Map,
     log_rows: LogRows,
+    entry_rows: EntryRows,
     /// The Raft states that are being written, with their batches.
     saves: VecDeque<(Seq, Saved)>,
     /// True once an applied configuration has included this member.
@@ -89,6 +92,7 @@ impl Replica {
             clock: Clock::new(map.state.clock_ms, now),
             map,
             log_rows,
+            entry_rows: EntryRows::default(),
             saves: VecDeque::new(),
             is_in_applied_config,
             sending: SortedMap::new(),

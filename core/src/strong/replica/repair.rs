@@ -163,14 +163,19 @@ impl Health {
 
     /// Reads the next page of the replica, to detect corruption that no client reads. The scrub stays at a corrupt row,
     /// so a completed pass means that the replica is intact.
-    fn scrub<S: Storage>(&mut self, context: &Context<S>, map: &Map) -> Result<(), StorageError> {
+    fn scrub<S: Storage>(&mut self, context: &mut Context<S>, map: &Map) -> Result<(), StorageError> {
         let now = context.now();
         if now < self.scrub_due {
             return Ok(());
         }
-        self.scrub_due = now + RETRY_INTERVAL;
         let from = self.scrub_from.clone().unwrap_or_else(|| map.generation.first());
-        let page = match context.storage.scan(Space::Strong, &from, Some(&map.generation.after()), SCRUB_PAGE) {
+        let scan =
+            |storage: &S, from: &[u8]| storage.scan(Space::Strong, from, Some(&map.generation.after()), SCRUB_PAGE);
+        if !context.is_loaded(|storage| scan(storage, &from)) {
+            return Ok(());
+        }
+        self.scrub_due = now + RETRY_INTERVAL;
+        let page = match scan(&context.storage, &from) {
             Ok(page) => page,
             Err(error) => return self.note_corruption(now, error, None),
         };
@@ -182,6 +187,9 @@ impl Health {
         self.scrub_from = page.rows.last().filter(|_| page.more).map(|(row, _)| successor(row));
         if !page.more && self.stalled_until.is_none() {
             (self.corruption, self.is_scrubbed) = (None, true);
+        }
+        if let Some(next) = self.scrub_from.as_ref().filter(|_| !self.is_scrubbed) {
+            context.is_loaded(|storage| scan(storage, next));
         }
         let pauses = self.is_scrubbed && !self.is_corrupt();
         self.scrub_due = if pauses { now + context.config().repair.scrub_interval() } else { now };

@@ -60,6 +60,8 @@ pub(super) struct Sending {
     sent_at: Time,
     /// True if a probe has followed that page.
     is_probed: bool,
+    /// True if the next page waits for rows.
+    pub(super) is_loading: bool,
     /// The time at which the receiver last stored a page, or the snapshot began.
     progressed_at: Time,
     is_unbounded: bool,
@@ -210,6 +212,19 @@ impl Sending {
         Ok(page)
     }
 
+    fn cursor(&self, generation: Generation) -> Vec<u8> {
+        if self.after.is_empty() { generation.first() } else { successor(&self.after) }
+    }
+
+    /// Prefetches what [`Self::page`] reads.
+    pub(super) fn prefetch<S: Storage>(&self, storage: &S, generation: Generation) {
+        let limit =
+            PageLimit { rows: PAGE_ROWS, bytes: u32::try_from(limits::SNAPSHOT_PAGE_BYTES_MAX).unwrap_or(u32::MAX) };
+        if self.page.is_none() {
+            let _ = storage.scan(Space::Strong, &self.cursor(generation), Some(&generation.after()), limit);
+        }
+    }
+
     /// Reads as many of the next rows as fit in a page alongside the buffered changes.
     fn scan<S: Storage>(
         &mut self,
@@ -217,7 +232,7 @@ impl Sending {
         generation: Generation,
         is_corrupt: impl Fn(&Bytes, &[u8]) -> bool,
     ) -> Result<Page, StorageError> {
-        let from = if self.after.is_empty() { generation.first() } else { successor(&self.after) };
+        let from = self.cursor(generation);
         let bytes =
             u32::try_from(limits::SNAPSHOT_PAGE_BYTES_MAX.saturating_sub(self.changed_bytes)).unwrap_or(u32::MAX);
         let scanned =

@@ -78,6 +78,17 @@ impl Replica {
         self.send_page(context, id, lost)
     }
 
+    /// Continues the snapshots that wait for rows.
+    pub(in crate::strong) fn send_loaded_pages<S: Storage>(
+        &mut self,
+        context: &mut Context<S>,
+        lost: &SortedSet<SeatId>,
+    ) -> Result<(), StorageError> {
+        let loading: Vec<SeatId> =
+            self.sending.iter().filter(|(_, sending)| sending.is_loading).map(|(id, _)| *id).collect();
+        loading.into_iter().try_for_each(|id| self.send_page(context, id, lost))
+    }
+
     /// Aborts the snapshots for members whose disks are full, unless the quorum needs them. Returns those members.
     fn pause_full_members(&mut self, now: Time) -> Vec<SeatId> {
         let is_needed = |id| self.raft.needs_full_follower(now) && self.raft.log().seats().may_vote(id);
@@ -100,6 +111,10 @@ impl Replica {
         let may_be_corrupt =
             context.level() >= Level::RECOVERY && self.health.may_send_corrupt_rows(&self.raft, id, lost);
         let Some(sending) = self.sending.get_mut(&id) else { return Ok(()) };
+        sending.is_loading = !context.is_loaded(|storage| sending.prefetch(storage, self.map.generation));
+        if sending.is_loading {
+            return Ok(());
+        }
         let is_corrupt = |row: &_, content: &_| !may_be_corrupt && self.map.is_corrupt(row, content);
         let page =
             match sending.page(context.now(), &context.storage, self.map.generation, (self.group, id), is_corrupt) {

@@ -2,7 +2,7 @@
 //! They use the local replica if there is one, but never change who is a member.
 //!
 //! ```text
-//! routing                        accepts a request, and hands it to one of these or to the leader:
+//! routing  prefetch              accepts a request, and hands it to one of these or to the leader:
 //!   proposals  corrupt_keys        writes
 //!   programs  read_set  key_queues programs, and the writes that wait for their keys
 //!   reads  read_index              linearizable and stale reads
@@ -19,6 +19,7 @@ mod idempotency_keys;
 mod key_queues;
 mod known_leader;
 mod pending;
+mod prefetch;
 mod programs;
 mod proposals;
 mod read_index;
@@ -27,6 +28,8 @@ mod reads;
 mod request;
 mod routing;
 mod watches;
+
+use alloc::collections::BTreeSet;
 
 pub(super) use self::bootstrap::NotReady;
 use self::idempotency_keys::IdempotencyKeys;
@@ -43,7 +46,7 @@ use crate::raft::Term;
 use crate::strong::context::Context;
 use crate::strong::replica::Replica;
 use crate::time::Time;
-use crate::transaction::StrongQuery;
+use crate::transaction::{StrongKey, StrongQuery};
 
 /// The requests in flight, and the leader that they wait for.
 #[derive(Clone, Debug)]
@@ -52,6 +55,8 @@ pub(super) struct Requests {
     reads: Reads,
     watches: Watches,
     programs: Programs,
+    /// The keys of the writes in the current batch that wait for rows.
+    loading_keys: BTreeSet<StrongKey>,
     pub(super) leader: KnownLeader,
 }
 
@@ -65,6 +70,7 @@ impl Requests {
             reads,
             watches: Watches::default(),
             programs: Programs::default(),
+            loading_keys: BTreeSet::new(),
             leader: KnownLeader::default(),
         }
     }

@@ -82,6 +82,7 @@ impl Requests {
     ) -> Result<Vec<Number>, StorageError> {
         self.follow_log(replica.as_deref());
         self.poll_watches(context, replica)?;
+        self.loading_keys.clear();
         Ok(self.pending.take_new())
     }
 
@@ -92,6 +93,13 @@ impl Requests {
         replica: Option<&mut Replica>,
         number: Number,
     ) -> Result<(), StorageError> {
+        if let (Some(replica), Some(request)) = (&replica, self.pending.get(number))
+            && (replica.leads() || serves_read(replica, &request.query))
+            && !self.is_loaded(context, replica.map(), number)
+        {
+            self.pending.wait(number);
+            return Ok(());
+        }
         let Some(Request { query, caller, .. }) = self.pending.get(number) else { return Ok(()) };
         match (replica, caller) {
             _ if context.open_group().is_none() => self.pending.wait(number),

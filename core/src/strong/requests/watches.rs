@@ -119,7 +119,14 @@ impl Requests {
         let Some(Request { query: StrongQuery::Watch { range, .. }, .. }) = self.pending.get(number) else {
             return Ok(());
         };
-        let page = map.events(&context.storage, range, since, PAGE, format != WatchFormat::Events { values: false })?;
+        let read =
+            |storage: &S| map.events(storage, range, since, PAGE, format != WatchFormat::Events { values: false });
+        if !context.is_loaded(read) {
+            // The next timer continues.
+            self.watches.has_backlog = false;
+            return Ok(());
+        }
+        let page = read(&context.storage)?;
         self.pending.advance_watch(number, page.upto);
         let reports = format != WatchFormat::Changes && (page.upto >= last || now >= report_at);
         if reports || !page.changes.is_empty() {

@@ -10,6 +10,7 @@
 //!   expiry  compaction               the removal of expired keys and old history
 //!   revision                         the rows of one revision
 //! history  changes                 reads at a revision; changes for watches
+//! prefetch                         the rows that commands and queries are going to read
 //! rows  codec  write_buffer        row keys, row contents, and batched writes
 //! model                            a naive reference for tests and the simulator
 //! ```
@@ -27,6 +28,7 @@ mod idempotency_cache;
 mod map;
 #[cfg(any(test, feature = "sim"))]
 pub(crate) mod model;
+mod prefetch;
 mod revision;
 mod rows;
 #[cfg(test)]

@@ -35,6 +35,8 @@ pub(crate) struct StoreMeters {
     pub(crate) fsync: Histogram,
     /// Reads that hit a checksum mismatch.
     pub(crate) damaged_reads: IntCounter,
+    /// Reads that a state machine made from the disk, because their rows were not prefetched.
+    pub(crate) blocking_reads: IntCounter,
 }
 
 impl StoreMeters {
@@ -42,7 +44,10 @@ impl StoreMeters {
         let help = "Latency of the store's fsyncs. One fsync serves all writes that are waiting for it.";
         let fsync = HistogramOpts::new("quorate_fsync_duration_seconds", help).buckets(SECONDS.to_vec());
         let damaged = options("damaged_reads_total", "Reads in which the storage engine detected a checksum mismatch.");
+        let blocking =
+            options("blocking_reads_total", "Disk reads that held up other keys, because they were not prefetched.");
         Self {
+            blocking_reads: IntCounter::with_opts(blocking).expect("a good name"),
             fsync: Histogram::with_opts(fsync).expect("a good name"),
             damaged_reads: IntCounter::with_opts(damaged).expect("a good name"),
         }
@@ -195,6 +200,7 @@ impl Metrics {
         let names = Registrar(Registry::new());
         let damaged_reads = store.as_ref().map(|store| store.damaged_reads.clone());
         if let Some(store) = store {
+            names.add(store.blocking_reads);
             names.add(store.fsync);
             names.add(store.damaged_reads);
         }

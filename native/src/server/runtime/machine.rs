@@ -63,6 +63,11 @@ pub(super) trait Machine: Send + 'static {
     /// Sends the messages and replies produced since the last call, together, so that each receiver is woken only once.
     fn hand_over(&mut self);
 
+    /// Returns true if rows have been loaded for [`Self::on_time`].
+    fn has_loads(&self) -> bool {
+        false
+    }
+
     /// Called when all inputs so far have been executed, and their writes are durable.
     fn on_idle(&mut self) {}
 }
@@ -180,6 +185,9 @@ impl<M: Machine> Driver<M> {
                 return count > 0;
             }
             if self.syncer.as_ref().is_some_and(Syncer::has_progress) {
+                return true;
+            }
+            if self.machine.has_loads() {
                 return true;
             }
             match until.map(|until| until.saturating_duration_since(Instant::now())) {

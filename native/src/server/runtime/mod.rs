@@ -42,6 +42,7 @@ use quorate_core::id::{Address, EventName, NodeId};
 use quorate_core::layout::{ChangeError, LayoutId};
 use quorate_core::listing::{ListError, ListPage, ListRequest};
 use quorate_core::node::{self, JoinError, Node, StartError, TalkError, Wish};
+use quorate_core::prefetch::{POLL_INTERVAL, Prefetch};
 use quorate_core::raft::Index;
 use quorate_core::rng::Rng;
 use quorate_core::shard::{self as core_shard, Reply, Request, Shard};
@@ -184,7 +185,7 @@ impl Runtime {
         let peers = Peers::with_tokens(identity, inbox, tokens);
         let mut pulses = Vec::new();
         for (index, inputs) in (0_u32..).zip(shard_inputs) {
-            let shard = Shard::start(clock.now(), shard_start(settings, &node, index), store.clone())?;
+            let shard = Shard::start(clock.now(), shard_start(settings, &node, index), store.keys_only())?;
             let machine =
                 ShardMachine::new(shard, clock, Outbox::relayed(peers.clone()), control.clone(), witness.clone());
             pulses.extend(machine::spawn(format!("shard-{index}"), clock, store.clone(), machine, inputs)?);
@@ -447,7 +448,9 @@ impl Runtime {
     ) -> Result<Vec<T>, NoAnswer> {
         let mut all = Vec::with_capacity(self.shards.len());
         for shard in &self.shards {
-            all.push(inspect(shard, ShardInput::Inspect, look.clone()).await?);
+            all.push(
+                timeout(INSPECTION_TIMEOUT, inspect_once_loaded(shard, look.clone())).await.map_err(|_| NoAnswer)??,
+            );
         }
         Ok(all)
     }
@@ -525,6 +528,21 @@ async fn inspect<I, M: 'static, T: Send + 'static>(
 ) -> Result<T, NoAnswer> {
     let input = move |reply: oneshot::Sender<T>| input(Box::new(move |state| drop(reply.send(look(state)))));
     timeout(INSPECTION_TIMEOUT, call(machine, input)).await.ok().flatten().ok_or(NoAnswer)
+}
+
+/// Runs `look` on a shard once the rows that it reads are loaded.
+async fn inspect_once_loaded<T: Send + 'static>(
+    shard: &mpsc::Sender<ShardInput>,
+    look: impl Fn(&Shard<Store>) -> T + Clone + Send + 'static,
+) -> Result<T, NoAnswer> {
+    let attempt = move |shard: &Shard<Store>| shard.storage().is_loaded(&mut || drop(look(shard))).then(|| look(shard));
+    loop {
+        let inspection = inspect(shard, ShardInput::Inspect, attempt.clone());
+        if let Some(found) = inspection.await? {
+            return Ok(found);
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
 }
 
 fn shard_start(settings: &Settings, node: &Node<Store>, index: u32) -> core_shard::Start {

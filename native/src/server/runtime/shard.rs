@@ -41,12 +41,15 @@ pub(super) struct ShardMachine {
 
 impl ShardMachine {
     pub(super) fn new(
-        shard: Shard<Store>,
+        mut shard: Shard<Store>,
         clock: Clock,
         outbox: Outbox,
         control: mpsc::Sender<ControlInput>,
         witness: EventSink,
     ) -> Self {
+        if shard.storage_mut().enable_prefetch() {
+            shard.enable_prefetch();
+        }
         let (callers, listed, log) = Default::default();
         let (next_list, wall_due) = (0, Time::ZERO);
         Self { shard, clock, outbox, control, callers, listed, next_list, wall_due, log, witness }
@@ -135,18 +138,26 @@ impl Machine for ShardMachine {
     }
 
     fn on_time(&mut self, now: Time) -> Due {
-        if now < self.wall_due {
-            return self.step(now, Input::Timer);
+        self.shard.storage().collect_loads();
+        let mut due = Due::default();
+        if now >= self.wall_due {
+            self.wall_due = now + WALL_INTERVAL;
+            due = self.step(now, Input::Wall(self.clock.wall()));
         }
-        self.wall_due = now + WALL_INTERVAL;
-        self.step(now, Input::Wall(self.clock.wall()))
+        due.add(self.step(now, Input::Timer));
+        due
     }
 
     fn on_durable(&mut self, now: Time, upto: Seq) -> Due {
         self.step(now, Input::Durable { upto })
     }
 
+    fn has_loads(&self) -> bool {
+        self.shard.storage().has_loads()
+    }
+
     fn hand_over(&mut self) {
+        self.shard.storage().start_loads();
         self.outbox.hand_over_with(self.callers.take_replies());
     }
 }

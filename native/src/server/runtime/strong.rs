@@ -42,12 +42,15 @@ pub(super) struct StrongMachine {
 
 impl StrongMachine {
     pub(super) fn new(
-        strong: Strong<Store>,
+        mut strong: Strong<Store>,
         outbox: Outbox,
         control: mpsc::Sender<ControlInput>,
         evaluators: Arc<Evaluators>,
         witness: EventSink,
     ) -> Self {
+        if strong.storage_mut().enable_prefetch() {
+            strong.enable_prefetch();
+        }
         let (callers, next_token, replies, evaluations, stopping, log, corruption) = Default::default();
         Self {
             strong,
@@ -150,6 +153,7 @@ impl Machine for StrongMachine {
     }
 
     fn on_time(&mut self, now: Time) -> Due {
+        self.strong.storage().collect_loads();
         let mut due = self.step(now, Input::Timer);
         let (results, is_backlogged) = self.evaluators.exchange(std::mem::take(&mut self.evaluations));
         if !results.is_empty() {
@@ -169,7 +173,12 @@ impl Machine for StrongMachine {
         self.step(now, Input::Durable { upto })
     }
 
+    fn has_loads(&self) -> bool {
+        self.strong.storage().has_loads()
+    }
+
     fn hand_over(&mut self) {
+        self.strong.storage().start_loads();
         let replies = std::mem::take(&mut self.replies);
         self.outbox.hand_over_with((!replies.is_empty()).then_some(move || deliver(replies)));
     }

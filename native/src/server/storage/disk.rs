@@ -7,7 +7,7 @@ use std::thread;
 
 use bytes::Bytes;
 use quorate_core::level::Level;
-use quorate_core::storage::{Batch, FreeSpace, Page, PageLimit, Room, Space, StorageError};
+use quorate_core::storage::{Batch, FreeSpace, PageLimit, Room, StorageError};
 
 use super::barrier::Barrier;
 use super::directory::DataDirectory;
@@ -41,7 +41,7 @@ const JOURNAL_FILE_BYTES: usize = 16 * 1_024 * 1_024;
 
 /// An open store, shared by all state machines of a node.
 pub(super) struct Disk {
-    engine: Arc<Journaled<Directory>>,
+    pub(super) engine: Arc<Journaled<Directory>>,
     durability: Durability,
     barrier: Barrier,
     /// The number of object rows: the net change since startup, plus the initial rows once they have been counted.
@@ -92,26 +92,6 @@ impl Disk {
     /// Returns the durability that a write needs before it is acknowledged.
     pub(super) const fn durability(&self) -> Durability {
         self.durability
-    }
-
-    pub(super) fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
-        self.engine.get(space.into(), key).inspect_err(|error| self.count_corruption(error))
-    }
-
-    pub(super) fn scan(
-        &self,
-        space: Space,
-        from: &[u8],
-        to: Option<&[u8]>,
-        limit: PageLimit,
-    ) -> Result<Page, StorageError> {
-        self.engine.scan(space.into(), from, to, limit).inspect_err(|error| self.count_corruption(error))
-    }
-
-    fn count_corruption(&self, error: &StorageError) {
-        if let StorageError::Corrupt(_) = error {
-            self.meters().damaged_reads.inc();
-        }
     }
 
     pub(super) fn apply(&self, batch: Batch) -> Result<(), StorageError> {

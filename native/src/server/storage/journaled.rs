@@ -17,6 +17,7 @@ use super::journal::{Journal, PreviousGeneration, Record, Unsynced};
 use super::locked;
 use super::row_cache::RowCache;
 use super::rows::{self, Rows};
+use super::source::{Direct, Row, Source, TableVersion};
 use super::table::{Table, Write};
 use super::values::{Folder, MEDIUM_BYTES, Pointer, Values};
 use super::volume::Volume;
@@ -68,8 +69,8 @@ struct Unmerged {
     rows: Rows,
     /// The rows that are being merged into the engine.
     merging: Arc<Rows>,
-    /// The number of merges started.
-    merges: u64,
+    /// The number of merges finished.
+    merged: u64,
     recent: RowCache,
     /// The writes that are not in the journal yet.
     record: Record,
@@ -86,6 +87,10 @@ impl Unmerged {
         let change = self.rows.find(table, key).or_else(|| self.merging.find(table, key))?;
         self.recent.keep(table, change);
         Some(change.to_row())
+    }
+
+    fn unmerged(&self, table: Table, key: &[u8]) -> Option<&Change> {
+        self.rows.find(table, key).or_else(|| self.merging.find(table, key))
     }
 
     fn add(&mut self, write: Write) {
@@ -137,10 +142,14 @@ impl<F: Folder> Journaled<F> {
 
     /// Reads the row under a key, as of the last batch.
     pub(super) fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
+        self.get_from(&Direct, table, key)
+    }
+
+    pub(super) fn get_from(&self, source: &impl Source, table: Table, key: &[u8]) -> Row {
         for _ in 0..ATTEMPTS_MAX {
-            let row = self.read(table, key)?;
+            let row = self.read(source, table, key)?;
             let Some(pointer) = row.as_ref().and_then(|row| self.values.pointer(table, row)) else { return Ok(row) };
-            if let Some(row) = self.read_value(table, key, pointer)? {
+            if let Some(row) = source.value(pointer, || self.read_value(table, key, pointer))? {
                 return Ok(Some(row));
             }
             // The row was moved or replaced meanwhile.
@@ -171,19 +180,19 @@ impl<F: Folder> Journaled<F> {
     }
 
     /// Reads a row as stored: for a large row, its pointer into the value log.
-    fn read(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
+    fn read(&self, source: &impl Source, table: Table, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
         let (found, merges) = {
             let mut ahead = locked(&self.ahead);
-            (ahead.find(table, key), ahead.merges)
+            (ahead.find(table, key), ahead.merged)
         };
         if let Some(row) = found {
             return Ok(row);
         }
-        let row = self.engine.get(table, key)?;
+        let row = source.row(TableVersion { table, merges }, key, || self.engine.get(table, key))?;
         if let Some(row) = &row {
             let mut ahead = locked(&self.ahead);
             // A write may have replaced the row meanwhile.
-            if ahead.merges == merges && ahead.find(table, key).is_none() {
+            if ahead.merged == merges && ahead.find(table, key).is_none() {
                 ahead.recent.keep(table, &Change::new(key, Some(row)));
             }
         }
@@ -199,10 +208,22 @@ impl<F: Folder> Journaled<F> {
         to: Option<&[u8]>,
         limit: PageLimit,
     ) -> Result<Page, StorageError> {
-        self.page(table, from, to, limit, |key, row| {
+        self.scan_from(&Direct, table, from, to, limit)
+    }
+
+    pub(super) fn scan_from(
+        &self,
+        source: &impl Source,
+        table: Table,
+        from: &[u8],
+        to: Option<&[u8]>,
+        limit: PageLimit,
+    ) -> Result<Page, StorageError> {
+        self.page(source, table, from, to, limit, |key, row| {
             let Some(pointer) = self.values.pointer(table, &row) else { return Ok(Some(row)) };
-            // The pointer may be stale by now, or the row may need a correction.
-            match self.values.get(pointer).ok().flatten().map_or_else(|| self.get(table, key), |row| Ok(Some(row))) {
+            // The pointer may be stale by now.
+            let value = source.value(pointer, || self.read_value(table, key, pointer)).transpose();
+            match value.map_or_else(|| self.get_from(source, table, key), |row| row.map(Some)) {
                 Err(StorageError::Corrupt(_)) => Ok(Some(Bytes::new())),
                 row => row,
             }
@@ -211,11 +232,17 @@ impl<F: Folder> Journaled<F> {
 
     /// Reads rows from `from` (inclusive) as stored, with pointers in place of large rows.
     pub(super) fn stored(&self, table: Table, from: &[u8], limit: PageLimit) -> Result<Page, StorageError> {
-        self.page(table, from, None, limit, |_, row| Ok(Some(row)))
+        self.page(&Direct, table, from, None, limit, |_, row| Ok(Some(row)))
+    }
+
+    /// Returns the pointer under a key that was written recently.
+    pub(super) fn unmerged_pointer(&self, table: Table, key: &[u8]) -> Option<Pointer> {
+        self.values.pointer(table, locked(&self.ahead).unmerged(table, key)?.row()?)
     }
 
     fn page(
         &self,
+        source: &impl Source,
         table: Table,
         from: &[u8],
         to: Option<&[u8]>,
@@ -225,11 +252,12 @@ impl<F: Folder> Journaled<F> {
         if to.is_some_and(|to| to <= from) {
             return Ok(Page::default());
         }
-        let changes = {
+        let (changes, merges) = {
             let ahead = locked(&self.ahead);
-            rows::first([&ahead.rows, &ahead.merging], table, from, to, limit)
+            (rows::first([&ahead.rows, &ahead.merging], table, from, to, limit), ahead.merged)
         };
-        rows::page(changes, self.engine.range(table, from, to)?, limit, read)
+        let stored = source.range(TableVersion { table, merges }, from, to, || self.engine.range(table, from, to))?;
+        rows::page(changes, stored, limit, read)
     }
 
     /// Makes a batch visible atomically; a later write of the same key wins. A crash loses only the most recent
@@ -252,17 +280,25 @@ impl<F: Folder> Journaled<F> {
 
     /// Replaces a row if it is still stored as `old` (compare-and-swap).
     pub(super) fn replace(&self, table: Table, key: &Bytes, old: &[u8], new: Bytes) -> Result<(), StorageError> {
-        let mut ahead = locked(&self.ahead);
-        if let Some(error) = &ahead.failure {
-            return Err(error.clone());
+        loop {
+            // Every reader needs the lock, so the engine is read without it.
+            let merged = locked(&self.ahead).merged;
+            let stored = self.engine.get(table, key);
+            let mut ahead = locked(&self.ahead);
+            if let Some(error) = &ahead.failure {
+                return Err(error.clone());
+            }
+            // Not from the cache, which may hold a medium row in place of its pointer.
+            let found = match ahead.unmerged(table, key) {
+                Some(change) => change.to_row(),
+                None if ahead.merged == merged => stored?,
+                None => continue,
+            };
+            if found.as_deref() == Some(old) {
+                ahead.add(Write { table, key: key.clone(), row: Some(new) });
+            }
+            return Ok(());
         }
-        // Not from the cache, which may hold a medium row in place of its pointer.
-        let unmerged = ahead.rows.find(table, key).or_else(|| ahead.merging.find(table, key)).map(Change::to_row);
-        let found = unmerged.map_or_else(|| self.engine.get(table, key), Ok)?;
-        if found.as_deref() == Some(old) {
-            ahead.add(Write { table, key: key.clone(), row: Some(new) });
-        }
-        Ok(())
     }
 
     /// Marks the store as failed if a write or an fsync of large rows has failed.
@@ -349,7 +385,6 @@ impl<F: Folder> Journaled<F> {
             }
             if is_full {
                 ahead.merging = Arc::new(std::mem::take(&mut ahead.rows));
-                ahead.merges += 1;
             }
             std::mem::swap(&mut ahead.record, &mut writer.record);
             is_full.then(|| Arc::clone(&ahead.merging))
@@ -396,7 +431,7 @@ impl<F: Folder> Journaled<F> {
             sizes.unmerged.fetch_sub(generation_bytes, Ordering::Relaxed);
             let mut ahead = locked(&ahead);
             match merged {
-                Ok(()) => ahead.merging = Arc::default(),
+                Ok(()) => (ahead.merging, ahead.merged) = (Arc::default(), ahead.merged + 1),
                 Err(error) => ahead.failure = Some(error),
             }
             drop(ahead);

@@ -15,10 +15,12 @@ mod journaled;
 mod lsm;
 mod memtable;
 mod open;
+mod prefetch;
 mod reclaiming;
 mod row_cache;
 mod rows;
 mod salvage;
+mod source;
 #[cfg(feature = "planted")]
 mod stuck;
 mod sweep;
@@ -33,14 +35,20 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use quorate_core::level::Level;
-use quorate_core::storage::{Batch, FreeSpace, MemoryStore, Page, PageLimit, Room, Seq, Space, Storage, StorageError};
+use quorate_core::prefetch::Prefetch;
+use quorate_core::storage::{
+    Batch, Change, FreeSpace, MemoryStore, Page, PageLimit, Room, Seq, Space, Storage, StorageError,
+};
 
 pub use directory::{DataDirectory, DirectoryError};
 use disk::Disk;
 use engine::Engine;
 pub(crate) use fork::fork;
 pub use open::{OpenError, repair};
+use prefetch::Prefetcher;
 pub use salvage::Salvaged;
+use source::WithoutValues;
+use values::{Directory, LARGE_BYTES};
 use volume::Volume;
 
 use crate::server::config::{CacheSize, Durability, StorageKind};
@@ -85,10 +93,24 @@ impl DiskEngine {
 }
 
 /// A state machine's handle to its node's storage. Each clone is for another state machine and numbers its own batches.
-#[derive(Clone)]
 pub struct Store {
     rows: Rows,
     applied: Seq,
+    reads: Reads,
+}
+
+/// The way in which a handle reads from the disk.
+enum Reads {
+    Blocking,
+    /// Scans leave out the rows of the value log.
+    KeysOnly,
+    Prefetched(Box<Prefetcher<Directory>>),
+}
+
+impl Clone for Store {
+    fn clone(&self) -> Self {
+        Self { rows: self.rows.clone(), applied: self.applied, reads: Reads::Blocking }
+    }
 }
 
 /// The backend that holds the rows.
@@ -127,7 +149,7 @@ impl Store {
     }
 
     fn on_disk(disk: Disk) -> Self {
-        Self { rows: Rows::Disk(Arc::new(disk)), applied: Seq(0) }
+        Self { rows: Rows::Disk(Arc::new(disk)), applied: Seq(0), reads: Reads::Blocking }
     }
 
     fn disk(&self) -> Option<&Disk> {
@@ -137,10 +159,50 @@ impl Store {
         }
     }
 
+    /// Returns a handle for starting a shard, which looks only at the keys of objects and hints.
+    pub(crate) fn keys_only(&self) -> Self {
+        Self { reads: Reads::KeysOnly, ..self.clone() }
+    }
+
+    /// Loads the rows of dry runs on the current runtime's blocking threads. Returns false in memory.
+    pub(crate) fn enable_prefetch(&mut self) -> bool {
+        let Some(disk) = self.disk() else { return false };
+        let prefetcher = Prefetcher::new(Arc::clone(&disk.engine), tokio::runtime::Handle::current());
+        self.reads = Reads::Prefetched(Box::new(prefetcher));
+        true
+    }
+
+    fn prefetcher(&self) -> Option<&Prefetcher<Directory>> {
+        if let Reads::Prefetched(prefetcher) = &self.reads { Some(prefetcher) } else { None }
+    }
+
+    /// Starts to load what dry runs have missed. The calling thread is unparked when there are results.
+    pub(crate) fn start_loads(&self) {
+        self.prefetcher().into_iter().for_each(Prefetcher::start_loads);
+    }
+
+    /// Makes the loaded rows available to reads.
+    pub(crate) fn collect_loads(&self) {
+        self.prefetcher().into_iter().for_each(Prefetcher::collect_loads);
+    }
+
+    /// Returns true if there are loaded rows to collect.
+    pub(crate) fn has_loads(&self) -> bool {
+        self.prefetcher().is_some_and(Prefetcher::has_loads)
+    }
+
+    fn count_corruption(&self, error: &StorageError) {
+        if let (StorageError::Corrupt(_), Some(disk)) = (error, self.disk())
+            && !self.prefetcher().is_some_and(Prefetcher::is_dry_run)
+        {
+            disk.meters().damaged_reads.inc();
+        }
+    }
+
     /// Creates an empty in-memory store, whose rows are lost when the process exits.
     #[must_use]
     pub fn in_memory() -> Self {
-        Self { rows: Rows::Memory(Arc::default()), applied: Seq(0) }
+        Self { rows: Rows::Memory(Arc::default()), applied: Seq(0), reads: Reads::Blocking }
     }
 
     /// Blocks until everything applied before the call, through any handle, has reached the configured durability.
@@ -237,24 +299,48 @@ impl Store {
     }
 }
 
+impl Prefetch for Store {
+    fn is_loaded(&self, reads: &mut dyn FnMut()) -> bool {
+        self.prefetcher().is_none_or(|prefetcher| prefetcher.is_loaded(reads))
+    }
+}
+
 impl Storage for Store {
     fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
-        match &self.rows {
-            Rows::Disk(disk) => disk.get(space, key),
-            Rows::Memory(rows) => locked(rows).get(space, key),
-        }
+        let row = match (&self.rows, self.prefetcher()) {
+            (_, Some(prefetcher)) => prefetcher.get(space.into(), key),
+            (Rows::Disk(disk), None) => disk.engine.get(space.into(), key),
+            (Rows::Memory(rows), None) => locked(rows).get(space, key),
+        };
+        row.inspect_err(|error| self.count_corruption(error))
     }
 
     fn scan(&self, space: Space, from: &[u8], to: Option<&[u8]>, limit: PageLimit) -> Result<Page, StorageError> {
-        match &self.rows {
-            Rows::Disk(disk) => disk.scan(space, from, to, limit),
-            Rows::Memory(rows) => locked(rows).scan(space, from, to, limit),
-        }
+        let page = match (&self.rows, &self.reads) {
+            (_, Reads::Prefetched(prefetcher)) => prefetcher.scan(space.into(), from, to, limit),
+            (Rows::Disk(disk), Reads::KeysOnly) => disk.engine.scan_from(&WithoutValues, space.into(), from, to, limit),
+            (Rows::Disk(disk), Reads::Blocking) => disk.engine.scan(space.into(), from, to, limit),
+            (Rows::Memory(rows), _) => locked(rows).scan(space, from, to, limit),
+        };
+        page.inspect_err(|error| self.count_corruption(error))
     }
 
     fn apply(&mut self, batch: Batch) -> Result<Seq, StorageError> {
         match &self.rows {
-            Rows::Disk(disk) => disk.apply(batch)?,
+            Rows::Disk(disk) => {
+                let is_large = |change: &&Change| change.row.as_ref().is_some_and(|row| row.len() >= LARGE_BYTES);
+                // A shard's batch has one object or hint.
+                let large = batch
+                    .changes
+                    .first()
+                    .filter(is_large)
+                    .filter(|first| batch.changes[1..].iter().all(|other| other.space != first.space))
+                    .cloned();
+                disk.apply(batch)?;
+                if let (Some(prefetcher), Some(Change { space, key, row: Some(row) })) = (self.prefetcher(), large) {
+                    prefetcher.keep_written(space.into(), &key, row);
+                }
+            }
             Rows::Memory(rows) => {
                 let mut rows = locked(rows);
                 let seq = rows.apply(batch)?;

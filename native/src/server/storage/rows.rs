@@ -82,7 +82,9 @@ pub(super) fn page(
     let (mut page, mut budget) = (Page::default(), Budget::new(limit));
     for row in as_changed {
         let (key, Some(row)) = row? else { continue };
-        let Some(row) = read(&key, row)? else { continue };
+        // A row that cannot fit is not worth reading.
+        let row = if budget.is_spent() { Some(row) } else { read(&key, row)? };
+        let Some(row) = row else { continue };
         if !budget.consume(&key, &row) {
             page.more = true;
             break;
@@ -124,10 +126,14 @@ impl Budget {
         Self { rows: limit.rows, bytes: limit.bytes.into(), is_empty: true }
     }
 
+    const fn is_spent(&self) -> bool {
+        !self.is_empty && (self.rows == 0 || self.bytes == 0)
+    }
+
     /// Accounts for a row and returns whether it fits. The first row always does.
     fn consume(&mut self, key: &[u8], row: &[u8]) -> bool {
         let bytes = u64::try_from(key.len() + row.len()).expect("a length fits 64 bits");
-        let fits = self.is_empty || self.rows > 0 && bytes <= self.bytes;
+        let fits = self.is_empty || !self.is_spent() && bytes <= self.bytes;
         self.is_empty = false;
         self.rows = self.rows.saturating_sub(1);
         self.bytes = self.bytes.saturating_sub(bytes);

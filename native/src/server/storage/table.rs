@@ -5,7 +5,7 @@ use quorate_core::storage::{Space, StorageError};
 use serde::{Deserialize, Serialize};
 
 /// A table of an engine. The journal stores variant indexes, so their order must not change.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) enum Table {
     Meta,
     Objects,

@@ -197,6 +197,7 @@ impl WallClock {
 /// A simulated computer.
 #[derive(Clone, Debug)]
 pub(crate) struct Host {
+    has_slow_reads: bool,
     pub(crate) node: NodeId,
     pub(crate) state: ProcessState,
     /// The number of processes started here. Events for an earlier process are dropped.
@@ -281,6 +282,7 @@ impl Host {
         Self {
             state: ProcessState::Crashed,
             life: 0,
+            has_slow_reads: super::slow_reads::SLOW_READ_SEEDS.contains(&setting.seed),
             since: Time::ZERO,
             paused: false,
             slow_by: Duration::ZERO,
@@ -367,7 +369,7 @@ impl Host {
         let wall = self.clock.read(now);
         let start = node::Start { node: self.node.clone(), address, config: self.config.clone(), seeds, wall };
         let node = Node::start(now, start, disk(), self.rng.fork()).expect("a readable disk with intact rows");
-        let shards = (0..SHARDS)
+        let mut shards: Vec<_> = (0..SHARDS)
             .map(|index| {
                 let start = shard::Start {
                     node: self.node.clone(),
@@ -380,11 +382,21 @@ impl Host {
                 Shard::start(now, start, disk()).expect("a readable disk with intact rows")
             })
             .collect();
-        let strong = self.config.strong_keys.then(|| {
+        let mut strong = self.config.strong_keys.then(|| {
             let (node_id, config) = (self.node.clone(), self.config.clone());
             let start = strong::Start { node: node_id, actor: node.actor(), boot: node.boot(), config };
             Box::new(Strong::start(now, start, disk(), self.rng.fork()).expect("a readable disk with intact rows"))
         });
+        if self.has_slow_reads {
+            for shard in &mut shards {
+                shard.storage_mut().slow_reads.seed = self.rng.u64();
+                shard.enable_prefetch();
+            }
+            if let Some(strong) = &mut strong {
+                strong.storage_mut().slow_reads.seed = self.rng.u64();
+                strong.enable_prefetch();
+            }
+        }
         self.wakes = (0..parts(strong.is_some())).map(|_| None).collect();
         let inputs = (0..SHARDS).map(|index| ProcessInput::Shard(index, shard::Input::Wall(wall))).collect();
         let wall_sent_at = (0..SHARDS).map(|_| now).collect();
@@ -644,6 +656,7 @@ impl Host {
                 ProcessInput::Strong(input) => {
                     let Some(strong) = strong else { continue };
                     strong.storage_mut().begin_step();
+                    strong.storage_mut().slow_reads.now = now;
                     strong.set_wall_time(clock.read(now));
                     out.extend(strong.step(now, input).filter_map(|output| from_strong_output(output, inputs)));
                     applied.extend(strong.applied());
@@ -660,6 +673,7 @@ impl Host {
                         continue;
                     }
                     shard.storage_mut().begin_step();
+                    shard.storage_mut().slow_reads.now = now;
                     out.extend(shard.step(now, input).filter_map(|output| from_shard_output(part, output, inputs)));
                     *cost = cost.or_greater(shard.storage().step_cost());
                     self.latest_wall = self.latest_wall.max(shard.wall_now());

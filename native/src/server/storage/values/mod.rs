@@ -11,11 +11,12 @@ mod folder;
 mod pointer;
 mod schedule;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock, RwLockReadGuard};
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use quorate_core::storage::StorageError;
@@ -34,15 +35,17 @@ pub(super) use schedule::Percent;
 use schedule::Schedule;
 
 /// The minimum size of a row that bypasses the journal.
-const LARGE_BYTES: usize = 32 * 1_024;
+pub(super) const LARGE_BYTES: usize = 32 * 1_024;
 /// The sizes of medium rows.
 pub(super) const MEDIUM_BYTES: Range<usize> = 2 * 1_024..LARGE_BYTES;
 /// The size at which a file is full; its last row may exceed it.
 const FILE_BYTES: usize = Pointer::AT_MAX;
 /// The size of the checksum and the length before each row.
 const PREFIX_BYTES: usize = 12;
-/// The number of uncorrectable rows that are remembered.
+/// The number of uncorrectable rows that are remembered, and of unreadable ones.
 const UNCORRECTABLE_MAX: usize = 4_096;
+/// The time for which a row that the disk could not read fails without another attempt.
+const UNREADABLE_FOR: Duration = Duration::from_secs(60);
 
 /// The value log.
 pub(super) struct Values<F: Folder> {
@@ -62,6 +65,10 @@ pub(super) struct Values<F: Folder> {
     syncing: Mutex<()>,
     /// Corrupt rows that no single bit explains. The search takes too long to repeat for each read.
     uncorrectable: Mutex<BTreeSet<Pointer>>,
+    /// Limits that search to one core.
+    searching: Mutex<()>,
+    /// The rows that the disk has recently failed to read. A drive may retry for seconds before it reports that.
+    unreadable: Mutex<BTreeMap<Pointer, (Instant, StorageError)>>,
     pub(super) schedule: Schedule,
     /// The first disk error in a write or an fsync.
     failure: OnceLock<StorageError>,
@@ -96,6 +103,8 @@ impl<F: Folder> Values<F> {
             merging,
             syncing,
             uncorrectable,
+            searching: Mutex::default(),
+            unreadable: Mutex::default(),
             schedule,
             failure,
         })
@@ -248,7 +257,7 @@ impl<F: Folder> Values<F> {
             Err(error) => return Err(failed(error)),
         };
         let mut prefix = [0; PREFIX_BYTES];
-        file.read(pointer.at, &mut prefix).map_err(failed)?;
+        self.read(&file, pointer, 0, &mut prefix)?;
         let (sum, length) = prefix.split_at(8);
         let length = u32::from_le_bytes(length.try_into().expect("four bytes are left"));
         let corrupt = || StorageError::Corrupt(format!("the checksum of the large value at {pointer} does not match"));
@@ -257,15 +266,37 @@ impl<F: Folder> Values<F> {
             return Err(corrupt());
         }
         let mut row = vec![0; usize::try_from(length).expect("a length fits memory")];
-        file.read(pointer.at + PREFIX_BYTES, &mut row).map_err(failed)?;
+        self.read(&file, pointer, PREFIX_BYTES, &mut row)?;
         if checksum(pointer, &row).to_le_bytes() == sum { Ok(Some(row.into())) } else { Err(corrupt()) }
+    }
+
+    /// Reads part of a row, unless that is known to fail.
+    fn read(&self, file: &F::File, pointer: Pointer, offset: usize, into: &mut [u8]) -> Result<(), StorageError> {
+        self.check_readable(pointer)?;
+        file.read(pointer.at + offset, into).map_err(|error| {
+            let (is_bad_sector, error) = (is_media_error(&error), failed(error));
+            if is_bad_sector {
+                let mut unreadable = locked(&self.unreadable);
+                if unreadable.len() >= UNCORRECTABLE_MAX {
+                    unreadable.pop_first();
+                }
+                unreadable.insert(pointer, (Instant::now(), error.clone()));
+            }
+            error
+        })
+    }
+
+    fn check_readable(&self, pointer: Pointer) -> Result<(), StorageError> {
+        match locked(&self.unreadable).get(&pointer) {
+            Some((at, error)) if at.elapsed() < UNREADABLE_FOR => Err(error.clone()),
+            _ => Ok(()),
+        }
     }
 
     /// Returns a corrupt medium row if a single flipped bit explains the corruption, in the row or in its prefix.
     pub(super) fn correct(&self, pointer: Pointer) -> Option<Bytes> {
-        if locked(&self.uncorrectable).contains(&pointer) {
-            return None;
-        }
+        let is_hopeless = || self.check_readable(pointer).is_err() || locked(&self.uncorrectable).contains(&pointer);
+        let _alone = (!is_hopeless()).then(|| locked(&self.searching)).filter(|_| !is_hopeless())?;
         let corrected = self.search_flipped_bit(pointer);
         let mut uncorrectable = locked(&self.uncorrectable);
         if corrected.is_none() && uncorrectable.insert(pointer) && uncorrectable.len() > UNCORRECTABLE_MAX {
@@ -305,6 +336,7 @@ impl<F: Folder> Values<F> {
         self.folder.remove(number).map_err(failed)?;
         let state = &mut *locked(&self.state);
         state.sizes.retain(|(other, _)| *other != number);
+        locked(&self.unreadable).retain(|pointer, _| pointer.number != number);
         locked(&self.uncorrectable).retain(|pointer| pointer.number != number);
         self.has_files.store(!state.sizes.is_empty(), Ordering::Relaxed);
         Ok(())

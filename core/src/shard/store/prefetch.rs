@@ -1,0 +1,106 @@
+//! The reads of a dry run; see [`crate::prefetch`]. They decode as little as they can, and continue after a miss, so that
+//! all rows load together.
+
+use core::convert::Infallible;
+
+use super::context::Context;
+use super::{hint_rows, rows};
+use crate::hash::{Position, Slice};
+use crate::id::{Key, NodeId};
+use crate::limits;
+use crate::merkle::{Arcs, Sum, TreeNode};
+use crate::ring::Span;
+use crate::shard::load_queue::Waiter;
+use crate::storage::{Page, PageLimit, Space, Storage};
+use crate::time::WallTime;
+
+impl<S: Storage> Context<S> {
+    pub(in crate::shard) fn is_loaded<T>(&self, reads: impl Fn() -> T) -> bool {
+        self.prefetcher.is_loaded(&self.storage, reads)
+    }
+
+    pub(in crate::shard) fn is_key_loaded(&self, key: &Key) -> bool {
+        self.is_loaded(|| self.prefetch_keys([key]))
+    }
+
+    pub(in crate::shard) fn wait_for_rows(&mut self, waiter: Waiter) {
+        self.loading.push(self.effects.cause, waiter);
+    }
+
+    pub(in crate::shard) fn prefetch_keys<'a>(&self, keys: impl IntoIterator<Item = &'a Key>) {
+        for key in keys {
+            let _ = rows::with_object_key(key, |place| self.storage.get(Space::Objects, place));
+        }
+    }
+
+    pub(in crate::shard) fn prefetch_hint(&self, target: &NodeId, key: &Key) {
+        let _ = self.storage.get(Space::Hints, &hint_rows::place(target, key));
+    }
+
+    pub(in crate::shard) fn prefetch_page(&self, from: &[u8], to: Option<&[u8]>, rows: u32) -> Page {
+        let limit = PageLimit { rows, bytes: limits::PAGE_BYTES_MAX };
+        self.storage.scan(Space::Objects, from, to, limit).unwrap_or_default()
+    }
+
+    /// Prefetches the page of a slice that starts after an object, or the first one.
+    pub(in crate::shard) fn prefetch_after(&self, slice: Slice, after: Option<&(Position, Key)>, rows: u32) {
+        let (first, end) = rows::bounds(slice);
+        let from = after.map_or_else(|| first.to_vec(), |(at, key)| rows::place_after(&rows::placed(*at, key)));
+        self.prefetch_page(&from, end.as_ref().map(|end| &end[..]), rows);
+    }
+
+    /// Prefetches ranges of one slice in turn, up to a number of rows.
+    pub(in crate::shard) fn prefetch_spans(&self, slice: Slice, spans: impl IntoIterator<Item = Span>, mut left: u32) {
+        for span in spans {
+            let (from, to) = rows::places(span);
+            let page = self.prefetch_page(&from, to.as_deref(), left);
+            // After a miss, the tree gives a lower bound.
+            let count = match page.rows.len() as u64 {
+                0 => self.tree_sum(slice, &Arcs::of(span), |_| Sum::EMPTY).count,
+                count => count,
+            };
+            left = left.saturating_sub(u32::try_from(count).unwrap_or(u32::MAX));
+            if left == 0 || page.more {
+                return;
+            }
+        }
+    }
+
+    /// Prefetches the objects at the first positions, as many as one step may write.
+    pub(in crate::shard) fn prefetch_positions(&self, positions: impl Iterator<Item = Position>) {
+        let mut bytes = 0;
+        for at in positions.take(limits::STEP_WRITES_MAX as usize) {
+            let (from, to) = rows::places(Span { first: at, last: at });
+            let page = self.prefetch_page(&from, to.as_deref(), limits::PAGE_ROWS_MAX);
+            bytes += page.rows.iter().map(|(_, row)| row.len()).sum::<usize>();
+            if bytes > limits::PAGE_BYTES_MAX as usize {
+                return;
+            }
+        }
+    }
+
+    /// Prefetches what [`Self::sums_on`] reads for any nodes, and returns the sum of the arcs.
+    pub(in crate::shard) fn prefetch_sums(&self, slice: Slice, arcs: &Arcs) -> Sum {
+        self.tree_sum(slice, arcs, |part| self.peek_sum_of_part(slice, part))
+    }
+
+    fn tree_sum(&self, slice: Slice, arcs: &Arcs, of_part: impl Fn(Span) -> Sum) -> Sum {
+        let mut of_part = |part| Ok::<_, Infallible>(of_part(part));
+        let Ok(sum) = self.tree(slice).tree().sum_on(TreeNode::ROOT, slice, arcs, &mut of_part);
+        sum
+    }
+
+    /// Prefetches a key, and for a corrupt one what [`Self::overwrite_corrupt`] reads.
+    pub(in crate::shard) fn prefetch_for_write(&self, key: &Key) {
+        if rows::with_object_key(key, |place| self.storage.get(Space::Objects, place)).is_err() {
+            let at = Position::of(key);
+            self.prefetch_spans(at.slice(), [TreeNode::leaf_at(at).span(at.slice())], limits::PAGE_ROWS_MAX);
+        }
+    }
+
+    /// Prefetches the expiry index without a time limit, so that it stays loaded while the clock advances.
+    pub(in crate::shard) fn prefetch_expiry_index(&self, slice: Slice, from: &[u8], rows: u32) {
+        let limit = PageLimit { rows, bytes: limits::PAGE_BYTES_MAX };
+        let _ = self.storage.scan(Space::Meta, from, Some(&rows::expiry_from(slice, WallTime(u64::MAX))), limit);
+    }
+}

@@ -1,0 +1,84 @@
+//! The reads of dry runs; see [`crate::prefetch`].
+
+use alloc::vec::Vec;
+
+use bytes::Bytes;
+
+use super::command::Action;
+use super::map::Map;
+use super::rows::Table;
+use crate::limits;
+use crate::storage::{PageLimit, Space, Storage};
+use crate::transaction::{KeyRange, Revision, Transaction};
+
+impl Map {
+    /// Returns the keys of the rows that an action reads, except in scans.
+    pub(in crate::strong) fn rows_of(&self, action: &Action) -> impl Iterator<Item = Vec<u8>> {
+        let (name, replies) = match action {
+            Action::Transact { name, .. } => (*name, &[][..]),
+            Action::Request { name, .. } => (Some(*name), &[][..]),
+            Action::Effects { replies, .. } => (None, &replies[..]),
+            Action::Pass { .. } | Action::Maintain { .. } | Action::Advance { .. } => (None, &[][..]),
+        };
+        let names = replies.iter().map(|reply| reply.name).chain(name).map(|name| self.generation.name(name.id.0));
+        let keys = action.transaction().into_iter().flat_map(Transaction::all_keys);
+        let floor = match action {
+            Action::Pass { floor } | Action::Maintain { floor, .. } => Some(self.generation.changes(*floor)),
+            _ => None,
+        };
+        keys.map(|key| self.generation.now(key)).chain(names).chain(floor)
+    }
+
+    /// Prefetches a table without an upper bound, so that the rows also serve later and narrower scans.
+    fn prefetch_table<S: Storage>(&self, storage: &S, table: Table, from: &[u8], rows: u32) {
+        let limit = PageLimit { rows, bytes: limits::PAGE_BYTES_MAX };
+        let _ = storage.scan(Space::Strong, from, Some(&self.generation.end(table)), limit);
+    }
+
+    /// Prefetches for the compactions among the next commands. `maintenance_ms` is the time of the last maintenance
+    /// command among them.
+    pub(in crate::strong) fn prefetch_compaction<S: Storage>(
+        &self,
+        storage: &S,
+        commands: u64,
+        maintenance_ms: Option<u64>,
+    ) {
+        // A command counts once, and so does each key that it changes.
+        let due = (self.progress.since_compaction + 2 * commands) / limits::STRONG_TIDY_INTERVAL;
+        let rows =
+            (u32::try_from(due.min(4)).unwrap_or(0) + u32::from(maintenance_ms.is_some())) * limits::STRONG_DROPPED_MAX;
+        let oldest = self.state.dropped.max(Revision(1));
+        if rows > 0 && (oldest <= self.state.floor || maintenance_ms.is_some()) {
+            self.prefetch_table(storage, Table::Changes, &self.generation.changes(oldest), rows);
+        }
+        if rows > 0 && !self.idempotency.is_complete() {
+            self.prefetch_table(storage, Table::Names, &self.generation.name(self.state.sweep_from), rows);
+        }
+        if let Some(clock_ms) = maintenance_ms {
+            self.prefetch_expiry(storage, &Bytes::new(), clock_ms);
+        }
+    }
+
+    /// Prefetches the next expired keys.
+    pub(in crate::strong) fn prefetch_expiry<S: Storage>(&self, storage: &S, from: &Bytes, clock_ms: u64) {
+        let first = self.generation.row(Table::Ends, &[from.max(&self.progress.expiry_cursor)]);
+        self.prefetch_table(storage, Table::Ends, &first, limits::STRONG_ENDED_MAX);
+        let _ = self.next_expiry_batch(storage, from, clock_ms);
+    }
+
+    /// Prefetches a page of [`Self::list`]. At a past revision, that finds each key with a scan of its own.
+    pub(in crate::strong) fn prefetch_list<S: Storage>(
+        &self,
+        storage: &S,
+        range: &KeyRange,
+        at: Revision,
+        limit: PageLimit,
+    ) {
+        if at < self.state.revision {
+            let rows = limit.rows.min(limits::STEP_ROWS_MAX) + 1;
+            self.prefetch_table(storage, Table::Now, &self.generation.row(Table::Now, &[&range.from]), rows);
+            self.prefetch_table(storage, Table::Past, &self.generation.first_past(&range.from), 2 * rows);
+        }
+        let _ = self.list(storage, range, at, limit);
+    }
+}
