@@ -7,6 +7,7 @@ use std::fs;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
@@ -25,6 +26,8 @@ const MODES: [(Option<&str>, u64, u64); 5] = [
 ];
 /// The number of `--slow-links` seeds in a sweep. The protocol tests run fixed ones.
 const SLOW_LINK_SEEDS: u64 = 1_000;
+/// The first seed whose disks have slow reads.
+const SLOW_READ_SEEDS_FROM: u64 = 7_000_000_000_000;
 /// Every seed that has failed, with its mode's flag.
 const FAILED_SEEDS: &str = "core/tests/failed-seeds.txt";
 /// The regression schedules.
@@ -70,6 +73,14 @@ impl Sweep {
         let status =
             Command::new(binary).args(["sim", "--slow-links", &seeds]).status().context("cannot start quorate sim")?;
         ensure!(status.success(), "a transfer over slow links failed");
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let first = format!("--seed={}", SLOW_READ_SEEDS_FROM + now.as_secs());
+        run_modes(
+            workspace,
+            binary,
+            Some(&first),
+            MODES.map(|(mode, _, seeds)| (mode, self.seeds.unwrap_or(seeds / 5))),
+        )?;
         run_modes(workspace, binary, None, MODES.map(|(mode, _, seeds)| (mode, self.seeds.unwrap_or(seeds))))
     }
 }

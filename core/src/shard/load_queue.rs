@@ -2,12 +2,17 @@
 //! network. The order per key is kept.
 
 use alloc::collections::{BTreeMap, VecDeque};
+use core::time::Duration;
 
 use crate::event::EventId;
 use crate::hash::Slice;
 use crate::id::{Key, NodeId, RequestId};
 use crate::limits;
 use crate::message::{Answer, ExchangeMessage, Finding, ShardMessage};
+use crate::time::Time;
+
+/// The number of waiters that may be retried per millisecond, so that a long queue leaves time for other work.
+const RETRIES_PER_MS: u64 = 200;
 
 #[derive(Clone, Debug)]
 #[expect(clippy::large_enum_variant, reason = "most are messages")]
@@ -57,6 +62,7 @@ pub(super) struct LoadQueue {
     /// The keys of the waiters, with true if one is a request.
     keys: BTreeMap<Key, bool>,
     value_bytes: u64,
+    retried_at: Time,
 }
 
 impl LoadQueue {
@@ -99,8 +105,11 @@ impl LoadQueue {
         self.waiters.push_back((cause, waiter));
     }
 
-    /// Removes all waiters, oldest first.
-    pub(super) fn take(&mut self) -> VecDeque<(Option<EventId>, Waiter)> {
-        core::mem::take(self).waiters
+    /// Removes all waiters, oldest first, if their retry is due.
+    pub(super) fn take(&mut self, now: Time) -> VecDeque<(Option<EventId>, Waiter)> {
+        if now.since(self.retried_at) < Duration::from_millis(self.waiters.len() as u64 / RETRIES_PER_MS) {
+            return VecDeque::new();
+        }
+        core::mem::replace(self, Self { retried_at: now, ..Self::default() }).waiters
     }
 }

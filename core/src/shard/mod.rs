@@ -32,7 +32,7 @@ use core::time::Duration;
 
 pub use self::interface::{Input, Output, Start};
 use self::listing::Listings;
-use self::load_queue::Waiter;
+use self::load_queue::{LoadQueue, Waiter};
 use self::replica::{ReplicaWrite, RequestHeader};
 pub use self::report::SharedParts;
 use self::requests::Requests;
@@ -138,7 +138,7 @@ impl<S: Storage> Shard<S> {
 
     /// Retries everything that waits for rows, in order.
     fn resume_loaded(&mut self) {
-        for (cause, waiter) in self.context.loading.take() {
+        for (cause, waiter) in self.context.loading.take(self.context.effects.now) {
             self.context.effects.cause = cause;
             match waiter {
                 Waiter::Message { from, slice, message } => self.serve_once_loaded(&from, slice, message),
@@ -215,7 +215,7 @@ impl<S: Storage> Shard<S> {
             ToShard::Entered => {
                 self.requests.end_all(&mut self.context);
                 self.listings.end_all(&mut self.context);
-                self.context.loading.take();
+                self.context.loading = LoadQueue::default();
                 self.context.enter_cluster();
                 self.upkeep.on_task(&mut self.context, &Task::Entered);
             }

@@ -51,8 +51,8 @@ fn a_node_starts_and_serves_other_keys() {
         node.start_and_wait(&[]);
         for key in keys("hung") {
             let path = format!("/api/v1/data/{key}?timeout_ms=50");
-            assert_eq!(node.get(&path).json()["error"], "quorum_not_met");
-            assert_eq!(node.request("DELETE", &path, &[], b"").json()["may_have_taken_effect"], false);
+            assert_eq!(node.get(&path).json()["error"]["code"], "quorum_not_met");
+            assert_eq!(node.request("DELETE", &path, &[], b"").json()["error"]["may_have_taken_effect"], false);
         }
         read_all(&node, "intact");
         write_all(&node, "intact");

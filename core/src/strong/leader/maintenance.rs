@@ -116,8 +116,9 @@ impl Maintenance {
         let (map, has_capacity) = (replica.map(), self.in_flight.len() < IN_FLIGHT_MAX);
         let from = self.in_flight.back().map_or_else(Bytes::new, |(_, position)| position.clone());
         let reads = |storage: &S| {
-            let _ = map.first_deadline(storage);
-            map.prefetch_expiry(storage, &from, clock_ms);
+            if self.known_deadlines(map).unwrap_or_else(|| map.first_deadline(storage).is_ok()) {
+                map.prefetch_expiry(storage, &from, clock_ms);
+            }
             map.next_floor(storage, clock_ms, history_ms)
         };
         self.is_loading = has_capacity && !context.is_loaded(reads);
@@ -152,15 +153,21 @@ impl Maintenance {
 
     /// Returns whether any key may have a TTL.
     fn has_deadlines<S: Storage>(&mut self, map: &Map, storage: &S) -> Result<bool, StorageError> {
+        if let Some(known) = self.known_deadlines(map) {
+            return Ok(known);
+        }
+        let first = map.first_deadline(storage)?;
+        self.searched = Some((map.is_bounded, first));
+        Ok(first.is_some())
+    }
+
+    /// Like [`Self::has_deadlines`], or `None` if that needs a scan.
+    fn known_deadlines(&self, map: &Map) -> Option<bool> {
         if map.progress.last_deadline_ms.is_some_and(|deadline_ms| map.is_pending(deadline_ms)) {
-            return Ok(true);
+            return Some(true);
         }
-        let is_current = |(was_bounded, first): &(bool, Option<u64>)| {
-            *was_bounded == map.is_bounded && first.is_none_or(|deadline_ms| map.is_pending(deadline_ms))
-        };
-        if !self.searched.as_ref().is_some_and(is_current) {
-            self.searched = Some((map.is_bounded, map.first_deadline(storage)?));
-        }
-        Ok(self.searched.is_some_and(|(_, first)| first.is_some()))
+        let (was_bounded, first) = self.searched?;
+        let is_current = was_bounded == map.is_bounded && first.is_none_or(|deadline_ms| map.is_pending(deadline_ms));
+        is_current.then_some(first.is_some())
     }
 }

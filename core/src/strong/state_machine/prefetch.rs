@@ -5,11 +5,15 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 
 use super::command::Action;
+use super::expiry::position_after;
 use super::map::Map;
 use super::rows::Table;
 use crate::limits;
 use crate::storage::{PageLimit, Space, Storage};
 use crate::transaction::{KeyRange, Revision, Transaction};
+
+/// The expiry index is loaded ahead of the clock, but not far: renewed TTLs leave many storage tombstones there.
+const EXPIRY_AHEAD_MS: u64 = 4_000;
 
 impl Map {
     /// Returns the keys of the rows that an action reads, except in scans.
@@ -62,7 +66,13 @@ impl Map {
     /// Prefetches the next expired keys.
     pub(in crate::strong) fn prefetch_expiry<S: Storage>(&self, storage: &S, from: &Bytes, clock_ms: u64) {
         let first = self.generation.row(Table::Ends, &[from.max(&self.progress.expiry_cursor)]);
-        self.prefetch_table(storage, Table::Ends, &first, limits::STRONG_ENDED_MAX);
+        let end = self.generation.row(Table::Ends, &[&position_after(clock_ms.next_multiple_of(EXPIRY_AHEAD_MS))]);
+        let _ = storage.scan(
+            Space::Strong,
+            &first,
+            Some(&end),
+            PageLimit { rows: limits::STRONG_ENDED_MAX, bytes: u32::MAX },
+        );
         let _ = self.next_expiry_batch(storage, from, clock_ms);
     }
 

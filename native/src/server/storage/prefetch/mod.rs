@@ -24,6 +24,8 @@ use super::values::{Folder, Pointer};
 
 /// The time without loads after which the buffer expires, so that the scrub and retries reach the disk.
 const RETENTION: Duration = Duration::from_secs(1);
+/// The time after which it expires despite loads.
+const RETENTION_MAX: Duration = Duration::from_secs(30);
 /// The maximum number of unfinished jobs. A later dry run requests the others again.
 const JOBS_MAX: usize = 2 * limits::LOADING_MAX;
 
@@ -40,7 +42,8 @@ struct State {
     new: Vec<Job>,
     /// See [`name`].
     unfinished: HashSet<(Read, bool)>,
-    filled_at: Option<Instant>,
+    /// The times of the first and the last results since the buffer has expired.
+    filled_at: Option<(Instant, Instant)>,
 }
 
 /// Identifies a job across the repetitions of its dry run. A single read never waits for a longer job.
@@ -85,10 +88,14 @@ impl<F: Folder> Prefetcher<F> {
     /// Makes the results of finished jobs visible.
     pub(super) fn collect_loads(&self) {
         let state = &mut *locked(&self.state);
-        if state.unfinished.is_empty() {
-            if state.filled_at.take_if(|at| at.elapsed() >= RETENTION).is_some() {
-                state.buffer.expire();
-            }
+        let is_idle = state.unfinished.is_empty();
+        let is_old = |(first, last): &mut (Instant, Instant)| {
+            *last - *first >= RETENTION_MAX || is_idle && last.elapsed() >= RETENTION
+        };
+        if state.filled_at.take_if(is_old).is_some() {
+            state.buffer.expire();
+        }
+        if is_idle {
             return;
         }
         let done = self.pool.take_done();
@@ -142,7 +149,6 @@ impl<F: Folder> Prefetcher<F> {
             }
             (true, None) => {
                 self.pool.store.volume.meters.blocking_reads.inc();
-                trace_tmp();
                 return None;
             }
         }
@@ -153,7 +159,8 @@ impl<F: Folder> Prefetcher<F> {
 impl State {
     fn fill(&mut self, entries: impl IntoIterator<Item = Entry>) {
         self.buffer.extend(entries);
-        self.filled_at = Some(Instant::now());
+        let now = Instant::now();
+        self.filled_at = Some((self.filled_at.map_or(now, |(first, _)| first), now));
     }
 }
 
@@ -194,19 +201,5 @@ impl Source for Replay<'_> {
 
     fn value(&self, pointer: Pointer, _: impl FnOnce() -> Row) -> Row {
         self.found(self.buffer.value(pointer))
-    }
-}
-
-fn trace_tmp() {
-    use std::io::Write;
-    if let Ok(mut f) = std::fs::OpenOptions::new().append(true).open("/tmp/m/t/blocking") {
-        let t = std::backtrace::Backtrace::force_capture().to_string();
-        let l: Vec<_> = t
-            .lines()
-            .filter(|l| l.contains("quorate_core") && !l.contains("closure"))
-            .map(|l| l.rsplit("::").next().unwrap())
-            .take(7)
-            .collect();
-        let _ = f.write_all((l.join(" ") + "\n").as_bytes());
     }
 }

@@ -17,7 +17,7 @@ use crate::server::storage::table::Table;
 use crate::server::storage::values::Folder;
 
 /// The maximum number of threads.
-const WORKERS_MAX: usize = 32;
+const WORKERS_MAX: usize = 64;
 /// The wait after which a job gets another thread.
 const WAIT_MAX: Duration = Duration::from_millis(1);
 

@@ -85,13 +85,20 @@ struct Files<M> {
     unsynced: Vec<Arc<M>>,
     /// The size of each file, by its number.
     sizes: Vec<(u32, u64)>,
+    /// The number of the newest file, which may be gone. Reusing it would let a pointer name two rows in turn.
+    newest: Option<u32>,
 }
 
 impl<F: Folder> Values<F> {
     pub(super) fn open(folder: F) -> Result<Self, StorageError> {
         let sizes = folder.files().map_err(failed)?;
         let has_files = AtomicBool::new(!sizes.is_empty());
-        let state = Mutex::new(Files { current: None, unsynced: Vec::new(), sizes });
+        let state = Mutex::new(Files {
+            current: None,
+            unsynced: Vec::new(),
+            newest: sizes.last().map(|(number, _)| *number),
+            sizes,
+        });
         let (is_enabled, unreferenced, merging, syncing, uncorrectable, schedule, failure) = Default::default();
         Ok(Self {
             folder,
@@ -350,13 +357,13 @@ impl<F: Folder> Values<F> {
 
 impl<M> Files<M> {
     /// Returns the first unused number after that of the last file. Numbers wrap around.
-    fn free_number(&self) -> u32 {
+    fn free_number(&mut self) -> u32 {
         let after = |number: u32| (number + 1) & Pointer::NUMBER_MAX;
-        let mut number = self.sizes.last().map_or(0, |(last, _)| after(*last));
+        let mut number = self.newest.map_or(0, after);
         while self.sizes.iter().any(|(taken, _)| *taken == number) {
             number = after(number);
         }
-        number
+        *self.newest.insert(number)
     }
 }
 
