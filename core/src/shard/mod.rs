@@ -157,6 +157,9 @@ impl<S: Storage> Shard<S> {
             message => self.upkeep.prefetch(context, from, slice, message),
         };
         if context.loading.precedes(from, slice, &message) || !context.is_loaded(reads) {
+            if let ShardMessage::List(_) = message {
+                context.read_ahead(slice);
+            }
             return self.context.wait_for_rows(Waiter::Message { from: from.clone(), slice, message });
         }
         self.serve(from, slice, message);

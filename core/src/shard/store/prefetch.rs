@@ -49,6 +49,20 @@ impl<S: Storage> Context<S> {
         self.prefetch_page(&from, end.as_ref().map(|end| &end[..]), rows);
     }
 
+    /// Starts to load the next slices if they are small, so that a listing does not wait for each in turn.
+    pub(in crate::shard) fn read_ahead(&self, after: Slice) {
+        self.is_loaded(|| {
+            let mut rows = 0;
+            for (slice, tree) in self.trees().filter(|(slice, _)| *slice > after) {
+                rows += tree.tree().sum(TreeNode::ROOT).count;
+                if rows > u64::from(limits::STEP_ROWS_MAX) {
+                    return;
+                }
+                self.prefetch_after(slice, None, limits::STEP_ROWS_MAX);
+            }
+        });
+    }
+
     /// Prefetches ranges of one slice in turn, up to a number of rows.
     pub(in crate::shard) fn prefetch_spans(&self, slice: Slice, spans: impl IntoIterator<Item = Span>, mut left: u32) {
         for span in spans {
