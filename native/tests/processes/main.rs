@@ -18,6 +18,8 @@ mod deploy;
 mod diagnosis;
 mod events;
 mod examples;
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+mod fsyncs;
 mod history;
 mod identity;
 mod inspect_keys;

@@ -109,7 +109,7 @@ fn the_text_is_well_formed_and_every_metric_exists_from_the_start() {
             "gauge",
             "build_info uptime_seconds ready members gossip_rumors gossip_local_health layout_version \
           layout_active_versions layout_owners virtual_nodes layout_slices keys disk_used_bytes disk_free_bytes \
-          queue_length http_requests_in_progress coordinated_requests_in_progress",
+          compaction_backlog_runs queue_length http_requests_in_progress coordinated_requests_in_progress",
         ),
         ("histogram", "request_duration_seconds siblings fsync_duration_seconds"),
     ] {

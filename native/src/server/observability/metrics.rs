@@ -33,6 +33,8 @@ const SUCCEEDED: &str = "ok";
 pub(crate) struct StoreMeters {
     /// The latency of fsyncs.
     pub(crate) fsync: Histogram,
+    /// The level 0 runs of all tables.
+    pub(crate) compaction_backlog: IntGauge,
     /// Reads that hit a checksum mismatch.
     pub(crate) damaged_reads: IntCounter,
 }
@@ -41,8 +43,11 @@ impl StoreMeters {
     pub(crate) fn new() -> Self {
         let help = "Latency of the store's fsyncs. One fsync serves all writes that are waiting for it.";
         let fsync = HistogramOpts::new("quorate_fsync_duration_seconds", help).buckets(SECONDS.to_vec());
+        let help = "Sorted runs of the lsm engine that await their first compaction, in all tables.";
+        let backlog = options("compaction_backlog_runs", help);
         let damaged = options("damaged_reads_total", "Reads in which the storage engine detected a checksum mismatch.");
         Self {
+            compaction_backlog: IntGauge::with_opts(backlog).expect("a good name"),
             fsync: Histogram::with_opts(fsync).expect("a good name"),
             damaged_reads: IntCounter::with_opts(damaged).expect("a good name"),
         }
@@ -195,6 +200,7 @@ impl Metrics {
         let names = Registrar(Registry::new());
         let damaged_reads = store.as_ref().map(|store| store.damaged_reads.clone());
         if let Some(store) = store {
+            names.add(store.compaction_backlog);
             names.add(store.fsync);
             names.add(store.damaged_reads);
         }

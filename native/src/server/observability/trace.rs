@@ -69,6 +69,8 @@ impl Membership {
 pub(crate) struct Data {
     /// The time of each key's last warning.
     warned: BTreeMap<Key, Time>,
+    /// The last storage error that was logged. A slow or full disk rejects thousands of writes a second.
+    failure: Option<(Time, String)>,
 }
 
 impl Data {
@@ -79,6 +81,12 @@ impl Data {
                  a read",
                 limits::SIBLINGS_MAX
             ),
+            EventKind::StorageFailed { reason } => {
+                if self.failure.as_ref().is_none_or(|(at, last)| last != reason || event.at >= *at + WARNING_INTERVAL) {
+                    self.failure = Some((event.at, reason.clone()));
+                    shard(event);
+                }
+            }
             _ => shard(event),
         }
     }

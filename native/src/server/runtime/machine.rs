@@ -16,7 +16,6 @@ use super::fatal::die;
 use super::liveness::Pulse;
 use super::syncer::Syncer;
 use super::wake;
-use crate::server::config::Durability;
 use crate::server::process::yielding::yield_if_quick;
 use crate::server::storage::Store;
 
@@ -77,9 +76,8 @@ pub(super) fn spawn<M: Machine>(
 ) -> io::Result<Vec<Pulse>> {
     let pulse = Pulse::new();
     let mut pulses = vec![pulse.clone()];
-    // A write to the page cache is faster than waking a thread, but an fsync is not.
-    let waits = store.durability().is_some_and(|durability| M::WAITS_FOR_DISK || durability == Durability::Sync);
-    let syncer = if waits {
+    let syncer = if store.durability().is_some() {
+        store.defer_flushes();
         let (syncer, pulse) = Syncer::start(&name, clock, store.clone())?;
         pulses.push(pulse);
         Some(syncer)
@@ -98,7 +96,7 @@ struct Driver<M> {
     last: Time,
     store: Store,
     machine: M,
-    /// The fsync thread. Without one, this thread syncs inline, which then involves no wait for the disk.
+    /// The fsync thread, unless the store is in memory.
     syncer: Option<Syncer>,
     wake: Option<Time>,
     pulse: Pulse,
@@ -142,12 +140,8 @@ impl<M: Machine> Driver<M> {
         due.add(self.machine.on_time(now));
         self.machine.hand_over();
         while let Some(upto) = due.sync.take() {
-            if let Some(syncer) = &mut self.syncer {
-                syncer.ask(upto);
+            if !self.settle(upto) {
                 break;
-            }
-            if let Err(error) = self.store.settle() {
-                die(&error);
             }
             let now = self.now();
             due.add(self.machine.on_durable(now, upto));
@@ -162,6 +156,19 @@ impl<M: Machine> Driver<M> {
         let now = self.now();
         // The last step has handled any expired timer, so only a future one is kept.
         self.wake = due.wake.or_else(|| self.wake.filter(|at| *at > now));
+    }
+
+    /// Settles the batches up to `upto` and returns true, or else leaves that to the fsync thread. A write to the page
+    /// cache is faster than waking a thread, but nothing here may wait for an fsync.
+    fn settle(&mut self, upto: Seq) -> bool {
+        let Some(syncer) = &mut self.syncer else { return true };
+        // Batches are reported in order, so none may overtake the fsync thread.
+        let is_settled =
+            !M::WAITS_FOR_DISK && syncer.is_idle() && self.store.try_settle().unwrap_or_else(|error| die(&error));
+        if !is_settled {
+            syncer.ask(upto);
+        }
+        is_settled
     }
 
     /// Waits for an input, a completed sync or the timer. Returns false once the input channel has closed. The thread

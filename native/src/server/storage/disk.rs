@@ -209,6 +209,15 @@ impl Disk {
         self.barrier.flush(|| self.engine.flush())
     }
 
+    /// Like [`Self::settle`], but returns false instead of waiting for an fsync.
+    pub(super) fn try_settle(&self) -> Result<bool, StorageError> {
+        Ok(self.durability != Durability::Sync && !self.barrier.needs_sync() && self.engine.try_flush()?)
+    }
+
+    pub(super) fn defer_flushes(&self) {
+        self.engine.defer_flushes();
+    }
+
     /// Blocks until everything applied before the call is durable.
     pub(super) fn sync(&self) -> Result<(), StorageError> {
         self.barrier.sync(|| {

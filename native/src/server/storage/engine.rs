@@ -17,7 +17,7 @@ pub(super) type Count = Box<dyn FnOnce() -> Result<u64, StorageError> + Send>;
 pub(super) type Stored<'a> = Box<dyn Iterator<Item = Result<(Bytes, Bytes), StorageError>> + 'a>;
 
 /// An open database, shared between threads. It corrects single flipped bits in its files, and reports worse corruption
-/// to its volume.
+/// to its volume. Reads never wait for the fsyncs of a merge or a compaction.
 pub(super) trait Engine: Send + Sync {
     /// Reads the row under a key. The row is a copy, so it keeps no larger buffer alive.
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StorageError>;

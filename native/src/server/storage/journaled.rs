@@ -2,7 +2,7 @@
 //! journal when a caller flushes or syncs. Whenever a journal file is full, its writes are merged in bulk. The caller
 //! decides when a write must be durable.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 
@@ -23,6 +23,9 @@ use super::volume::Volume;
 
 /// The size above which the pending record is written to the journal without waiting for a flush.
 const RECORD_BYTES_MAX: usize = 1_024 * 1_024;
+/// The size of the pending record above which objects and hints are rejected. Late acknowledgements do not slow down
+/// the writers of a replica that a quorum can do without.
+pub(super) const BACKLOG_BYTES_MAX: usize = 64 * 1_024 * 1_024;
 
 /// The maximum number of attempts to read a large row that is being moved concurrently.
 const ATTEMPTS_MAX: u32 = 100;
@@ -36,6 +39,8 @@ pub(super) struct Journaled<F: Folder> {
     ahead: Arc<Mutex<Unmerged>>,
     /// Lock this before `ahead` if both are needed.
     journal: Mutex<JournalWriter<F::File>>,
+    /// See [`Self::defer_flushes`].
+    defers_flushes: AtomicBool,
     sizes: Arc<Sizes>,
     pub(super) values: Arc<Values<F>>,
     pub(super) volume: Arc<Volume>,
@@ -52,6 +57,8 @@ struct Sizes {
     reusable: AtomicU64,
     /// The bytes of the journal's records that the engine does not have yet.
     unmerged: AtomicU64,
+    /// The bytes of the pending record.
+    pending: AtomicU64,
 }
 
 impl Sizes {
@@ -132,7 +139,7 @@ impl<F: Folder> Journaled<F> {
         let journal =
             Mutex::new(JournalWriter { journal, record: Record::default(), merging: None, generation_bytes: 0 });
         let ahead = Arc::new(Mutex::new(Unmerged { recent: RowCache::new(cache), ..Unmerged::default() }));
-        Ok(Self { engine, ahead, journal, sizes, values: Arc::new(values), volume })
+        Ok(Self { engine, ahead, journal, defers_flushes: false.into(), sizes, values: Arc::new(values), volume })
     }
 
     /// Reads the row under a key, as of the last batch.
@@ -236,18 +243,35 @@ impl<F: Folder> Journaled<F> {
     /// batches, each as a whole, and never one that was synced.
     ///
     /// # Errors
-    /// `Full` if there is no space for its large rows, in which case nothing has changed. See also [`Volume::failure`].
+    /// `Full` if there is no space for its large rows, and `Io` beyond [`BACKLOG_BYTES_MAX`]. In both cases nothing has
+    /// changed. See also [`Volume::failure`].
     pub(super) fn write(&self, mut batch: Vec<Write>) -> Result<(), StorageError> {
+        let defers = self.defers_flushes.load(Ordering::Relaxed);
+        let is_data = |write: &Write| matches!(write.table, Table::Objects | Table::Hints) && write.row.is_some();
+        if defers && self.sizes.pending.load(Ordering::Relaxed) > wide(BACKLOG_BYTES_MAX) && batch.iter().any(is_data) {
+            return Err(StorageError::Io("the disk cannot keep up with the writes".into()));
+        }
         let unreferenced = self.values.separate_large_rows(&mut batch).inspect_err(|_| self.check_values())?;
         let mut ahead = locked(&self.ahead);
         if let Some(error) = &ahead.failure {
             return Err(error.clone());
         }
         batch.into_iter().for_each(|write| ahead.add(write));
-        let is_large = ahead.record.len() > RECORD_BYTES_MAX;
+        let pending = ahead.record.len();
+        self.sizes.pending.store(wide(pending), Ordering::Relaxed);
         // A flush may wait for a merge, which may wait behind a sweep that waits for this guard.
         drop((ahead, unreferenced));
-        if is_large { self.flush() } else { Ok(()) }
+        match pending {
+            ..=RECORD_BYTES_MAX => Ok(()),
+            _ if defers && pending <= 2 * BACKLOG_BYTES_MAX => self.try_flush().map(drop),
+            // A last resort for the other rows, which cannot be rejected and have flow control of their own.
+            _ => self.flush(),
+        }
+    }
+
+    /// Keeps [`Self::write`] from waiting for fsyncs. From now on, another thread must flush after each batch.
+    pub(super) fn defer_flushes(&self) {
+        self.defers_flushes.store(true, Ordering::Relaxed);
     }
 
     /// Replaces a row if it is still stored as `old` (compare-and-swap).
@@ -275,6 +299,19 @@ impl<F: Folder> Journaled<F> {
     /// Blocks until the operating system has everything written before the call, so that it survives a process crash.
     pub(super) fn flush(&self) -> Result<(), StorageError> {
         self.commit().map(drop)
+    }
+
+    /// Like [`Self::flush`], but does nothing and returns false if that could wait for an fsync.
+    pub(super) fn try_flush(&self) -> Result<bool, StorageError> {
+        let Ok(mut writer) = self.journal.try_lock() else { return Ok(false) };
+        let mut ahead = locked(&self.ahead);
+        // While `ahead` is locked, the record gains no pointer to a large row.
+        if ahead.failure.is_some() || writer.journal.is_full() || self.values.needs_sync() {
+            return Ok(false);
+        }
+        self.take_pending(&mut ahead, &mut writer);
+        drop(ahead);
+        self.append(&mut writer).inspect_err(|error| self.fail(error)).map(|()| true)
     }
 
     /// Blocks until everything written before the call is durable, so that it survives a power failure. The fsync does
@@ -351,16 +388,13 @@ impl<F: Folder> Journaled<F> {
                 ahead.merging = Arc::new(std::mem::take(&mut ahead.rows));
                 ahead.merges += 1;
             }
-            std::mem::swap(&mut ahead.record, &mut writer.record);
+            self.take_pending(&mut ahead, writer);
             is_full.then(|| Arc::clone(&ahead.merging))
         };
         if writer.record.len() > 0 {
             // Large rows must be durable before a record points to them.
             self.values.sync()?;
-            writer.generation_bytes += wide(writer.record.len());
-            self.sizes.unmerged.fetch_add(wide(writer.record.len()), Ordering::Relaxed);
-            writer.journal.append(&mut writer.record)?;
-            writer.record.clear();
+            self.append(writer)?;
         }
         if let Some(rows) = merging {
             // Rotation makes the records durable, so the engine never has rows that the journal could lose in a power
@@ -372,8 +406,24 @@ impl<F: Folder> Journaled<F> {
                 std::mem::take(&mut writer.generation_bytes),
             )?);
         }
-        self.sizes.journal.store(wide(writer.journal.bytes()), Ordering::Relaxed);
         Ok(writer.journal.unsynced())
+    }
+
+    fn take_pending(&self, ahead: &mut Unmerged, writer: &mut JournalWriter<F::File>) {
+        std::mem::swap(&mut ahead.record, &mut writer.record);
+        writer.generation_bytes += wide(writer.record.len());
+        self.sizes.unmerged.fetch_add(wide(writer.record.len()), Ordering::Relaxed);
+        self.sizes.pending.store(0, Ordering::Relaxed);
+    }
+
+    /// Appends the record of [`Self::take_pending`], unless it is empty.
+    fn append(&self, writer: &mut JournalWriter<F::File>) -> Result<(), StorageError> {
+        if writer.record.len() > 0 {
+            writer.journal.append(&mut writer.record)?;
+            writer.record.clear();
+            self.sizes.journal.store(wide(writer.journal.bytes()), Ordering::Relaxed);
+        }
+        Ok(())
     }
 
     /// Merges the rows of a generation into the engine, on a separate thread.
@@ -415,7 +465,7 @@ impl<F: Folder> Journaled<F> {
     /// Returns the space that the engine will need for the unmerged rows. A B-tree may take twice their size, and an
     /// LSM tree needs their size again for compaction.
     fn merge_bytes(&self) -> u64 {
-        2 * self.sizes.unmerged.load(Ordering::Relaxed)
+        2 * (self.sizes.unmerged.load(Ordering::Relaxed) + self.sizes.pending.load(Ordering::Relaxed))
     }
 
     /// Returns the space that must stay free for the engine.

@@ -162,6 +162,17 @@ impl Store {
         self.disk().map_or(Ok(()), Disk::sync)
     }
 
+    /// Like [`Self::settle`], but does nothing and returns false if that could wait for an fsync.
+    pub(crate) fn try_settle(&self) -> Result<bool, StorageError> {
+        self.disk().map_or(Ok(true), Disk::try_settle)
+    }
+
+    /// Keeps `apply` from waiting for fsyncs, on all handles. Every batch must then be settled soon: objects and hints
+    /// are rejected while too many bytes wait for that.
+    pub(crate) fn defer_flushes(&self) {
+        self.disk().into_iter().for_each(Disk::defer_flushes);
+    }
+
     /// Like [`Self::sync`], but also empties the journal, so that the next startup does not depend on it.
     ///
     /// # Errors

@@ -15,8 +15,8 @@ use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use quorate_core::storage::StorageError;
@@ -27,6 +27,7 @@ use redb::{
 
 use super::CacheSize;
 use super::engine::{Count, Engine, Stored, from_io, from_writing};
+use super::locked;
 use super::rows::Rows;
 use super::table::Table;
 use super::volume::Volume;
@@ -41,6 +42,7 @@ const TRANSACTION_ROWS_MAX: usize = 4_096;
 const BLOCK_BYTES: u64 = 512;
 
 type Definition = TableDefinition<'static, &'static [u8], &'static [u8]>;
+type Snapshot = Arc<ReadOnlyTable<&'static [u8], &'static [u8]>>;
 
 const fn definition(table: Table) -> Definition {
     TableDefinition::new(table.name())
@@ -48,6 +50,9 @@ const fn definition(table: Table) -> Definition {
 
 /// An open redb database.
 pub(super) struct Btree {
+    /// The tables as of the last commit, in the order of [`Table::ALL`]. Beginning a read transaction needs a lock that
+    /// redb holds while it grows and fsyncs the file. Declared first, so that it is dropped before the database.
+    published: Mutex<Vec<Snapshot>>,
     database: Database,
     file: PathBuf,
     /// See [`Engine::reusable_bytes`].
@@ -79,7 +84,10 @@ impl Btree {
         if lacks_tables(&database).map_err(from_redb)? {
             create_tables(&database).map_err(from_redb)?;
         }
-        Ok(Self { database, file: PathBuf::new(), reusable_bytes: AtomicU64::new(0), volume: volume.clone() })
+        let (published, file, reusable_bytes) = Default::default();
+        let btree = Self { published, database, file, reusable_bytes, volume: volume.clone() };
+        btree.publish()?;
+        Ok(btree)
     }
 
     /// Creates an empty database.
@@ -93,9 +101,17 @@ impl Btree {
         File::open(store)?.sync_all()
     }
 
-    fn table(&self, table: Table) -> Result<ReadOnlyTable<&'static [u8], &'static [u8]>, StorageError> {
+    fn table(&self, table: Table) -> Snapshot {
+        locked(&self.published)[table.number()].clone()
+    }
+
+    /// Makes the last commit visible. All tables move on, because an old snapshot keeps pages from being reused.
+    fn publish(&self) -> Result<(), StorageError> {
         let transaction = self.database.begin_read().map_err(|error| self.read_error(error))?;
-        transaction.open_table(definition(table)).map_err(|error| self.read_error(error))
+        let tables = Table::ALL.into_iter().map(|table| transaction.open_table(definition(table)).map(Arc::new));
+        let tables = tables.collect::<Result<_, _>>().map_err(|error| self.read_error(error))?;
+        *locked(&self.published) = tables;
+        Ok(())
     }
 
     /// Converts a read error and reports it to the volume. After an I/O error, redb only returns `PreviousIo`.
@@ -134,20 +150,23 @@ impl Btree {
             .map_err(from_redb)?;
         }
         drop(rows);
-        transaction.commit().map_err(from_redb)
+        transaction.commit().map_err(from_redb)?;
+        self.publish()
     }
 }
 
 impl Engine for Btree {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
-        let row = self.table(table)?.get(key).map_err(|error| self.read_error(error))?;
+        // The table must outlive the row: it keeps the transaction open, and so the page from being reused.
+        let table = self.table(table);
+        let row = table.get(key).map_err(|error| self.read_error(error))?;
         Ok(row.map(|row| Bytes::copy_from_slice(row.value())))
     }
 
     fn range(&self, table: Table, from: &[u8], to: Option<&[u8]>) -> Result<Stored<'_>, StorageError> {
         let rows = match to {
-            Some(to) => self.table(table)?.range_owned(from..to),
-            None => self.table(table)?.range_owned(from..),
+            Some(to) => self.table(table).range_owned(from..to),
+            None => self.table(table).range_owned(from..),
         };
         Ok(Box::new(rows.map_err(|error| self.read_error(error))?.map(|row| {
             let (key, row) = row.map_err(|error| self.read_error(error))?;
@@ -167,7 +186,7 @@ impl Engine for Btree {
     }
 
     fn count(&self, table: Table) -> Result<Count, StorageError> {
-        let count = self.table(table)?.len().map_err(|error| self.read_error(error))?;
+        let count = self.table(table).len().map_err(|error| self.read_error(error))?;
         Ok(Box::new(move || Ok(count)))
     }
 
@@ -188,7 +207,7 @@ impl Engine for Btree {
     fn reclaim(&self) -> Result<(), StorageError> {
         let mut used = 0;
         for table in Table::ALL {
-            let stats = self.table(table)?.stats().map_err(|error| self.read_error(error))?;
+            let stats = self.table(table).stats().map_err(|error| self.read_error(error))?;
             used += stats.stored_bytes() + stats.metadata_bytes() + stats.fragmented_bytes();
         }
         self.reusable_bytes.store(self.disk_bytes().saturating_sub(used), Ordering::Relaxed);

@@ -8,6 +8,7 @@ mod blocks;
 mod items;
 mod manifest;
 mod salvage;
+mod snapshot;
 mod tree;
 
 use std::fs::File;
@@ -15,13 +16,13 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{Sender, channel};
+use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread::{self, JoinHandle};
 
 use bytes::Bytes;
 use fjall::compaction::Leveled;
 use fjall::config::PartitioningPolicy;
-use fjall::{AbstractTree as _, Database, KeyspaceCreateOptions, LsmError};
+use fjall::{Database, KeyspaceCreateOptions, LsmError};
 use quorate_core::storage::StorageError;
 
 use super::CacheSize;
@@ -50,34 +51,42 @@ pub(super) struct Lsm {
     compactor: Compactor,
     /// In the order of [`Table::ALL`].
     trees: Vec<Arc<Tree>>,
-    database: Database,
+    /// Holds the lock on the directory.
+    _database: Database,
 }
 
 /// The compaction thread.
 struct Compactor {
-    thread: Option<(Sender<Arc<Tree>>, JoinHandle<()>)>,
+    thread: Option<(SyncSender<()>, JoinHandle<()>)>,
     is_closing: Arc<AtomicBool>,
 }
 
 impl Compactor {
-    fn start() -> io::Result<Self> {
-        let ((requests, requested), is_closing) = (channel::<Arc<Tree>>(), Arc::<AtomicBool>::default());
+    fn start(trees: Vec<Arc<Tree>>) -> io::Result<Self> {
+        let ((requests, requested), is_closing) = (sync_channel(1), Arc::<AtomicBool>::default());
         let closing = is_closing.clone();
         let compact = move || {
-            for tree in requested.iter().take_while(|_| !closing.load(Ordering::Relaxed)) {
-                // After `Full`, the next merge requests another compaction. Other errors have marked the volume as
-                // failed.
-                let _ = tree.compact();
+            // One compaction may make the next one due, so the tables take turns until none has changed.
+            loop {
+                let mut has_changed = false;
+                for tree in trees.iter().take_while(|_| !closing.load(Ordering::Relaxed)) {
+                    let before = tree.snapshot().version;
+                    // After `Full`, the next merge requests another attempt. Other errors have marked the volume as failed.
+                    has_changed |= tree.compact().is_ok() && tree.snapshot().version != before;
+                }
+                if !has_changed && requested.recv().is_err() {
+                    return;
+                }
             }
         };
         let thread = thread::Builder::new().name("compact".into()).spawn(compact)?;
         Ok(Self { thread: Some((requests, thread)), is_closing })
     }
 
-    fn request(&self, tree: &Arc<Tree>) {
+    fn request(&self) {
         if let Some((requests, _)) = &self.thread {
-            // This only fails after a panic, which terminates the process.
-            let _ = requests.send(tree.clone());
+            // If this fails, a request is waiting already.
+            let _ = requests.try_send(());
         }
     }
 }
@@ -99,12 +108,11 @@ impl Lsm {
         let database = open_database(store, cache).map_err(from_opening)?;
         let tree = |table: Table| {
             let keyspace = database.keyspace(table.name(), || options(table)).map_err(from_opening)?;
-            Ok(Arc::new(Tree::new(keyspace, volume.clone())))
+            Ok(Arc::new(Tree::new(keyspace, &database.supervisor.seqno, volume.clone())))
         };
         let trees = Table::ALL.into_iter().map(tree).collect::<Result<Vec<_>, StorageError>>()?;
-        let compactor = Compactor::start().map_err(|error| from_writing(&error))?;
-        trees.iter().for_each(|tree| compactor.request(tree));
-        Ok(Self { compactor, trees, database })
+        let compactor = Compactor::start(trees.clone()).map_err(|error| from_writing(&error))?;
+        Ok(Self { compactor, trees, _database: database })
     }
 
     /// Creates an empty database.
@@ -122,7 +130,7 @@ impl Lsm {
 
     /// Returns the number of a table's uncompacted (level 0) runs.
     fn runs(&self, table: Table) -> usize {
-        self.tree(table).keyspace.tree.l0_run_count()
+        self.tree(table).snapshot().backlog
     }
 }
 
@@ -148,7 +156,7 @@ impl Engine for Lsm {
                 fjall::Error::Io(error) | fjall::Error::Storage(LsmError::Io(error)) => from_writing(&error),
                 error => StorageError::Io(error.to_string()),
             })?;
-            self.compactor.request(tree);
+            self.compactor.request();
         }
         Ok(())
     }
@@ -159,7 +167,8 @@ impl Engine for Lsm {
     }
 
     fn disk_bytes(&self) -> u64 {
-        self.database.disk_space().unwrap_or(0)
+        // Not `Database::disk_space`, which counts the 64 MiB of fjall's empty, sparse journal.
+        self.trees.iter().map(|tree| tree.keyspace.disk_space()).sum()
     }
 
     fn spare_bytes(&self) -> u64 {
@@ -279,6 +288,27 @@ mod tests {
         let partitioned = cache_bytes(root.path(), CacheSize::MIN);
         std::fs::remove_file(root.path().join(PARTITIONED)).expect("a new database has the marker");
         assert_eq!(cache_bytes(root.path(), CacheSize::MIN), partitioned.max(UNPARTITIONED_CACHE_BYTES));
+    }
+
+    #[test]
+    fn new_rows_replace_old_ones_after_the_loss_of_the_unused_journal() {
+        let root = tempfile::tempdir().expect("a directory");
+        Lsm::make(root.path()).expect("made");
+        for row in ["old", "new"] {
+            let volume = Volume::unbounded();
+            let lsm = Lsm::open(root.path(), &volume, CacheSize::MIN).expect("opens");
+            let mut rows = Rows::default();
+            rows.set(Table::Objects, Change::new(b"key", Some(row.as_bytes())));
+            (0..2).for_each(|_| lsm.merge(&rows).expect("merges"));
+            assert!(volume.meters.compaction_backlog.get() > 0);
+            lsm.reclaim().expect("compacts");
+            assert_eq!(volume.meters.compaction_backlog.get(), 0);
+            assert_eq!(lsm.get(Table::Objects, b"key"), Ok(Some(row.into())));
+            drop(lsm);
+            let mut files = std::fs::read_dir(root.path()).expect("lists").flatten().map(|entry| entry.path());
+            let journal = files.find(|path| path.extension().is_some_and(|end| end == "jnl"));
+            std::fs::remove_file(journal.expect("fjall has one")).expect("removes");
+        }
     }
 
     #[test]

@@ -1,16 +1,17 @@
 //! One table of the database, with reads that correct flipped bits and compactions that never fill the disk.
 //!
-//! Reads use the latest version of the tree instead of a snapshot, and pin its files themselves. So a compaction may
-//! drop every replaced row and file immediately.
+//! Reads use the last published [`Snapshot`], which pins its files. So a compaction may drop every replaced row
+//! immediately.
 
-use std::fs;
 use std::ops::Bound;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use std::{fs, io, mem, thread};
 
 use bytes::Bytes;
 use fjall::{AbstractTree as _, Keyspace, LsmError, SeqNo};
-use lsm_tree::Guard as _;
+use lsm_tree::SequenceNumberCounter;
 use quorate_core::storage::StorageError;
 
 use super::super::bits::wide;
@@ -19,6 +20,7 @@ use super::super::locked;
 use super::super::volume::Volume;
 use super::blocks::{self, Scrubbed};
 use super::manifest::{self, TABLES};
+use super::snapshot::Snapshot;
 
 /// The maximum temporary space of a compaction, which removes the old files only once the new ones are complete.
 pub(super) const SPARE_BYTES_MAX: u64 = 1_024 * 1_024 * 1_024;
@@ -26,11 +28,16 @@ pub(super) const SPARE_BYTES_MAX: u64 = 1_024 * 1_024 * 1_024;
 const FULL_FILE_BYTES: u64 = 64_000_000;
 /// An upper bound for a row's overhead in a file, beyond its key and value.
 const ROW_OVERHEAD_BYTES: usize = 32;
+/// The interval at which a compaction checks whether the files that it has replaced are still being read.
+const READERS_POLL: Duration = Duration::from_millis(1);
 
 /// The LSM tree of one table.
 pub(super) struct Tree {
     pub(super) keyspace: Keyspace,
     volume: Arc<Volume>,
+    published: Mutex<Arc<Snapshot>>,
+    /// Held while taking and publishing a snapshot, so that none replaces a newer one.
+    publishing: Mutex<()>,
     /// Held while correcting files, so that other readers of the same block wait instead of repeating the search.
     correcting: Mutex<()>,
     compacting: Mutex<()>,
@@ -41,13 +48,32 @@ pub(super) struct Tree {
 }
 
 impl Tree {
-    pub(super) fn new(keyspace: Keyspace, volume: Arc<Volume>) -> Self {
-        let (correcting, compacting, ingesting, is_compact) = Default::default();
-        Self { keyspace, volume, correcting, compacting, ingesting, is_compact }
+    pub(super) fn new(keyspace: Keyspace, sequence: &SequenceNumberCounter, volume: Arc<Volume>) -> Self {
+        // fjall does not restore this counter if its own, empty journal is missing. New rows would then lose to old ones.
+        let next = keyspace.tree.get_highest_persisted_seqno().map_or(0, |highest| highest + 1);
+        sequence.fetch_max(next);
+        let snapshot = Snapshot::of(&keyspace.tree);
+        volume.meters.compaction_backlog.add(wide(snapshot.backlog).cast_signed());
+        let published = Mutex::new(Arc::new(snapshot));
+        let (publishing, correcting, compacting, ingesting, is_compact) = Default::default();
+        Self { keyspace, volume, published, publishing, correcting, compacting, ingesting, is_compact }
+    }
+
+    pub(super) fn snapshot(&self) -> Arc<Snapshot> {
+        locked(&self.published).clone()
+    }
+
+    /// Makes the latest version visible to reads, and returns the previous snapshot.
+    fn publish(&self) -> Arc<Snapshot> {
+        let _publishing = locked(&self.publishing);
+        let new = Arc::new(Snapshot::of(&self.keyspace.tree));
+        let old = mem::replace(&mut *locked(&self.published), new.clone());
+        self.volume.meters.compaction_backlog.add(wide(new.backlog).cast_signed() - wide(old.backlog).cast_signed());
+        old
     }
 
     pub(super) fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
-        let row = self.corrected(key, || self.keyspace.tree.get(key, SeqNo::MAX))?;
+        let row = self.corrected(key, || self.snapshot().get(key))?;
         Ok(row.as_deref().map(Bytes::copy_from_slice))
     }
 
@@ -60,9 +86,7 @@ impl Tree {
     ) -> impl Iterator<Item = Result<(Bytes, Bytes), StorageError>> + Send + use<> {
         let (tree, end) =
             (Arc::clone(self), to.map_or(Bound::Unbounded, |to| Bound::Excluded(Bytes::copy_from_slice(to))));
-        let open = move |tree: &Self, start: &Bound<Bytes>| {
-            tree.keyspace.tree.range::<&Bytes, _>((start.as_ref(), end.as_ref()), SeqNo::MAX, None)
-        };
+        let open = move |tree: &Self, start: &Bound<Bytes>| tree.snapshot().range((start.clone(), end.clone()));
         let mut start = Bound::Included(Bytes::copy_from_slice(from));
         let mut rows = Some(open(&tree, &start));
         std::iter::from_fn(move || {
@@ -70,7 +94,7 @@ impl Tree {
             let next = tree.corrected(near, || {
                 let next = rows.get_or_insert_with(|| open(&tree, &start)).next();
                 // After an error the iterator would skip rows.
-                next.map(|row| row.into_inner().inspect_err(|_| rows = None)).transpose()
+                next.map(|row| row.map(|item| (item.key.user_key, item.value)).inspect_err(|_| rows = None)).transpose()
             });
             let next = next.transpose()?.map(|(key, row)| (Bytes::copy_from_slice(&key), Bytes::copy_from_slice(&row)));
             Some(next.inspect(|(key, _)| start = Bound::Excluded(key.clone())))
@@ -88,11 +112,12 @@ impl Tree {
             }
         }
         file.finish()?;
+        self.publish();
         self.is_compact.store(false, Ordering::Relaxed);
         Ok(())
     }
 
-    /// Runs the compaction that is due, if there is one. Returns `Full` if it might not fit.
+    /// Runs the most urgent compaction, if any is due. Returns `Full` if it might not fit.
     pub(super) fn compact(&self) -> Result<(), StorageError> {
         let _compacting = locked(&self.compacting);
         if self.keyspace.disk_space().min(SPARE_BYTES_MAX) >= self.volume.usable_bytes() {
@@ -140,12 +165,19 @@ impl Tree {
         let compacted = self.corrected(&[], || {
             let first = tree.get_next_table_id();
             compact().or_else(|error| {
+                // The search for a flipped bit must include the files of a merge that has not published them yet.
+                self.publish();
                 if !matches!(from_tree(&error), StorageError::Io(_)) {
                     self.remove_unlisted(first)?;
                 }
                 Err(error)
             })
         });
+        // The last owner of a replaced file removes it, which takes too long for a read.
+        let replaced = self.publish();
+        while Arc::strong_count(&replaced) > 1 {
+            thread::sleep(READERS_POLL);
+        }
         let removed = || tree.get_version_history_lock().maintenance(self.keyspace.path(), SeqNo::MAX);
         compacted.and_then(|()| removed().map_err(|error| from_tree(&error))).inspect_err(|error| {
             if *error != StorageError::Full {
@@ -155,9 +187,14 @@ impl Tree {
     }
 
     /// Removes the files numbered `first` or higher that the manifest does not list.
-    fn remove_unlisted(&self, first: u64) -> std::io::Result<()> {
+    fn remove_unlisted(&self, first: u64) -> io::Result<()> {
         let _ingesting = locked(&self.ingesting);
         let version = self.keyspace.tree.current_version();
+        // A compaction may fail in its very last fsync, when the manifest on disk lists the new files already.
+        let stored = manifest::table_files(self.keyspace.path(), &self.volume)?;
+        if !stored.iter().map(|path| path.file_name()).eq(version.iter_tables().map(|file| file.path.file_name())) {
+            return Err(io::Error::other("cannot make a new manifest durable"));
+        }
         for (id, path) in manifest::numbered(&self.keyspace.path().join(TABLES))? {
             if id >= first && version.iter_tables().all(|file| file.id() != id) {
                 fs::remove_file(path)?;
@@ -186,8 +223,7 @@ impl Tree {
 
     /// Scrubs files until it reaches one that is not intact. Returns whether that one was corrected.
     fn correct(&self, near: &[u8]) -> Result<bool, StorageError> {
-        let version = self.keyspace.tree.current_version();
-        let mut files: Vec<_> = version.iter_tables().collect();
+        let mut files: Vec<_> = self.snapshot().files().cloned().collect();
         files.sort_by_key(|file| (&file.metadata.key_range.max()[..] < near, file.metadata.key_range.min().clone()));
         for file in files {
             match blocks::scrub(&file.path, &self.volume) {

@@ -212,3 +212,22 @@ fn a_full_disk_rejects_values_first_then_tombstones_and_never_reads_removals_or_
         }
     });
 }
+
+#[test]
+fn objects_are_rejected_while_too_many_bytes_wait_for_the_disk() {
+    let root = tempfile::tempdir().expect("a directory");
+    let mut store = open(root.path(), StorageKind::Lsm);
+    store.defer_flushes();
+    let put = |space, bytes| batch(&[(space, vec![1], Some(vec![7; bytes]))]);
+    // Nothing reaches the journal before the fsync of this large row.
+    store.apply(put(Space::Objects, 40_000)).expect("applies");
+    let fitting = journaled::BACKLOG_BYTES_MAX / 30_000;
+    let accepted = (0..2 * fitting).take_while(|_| store.apply(put(Space::Objects, 30_000)).is_ok()).count();
+    assert!(accepted.abs_diff(fitting) < 5, "{accepted} rows");
+    for (space, is_accepted) in [(Space::Hints, false), (Space::Meta, true), (Space::Strong, true)] {
+        assert_eq!(store.apply(put(space, 1)).is_ok(), is_accepted, "{space:?}");
+        assert_eq!(store.get(space, &[1]).expect("reads").is_some(), is_accepted, "{space:?}");
+    }
+    store.settle().expect("settles");
+    store.apply(put(Space::Objects, 1)).expect("the disk has caught up");
+}

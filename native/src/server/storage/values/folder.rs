@@ -14,7 +14,12 @@ pub(in crate::server::storage) trait Folder: Send + Sync + 'static {
     /// Returns the number and size of each file, in ascending order of number.
     fn files(&self) -> io::Result<Vec<(u32, u64)>>;
 
-    /// Creates an empty file that survives a power failure.
+    /// Creates the folder if necessary, and opens the directories whose fsync makes its new files survive a power failure.
+    fn prepare(&self) -> io::Result<Vec<File>> {
+        Ok(Vec::new())
+    }
+
+    /// Creates an empty file, after [`Self::prepare`].
     fn create(&self, number: u32) -> io::Result<Self::File>;
 
     /// Opens a file for reading.
@@ -53,15 +58,15 @@ impl Folder for Directory {
         Ok(files)
     }
 
-    fn create(&self, number: u32) -> io::Result<File> {
+    fn prepare(&self) -> io::Result<Vec<File>> {
         if !self.0.exists() {
             fs::create_dir(&self.0)?;
         }
-        // Open the directories first: if descriptors run out, no leftover file blocks the next attempt.
-        let directories = [File::open(&self.0)?, File::open(self.0.join(".."))?];
-        let file = File::create_new(self.file(number))?;
-        directories.iter().try_for_each(File::sync_all).inspect_err(|_| drop(self.remove(number)))?;
-        Ok(file)
+        Ok(vec![File::open(&self.0)?, File::open(self.0.join(".."))?])
+    }
+
+    fn create(&self, number: u32) -> io::Result<File> {
+        File::create_new(self.file(number))
     }
 
     fn open(&self, number: u32) -> io::Result<File> {

@@ -12,6 +12,7 @@ mod pointer;
 mod schedule;
 
 use std::collections::BTreeSet;
+use std::fs::File;
 use std::io;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -76,6 +77,8 @@ struct Files<M> {
     current: Option<(u32, Arc<M>, usize)>,
     /// The files with rows that may not be durable yet.
     unsynced: Vec<Arc<M>>,
+    /// The directories with new entries, which the next fsync of any file covers.
+    directories: Vec<File>,
     /// The size of each file, by its number.
     sizes: Vec<(u32, u64)>,
 }
@@ -84,7 +87,7 @@ impl<F: Folder> Values<F> {
     pub(super) fn open(folder: F) -> Result<Self, StorageError> {
         let sizes = folder.files().map_err(failed)?;
         let has_files = AtomicBool::new(!sizes.is_empty());
-        let state = Mutex::new(Files { current: None, unsynced: Vec::new(), sizes });
+        let state = Mutex::new(Files { current: None, unsynced: Vec::new(), directories: Vec::new(), sizes });
         let (is_enabled, unreferenced, merging, syncing, uncorrectable, schedule, failure) = Default::default();
         Ok(Self {
             folder,
@@ -190,6 +193,8 @@ impl<F: Folder> Values<F> {
             Some(current) => current,
             None => {
                 let number = state.free_number();
+                // Opened now, when running out of descriptors only fails this row.
+                state.directories = self.folder.prepare()?;
                 let file = Arc::new(self.folder.create(number)?);
                 state.sizes.push((number, 0));
                 self.has_files.store(true, Ordering::Relaxed);
@@ -204,6 +209,11 @@ impl<F: Folder> Values<F> {
         Ok((number, file, at))
     }
 
+    /// Returns whether [`Self::sync`] has anything to do.
+    pub(super) fn needs_sync(&self) -> bool {
+        !locked(&self.state).unsynced.is_empty()
+    }
+
     /// Blocks until all rows appended before the call are durable.
     pub(super) fn sync(&self) -> Result<(), StorageError> {
         let unsynced = std::mem::take(&mut locked(&self.state).unsynced);
@@ -215,7 +225,9 @@ impl<F: Folder> Values<F> {
         files.iter().try_for_each(|file| {
             let _alone = locked(&self.syncing);
             self.failure().cloned().map_or(Ok(()), Err)?;
-            file.sync().map_err(|error| self.failure.get_or_init(|| from_writing(&error)).clone())
+            let directories = std::mem::take(&mut locked(&self.state).directories);
+            let synced = file.sync().and_then(|()| directories.iter().try_for_each(File::sync_all));
+            synced.map_err(|error| self.failure.get_or_init(|| from_writing(&error)).clone())
         })
     }
 
