@@ -51,8 +51,16 @@ impl Pace {
         match self {
             Self::Closed { end } => Some(Instant::now()).filter(|now| now < end),
             Self::Open(timetable) => {
-                timetable.due.acquire().await.ok()?.forget();
-                Some(timetable.moment(timetable.begun.fetch_add(1, Ordering::Relaxed)))
+                if timetable.due.is_closed() {
+                    return None;
+                }
+                // Closing revokes the permits of connections that have not woken up yet. They were idle in time, and by then
+                // every operation is due.
+                if let Ok(permit) = timetable.due.acquire().await {
+                    permit.forget();
+                }
+                let next = |begun| (begun < timetable.total).then_some(begun + 1);
+                Some(timetable.moment(timetable.begun.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).ok()?))
             }
         }
     }
@@ -104,6 +112,8 @@ impl Timetable {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt;
+
     use super::*;
 
     #[tokio::test]
@@ -129,6 +139,19 @@ mod tests {
         for (number, moment) in (0..).zip(&moments) {
             assert_eq!(*moment, begin + Duration::from_millis(number));
         }
+    }
+
+    #[test]
+    fn idle_connections_start_the_last_operations_even_if_they_wake_after_the_end() {
+        let begin = Instant::now();
+        let timetable =
+            Arc::new(Timetable { begin, rate: 1, total: 1, due: Semaphore::new(0), begun: AtomicU64::new(0) });
+        let pace = Pace::Open(timetable.clone());
+        let mut idle = [Box::pin(pace.next()), Box::pin(pace.next())];
+        assert!(idle.iter_mut().all(|next| next.now_or_never().is_none()));
+        timetable.keep(begin);
+        assert_eq!(idle.map(FutureExt::now_or_never), [Some(Some(begin)), Some(None)]);
+        assert_eq!(pace.never_begun(), 0);
     }
 
     #[tokio::test]
