@@ -7,6 +7,7 @@
 mod blocks;
 mod items;
 mod manifest;
+mod pinned;
 mod salvage;
 mod snapshot;
 mod tree;
@@ -108,7 +109,8 @@ impl Lsm {
         let database = open_database(store, cache).map_err(from_opening)?;
         let tree = |table: Table| {
             let keyspace = database.keyspace(table.name(), || options(table)).map_err(from_opening)?;
-            Ok(Arc::new(Tree::new(keyspace, &database.supervisor.seqno, volume.clone())))
+            let pinned = if table == Table::Objects { pinned_bytes(cache) } else { 0 };
+            Ok(Arc::new(Tree::new(keyspace, &database.supervisor.seqno, volume.clone(), pinned)))
         };
         let trees = Table::ALL.into_iter().map(tree).collect::<Result<Vec<_>, StorageError>>()?;
         let compactor = Compactor::start(trees.clone()).map_err(|error| from_writing(&error))?;
@@ -223,9 +225,14 @@ const fn file_bytes(table: Table) -> u64 {
     }
 }
 
+/// Returns the share of the engine's cache for the pinned filters and indexes of objects.
+fn pinned_bytes(cache: CacheSize) -> u64 {
+    wide(cache.engine()) / 4
+}
+
 fn cache_bytes(store: &Path, cache: CacheSize) -> u64 {
     let bytes = wide(cache.engine());
-    if store.join(PARTITIONED).exists() { bytes } else { bytes.max(UNPARTITIONED_CACHE_BYTES) }
+    if store.join(PARTITIONED).exists() { bytes - pinned_bytes(cache) } else { bytes.max(UNPARTITIONED_CACHE_BYTES) }
 }
 
 fn open_database(store: &Path, cache: CacheSize) -> fjall::Result<Database> {
@@ -278,6 +285,32 @@ mod tests {
                 let bytes = bytes_read() - before;
                 assert!(bytes < 24 * 1_024, "{bytes} bytes for one row");
             }
+        }
+    }
+
+    #[test]
+    fn point_reads_of_a_table_beyond_the_cache_find_the_newest_rows() {
+        // With 3 keys per head, some span two blocks. With 500, files are not pinned.
+        for (keys_per_head, bypasses_cache) in [(1, true), (3, true), (500, false)] {
+            let root = tempfile::tempdir().expect("a directory");
+            Lsm::make(root.path()).expect("made");
+            let lsm = Lsm::open(root.path(), &Volume::unbounded(), CacheSize::MIN).expect("opens");
+            let key = |number: u64| [number / keys_per_head, number].map(u64::to_be_bytes).concat();
+            let mut expected = std::collections::BTreeMap::new();
+            for (step, row) in [(1, Some(&[1; 500][..])), (3, None), (5, Some(&[2; 500][..]))] {
+                let mut rows = Rows::default();
+                for number in (10..8_000).step_by(step) {
+                    rows.set(Table::Objects, Change::new(&key(number), row));
+                    expected.insert(number, row);
+                }
+                lsm.merge(&rows).expect("merges");
+            }
+            for number in 0..8_010 {
+                let found = lsm.get(Table::Objects, &key(number)).expect("reads");
+                assert_eq!(found.as_deref(), expected.get(&number).copied().flatten(), "{number}");
+            }
+            let cached = lsm.tree(Table::Objects).snapshot().files().next().expect("a file").cache.size();
+            assert_eq!(cached < 100_000, bypasses_cache, "{cached} bytes");
         }
     }
 

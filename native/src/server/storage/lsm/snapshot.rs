@@ -1,10 +1,14 @@
 //! An immutable view of a tree's files. lsm-tree's own reads take a lock that it holds while it fsyncs a new version.
 
+use std::collections::HashMap;
 use std::ops::Bound;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use lsm_tree::table::filter::standard_bloom::Builder;
 use lsm_tree::{AbstractTree as _, AnyTree, InternalValue, SeqNo, Slice, Table};
+
+use super::pinned::{Fences, Pinned, head};
 
 type Bounds = (Bound<Bytes>, Bound<Bytes>);
 type Items = Box<dyn Iterator<Item = lsm_tree::Result<InternalValue>> + Send>;
@@ -15,30 +19,46 @@ pub(super) struct Snapshot {
     /// The number of uncompacted (level 0) runs.
     pub(super) backlog: usize,
     /// Newest first. The files of a run are sorted and disjoint.
-    runs: Vec<Vec<Table>>,
+    runs: Vec<Fences<(Table, Option<Arc<Pinned>>)>>,
+    /// The result of each attempt to pin a file, by its number.
+    pinned: HashMap<u64, Option<Arc<Pinned>>>,
     /// A closure, because lsm-tree does not export the type of a version.
     range: Box<dyn Fn(Bounds) -> Items + Send + Sync>,
 }
 
 impl Snapshot {
-    /// Takes a snapshot of the latest version. May wait for an fsync.
-    pub(super) fn of(tree: &AnyTree) -> Self {
+    /// Takes a snapshot of the latest version. May wait for an fsync. If the tree exceeds the block cache, pins its
+    /// newest files in up to `budget` bytes, reusing the work of the previous snapshot.
+    pub(super) fn of(tree: &AnyTree, mut budget: u64, previous: Option<&Self>) -> Self {
         let version = tree.current_version();
         let latest = tree.get_version_history_lock().latest_version();
         let range = move |bounds: Bounds| -> Items {
             Box::new(lsm_tree::Tree::create_internal_range::<Bytes, _>(latest.clone(), &bounds, SeqNo::MAX, None))
         };
-        let runs = version.iter_levels().flat_map(|level| level.iter()).map(|run| run.to_vec()).collect();
-        Self { version: version.id(), backlog: version.l0().run_count(), runs, range: Box::new(range) }
+        let bytes: u64 = version.iter_tables().map(|file| file.metadata.file_size).sum();
+        let pin = |file: &Table| {
+            budget = budget.checked_sub(Pinned::bytes(file)).filter(|_| bytes > file.cache.capacity())?;
+            let known = previous.and_then(|previous| previous.pinned.get(&file.id()).cloned());
+            Some((file.id(), known.unwrap_or_else(|| Pinned::load(tree, file).map(Arc::new))))
+        };
+        let pinned: HashMap<_, _> = version.iter_tables().map_while(pin).collect();
+        let fenced = |file: &Table| {
+            (head(file.metadata.key_range.max()), (file.clone(), pinned.get(&file.id()).cloned().flatten()))
+        };
+        let runs = version.iter_levels().flat_map(|level| level.iter());
+        let runs = runs.map(|run| run.iter().map(fenced).collect()).collect();
+        Self { version: version.id(), backlog: version.l0().run_count(), runs, pinned, range: Box::new(range) }
     }
 
     pub(super) fn get(&self, key: &[u8]) -> lsm_tree::Result<Option<Slice>> {
-        let hash = Builder::get_hash(key);
-        for run in &self.runs {
-            if let Some(file) = run.get(run.partition_point(|file| &file.metadata.key_range.max()[..] < key))
-                && &file.metadata.key_range.min()[..] <= key
-                && let Some(item) = file.get(key, SeqNo::MAX, hash)?
-            {
+        let (head, hash) = (head(key), Builder::get_hash(key));
+        for (file, pinned) in self.runs.iter().flat_map(|run| run.candidates(head)) {
+            let found = match pinned {
+                Some(pinned) => pinned.get(file, key, hash)?,
+                None if file.metadata.key_range.contains_key(key) => file.get(key, SeqNo::MAX, hash)?,
+                None => None,
+            };
+            if let Some(item) = found {
                 return Ok((!item.is_tombstone()).then_some(item.value));
             }
         }
@@ -50,6 +70,6 @@ impl Snapshot {
     }
 
     pub(super) fn files(&self) -> impl Iterator<Item = &Table> {
-        self.runs.iter().flatten()
+        self.runs.iter().flat_map(|run| &run.parts).map(|(file, _)| file)
     }
 }

@@ -35,6 +35,8 @@ const READERS_POLL: Duration = Duration::from_millis(1);
 pub(super) struct Tree {
     pub(super) keyspace: Keyspace,
     volume: Arc<Volume>,
+    /// The memory for pinned filters and indexes.
+    pinned_bytes: u64,
     published: Mutex<Arc<Snapshot>>,
     /// Held while taking and publishing a snapshot, so that none replaces a newer one.
     publishing: Mutex<()>,
@@ -48,15 +50,21 @@ pub(super) struct Tree {
 }
 
 impl Tree {
-    pub(super) fn new(keyspace: Keyspace, sequence: &SequenceNumberCounter, volume: Arc<Volume>) -> Self {
+    pub(super) fn new(
+        keyspace: Keyspace,
+        sequence: &SequenceNumberCounter,
+        volume: Arc<Volume>,
+        pinned_bytes: u64,
+    ) -> Self {
         // fjall does not restore this counter if its own, empty journal is missing. New rows would then lose to old ones.
         let next = keyspace.tree.get_highest_persisted_seqno().map_or(0, |highest| highest + 1);
         sequence.fetch_max(next);
-        let snapshot = Snapshot::of(&keyspace.tree);
+        // The compaction thread pins the files, so that startup does not wait for it.
+        let snapshot = Snapshot::of(&keyspace.tree, 0, None);
         volume.meters.compaction_backlog.add(wide(snapshot.backlog).cast_signed());
         let published = Mutex::new(Arc::new(snapshot));
         let (publishing, correcting, compacting, ingesting, is_compact) = Default::default();
-        Self { keyspace, volume, published, publishing, correcting, compacting, ingesting, is_compact }
+        Self { keyspace, volume, pinned_bytes, published, publishing, correcting, compacting, ingesting, is_compact }
     }
 
     pub(super) fn snapshot(&self) -> Arc<Snapshot> {
@@ -66,7 +74,7 @@ impl Tree {
     /// Makes the latest version visible to reads, and returns the previous snapshot.
     fn publish(&self) -> Arc<Snapshot> {
         let _publishing = locked(&self.publishing);
-        let new = Arc::new(Snapshot::of(&self.keyspace.tree));
+        let new = Arc::new(Snapshot::of(&self.keyspace.tree, self.pinned_bytes, Some(&self.snapshot())));
         let old = mem::replace(&mut *locked(&self.published), new.clone());
         self.volume.meters.compaction_backlog.add(wide(new.backlog).cast_signed() - wide(old.backlog).cast_signed());
         old
