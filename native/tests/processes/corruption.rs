@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use quorate_core::rng::Rng;
 
 use crate::support::http::Response;
-use crate::support::{Cluster, Node, TIMEOUT, eventually, quorate, run, wait_until};
+use crate::support::{Cluster, Node, TIMEOUT, eventually, into_result, quorate, run, wait_until};
 
 const EVENTUAL: &str = "/api/v1/data";
 const STRONG: &str = "/api/v1/strong/data";
@@ -269,6 +269,22 @@ fn without_an_intact_replica_other_keys_are_served_and_a_write_replaces_the_corr
         for node in &cluster.nodes {
             wait_until("all keys are readable", || written.unreadable(node).is_empty());
         }
+    }
+}
+
+#[test]
+fn a_repair_names_the_corrupt_keys_and_an_automatic_salvage_what_it_has_not_checked() {
+    for engine in ["lsm", "btree"] {
+        let (mut cluster, mut written) = (start(1, engine), Written::new(1));
+        let paths = stop_and_corrupt_large_keys(&mut cluster, &mut written, 1);
+        let output = run(quorate(&["repair", "--data-dir"]).arg(&cluster.nodes[0].directory));
+        let report = into_result(output).expect("repairs");
+        let expected = ["eventual", "strong"].map(|kind| format!("lost: {kind} key \"key-001-corrupt\""));
+        assert_eq!(report.lines().skip(1).collect::<Vec<_>>(), expected, "{report}");
+        fs::write(cluster.nodes[0].directory.join("corrupt"), "").expect("marks the store as corrupt");
+        cluster.restart_all();
+        cluster.nodes[0].wait_log("not checked, and are left to the scrub: 2.");
+        assert_eq!(written.unreadable(&cluster.nodes[0]), paths);
     }
 }
 

@@ -27,7 +27,7 @@ const FORMAT_FILE: &str = "format";
 /// Held locked by the process that uses the directory.
 const LOCK_FILE: &str = "quorate.lock";
 /// The two files of the write-ahead log. A missing file is treated as empty.
-const JOURNAL: [&str; 2] = ["journal.0", "journal.1"];
+pub(super) const JOURNAL: [&str; 2] = ["journal.0", "journal.1"];
 /// The directory with the files of large rows.
 const VALUES: &str = "values";
 /// The engine's own directory.

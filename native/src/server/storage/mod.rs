@@ -12,6 +12,7 @@ mod engine;
 mod fork;
 mod journal;
 mod journaled;
+mod losses;
 mod lsm;
 mod memtable;
 mod open;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use quorate_core::storage::StorageError;
 
-use super::directory::{DataDirectory, DirectoryError};
+use super::directory::{DataDirectory, DirectoryError, JOURNAL, STORE};
 use super::disk::Disk;
 use super::salvage::{Caller, Salvaged, salvage};
 use super::volume::{Volume, free_bytes_of};
@@ -105,7 +105,7 @@ pub(super) fn open(
     if !salvaged.is_self_healing() {
         return Err(OpenError::Corrupt { path: absolute_path(path), losses: salvaged.losses() });
     }
-    tracing::warn!("{salvaged}");
+    tracing::warn!("{}", salvaged.summary());
     open().inspect(|disk| disk.meters().damaged_reads.inc()).map_err(failed)
 }
 
@@ -118,7 +118,9 @@ pub fn repair(path: &Path) -> Result<Salvaged, OpenError> {
     let salvaged = salvage_in(path, &directory, Caller::Operator)?;
     // The operator may be root while the node runs as another user.
     if rustix::process::geteuid().is_root() {
-        chown_recursively(&directory.store(), &owner).map_err(failed)?;
+        for name in JOURNAL.into_iter().chain([STORE]) {
+            chown_recursively(&path.join(name), &owner).map_err(failed)?;
+        }
     }
     Ok(salvaged)
 }

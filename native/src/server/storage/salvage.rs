@@ -1,7 +1,9 @@
 //! Salvage of a store that cannot be corrected in place: its readable rows are copied into a new store, which replaces
 //! it. The core decides which rows stay valid after a loss (`quorate_core::salvage`).
 
+use std::collections::BTreeSet;
 use std::fmt;
+use std::fs::File;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -10,28 +12,39 @@ use quorate_core::storage::{Batch, MemoryStore, Space, Storage as _, StorageErro
 
 use super::directory::DataDirectory;
 use super::engine::{from_io, from_writing};
-use super::journal::{Medium as _, Replay};
+use super::journal::{Journal, Medium as _, Replay};
+use super::losses::{self, CorruptRows};
 use super::table::{Table, Write};
 use super::target::{Gap, Target};
+use super::values::{Directory, Values};
 use super::volume::Volume;
 use super::{DiskEngine, btree, lsm};
 
 /// The initiator of a salvage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Caller {
-    /// A starting node, which accepts only losses that other nodes can repair.
+    /// A starting node, which accepts only losses that other nodes can repair. It leaves the value log to the scrub,
+    /// because it serves nothing meanwhile.
     Node,
     /// An operator, who accepts any loss.
     Operator,
+}
+
+/// The state in which a salvage has found the journal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Wal {
+    Complete,
+    /// No record is known to be lost, but a loss of the last ones would look like a torn write.
+    OpenEnded,
+    Corrupt,
 }
 
 /// The result of a salvage. It displays as a report of what was lost and what happens next.
 #[derive(Debug)]
 pub struct Salvaged {
     gaps: Vec<Gap>,
-    /// The number of keys known to be corrupt.
-    emptied: usize,
-    has_lost_journal_records: bool,
+    corrupt: CorruptRows,
+    wal: Wal,
     /// `None` if the node has lost nothing that it needs.
     recovery: Option<Recovery>,
     /// The path of the corrupt store, if it was replaced and kept.
@@ -51,21 +64,39 @@ impl Salvaged {
             let noun = if count == 1 { "range" } else { "ranges" };
             (count > 0).then(|| format!("{count} key {noun} of the table {:?}", table.name()))
         };
-        let journal = self.has_lost_journal_records.then(|| "recent writes in the journal".into());
+        let journal = (self.wal == Wal::Corrupt).then(|| "recent writes in the journal".into());
         Table::ALL.into_iter().filter_map(in_table).chain(journal).collect::<Vec<_>>().join(", ")
     }
-}
 
-impl fmt::Display for Salvaged {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    /// Returns the first line of the report, which names no keys.
+    pub(super) fn summary(&self) -> impl fmt::Display {
+        fmt::from_fn(|f| self.write_findings(f).and_then(|()| self.write_advice(f)))
+    }
+
+    fn write_findings(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (counts, unchecked) = (self.corrupt.counts(), self.corrupt.unchecked);
         match self.losses().as_str() {
-            "" if self.emptied == 0 => write!(f, "rebuilt the store; nothing was lost.")?,
-            "" => write!(f, "rebuilt the store.")?,
+            "" if !counts.is_empty() => write!(f, "rebuilt the store.")?,
+            "" if unchecked == 0 && self.wal == Wal::Complete => write!(f, "rebuilt the store; nothing was lost.")?,
+            "" => write!(f, "rebuilt the store; every row that was checked is intact.")?,
             losses => write!(f, "rebuilt the store from its readable rows. Unreadable: {losses}.")?,
         }
-        if self.emptied > 0 {
-            write!(f, " Rows that are corrupt until a replica or a write replaces them: {}.", self.emptied)?;
+        if !counts.is_empty() {
+            write!(f, " Corrupt until a replica or a write replaces them: {counts}.")?;
         }
+        if self.corrupt.has_strong() {
+            write!(f, " Strong rows that shared a checksum with a corrupt one were kept unverified.")?;
+        }
+        if unchecked > 0 {
+            write!(f, " Large values that were not checked, and are left to the scrub: {unchecked}.")?;
+        }
+        if self.wal == Wal::OpenEnded {
+            write!(f, " The journal shows no graceful shutdown, so its last writes could be missing undetected.")?;
+        }
+        Ok(())
+    }
+
+    fn write_advice(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.recovery {
             None => {}
             Some(Recovery::FromPeers { is_replicated, keeps_votes }) => {
@@ -100,6 +131,19 @@ impl fmt::Display for Salvaged {
     }
 }
 
+impl fmt::Display for Salvaged {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.summary())?;
+        self.corrupt.keys().try_for_each(|key| write!(f, "\nlost: {key}"))?;
+        if self.recovery == Some(Recovery::AsNewNode) {
+            write!(f, "\nlost: all strong keys")?;
+        }
+        let journal = (self.wal == Wal::Corrupt).then(|| "recent writes to any key".into());
+        let unknown: BTreeSet<String> = self.gaps.iter().map(losses::describe).chain(journal).collect();
+        unknown.iter().try_for_each(|part| write!(f, "\nunknown: {part}"))
+    }
+}
+
 /// Salvages the store in a directory; the store must be closed. It is not replaced after an error, or if the loss needs
 /// an operator and the caller is a node.
 pub(super) fn salvage(
@@ -111,23 +155,28 @@ pub(super) fn salvage(
     let new = directory.clear_new_store().map_err(not_written)?;
     let copied = directory.engine().make(&new).map_err(not_written).and_then(|()| {
         let engine = directory.engine().open(&new, volume, super::CacheSize::MIN)?;
-        copy(directory, Target::new(&*engine, volume))
+        copy(directory, Target::new(&*engine, volume), caller)
     });
     match copied {
         Ok(mut salvaged) if caller == Caller::Operator || salvaged.is_self_healing() => {
-            salvaged.set_aside = directory.replace_store(salvaged.recovery.is_some()).map_err(not_written)?;
+            let has_lost_rows = caller == Caller::Operator && !salvaged.corrupt.counts().is_empty();
+            let keeps_old = has_lost_rows || salvaged.recovery.is_some();
+            salvaged.set_aside = directory.replace_store(keeps_old).map_err(not_written)?;
+            // Start a new journal, or the next salvage would report it as lost.
+            Journal::open(journal_files(directory)?, 0, volume, |_| Ok(()))?;
             Ok(salvaged)
         }
         refused => directory.clear_new_store().map_err(not_written).and(refused),
     }
 }
 
-fn copy(directory: &DataDirectory, mut target: Target<'_>) -> Result<Salvaged, StorageError> {
+fn copy(directory: &DataDirectory, mut target: Target<'_>, caller: Caller) -> Result<Salvaged, StorageError> {
     match directory.engine() {
         DiskEngine::Lsm => lsm::salvage(&directory.store(), &mut target)?,
         DiskEngine::Btree => btree::salvage(&directory.store(), &mut target)?,
     }
-    let has_lost_journal_records = replay(directory, &mut target)?;
+    let wal = replay(directory, &mut target)?;
+    let has_lost_journal_records = wal == Wal::Corrupt;
     let is_needed = |gap: &Gap| matches!(gap.table, Table::Meta | Table::Objects | Table::Strong);
     let mut recovery = None;
     if has_lost_journal_records || target.gaps.iter().any(is_needed) {
@@ -138,15 +187,29 @@ fn copy(directory: &DataDirectory, mut target: Target<'_>) -> Result<Salvaged, S
         retain(&mut target, Space::Tree, |_| false)?;
     }
     target.flush()?;
-    Ok(Salvaged { gaps: target.gaps, emptied: target.emptied, has_lost_journal_records, recovery, set_aside: None })
+    let values = Values::open(Directory(directory.values()))?;
+    if directory.has_values() {
+        values.enable();
+    }
+    let corrupt = CorruptRows::find(&mut target, &values, caller == Caller::Operator)?;
+    Ok(Salvaged { gaps: target.gaps, corrupt, wal, recovery, set_aside: None })
 }
 
-/// Copies the rows of the journal. Returns whether records were lost.
-fn replay(directory: &DataDirectory, target: &mut Target<'_>) -> Result<bool, StorageError> {
-    let files = directory.journal().map_err(|error| StorageError::Io(error.to_string()))?;
-    let [one, other] = files.map(|file| file.content().map_err(|error| from_io(&error)));
+fn journal_files(directory: &DataDirectory) -> Result<[File; 2], StorageError> {
+    directory.journal().map_err(|error| StorageError::Io(error.to_string()))
+}
+
+/// Copies the rows of the journal.
+fn replay(directory: &DataDirectory, target: &mut Target<'_>) -> Result<Wal, StorageError> {
+    let [one, other] = journal_files(directory)?.map(|file| file.content().map_err(|error| from_io(&error)));
     let mut contents = [one?, other?];
-    let Replay { records, after_loss, .. } = Replay::read(&mut contents, target.volume);
+    let replay = Replay::read(&mut contents, target.volume);
+    let wal = match replay.is_closed {
+        _ if replay.after_loss.is_some() || replay.is_blank() => Wal::Corrupt,
+        true => Wal::Complete,
+        false => Wal::OpenEnded,
+    };
+    let Replay { records, after_loss, .. } = replay;
     // A Raft log must have no holes, so the strong keys stay as they were before the loss.
     let is_strong = |write: &Write| {
         write.table == Table::Strong || write.table == Table::Meta && write.key.starts_with(STRONG_ROWS)
@@ -157,7 +220,7 @@ fn replay(directory: &DataDirectory, target: &mut Target<'_>) -> Result<bool, St
             target.set(write.table, &write.key, write.row.as_deref())?;
         }
     }
-    Ok(after_loss.is_some())
+    Ok(wal)
 }
 
 /// Adjusts the remaining rows so that the node does not rely on lost ones.

@@ -42,13 +42,11 @@ pub(super) struct Target<'a> {
     rows: Rows,
     bytes: usize,
     pub(super) gaps: Vec<Gap>,
-    /// The number of corrupt values that were stored as empty rows.
-    pub(super) emptied: usize,
 }
 
 impl<'a> Target<'a> {
     pub(super) fn new(engine: &'a dyn Engine, volume: &'a Volume) -> Self {
-        Self { engine, volume, rows: Rows::default(), bytes: 0, gaps: Vec::new(), emptied: 0 }
+        Self { engine, volume, rows: Rows::default(), bytes: 0, gaps: Vec::new() }
     }
 
     /// Sets or removes a row.
@@ -65,7 +63,6 @@ impl<'a> Target<'a> {
         if matches!(table, Table::Objects | Table::Hints | Table::Strong)
             || table == Table::Meta && key.starts_with(LOG_ROWS)
         {
-            self.emptied += 1;
             return self.set(table, key, Some(&[]));
         }
         self.gaps.push(Gap { table, from: key.into(), to: Some(key.into()) });

@@ -126,7 +126,7 @@ impl<M: Medium> Journal<M> {
     ) -> Result<Self, StorageError> {
         let mut contents = [files[0].content().map_err(failed)?, files[1].content().map_err(failed)?];
         let stored = contents.clone();
-        let Replay { head, records, after_loss: None } = Replay::read(&mut contents, volume) else {
+        let Replay { head, records, after_loss: None, .. } = Replay::read(&mut contents, volume) else {
             return Err(StorageError::Corrupt("the journal has lost records that were durable".into()));
         };
         // The records may exist only in the page cache. After a power failure, the engine would then have rows that the
@@ -139,6 +139,11 @@ impl<M: Medium> Journal<M> {
         let (lengths, files) = (contents.each_ref().map(Vec::len), files.map(|file| Arc::new(Synced::new(file))));
         let mut journal = Self { files, lengths, head, end: 0, durable: Arc::default(), file_bytes };
         journal.rotate()?;
+        // From generation 3 on, the header of either file proves that the other has one, which exposes a lost file.
+        while journal.head.generation < 3 {
+            journal.end = 0;
+            journal.rotate()?;
+        }
         Ok(journal)
     }
 

@@ -112,6 +112,13 @@ pub(super) fn is_cut_off(content: &[u8], at: usize) -> bool {
         .is_none_or(|length| (at + PREFIX_BYTES).saturating_add(length) > content.len())
 }
 
+/// Returns whether an intact record of an earlier generation is at an offset.
+pub(super) fn is_stale(content: &[u8], salt: u64, at: usize) -> bool {
+    let trailer = usize_at(content, at + CHECKSUM_BYTES).and_then(|length| length.checked_sub(TRAILER_BYTES));
+    let found = trailer.and_then(|trailer| u64_at(content, at + PREFIX_BYTES + trailer + SALT_AT));
+    found.is_some_and(|found| found != salt && Stored::read(content, found, at).is_some())
+}
+
 /// Corrects one wrong bit, or one wrong payload word, in the record at an offset. Returns whether it is now intact.
 pub(super) fn correct(content: &mut [u8], salt: u64, at: usize) -> bool {
     let Some(stored) = usize_at(content, at + CHECKSUM_BYTES) else { return false };

@@ -19,9 +19,16 @@ pub(in crate::server::storage) struct Replay<'a> {
     pub(in crate::server::storage) records: Vec<&'a [u8]>,
     /// `Some` if durable records may be lost, with the intact records that follow the loss.
     pub(in crate::server::storage) after_loss: Option<Vec<&'a [u8]>>,
+    /// True if the latest generation never had a record, as after a graceful shutdown. It then has no tail to lose.
+    pub(in crate::server::storage) is_closed: bool,
 }
 
 impl<'a> Replay<'a> {
+    /// Returns whether neither file has a header.
+    pub(in crate::server::storage) const fn is_blank(&self) -> bool {
+        self.head.generation == 0
+    }
+
     /// Reads the contents of both files, and corrects flipped bits in them.
     pub(in crate::server::storage) fn read(contents: &'a mut [Vec<u8>; 2], volume: &Volume) -> Self {
         let heads = contents.each_mut().map(|content| read_header(content, volume));
@@ -35,7 +42,9 @@ impl<'a> Replay<'a> {
             correct_records(&mut contents[generation.file()], *generation, volume);
         }
         let contents: &'a [Vec<u8>; 2] = contents;
-        let mut replay = Self { head, ..Self::default() };
+        let latest = &contents[head.file()];
+        let is_closed = latest.len() == USED_BYTES || record::is_stale(latest, head.salt, HEADER_BYTES);
+        let mut replay = Self { head, is_closed, ..Self::default() };
         if head.end_before > 0 && heads[1 - head.file()].is_none() {
             replay.after_loss = Some(Vec::new());
         }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use lsm_tree::table::block::BlockType;
 use lsm_tree::{Cache, Checksum, SeqNo};
+use quorate_core::salvage::STRONG_ROWS;
 use quorate_core::storage::StorageError;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -21,13 +22,19 @@ use super::manifest::{self, TABLES};
 /// The size of the cache for a corrupt file's filters.
 const CACHE_BYTES: u64 = 1_024 * 1_024;
 
+/// The keyspaces of the early releases, which had no strong keys.
+const EARLY_KEYSPACES: [&str; 5] = ["2", "3", "4", "5", "6"];
+
 /// Copies the intact rows of the database in a directory.
 pub(in crate::server::storage) fn salvage(store: &Path, target: &mut Target<'_>) -> Result<(), StorageError> {
-    let keyspaces = manifest::keyspaces(store).map_err(|error| from_io(&error))?;
-    // Keyspace names may be unreadable, but the order of creation is fixed. Early releases had no strong keys.
-    let keyspaces = keyspaces.get(1..).filter(|found| (Table::ALL.len() - 1..=Table::ALL.len()).contains(&found.len()));
-    let keyspaces = keyspaces.ok_or_else(|| StorageError::Corrupt("directories of the store are missing".into()))?;
-    for (table, keyspace) in Table::ALL.into_iter().zip(keyspaces) {
+    let mut keyspaces = manifest::keyspaces(store).map_err(|error| from_io(&error))?;
+    // Keyspace names may be unreadable, but the order of creation is fixed. Number 0 is internal to fjall.
+    keyspaces.retain(|keyspace| !keyspace.ends_with("0"));
+    let lacks_strong = keyspaces.iter().filter_map(|keyspace| keyspace.file_name()?.to_str()).eq(EARLY_KEYSPACES);
+    if keyspaces.len() != Table::ALL.len() && !lacks_strong {
+        return Err(StorageError::Corrupt("directories of the store are missing".into()));
+    }
+    for (table, keyspace) in Table::ALL.into_iter().zip(&keyspaces) {
         let oldest_first = match manifest::table_files(keyspace, target.volume).map_err(|error| from_io(&error)) {
             Ok(files) => files.into_iter().rev().collect(),
             Err(StorageError::Corrupt(_)) => {
@@ -39,6 +46,12 @@ pub(in crate::server::storage) fn salvage(store: &Path, target: &mut Target<'_>)
             Err(error) => return Err(error),
         };
         oldest_first.iter().try_for_each(|file| copy_file(table, file, target))?;
+    }
+    if lacks_strong {
+        target.visit(Table::Meta, STRONG_ROWS, |target, key, _| {
+            target.gaps.extend(key.starts_with(STRONG_ROWS).then(|| Gap::whole(Table::Strong)));
+            Ok(false)
+        })?;
     }
     Ok(())
 }

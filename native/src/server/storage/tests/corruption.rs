@@ -30,7 +30,8 @@ fn killed_store(path: &Path, kind: StorageKind) -> Content {
             }
             batch.remove(Space::Objects, object(first + version + 10, 0, 0).0);
             for space in [Space::Meta, Space::Hints, Space::Tree, Space::Strong] {
-                batch.put(space, format!("row {first}"), noise(first + version, 20));
+                let key = format!("row {first}");
+                batch.put(space, key.clone(), seal(key.as_bytes(), noise(first + version, 12)));
             }
             store.apply(batch).expect("applies");
             store.sync().expect("syncs");
@@ -246,6 +247,8 @@ fn a_repair_of_an_intact_store_keeps_every_row_even_if_interrupted() {
     for kind in ENGINES {
         let root = tempfile::tempdir().expect("a directory");
         let expected = killed_store(root.path(), kind);
+        let report = repair(root.path()).expect("repairs").to_string();
+        assert!(report.contains("is intact. The journal shows no graceful shutdown"), "{report}");
         assert_eq!(repair(root.path()).expect("repairs").to_string(), "rebuilt the store; nothing was lost.");
         assert!(!root.path().join("corrupt.1").exists());
         // The state after a crash just after the old store was moved away.
