@@ -9,7 +9,7 @@ use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
 use quorate_local::Process;
 
-use crate::support::{Cluster, Node, TIMEOUT, eventually, has_program, quorate, run};
+use crate::support::{Cluster, Node, TIMEOUT, eventually, has_program, quorate, run, wait_until};
 
 /// A script that ignores SIGTERM and has an orphaned child in another session. Prints both process ids.
 const STUBBORN: &str = "trap '' TERM; echo $$ $(setsid sleep 120 >/dev/null & echo $!); exec sleep 120";
@@ -91,6 +91,36 @@ fn signals_are_forwarded_and_leftover_processes_are_stopped() {
         let mut holder = Holder::start(&cluster.nodes[0], &["job", "--no-wait"], script);
         kill(holder.pid(), signal).expect("sent");
         assert_eq!((holder.exit_code(), holder.survivors()), (Some(9), Vec::new()), "{signal}");
+    }
+}
+
+fn parent(pid: Pid) -> Pid {
+    let status = fs::read_to_string(format!("/proc/{pid}/status")).expect("it runs");
+    Pid::from_raw(status.lines().find_map(|line| line.strip_prefix("PPid:")?.trim().parse().ok()).expect("a parent"))
+}
+
+#[test]
+fn inherited_children_and_their_orphans_are_not_signalled() {
+    let cluster = Cluster::start(1, &[]);
+    let entry_point = r#"sleep 120 & child=$!
+        mkfifo $$; (sleep 120 & echo $! >$$; wait) & read grandchild <$$
+        exec "$0" lock job -- sh -c "$1" "$child $grandchild""#;
+    let script = "echo $0 $$ $(setsid sleep 120 >/dev/null & echo $!); exec sleep 120";
+    // The command's ancestors are the supervisor, the guard and the holder.
+    for (ancestor, signal, code) in [(1, Signal::SIGKILL, 125), (2, Signal::SIGKILL, 125), (3, Signal::SIGTERM, 143)] {
+        let mut shell = Command::new("sh");
+        shell.args(["-c", entry_point, env!("CARGO_BIN_EXE_quorate"), script]);
+        shell.current_dir(cluster.nodes[0].directory.join(".."));
+        let mut holder = Holder::of(shell.env("QUORATE_ENDPOINT", cluster.nodes[0].address()));
+        let pids: Vec<Pid> = holder.1.split(' ').map(|pid| Pid::from_raw(pid.parse().expect("a number"))).collect();
+        let [child, orphan, command, daemon] = pids[..] else { panic!("{pids:?}") };
+        let inherited = parent(orphan);
+        kill(inherited, Signal::SIGKILL).expect("sent");
+        wait_until("its child is an orphan", || parent(orphan) != inherited);
+        kill((0..ancestor).fold(command, |pid, _| parent(pid)), signal).expect("sent");
+        assert_eq!(holder.exit_code(), Some(code), "ancestor {ancestor}");
+        let survived = [child, orphan, command, daemon].map(|pid| kill(pid, Signal::SIGKILL).is_ok());
+        assert_eq!(survived, [true, true, false, false], "ancestor {ancestor}");
     }
 }
 

@@ -137,22 +137,15 @@ async fn supervise(arguments: &LockArguments, lock: &Lock, mut signals: Unbounde
     let environment =
         [("QUORATE_LOCK_NAME", arguments.name.clone()), ("QUORATE_FENCING_TOKEN", lock.fencing_token().to_string())];
     let (mut supervisor, ended) = Supervisor::start(&arguments.command, environment, arguments.ttl)?;
-    let (mut lease, mut is_lost, mut was_signalled) = (lock.lease(), false, false);
+    let (mut lease, mut is_lost) = (lock.lease(), false);
     lease.mark_changed();
     let (mut ended, mut revoked) = (std::pin::pin!(ended), std::pin::pin!(lock.revoked()));
     loop {
         let message = tokio::select! {
-            code = &mut ended => {
-                // The command may have exited before the signal reached the supervisor.
-                if was_signalled || signals.try_recv().is_ok() {
-                    supervisor::kill_orphans();
-                }
-                return code;
-            }
+            status = &mut ended => return supervisor.finish(status?).await,
             _ = lease.changed(), if !is_lost => lease.borrow_and_update().map_or(Message::Lost, Message::held_until),
             () = &mut revoked, if !is_lost => Message::Lost,
             Some(Received { signal, is_from_keyboard }) = signals.recv() => {
-                was_signalled = true;
                 if is_from_keyboard { Message::Interrupted } else { Message::Signal(signal as i32) }
             }
         };

@@ -1,5 +1,8 @@
 //! The process between `quorate lock` and its command. It reads the lock's expiry time from a pipe, and stops the command with
 //! all its descendants if that time comes near or the pipe closes. It never talks to the cluster.
+//!
+//! Its parent is a guard, which kills the command if the supervisor is killed. The holder cannot do that: after an `exec` it may
+//! have other children, whose orphans look like the command's. So only these two new processes send signals.
 
 use std::env;
 use std::ffi::OsString;
@@ -7,7 +10,7 @@ use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, ErrorKind, PipeWriter, Write as _};
 use std::os::fd::{AsRawFd as _, RawFd};
 use std::os::unix::process::CommandExt as _;
-use std::process::{Command, ExitCode};
+use std::process::{Command, ExitCode, ExitStatus};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -22,6 +25,8 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use super::{FAILED, LOST, NOT_EXECUTABLE, NOT_FOUND, SIGNALLED, os, report};
 
+/// The `argv[0]` of the guard.
+const GUARD: &str = "quorate-lock-guard";
 /// The `argv[0]` of the supervisor.
 const SUPERVISOR: &str = "quorate-lock-supervisor";
 /// The `argv[0]` of the process that becomes the command.
@@ -46,6 +51,8 @@ pub(super) enum Message {
     Signal(i32),
     /// The terminal has sent a signal to the command.
     Interrupted,
+    /// The guard was killed, so the command must be too.
+    Abort,
 }
 
 impl Message {
@@ -64,46 +71,62 @@ fn since_boot() -> Duration {
 pub(super) struct Supervisor(PipeWriter);
 
 impl Supervisor {
-    /// Starts the supervisor, which runs the command after the first message. Also returns the future exit code.
+    /// Starts the supervisor, which runs the command after the first message. Also returns the guard's future status.
     pub(super) fn start(
         command: &[OsString],
         environment: [(&str, String); 2],
         ttl: Duration,
-    ) -> io::Result<(Self, impl Future<Output = io::Result<u8>>)> {
+    ) -> io::Result<(Self, impl Future<Output = io::Result<ExitStatus>>)> {
         // An inherited SIG_IGN would discard exit codes.
         drop(signal(SignalKind::child())?);
-        os::adopt_orphans()?;
         let (reader, writer) = io::pipe()?;
         fcntl_setfd(&reader, FdFlags::empty())?;
-        let mut supervisor = Command::new(os::this_binary()?);
-        supervisor.arg0(SUPERVISOR).arg(reader.as_raw_fd().to_string()).arg(ttl.as_secs().to_string());
-        let mut child = supervisor.args(command).envs(environment).spawn()?;
-        let ended = tokio::task::spawn_blocking(move || {
-            let status = child.wait()?;
-            status.code().and_then(|code| u8::try_from(code).ok()).ok_or_else(|| {
-                kill_orphans();
-                io::Error::other(format!("its supervisor exited ({status}), so it was killed"))
-            })
-        });
+        let mut guard = Command::new(os::this_binary()?);
+        guard.arg0(GUARD).arg(reader.as_raw_fd().to_string()).arg(ttl.as_secs().to_string());
+        let mut child = guard.args(command).envs(environment).spawn()?;
+        let ended = tokio::task::spawn_blocking(move || child.wait());
         Ok((Self(writer), async { ended.await? }))
     }
 
-    pub(super) fn send(&mut self, message: Message) {
+    /// Sends a message. Returns false if the supervisor and the guard have exited.
+    pub(super) fn send(&mut self, message: Message) -> bool {
         let line = serde_json::to_string(&message).expect("plain data") + "\n";
-        // It fails only if the supervisor has exited, which the caller waits for.
-        let _ = self.0.write_all(line.as_bytes());
+        self.0.write_all(line.as_bytes()).is_ok()
+    }
+
+    /// Returns the exit code for the guard's status, once the supervisor has exited too.
+    pub(super) async fn finish(mut self, status: ExitStatus) -> io::Result<u8> {
+        while status.code().is_none() && self.send(Message::Abort) {
+            tokio::time::sleep(KILL_INTERVAL).await;
+        }
+        Ok(exit_code(GUARD, status))
     }
 }
 
-/// Kills the processes that the holder has adopted from an exited supervisor.
-pub(super) fn kill_orphans() {
-    kill_all(&reap(None).1);
+/// Returns the exit code of the guard or the supervisor, and reports if it was killed.
+fn exit_code(name: &str, status: ExitStatus) -> u8 {
+    let code = status.code().and_then(|code| u8::try_from(code).ok());
+    code.unwrap_or_else(|| report(FAILED, format_args!("{name} exited ({status}), so the command was killed")))
 }
 
-/// Runs the supervisor or the launcher, if this process is one.
+/// Runs the supervisor, and kills the processes that it leaves behind if it is killed.
+fn guard(arguments: &[OsString]) -> io::Result<u8> {
+    os::adopt_orphans()?;
+    let mut supervisor = Command::new(os::this_binary()?).arg0(SUPERVISOR).args(arguments).spawn()?;
+    // Signals for the caller's process group must not reach this process.
+    setsid()?;
+    let status = supervisor.wait()?;
+    if status.code().is_none() {
+        kill_all(&reap(None).1);
+    }
+    Ok(exit_code(SUPERVISOR, status))
+}
+
+/// Runs the guard, the supervisor or the launcher, if this process is one.
 pub(crate) fn run_if_helper() -> Option<ExitCode> {
     let arguments: Vec<OsString> = env::args_os().collect();
     let result = match &arguments[..] {
+        [name, arguments @ ..] if name == GUARD => guard(arguments),
         [name, pipe, ttl_s, command @ ..] if name == SUPERVISOR => {
             supervise(pipe.to_str()?.parse().ok()?, Duration::from_secs(ttl_s.to_str()?.parse().ok()?), command)
         }
@@ -115,7 +138,7 @@ pub(crate) fn run_if_helper() -> Option<ExitCode> {
 
 /// Becomes the command. Its settings cannot be made between fork and exec without unsafe code.
 fn launch(program: &OsString, arguments: &[OsString]) -> io::Result<u8> {
-    // For the case that holder and supervisor are killed together.
+    // For the case that guard and supervisor are killed together.
     #[cfg(target_os = "linux")]
     nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)?;
     SigSet::empty().thread_set_mask()?;
@@ -175,6 +198,10 @@ fn watch(events: &Receiver<Event>, schedule: Schedule, mut until: Duration) -> u
             Ok(Event::Message(Message::Interrupted)) => was_signalled = true,
             Ok(Event::Message(Message::Lost)) => {
                 break "the lock was deleted or overwritten, or its renewal was rejected";
+            }
+            Ok(Event::Message(Message::Abort)) => {
+                kill_all(events);
+                return FAILED;
             }
             Ok(Event::HolderExited) => break "`quorate lock` was killed",
             Ok(Event::CommandExited(code)) => {
