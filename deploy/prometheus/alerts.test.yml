@@ -204,6 +204,18 @@ tests:
           - { labels: '{alertname="QuorateDataDamaged", instance="b"}', value: 1 }
       - { expr: ALERTS, eval_time: 90m, exp_samples: [] }
 
+  - name: buffered and lost audit lines
+    interval: 1m
+    input_series:
+      - { series: 'quorate_audit_lines_buffered{instance="a"}', values: "0x9 30x10 0x80" }
+      - { series: 'quorate_audit_lines_lost_total{instance="b"}', values: "4x9 5x90" }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 9m, exp_samples: [] }
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples: [{ labels: '{alertname="QuorateAuditLogFailing"}', value: 2 }]
+      - { expr: ALERTS, eval_time: 90m, exp_samples: [] }
+
   - name: a thread that does not keep up
     interval: 1m
     input_series:

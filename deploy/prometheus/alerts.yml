@@ -143,6 +143,17 @@ groups:
             read. Replace the disk.
           manual: docs/corruption.md#a-key-is-corrupt
 
+      - alert: QuorateAuditLogFailing
+        expr: quorate_audit_lines_buffered > 0 or increase(quorate_audit_lines_lost_total[1h]) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot write its audit log, or has lost lines in the last hour"
+          description: >-
+            The node's log has the cause and the number of lines. Make the file writable before you restart the node,
+            or the buffered lines are lost too.
+          manual: docs/audit.md#rotation-and-limits
+
       - alert: QuorateQueueLong
         expr: quorate_queue_length > 2048
         for: 2m

@@ -29,7 +29,7 @@ use self::demo::DemoArguments;
 use self::remote::error::ClientError;
 use self::sim::{SimArguments, SimError};
 use crate::server::config::{self, Options, Running, Settings, Sources};
-use crate::server::observability::logging::Log;
+use crate::server::observability::logging::{self, Log};
 use crate::server::page;
 use crate::server::process::reload::Reloads;
 use crate::server::process::signals::{self, ReloadSignals};
@@ -269,7 +269,7 @@ async fn run_node(arguments: ServeArguments) -> ExitCode {
     let given = Arc::new(running.options());
     reloads.add(Arc::new(running));
     tokio::spawn(signals.obey(reloads.clone()));
-    match serve::serve_with_options(settings, given, &reloads).await {
+    let code = match serve::serve_with_options(settings, given, &reloads).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             let is_corrupt =
@@ -277,7 +277,9 @@ async fn run_node(arguments: ServeArguments) -> ExitCode {
             log.complain(error);
             if is_corrupt { ExitCode::from(CORRUPT) } else { ExitCode::FAILURE }
         }
-    }
+    };
+    logging::close();
+    code
 }
 
 fn simulate(arguments: &SimArguments) -> ExitCode {
@@ -342,6 +344,7 @@ fn stop_on_panic(log: Log) {
         let name = thread.name().unwrap_or("unnamed");
         let fault = panic.to_string().replace('\n', " ");
         log.complain(format_args!("internal error in thread {name}; this node is stopping. This is a bug: {fault}"));
+        logging::close();
         std::process::exit(101);
     }));
 }

@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::support::{Node, wait_until};
 
@@ -111,4 +111,20 @@ fn each_change_and_admin_action_has_one_line() {
     }
     assert_eq!(found, CASES);
     assert_eq!(fs::metadata(&log).expect("exists").permissions().mode() & 0o777, 0o600);
+}
+
+#[test]
+fn unwritten_lines_are_counted_during_the_failure_and_at_shutdown() {
+    let root = tempfile::tempdir().expect("a directory");
+    // The main log is on the same full disk.
+    let mut node = Node::started(root.path(), "a", &["--audit-log", "/dev/full", "--log-file", "/dev/full"]);
+    let puts: Vec<Value> = (0..500).map(|number| json!({"put": format!("{number:01000}"), "value": 1})).collect();
+    for _ in 0..8 {
+        assert_eq!(node.post("/api/v1/batch", &json!({"operations": puts})).status, 200);
+    }
+    let [lost, buffered] = ["lost_total", "buffered"].map(|name| node.metric(&format!("quorate_audit_lines_{name}")));
+    assert!(lost > 0 && lost + buffered == 4_000, "{lost} lost, {buffered} buffered");
+    node.wait_log(&format!("; {lost} lines are lost, and {buffered} are buffered"));
+    assert_eq!(node.terminate().code(), Some(0));
+    node.wait_log("; 4000 lines are lost, and 0 are buffered");
 }

@@ -173,6 +173,11 @@ impl App {
         to.disk_used.set(gauged(store.disk_bytes()));
         to.disk_free.set(gauged(store.free_bytes().unwrap_or(0)));
         to.strong.watches.set(gauged(self.strong_watchers.count()));
+        if let Some(audit) = self.audit.get() {
+            let lines = audit.unwritten();
+            to.diagnosis.audit_buffered.set(gauged(lines.buffered));
+            set(&to.diagnosis.audit_lost, lines.lost);
+        }
         self.memory.report(&to.client_memory);
         to.http_in_flight.set(gauged(self.requests_in_flight()));
         for (thread, length) in self.runtime.queue_lengths() {

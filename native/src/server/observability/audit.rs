@@ -11,7 +11,7 @@ use serde::ser::SerializeMap as _;
 use serde::{Serialize, Serializer};
 use serde_json::{Map, Value};
 
-use super::logging::{LogFile, LogFileError};
+use super::logging::{self, LogFile, LogFileError, Unwritten};
 use crate::server::process::reload::{self, Reloads};
 use crate::server::security::tokens::Token;
 
@@ -25,10 +25,14 @@ pub(crate) struct AuditLog {
 impl AuditLog {
     /// Opens the file, and reopens it after a rotation. Must be called inside a tokio runtime.
     pub(crate) fn open(path: &Path, node: NodeId, reloads: &Reloads) -> Result<Self, LogFileError> {
-        let file = Arc::new(LogFile::open_private(path)?);
+        let file = logging::open_private(path)?;
         reloads.add(file.clone());
         tokio::spawn(reload::follow(Arc::downgrade(&file)));
         Ok(Self { file, node })
+    }
+
+    pub(crate) fn unwritten(&self) -> Unwritten {
+        self.file.unwritten()
     }
 
     /// Appends a line.

@@ -169,6 +169,8 @@ pub(crate) struct DiagnosisGauges {
     pub(crate) ready: IntGauge,
     pub(crate) foreign_seeds: IntGauge,
     pub(crate) transfer_stalled: IntGauge,
+    pub(crate) audit_buffered: IntGauge,
+    pub(crate) audit_lost: IntCounter,
 }
 
 /// The state of the strong keys, as this node sees it.
@@ -502,6 +504,10 @@ impl DiagnosisGauges {
         Self {
             ready: names.gauge("ready", "1 if the node serves requests and the next node may be stopped, else 0."),
             foreign_seeds: names.gauge("foreign_seeds", "Seeds of this node that belong to another cluster."),
+            audit_buffered: names
+                .gauge("audit_lines_buffered", "Audit log lines held in memory because the file is unwritable."),
+            audit_lost: names
+                .counter("audit_lines_lost_total", "Audit log lines dropped because the file was unwritable."),
             transfer_stalled: names.gauge(
                 "transfer_stalled_seconds",
                 "Longest time without progress of a rebalancing, hinted handoff or Raft snapshot on this node.",

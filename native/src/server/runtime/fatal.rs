@@ -10,5 +10,6 @@ const EXIT_STORE_FAILED: i32 = 74;
 pub(super) fn die(error: &StorageError) -> ! {
     tracing::error!("storage failure, stopping this node: {error}");
     crate::server::runtime::restart::if_corrupt();
+    crate::server::observability::logging::close();
     std::process::exit(EXIT_STORE_FAILED);
 }

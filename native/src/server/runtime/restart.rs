@@ -20,6 +20,7 @@ pub(crate) fn watch(directory: &Path) {
 pub(crate) fn if_corrupt() {
     if DIRECTORY.get().is_some_and(|directory| DataDirectory::corrupt_mark(directory).exists()) {
         tracing::warn!("restarting to salvage the corrupt store");
+        crate::server::observability::logging::close();
         let error = std::env::current_exe()
             .map_or_else(|error| error, |program| Command::new(program).args(std::env::args_os().skip(1)).exec());
         tracing::error!("cannot restart: {error}; start this node again");

@@ -4,14 +4,17 @@
 use std::collections::VecDeque;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
 use crate::server::process::reload::Reload;
 
 /// The capacity of the buffer, in bytes. Further lines are dropped and counted.
 const WAITING_BYTES_MAX: usize = 4 * 1_024 * 1_024;
+/// The minimum interval between reports of a lasting failure.
+const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The log file cannot be opened. Nothing was started.
 #[derive(Debug, thiserror::Error)]
@@ -27,7 +30,17 @@ pub(crate) struct LogFile {
     path: PathBuf,
     /// The permissions of a new file, before the umask.
     mode: u32,
+    /// Reports unwritten lines. It must not write to this file.
+    report: fn(&str),
     state: Mutex<State>,
+}
+
+/// The numbers of lines that are not in the file.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Unwritten {
+    pub(crate) buffered: usize,
+    /// Dropped since the process started.
+    pub(crate) lost: u64,
 }
 
 #[derive(Debug, Default)]
@@ -38,9 +51,15 @@ struct State {
     waiting_bytes: usize,
     /// Bytes of the first buffered event that are already in the file.
     written: usize,
+    /// True if an earlier process has left the file's last line incomplete.
+    is_torn: bool,
     lost: u64,
-    /// True once the write failure has been reported on standard error.
-    has_warned: bool,
+    /// The value of `lost` when the last failure ended.
+    lost_before: u64,
+    /// The last report of the current failure.
+    reported: Option<(Instant, Unwritten)>,
+    /// True once the process is exiting, so that a buffered line would be lost.
+    is_closed: bool,
 }
 
 impl LogFile {
@@ -49,15 +68,15 @@ impl LogFile {
     /// # Errors
     /// [`LogFileError`], except for a full disk, which may be temporary.
     pub(super) fn open(path: &Path) -> Result<Self, LogFileError> {
-        Self::with_mode(path, 0o666)
+        Self::with_mode(path, 0o666, to_stderr)
     }
 
     /// Like [`Self::open`], for a log that only its owner may read.
-    pub(crate) fn open_private(path: &Path) -> Result<Self, LogFileError> {
-        Self::with_mode(path, 0o600)
+    pub(super) fn open_private(path: &Path, report: fn(&str)) -> Result<Self, LogFileError> {
+        Self::with_mode(path, 0o600, report)
     }
 
-    fn with_mode(path: &Path, mode: u32) -> Result<Self, LogFileError> {
+    fn with_mode(path: &Path, mode: u32, report: fn(&str)) -> Result<Self, LogFileError> {
         let failed = |source| LogFileError { path: path.into(), source };
         let path = std::path::absolute(path).map_err(failed)?;
         let file = match open(&path, mode) {
@@ -65,8 +84,8 @@ impl LogFile {
             Err(error) if error.kind() == io::ErrorKind::StorageFull => None,
             Err(error) => return Err(failed(error)),
         };
-        let state = Mutex::new(State { file, ..State::default() });
-        Ok(Self { path, mode, state })
+        let state = Mutex::new(State { file, is_torn: is_torn(&path), ..State::default() });
+        Ok(Self { path, mode, report, state })
     }
 
     /// Writes an event, or buffers it until it can be written.
@@ -78,18 +97,46 @@ impl LogFile {
             state.waiting_bytes += event.len();
             state.waiting.push_back(event.to_vec());
         }
+        self.flush(state);
+    }
+
+    /// Makes a last attempt to write the buffered lines, and reports the rest as lost.
+    pub(super) fn close(&self) {
+        let mut state = self.state();
+        state.is_closed = true;
+        if self.flush(state)
+            && let Some(losses) = self.recover()
+        {
+            (self.report)(&losses);
+        }
+    }
+
+    pub(crate) fn unwritten(&self) -> Unwritten {
+        self.state().unwritten()
+    }
+
+    /// Writes the buffered lines and returns true, or reports the failure.
+    fn flush(&self, mut state: MutexGuard<'_, State>) -> bool {
         // Anything written to a deleted file would be lost.
         let must_open = state.file.as_ref().is_none_or(is_deleted);
         let opened = if must_open { state.begin(open(&self.path, self.mode)) } else { Ok(()) };
-        if let Err(error) = opened.and_then(|()| state.drain())
-            && !state.has_warned
-        {
-            state.has_warned = true;
+        let path = self.path.display();
+        let Err(error) = opened.and_then(|()| state.drain()) else { return true };
+        if let Some(Unwritten { buffered, lost }) = state.note_failure() {
             drop(state);
-            let path = self.path.display();
-            // Standard error may be closed too; then the failure goes unreported.
-            let _ = writeln!(io::stderr(), "quorate: cannot write the log file {path}: {error}; buffering lines");
+            (self.report)(&format!(
+                "cannot write the log file {path}: {error}; {lost} lines are lost, and {buffered} are buffered"
+            ));
         }
+        false
+    }
+
+    /// Ends a failure, and describes its losses if it had any.
+    fn recover(&self) -> Option<String> {
+        let state = &mut *self.state();
+        let lost = state.lost - state.lost_before;
+        (state.reported, state.lost_before) = (None, state.lost);
+        (lost > 0).then(|| format!("{lost} log lines were lost while {} could not be written", self.path.display()))
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -105,26 +152,37 @@ impl Reload for LogFile {
         let opened = has_moved.then(|| open(&self.path, self.mode));
         let mut state = self.state();
         let is_new = opened.is_some_and(|opened| state.begin(opened).is_ok());
-        if state.drain().is_err() {
+        if !self.flush(state) {
             return Ok(None);
         }
-        state.has_warned = false;
-        let lost = std::mem::take(&mut state.lost);
-        let path = self.path.display();
-        Ok(match (lost, is_new) {
-            (0, false) => None,
-            (0, true) => Some(format!("opened a new log file at {path} because the old one was moved or deleted")),
-            (lost, _) => Some(format!("{lost} log lines were lost while {path} could not be written")),
-        })
+        let opened =
+            || format!("opened a new log file at {} because the old one was moved or deleted", self.path.display());
+        Ok(self.recover().or_else(|| is_new.then(opened)))
     }
 }
 
 impl State {
+    fn unwritten(&self) -> Unwritten {
+        Unwritten { buffered: self.waiting.len(), lost: self.lost }
+    }
+
+    /// Records a failed write. Returns the unwritten lines if a report is due.
+    fn note_failure(&mut self) -> Option<Unwritten> {
+        if self.is_closed {
+            self.lost += std::mem::take(&mut self.waiting).len() as u64;
+            self.is_torn |= self.written > 0;
+            (self.waiting_bytes, self.written) = (0, 0);
+        }
+        let now = self.unwritten();
+        let is_due = |(at, last): (Instant, _)| last != now && (self.is_closed || at.elapsed() >= REPORT_INTERVAL);
+        self.reported.is_none_or(is_due).then(|| self.reported.insert((Instant::now(), now)).1)
+    }
+
     /// Switches to the new file if it could be opened. Otherwise keeps the old one, unless that was deleted.
     fn begin(&mut self, opened: io::Result<File>) -> io::Result<()> {
         match opened {
             // Restart a partly written event, so that one file has all of it.
-            Ok(file) => (self.file, self.written) = (Some(file), 0),
+            Ok(file) => (self.file, self.written, self.is_torn) = (Some(file), 0, false),
             Err(error) => {
                 self.file.take_if(|file| is_deleted(file));
                 return Err(error);
@@ -137,6 +195,10 @@ impl State {
     fn drain(&mut self) -> io::Result<()> {
         while let Some(event) = self.waiting.front() {
             let Some(file) = &mut self.file else { return Err(io::ErrorKind::NotFound.into()) };
+            if self.is_torn {
+                file.write_all(b"\n")?;
+                self.is_torn = false;
+            }
             match file.write(&event[self.written..]) {
                 Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
                 Ok(count) => self.written += count,
@@ -159,6 +221,19 @@ fn open(path: &Path, mode: u32) -> io::Result<File> {
     // A pipe without a reader must not block.
     let flags = rustix::fs::OFlags::NONBLOCK.bits().cast_signed();
     OpenOptions::new().create(true).append(true).mode(mode).custom_flags(flags).open(path)
+}
+
+pub(super) fn to_stderr(report: &str) {
+    // Standard error may be closed too; then the failure goes unreported.
+    let _ = writeln!(io::stderr(), "quorate: {report}");
+}
+
+/// Returns whether a regular file ends within a line.
+fn is_torn(path: &Path) -> bool {
+    let last = fs::metadata(path).ok().filter(fs::Metadata::is_file).and_then(|file| file.len().checked_sub(1));
+    let mut byte = [0];
+    last.is_some_and(|last| File::open(path).and_then(|file| file.read_exact_at(&mut byte, last)).is_ok())
+        && byte != *b"\n"
 }
 
 fn is_deleted(file: &File) -> bool {
@@ -213,6 +288,7 @@ mod tests {
             log.write(&line);
         }
         assert_eq!(log.reload(), Ok(None));
+        assert_eq!(log.unwritten(), Unwritten { buffered: WAITING_BYTES_MAX / line.len(), lost: 3 });
         fs::remove_file(&directory).expect("deletes");
         let news = log.reload().expect("good").expect("news");
         assert!(news.starts_with("3 log lines were lost"), "{news}");
@@ -231,6 +307,17 @@ mod tests {
         state.begin(open(&path, 0o600)).expect("opens");
         state.drain().expect("writes");
         assert_eq!((read(&path).as_str(), state.waiting_bytes), ("one\n", 0));
+    }
+
+    #[test]
+    fn a_line_that_an_earlier_process_has_torn_does_not_corrupt_the_next() {
+        let root = tempfile::tempdir().expect("a directory");
+        let path = root.path().join("quorate.log");
+        for (before, after) in [("", "two\n"), ("on", "on\ntwo\n"), ("one\n", "one\ntwo\n")] {
+            fs::write(&path, before).expect("writes");
+            LogFile::open(&path).expect("opens").write(b"two\n");
+            assert_eq!(read(&path), after);
+        }
     }
 
     #[test]

@@ -5,7 +5,8 @@ mod file;
 
 use std::env;
 use std::io::{self, IsTerminal as _, Write as _};
-use std::sync::Arc;
+use std::path::Path;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
@@ -14,11 +15,35 @@ use tracing_subscriber::{EnvFilter, Layer as _, fmt};
 use crate::server::config::{LogFormat, Settings};
 use crate::server::process::reload::{self, Reloads};
 use destination::{Destination, marked};
-pub(crate) use file::LogFile;
 pub use file::LogFileError;
+pub(crate) use file::{LogFile, Unwritten};
 
 /// The filter if `RUST_LOG` is unset: `info` for Quorate, `warn` for libraries.
 const DEFAULT_FILTER: &str = "warn,quorate=info";
+
+/// The file of the main log, if it has one.
+static MAIN_FILE: OnceLock<Arc<LogFile>> = OnceLock::new();
+/// The other log files of this process.
+static OTHER_FILES: Mutex<Vec<Weak<LogFile>>> = Mutex::new(Vec::new());
+
+/// Opens a log that only its owner may read. Its unwritten lines are reported in the main log.
+pub(crate) fn open_private(path: &Path) -> Result<Arc<LogFile>, LogFileError> {
+    let file = Arc::new(LogFile::open_private(path, |report| {
+        tracing::error!("{report}");
+        // Both files may be on the same full disk.
+        if MAIN_FILE.get().is_some() {
+            file::to_stderr(report);
+        }
+    })?);
+    OTHER_FILES.lock().unwrap_or_else(PoisonError::into_inner).push(Arc::downgrade(&file));
+    Ok(file)
+}
+
+/// Writes the buffered lines of all log files, or reports them as lost. Call it before the process exits.
+pub(crate) fn close() {
+    let others = OTHER_FILES.lock().unwrap_or_else(PoisonError::into_inner).clone();
+    others.iter().filter_map(Weak::upgrade).chain(MAIN_FILE.get().cloned()).for_each(|file| file.close());
+}
 
 /// The log of a node.
 #[derive(Clone, Debug)]
@@ -28,7 +53,10 @@ impl Log {
     /// Initialises logging. Call it once, before anything else starts.
     pub fn start(settings: &Settings) -> Result<Self, LogFileError> {
         let destination = match &settings.log_file {
-            Some(path) => Destination::File(Arc::new(LogFile::open(path)?)),
+            Some(path) => {
+                let file = LogFile::open(path)?;
+                Destination::File(MAIN_FILE.get_or_init(|| file.into()).clone())
+            }
             None => Destination::of_stderr(),
         };
         let wanted = env::var(EnvFilter::DEFAULT_ENV).ok().filter(|wanted| !wanted.is_empty());
