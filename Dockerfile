@@ -22,7 +22,8 @@ ENV PATH=/usr/bin QUORATE_LISTEN=0.0.0.0 QUORATE_DATA_DIR=/data
 USER 65532:65532
 WORKDIR /data
 VOLUME /data
-EXPOSE 8080/tcp
+# The Redis ports are closed unless QUORATE_REDIS_PORT=6379 and QUORATE_REDIS_EVENTUAL_PORT=6380 are set.
+EXPOSE 8080/tcp 6379/tcp 6380/tcp
 HEALTHCHECK CMD ["/usr/bin/quorate", "health"]
 ENTRYPOINT ["/usr/bin/quorate"]
 CMD ["serve"]

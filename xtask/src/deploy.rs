@@ -14,8 +14,8 @@ use crate::{command, directory, page, tools};
 
 /// The manifests that users apply.
 pub(crate) const KUBERNETES: &str = "deploy/kubernetes";
-/// The variant with TLS.
-const KUBERNETES_TLS: &str = "deploy/kubernetes/tls";
+/// Its variants, each in a directory below it.
+const OVERLAYS: [&str; 3] = ["tls", "redis", "tls-redis"];
 /// The oldest Kubernetes version whose API has every field in the manifests, and the newest known version.
 const KUBERNETES_VERSIONS: [&str; 2] = ["1.30", "1.37"];
 
@@ -34,17 +34,19 @@ fn kubernetes(workspace: &Workspace, progress: &mut Progress) -> Result<Option<a
         Err(missing) => return Ok(Some(missing)),
     };
     let manifests = if can_render() {
-        vec![
-            ("kubernetes.yaml", render(workspace, KUBERNETES)?),
-            ("kubernetes-tls.yaml", render(workspace, KUBERNETES_TLS)?),
-        ]
+        let mut rendered = vec![("kubernetes.yaml".to_owned(), render(workspace, KUBERNETES)?)];
+        for overlay in OVERLAYS {
+            rendered
+                .push((format!("kubernetes-{overlay}.yaml"), render(workspace, &format!("{KUBERNETES}/{overlay}"))?));
+        }
+        rendered
     } else {
-        progress.say("without kubectl 1.27 or newer, only the base manifests are checked, not those with TLS");
-        vec![("kubernetes.yaml", plain(workspace)?)]
+        progress.say("without kubectl 1.27 or newer, only the base manifests are checked, not the overlays");
+        vec![("kubernetes.yaml".to_owned(), plain(workspace)?)]
     };
     for (name, manifests) in manifests {
         for version in KUBERNETES_VERSIONS {
-            validate(workspace, &validator, name, version, &manifests)?;
+            validate(workspace, &validator, &name, version, &manifests)?;
         }
         let misspelt = manifests.replace("readOnlyRootFilesystem", "readOnlyRootFileSystem");
         let accepted = validate(workspace, &validator, "misspelt.yaml", KUBERNETES_VERSIONS[1], &misspelt);

@@ -24,7 +24,8 @@ const CERTIFICATES: &str = "/etc/ssl/certs/ca-certificates.crt";
 
 /// The process's user. It is numeric, because Kubernetes cannot otherwise verify that it is not root.
 const USER: &str = "65532:65532";
-const PORT: &str = "8080/tcp";
+/// HTTP, and the two optional Redis ports.
+const PORTS: [&str; 3] = ["8080/tcp", "6379/tcp", "6380/tcp"];
 const DATA: &str = "/data";
 const ENVIRONMENT: [(&str, &str); 3] =
     [("PATH", "/usr/bin"), ("QUORATE_LISTEN", "0.0.0.0"), ("QUORATE_DATA_DIR", DATA)];
@@ -117,7 +118,7 @@ fn config(version: &str, layers: &Value) -> Value {
         "created": archive::CREATED,
         "config": {
             "User": USER,
-            "ExposedPorts": set(&[PORT]),
+            "ExposedPorts": set(&PORTS),
             "Env": ENVIRONMENT.map(|(name, value)| format!("{name}={value}")),
             "Entrypoint": ENTRYPOINT,
             "Cmd": COMMAND,
@@ -188,7 +189,7 @@ mod tests {
         };
         for expected in [
             format!("USER {USER}"),
-            format!("EXPOSE {PORT}"),
+            format!("EXPOSE {}", PORTS.join(" ")),
             format!("VOLUME {DATA}"),
             format!("WORKDIR {DATA}"),
             format!("ENV {}", pairs(&ENVIRONMENT, "")),

@@ -254,12 +254,13 @@ fn protocol(workspace: &Workspace) -> Result<Outcome> {
 }
 
 /// The programs that process tests run, each with its Debian package. In CI a test fails without its program.
-const PROCESS_TEST_TOOLS: [(&str, &str); 6] = [
+const PROCESS_TEST_TOOLS: [(&str, &str); 7] = [
     ("curl", "curl"),
     ("strace", "strace"),
     ("systemd-analyze", "systemd"),
     ("haproxy", "haproxy"),
     ("nginx", "nginx-light"),
+    ("/usr/lib/nginx/modules/ngx_stream_module.so", "libnginx-mod-stream"),
     ("redis-server", "redis-server"),
 ];
 

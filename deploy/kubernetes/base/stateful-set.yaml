@@ -100,13 +100,13 @@ spec:
             limits:
               # Covers the default --client-memory (640 MiB) plus the node itself. Change both together.
               memory: 1Gi
-          # Opening an existing store may take a while.
+          # Salvaging a corrupt store copies it, and starts over if it is interrupted.
           startupProbe:
             httpGet:
               path: /health
               port: http
             periodSeconds: 2
-            failureThreshold: 150
+            failureThreshold: 1800
           livenessProbe:
             httpGet:
               path: /health
@@ -137,7 +137,12 @@ spec:
             - name: secrets
               mountPath: /etc/quorate/secrets
               readOnly: true
+            # For CPU profiles and `quorate backup`.
+            - name: tmp
+              mountPath: /tmp
       volumes:
+        - name: tmp
+          emptyDir: {}
         - name: secrets
           secret:
             secretName: quorate

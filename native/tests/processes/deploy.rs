@@ -1,10 +1,19 @@
 //! The files in `deploy/`, as far as they can be tested on this machine.
 
+use std::collections::BTreeSet;
 use std::fs;
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::{Node, into_result, quorate, run, write_file};
+use quorate_local::Process;
+use serde_json::json;
+
+use crate::redis::client::{Client, socket};
+use crate::redis::{open_ports, strong};
+use crate::support::{
+    Cluster, Node, free_port, has_program, http, into_result, outcome, quorate, run, skip, wait_until, write_file,
+};
 
 pub(crate) fn read(name: &str) -> String {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace root");
@@ -44,10 +53,137 @@ fn systemd_accepts_the_unit_and_finds_it_hardened() {
     let unit = &*write_file(&root, "quorate.service", &text);
     for arguments in [&["verify", "--man=no", unit][..], &["security", "--offline=true", "--threshold=20", unit]] {
         let Ok(output) = Command::new("systemd-analyze").args(arguments).output() else {
-            crate::support::skip("systemd-analyze is not installed");
+            skip("systemd-analyze is not installed");
             return;
         };
         assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
+    }
+}
+
+/// Expands a system call, or one of systemd's groups of them.
+fn system_calls(name: &str) -> BTreeSet<String> {
+    if !name.starts_with('@') {
+        return [name.into()].into();
+    }
+    let listed = into_result(run(Command::new("systemd-analyze").args(["syscall-filter", name]))).expect(name);
+    listed.lines().skip(1).map(str::trim).filter(|line| !line.starts_with('#')).flat_map(system_calls).collect()
+}
+
+#[test]
+fn the_unit_allows_the_system_calls_and_sockets_of_a_node() {
+    if !has_program("strace") || !has_program("systemd-analyze") {
+        return;
+    }
+    let root = tempfile::tempdir().expect("a directory");
+    let [trace, audit] = ["trace", "audit"].map(|name| write_file(&root, name, ""));
+    let mut node = Node::new(root.path(), "a", &["--audit-log", &audit]);
+    open_ports(&mut node);
+    node.start_under("strace", &["-Df", "-o", &trace]);
+    node.wait_ready();
+    wait_until("a script runs", || strong(&node).run("EVAL return 0") == "nil");
+    assert_eq!(node.write("large", &json!("x".repeat(100_000))).status, 200);
+    for path in ["/metrics", "/debug/pprof/profile?seconds=1"] {
+        assert_eq!(node.get(path).status, 200, "{path}");
+    }
+    assert_eq!(node.terminate().code(), Some(0));
+
+    let (unit, trace) = (read("systemd/quorate.service"), fs::read_to_string(trace).expect("reads"));
+    let setting =
+        |name| unit.lines().filter_map(move |line| line.strip_prefix::<&str>(name)).flat_map(str::split_whitespace);
+    let allowed = setting("SystemCallFilter=").fold(BTreeSet::new(), |allowed, name| match name.strip_prefix('~') {
+        Some(name) => &allowed - &system_calls(name),
+        None => &allowed | &system_calls(name),
+    });
+    assert!(trace.contains("fdatasync("));
+    for line in trace.lines() {
+        let Some((call, first)) = line.split_whitespace().nth(1).and_then(|word| word.split_once('(')) else {
+            continue;
+        };
+        assert!(allowed.contains(call) || call == "???", "{line}");
+        assert!(call != "socket" || setting("RestrictAddressFamilies=").any(|name| first.starts_with(name)), "{line}");
+        assert!(!line.contains("PROT_WRITE|PROT_EXEC"), "MemoryDenyWriteExecute forbids {line}");
+    }
+}
+
+#[test]
+fn a_node_knows_its_memory_where_the_unit_hides_most_of_proc() {
+    let sandboxed = |command: &[&str]| {
+        let script = "mount -t proc -o subset=pid proc /proc && exec \"$@\"";
+        outcome(Command::new("unshare").args(["--mount", "sh", "-c", script, "sh"]).args(command))
+    };
+    if sandboxed(&["true"]).0 != 0 {
+        return skip("this user may not mount a file system");
+    }
+    let port = format!("--port={}", free_port());
+    let flags = ["serve", &port, "--data-dir=/dev/null", "--cache-size=99999999MiB"];
+    let rejected = sandboxed(&[&[env!("CARGO_BIN_EXE_quorate")], &flags[..]].concat());
+    assert!(rejected.0 == 2 && rejected.2.contains("container has only"), "{rejected:?}");
+}
+
+/// Starts a load balancer with its optional sections enabled, in front of one running node and two that are down.
+/// Returns its ports for HTTP, strong keys and eventual keys.
+fn start_balancer(program: &str, name: &str, node: &Node) -> (Process, [u16; 3]) {
+    let example = read(&format!("load-balancers/{name}"));
+    let is_prose = |rest: &str| rest.starts_with(' ') && !rest.starts_with("  ");
+    let lines = example.lines().map(|line| line.strip_prefix('#').filter(|rest| !is_prose(rest)).unwrap_or(line));
+    let (ports, down) = ([(); 3].map(|()| free_port()), free_port());
+    let port = |word: &str| match word {
+        "8000" => ports[0].to_string(),
+        "6379" => ports[1].to_string(),
+        "6380" => ports[2].to_string(),
+        "8081" => node.port.to_string(),
+        "7081" => node.flag("--redis-port").into(),
+        "7181" => node.flag("--redis-eventual-port").into(),
+        "8082" | "8083" | "7082" | "7083" | "7182" | "7183" => down.to_string(),
+        other => other.into(),
+    };
+    let text = lines.collect::<Vec<_>>().join("\n") + "\n";
+    let words = text.split_inclusive([':', ';', ' ', '\n']).map(|word| word.split_at(word.len() - 1));
+    let text: String = words.map(|(word, end)| port(word) + end).collect();
+    let file = node.directory.with_extension(name).display().to_string();
+    let paths =
+        ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(|kind| format!("{kind}_temp_path {file}.tmp;"));
+    fs::write(&file, text.replace("\nhttp {", &format!("\nhttp {{ access_log off; {}", paths.concat())))
+        .expect("writes");
+    let mut command = Command::new(program);
+    match program {
+        "nginx" => {
+            command.args(["-e", "stderr", "-g", &format!("daemon off; master_process off; pid {file}.pid;"), "-c"])
+        }
+        _ => command.args(["-db", "-f"]),
+    };
+    (Process::spawn_logged(command.arg(file), &node.log_path()).expect("starts"), ports)
+}
+
+#[test]
+fn load_balancers_pass_on_watches_long_headers_and_both_redis_ports() {
+    if !Path::new("/usr/lib/nginx/modules/ngx_stream_module.so").exists() {
+        return skip("the stream module of nginx is not installed");
+    }
+    let cluster = Cluster::start_with(1, &[], open_ports);
+    cluster.wait_voters();
+    for (program, name) in [("haproxy", "haproxy.cfg"), ("nginx", "nginx.conf")] {
+        if !has_program(program) {
+            continue;
+        }
+        let (_balancer, [port, redis @ ..]) = start_balancer(program, name, &cluster.nodes[0]);
+        wait_until(&format!("{program} serves"), || {
+            http::send(port, "GET", "/ready", &[("Cookie", &"x".repeat(20_000))], b"")
+                .is_ok_and(|got| got.status == 200)
+        });
+        let mut watch = socket(port);
+        watch.write_all(b"GET /api/v1/strong/watch?prefix=redis HTTP/1.1\r\nHost: localhost\r\n\r\n").expect("sent");
+        let mut lines = BufReader::new(watch).lines().map(|line| line.expect("the stream is not buffered"));
+        assert_eq!(lines.next().as_deref(), Some("HTTP/1.1 200 OK"));
+        for port in redis {
+            wait_until("a node that runs is chosen", || {
+                let mut client = socket(port);
+                client.write_all(b"PING\r\n").and_then(|()| client.peek(&mut [0])).is_ok_and(|bytes| bytes > 0)
+            });
+            // Each port has its own keys.
+            assert_eq!(Client::connect(port).run(&format!("INCR {program}")), ":1");
+        }
+        assert!(lines.take(50).any(|line| line.contains(program)));
     }
 }
 
@@ -62,7 +198,7 @@ fn load_balancers_accept_their_example_configurations() {
     ] {
         let file = write_file(&root, name, &read(&format!("load-balancers/{name}")));
         let Ok(output) = Command::new(program).args(arguments).arg(&file).output() else {
-            crate::support::skip(&format!("{program} is not installed"));
+            skip(&format!("{program} is not installed"));
             continue;
         };
         let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();

@@ -20,7 +20,7 @@ pub(crate) fn release_free() {
 /// Returns the bytes that the process may use: the machine's, or fewer if a container or a service manager limits it.
 pub(crate) fn limit() -> Option<usize> {
     cfg_select! {
-        target_os = "linux" => limit_in(&|path| std::fs::read_to_string(path).ok()),
+        target_os = "linux" => limit_in(&|path| std::fs::read_to_string(path).ok()).into_iter().chain(machine_bytes()).min(),
         _ => portable::total_bytes(),
     }
 }
@@ -37,17 +37,29 @@ pub(crate) fn resident_bytes() -> Option<u64> {
     }
 }
 
+/// Uses sysinfo(2), which also works where a sandbox hides `/proc/meminfo`.
+#[cfg(target_os = "linux")]
+fn machine_bytes() -> Option<usize> {
+    let figures = rustix::system::sysinfo();
+    Some(usize::try_from(figures.totalram).ok()?.saturating_mul(figures.mem_unit.try_into().ok()?))
+}
+
+/// Returns the lowest limit in the files that are readable.
 #[cfg(target_os = "linux")]
 fn limit_in(read: &dyn Fn(&Path) -> Option<String>) -> Option<usize> {
-    let (root, figures) = (Path::new("/sys/fs/cgroup"), read(Path::new("/proc/meminfo"))?);
-    let total = figures.lines().find_map(|line| line.strip_prefix("MemTotal:")?.strip_suffix("kB"))?;
-    let groups = read(Path::new("/proc/self/cgroup")).unwrap_or_default();
-    let group = groups.lines().find_map(|line| line.strip_prefix("0::/")).unwrap_or_default();
-    // With cgroup v2, each parent's limit applies too. With v1, a container sees its own group as the root.
-    let files = Path::new(group).ancestors().map(|group| root.join(group).join("memory.max"));
-    let files = files.chain([root.join("memory/memory.limit_in_bytes")]);
-    let limits = files.filter_map(|file| read(&file)?.trim().parse().ok());
-    limits.chain([total.trim().parse::<usize>().ok()?.saturating_mul(1_024)]).min()
+    let [figures, groups] =
+        ["/proc/meminfo", "/proc/self/cgroup"].map(|path| read(Path::new(path)).unwrap_or_default());
+    // LXC shows a container's limit here.
+    let total = figures.lines().find_map(|line| line.strip_prefix("MemTotal:")?.strip_suffix("kB"));
+    let total = total.and_then(|kib| kib.trim().parse::<usize>().ok()).map(|kib| kib.saturating_mul(1_024));
+    // Cgroup v2 and v1. Each parent's limit applies too, and a container may see its own group as the root.
+    let files = [("", "memory.max"), ("memory", "memory.limit_in_bytes")].into_iter().flat_map(|(controller, file)| {
+        let group =
+            groups.lines().find_map(|line| line.split_once(':')?.1.strip_prefix(controller)?.strip_prefix(":/"));
+        let root = Path::new("/sys/fs/cgroup").join(controller);
+        Path::new(group.unwrap_or_default()).ancestors().map(move |group| root.join(group).join(file))
+    });
+    files.filter_map(|file| read(&file)?.trim().parse().ok()).chain(total).min()
 }
 
 /// For systems without `/proc`. Linux compiles it only to test it.
@@ -85,11 +97,12 @@ mod tests {
 
     #[test]
     fn the_lowest_limit_applies() {
-        let cases: [(_, &[(&str, &str)], usize); 5] = [
+        let cases: [(_, &[(&str, &str)], usize); 6] = [
             ("0::/", &[], 4_096_000),
             ("0::/", &[("memory.max", "1000\n")], 1_000),
             ("0::/a/b", &[("a/b/memory.max", "max\n"), ("a/memory.max", "2000\n")], 2_000),
             ("4:memory:/docker/1", &[("memory/memory.limit_in_bytes", "3000\n")], 3_000),
+            ("4:memory:/a\n0::/", &[("memory/a/memory.limit_in_bytes", "5000\n")], 5_000),
             ("4:memory:/", &[("memory/memory.limit_in_bytes", "9223372036854771712\n")], 4_096_000),
         ];
         for (group, files, expected) in cases {
@@ -102,6 +115,7 @@ mod tests {
             };
             assert_eq!(limit_in(&read), Some(expected), "{group} with {files:?}");
         }
+        assert_eq!(limit_in(&|path| path.ends_with("memory.max").then(|| "1000".into())), Some(1_000), "without /proc");
         assert_eq!(limit_in(&|_| None), None);
     }
 }

@@ -173,7 +173,7 @@ pub(crate) async fn serve_with_options(
         None => None,
     };
     let redis_listeners = bind_redis(&settings, &server)?;
-    let store = open_store(&settings).await?;
+    let store = supervisor.keep_alive_during(open_store(&settings)).await?;
     let operations = OperationLog::open(settings.node_id.clone(), store.clone())?;
     let metrics = Arc::new(Metrics::new(store.meters()));
     let (watch, watched) = Watch::new();

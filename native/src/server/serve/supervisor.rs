@@ -10,7 +10,7 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::interval;
+use tokio::time::{interval, timeout};
 
 use crate::server::diagnosis;
 use crate::server::runtime::Runtime;
@@ -50,6 +50,18 @@ impl Supervisor {
     /// it for that.
     pub(crate) fn listens(&self) {
         self.notify("READY=1");
+    }
+
+    /// Pings the watchdog during a step of the startup. It stays armed if a node restarts in place to salvage its store.
+    pub(crate) async fn keep_alive_during<T>(&self, step: impl Future<Output = T>) -> T {
+        let Some(limit) = self.0.as_ref().and_then(|manager| manager.watchdog) else { return step.await };
+        let mut step = std::pin::pin!(step);
+        loop {
+            match timeout(limit / 3, &mut step).await {
+                Ok(result) => return result,
+                Err(_) => self.notify("WATCHDOG=1"),
+            }
+        }
     }
 
     pub(crate) fn stops(&self) {

@@ -2,7 +2,7 @@
 
 mod access;
 mod backup;
-mod client;
+pub(crate) mod client;
 mod crdts;
 mod databases;
 mod differential;
@@ -28,7 +28,7 @@ fn start(count: usize, flags: &[&str]) -> Cluster {
 }
 
 /// Gives a node both Redis ports, from its next start.
-fn open_ports(node: &mut Node) {
+pub(crate) fn open_ports(node: &mut Node) {
     node.add_flags(&["--redis-port", &free_port().to_string(), "--redis-eventual-port", &free_port().to_string()]);
 }
 
@@ -41,7 +41,7 @@ fn eventual_port(node: &Node) -> u16 {
 }
 
 /// Connects to the strong port.
-fn strong(node: &Node) -> Client {
+pub(crate) fn strong(node: &Node) -> Client {
     Client::connect(strong_port(node))
 }
 
