@@ -10,6 +10,7 @@ mod medium;
 mod model;
 mod power;
 mod prefetch;
+mod report;
 
 use std::fs;
 use std::path::{Path, PathBuf};
