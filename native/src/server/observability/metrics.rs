@@ -7,8 +7,8 @@ use std::time::Duration;
 use prometheus::core::{Collector, Metric as _};
 use prometheus::proto::MetricFamily;
 use prometheus::{
-    Encoder as _, GaugeVec, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec,
-    Opts, Registry, TextEncoder,
+    Counter, Encoder as _, GaugeVec, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge,
+    IntGaugeVec, Opts, Registry, TextEncoder,
 };
 use quorate_core::event::{EventKind, OperationKind};
 use quorate_core::membership::ChangeKind;
@@ -35,6 +35,8 @@ pub(crate) struct StoreMeters {
     pub(crate) fsync: Histogram,
     /// Reads that hit a checksum mismatch.
     pub(crate) damaged_reads: IntCounter,
+    /// The delay of acknowledgements for lack of free space.
+    pub(crate) throttled: Counter,
 }
 
 impl StoreMeters {
@@ -42,7 +44,10 @@ impl StoreMeters {
         let help = "Latency of the store's fsyncs. One fsync serves all writes that are waiting for it.";
         let fsync = HistogramOpts::new("quorate_fsync_duration_seconds", help).buckets(SECONDS.to_vec());
         let damaged = options("damaged_reads_total", "Reads in which the storage engine detected a checksum mismatch.");
+        let throttled =
+            options("disk_throttled_seconds_total", "Time for which writes were delayed because free space was short.");
         Self {
+            throttled: Counter::with_opts(throttled).expect("a good name"),
             fsync: Histogram::with_opts(fsync).expect("a good name"),
             damaged_reads: IntCounter::with_opts(damaged).expect("a good name"),
         }
@@ -196,6 +201,7 @@ impl Metrics {
         let damaged_reads = store.as_ref().map(|store| store.damaged_reads.clone());
         if let Some(store) = store {
             names.add(store.fsync);
+            names.add(store.throttled);
             names.add(store.damaged_reads);
         }
         Self::add_build_info(&names);

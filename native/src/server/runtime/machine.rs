@@ -18,7 +18,7 @@ use super::syncer::Syncer;
 use super::wake;
 use crate::server::config::Durability;
 use crate::server::process::yielding::yield_if_quick;
-use crate::server::storage::Store;
+use crate::server::storage::{Store, Writer};
 
 /// The maximum number of inputs per turn. They share one fsync.
 const TURN_MAX: usize = 512;
@@ -51,6 +51,9 @@ pub(super) trait Machine: Send + 'static {
     /// True if its batches must be fsynced in every durability mode.
     const WAITS_FOR_DISK: bool = false;
 
+    /// The class of its writes, if they are throttled when free space is short.
+    const WRITER: Option<Writer> = None;
+
     /// Steps with one input and executes the outputs, except for syncs, wake-ups and those left to [`Self::hand_over`].
     fn take(&mut self, now: Time, input: Self::Input) -> Due;
 
@@ -80,7 +83,7 @@ pub(super) fn spawn<M: Machine>(
     // A write to the page cache is faster than waking a thread, but an fsync is not.
     let waits = store.durability().is_some_and(|durability| M::WAITS_FOR_DISK || durability == Durability::Sync);
     let syncer = if waits {
-        let (syncer, pulse) = Syncer::start(&name, clock, store.clone())?;
+        let (syncer, pulse) = Syncer::start(&name, clock, store.clone(), M::WRITER)?;
         pulses.push(pulse);
         Some(syncer)
     } else {

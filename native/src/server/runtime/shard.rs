@@ -20,7 +20,7 @@ use super::input::{ControlInput, ShardInput};
 use super::machine::{Due, Machine};
 use super::outbox::Outbox;
 use crate::server::observability::trace;
-use crate::server::storage::Store;
+use crate::server::storage::{Store, Writer};
 
 /// The interval at which the shard is given the wall-clock time.
 const WALL_INTERVAL: Duration = Duration::from_secs(1);
@@ -79,6 +79,8 @@ impl ShardMachine {
 
 impl Machine for ShardMachine {
     type Input = ShardInput;
+
+    const WRITER: Option<Writer> = Some(Writer::Eventual);
 
     fn take(&mut self, now: Time, input: ShardInput) -> Due {
         match input {

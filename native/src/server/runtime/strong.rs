@@ -19,7 +19,7 @@ use super::outbox::Outbox;
 use crate::epoch;
 use crate::server::number_map::NumberMap;
 use crate::server::observability::trace;
-use crate::server::storage::Store;
+use crate::server::storage::{Store, Writer};
 
 pub(super) struct StrongMachine {
     strong: Strong<Store>,
@@ -113,6 +113,8 @@ impl StrongMachine {
 
 impl Machine for StrongMachine {
     type Input = StrongInput;
+
+    const WRITER: Option<Writer> = Some(Writer::Strong);
 
     /// Raft's votes and log must be fsynced in every durability mode.
     const WAITS_FOR_DISK: bool = true;

@@ -13,7 +13,7 @@ use super::clock::Clock;
 use super::fatal::die;
 use super::liveness::Pulse;
 use crate::server::process::yielding::yield_if_quick;
-use crate::server::storage::Store;
+use crate::server::storage::{Store, Writer};
 
 /// The last batch to make durable, and the thread to wake afterwards.
 type SyncRequest = (Seq, Thread);
@@ -29,10 +29,10 @@ pub(super) struct Syncer {
 
 impl Syncer {
     /// Starts the thread, and returns its handle and liveness probe.
-    pub(super) fn start(name: &str, clock: Clock, store: Store) -> io::Result<(Self, Pulse)> {
+    pub(super) fn start(name: &str, clock: Clock, store: Store, writer: Option<Writer>) -> io::Result<(Self, Pulse)> {
         let ((requests, requested), durable, pulse) = (channel(), Arc::new(AtomicU64::new(0)), Pulse::new());
         let (reached, beating) = (durable.clone(), pulse.clone());
-        let sync = move || run(&requested, clock, &store, &reached, &beating);
+        let sync = move || run(&requested, clock, &store, writer, &reached, &beating);
         thread::Builder::new().name(format!("{name}-sync")).spawn(sync)?;
         Ok((Self { requests, requested: Seq(0), durable, reported: Seq(0) }, pulse))
     }
@@ -64,7 +64,14 @@ impl Syncer {
     }
 }
 
-fn run(requested: &Receiver<SyncRequest>, clock: Clock, store: &Store, durable: &AtomicU64, pulse: &Pulse) {
+fn run(
+    requested: &Receiver<SyncRequest>,
+    clock: Clock,
+    store: &Store,
+    writer: Option<Writer>,
+    durable: &AtomicU64,
+    pulse: &Pulse,
+) {
     while let Ok(first) = requested.recv() {
         // Lets the state machine add more writes to this fsync.
         yield_if_quick();
@@ -74,6 +81,9 @@ fn run(requested: &Receiver<SyncRequest>, clock: Clock, store: &Store, durable: 
             die(&error);
         }
         pulse.end();
+        if let Some(writer) = writer {
+            store.throttle(writer);
+        }
         durable.store(upto.0, Ordering::Release);
         machine.unpark();
     }
@@ -88,7 +98,7 @@ mod tests {
     #[test]
     fn the_requester_is_woken_once_its_batch_is_durable() {
         let clock = Clock::start();
-        let (mut syncer, _) = Syncer::start("test", clock, Store::in_memory()).expect("a thread");
+        let (mut syncer, _) = Syncer::start("test", clock, Store::in_memory(), None).expect("a thread");
         assert!(syncer.is_idle() && syncer.news().is_none());
         for upto in [Seq(3), Seq(4)] {
             syncer.ask(upto);

@@ -1,5 +1,5 @@
-//! The on-disk store, over either engine. It rejects writes when free space runs low, waits for durability, and counts
-//! rows and bytes. It never decides what is written.
+//! The on-disk store, over either engine. It throttles and then rejects writes as free space runs low, waits for
+//! durability, and counts rows and bytes. It never decides what is written.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -10,30 +10,24 @@ use quorate_core::level::Level;
 use quorate_core::storage::{Batch, FreeSpace, Page, PageLimit, Room, Space, StorageError};
 
 use super::barrier::Barrier;
+use super::bits::wide;
 use super::directory::DataDirectory;
 use super::engine::Count;
 use super::journaled::Journaled;
 use super::reclaiming::Reclaimer;
+use super::schedule::{Usage, Writer};
 use super::table::{Table, Write};
-use super::values::{Directory, Values};
+use super::values::{Directory, MEDIUM_BYTES, Values};
 use super::volume::Volume;
 use super::{CacheSize, DiskEngine};
 use crate::server::config::Durability;
 use crate::server::observability::metrics::StoreMeters;
 
-/// The free space below which objects are rejected with `Full`. It includes free space inside the engine's files, and
-/// excludes what the engine needs for the in-memory rows and for a compaction.
-const RESERVE_BYTES: u64 = 192 * 1_024 * 1_024;
-/// The part of the reserve that must be free on the file system, because an engine may grow even if it has free pages.
-const UNALLOCATED_RESERVE_BYTES: u64 = 128 * 1_024 * 1_024;
-/// The free space on the file system below which deletions are rejected too. Above it they are accepted, because they
+/// The free space on the file system below which even deletions are rejected. Above it they are accepted, because they
 /// eventually free space.
 const LAST_RESERVE_BYTES: u64 = 96 * 1_024 * 1_024;
 /// The free space on the file system below which the strong keys neither accept nor apply commands.
 const EXHAUSTED_BYTES: u64 = 16 * 1_024 * 1_024;
-/// The free space above the reserve that reclamation aims for. While it runs, object writes leave it this much working
-/// space.
-const RECLAIM_BYTES: u64 = 256 * 1_024 * 1_024;
 
 /// The size at which a journal file is full and its rows are merged into the engine. Recovery reads at most two such
 /// files.
@@ -68,9 +62,9 @@ impl Disk {
         let files = directory.journal().map_err(|error| StorageError::Io(error.to_string()))?;
         let journaled = Journaled::open(engine.clone(), files, JOURNAL_FILE_BYTES, values, volume, cache)?;
         let count = engine.count(Table::Objects)?;
-        let (barrier, keys, reclaiming) = Default::default();
-        let disk =
-            Self { engine: Arc::new(journaled), durability, barrier, keys, reclaiming, directory: directory.clone() };
+        let (engine, (barrier, keys)) = (Arc::new(journaled), Default::default());
+        let reclaiming = Reclaimer::start(&engine, directory).map_err(|error| StorageError::Io(error.to_string()))?;
+        let disk = Self { engine, durability, barrier, keys, reclaiming, directory: directory.clone() };
         disk.count_keys(count);
         Ok(disk)
     }
@@ -117,21 +111,12 @@ impl Disk {
     pub(super) fn apply(&self, batch: Batch) -> Result<(), StorageError> {
         self.check_space(batch.room)?;
         let (more_objects, is_promise) = (batch.more_objects, batch.is_promise);
-        let is_deletion = batch.room == Room::Tombstones || more_objects < 0;
+        let usage = usage_of(&batch);
         let writes = batch.changes.into_iter();
         let writes = writes.map(|change| Write { table: change.space.into(), key: change.key, row: change.row });
-        let writes: Vec<Write> = writes.collect();
-        let changes = writes.len();
-        self.write(writes, is_promise)?;
-        if self.engine.values.changed(changes) {
-            self.reclaiming.sweep(&self.engine, &self.directory);
-        }
+        self.write(writes.collect(), is_promise)?;
         self.keys.fetch_add(more_objects, Ordering::Relaxed);
-        self.reclaiming.changed(is_deletion);
-        let are_most_removed = more_objects < 0 && self.reclaiming.removed(more_objects.unsigned_abs(), self.keys());
-        if are_most_removed || is_deletion && self.free_bytes().is_ok_and(|free| !self.accepts_values(free)) {
-            self.reclaim();
-        }
+        self.reclaiming.wrote(Usage { left: self.keys(), ..usage });
         Ok(())
     }
 
@@ -146,14 +131,12 @@ impl Disk {
         self.check_space(room).is_ok()
     }
 
-    /// Returns the state of free space, and starts reclamation if there is too little for values. It ignores
-    /// reclamation's working space; otherwise a polling caller would restart reclamation endlessly.
+    /// Returns the state of free space.
     pub(super) fn free_space(&self) -> FreeSpace {
         let free = self.free_bytes().unwrap_or(0);
-        if self.keeps_reserve(free) {
+        if self.accepts_values(free) {
             return FreeSpace::Ample;
         }
-        self.reclaim();
         match free {
             ..EXHAUSTED_BYTES => FreeSpace::Exhausted,
             EXHAUSTED_BYTES..LAST_RESERVE_BYTES => FreeSpace::Low,
@@ -171,23 +154,25 @@ impl Disk {
         if self.accepts_values(free) || room == Room::Tombstones && free >= LAST_RESERVE_BYTES {
             return Ok(());
         }
-        self.reclaim();
         Err(StorageError::Full)
     }
 
     fn accepts_values(&self, free: u64) -> bool {
-        let working = if self.reclaiming.is_running() { RECLAIM_BYTES } else { 0 };
-        self.keeps_reserve(free.saturating_sub(working))
+        self.reclaiming.has_headroom(&self.engine, free) && free >= LAST_RESERVE_BYTES
     }
 
-    fn keeps_reserve(&self, free: u64) -> bool {
-        let left = free.saturating_sub(self.engine.spare_bytes());
-        left >= UNALLOCATED_RESERVE_BYTES && left.saturating_add(self.engine.reusable_bytes()) >= RESERVE_BYTES
+    /// Returns whether writes are being slowed down so that reclamation can keep up.
+    pub(super) fn is_throttled(&self) -> bool {
+        self.reclaiming.is_throttled()
     }
 
-    fn reclaim(&self) {
-        let free_wanted = self.engine.spare_bytes() + RESERVE_BYTES + RECLAIM_BYTES;
-        self.reclaiming.request(&self.engine, &self.directory, free_wanted);
+    /// Blocks for as long as a writer's acknowledgements must be delayed.
+    pub(super) fn throttle(&self, writer: Writer) {
+        let delay = self.reclaiming.delay(writer);
+        if !delay.is_zero() {
+            thread::sleep(delay);
+            self.meters().throttled.inc_by(delay.as_secs_f64());
+        }
     }
 
     /// Makes everything durable, and moves the journal's rows into the engine if there is free space for that.
@@ -283,4 +268,20 @@ impl Disk {
             tracing::warn!("cannot start the thread that counts the keys in the store: {error}");
         }
     }
+}
+
+/// Returns the effect of a batch on disk space. A row that passes through the journal counts twice, because the reserve
+/// grows by the space to merge or compact it.
+fn usage_of(batch: &Batch) -> Usage {
+    let writer = (batch.room == Room::Values).then_some(Writer::Eventual);
+    let mut usage = Usage { writer, removed: batch.more_objects.min(0).unsigned_abs(), ..Usage::default() };
+    for change in &batch.changes {
+        let bytes = change.key.len() + change.row.as_ref().map_or(0, Bytes::len);
+        let is_strong = change.space == Space::Strong;
+        usage.bytes += wide(if is_strong || bytes < MEDIUM_BYTES.end { 2 * bytes } else { bytes });
+        if is_strong {
+            usage.writer = Some(Writer::Strong);
+        }
+    }
+    usage
 }

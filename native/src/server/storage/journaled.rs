@@ -303,16 +303,15 @@ impl<F: Folder> Journaled<F> {
         self.merge_bytes() < self.volume.usable_bytes()
     }
 
-    /// Frees the space of removed rows, more aggressively while fewer than `free_wanted` bytes are free. May be slow.
+    /// Frees the space of overwritten and removed rows in the engine. May be slow.
     ///
     /// # Errors
     /// `Full` if it skipped work for lack of free space.
-    pub(super) fn reclaim(&self, free_wanted: u64) -> Result<(), StorageError> {
-        let swept = self.sweep_for(free_wanted);
+    pub(super) fn compact(&self) -> Result<(), StorageError> {
         let merged = self.merge_all();
         let compacted = self.engine.reclaim();
         self.sizes.measure(&*self.engine);
-        swept.and(merged).and(compacted)
+        merged.and(compacted)
     }
 
     /// Blocks until every row written before the call is merged into the engine.
@@ -414,7 +413,7 @@ impl<F: Folder> Journaled<F> {
 
     /// Returns the space that the engine will need for the unmerged rows. A B-tree may take twice their size, and an
     /// LSM tree needs their size again for compaction.
-    fn merge_bytes(&self) -> u64 {
+    pub(super) fn merge_bytes(&self) -> u64 {
         2 * self.sizes.unmerged.load(Ordering::Relaxed)
     }
 

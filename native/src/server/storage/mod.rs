@@ -19,6 +19,7 @@ mod reclaiming;
 mod row_cache;
 mod rows;
 mod salvage;
+mod schedule;
 #[cfg(feature = "planted")]
 mod stuck;
 mod sweep;
@@ -41,6 +42,7 @@ use engine::Engine;
 pub(crate) use fork::fork;
 pub use open::{OpenError, repair};
 pub use salvage::Salvaged;
+pub(crate) use schedule::Writer;
 use volume::Volume;
 
 use crate::server::config::{CacheSize, Durability, StorageKind};
@@ -160,6 +162,20 @@ impl Store {
     /// [`StorageError`], after which the state of the disk is unknown. The process must stop.
     pub fn sync(&self) -> Result<(), StorageError> {
         self.disk().map_or(Ok(()), Disk::sync)
+    }
+
+    /// Returns whether free space is so short that writes are being slowed down.
+    #[must_use]
+    pub fn is_throttled(&self) -> bool {
+        self.disk().is_some_and(Disk::is_throttled)
+    }
+
+    /// Blocks for up to a second while the store is throttled. Call it before acknowledging a writer's batches, and
+    /// never on a state machine's thread.
+    pub(crate) fn throttle(&self, writer: Writer) {
+        if let Some(disk) = self.disk() {
+            disk.throttle(writer);
+        }
     }
 
     /// Like [`Self::sync`], but also empties the journal, so that the next startup does not depend on it.

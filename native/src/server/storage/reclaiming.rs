@@ -1,10 +1,9 @@
-//! Reclaims the space of removed rows. An engine frees it only during compactions, which are triggered by new rows. So
-//! this module forces a compaction once most rows have been removed, and after a rejected write or a deletion on a full
-//! disk, which accepts no new rows.
+//! The reserve of free space, and the thread that reclaims the space of overwritten and removed rows. A run sweeps the
+//! value log, and compacts the engine if that is worthwhile. `schedule` decides when.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::io;
 use std::sync::{Arc, Mutex, Weak};
-use std::thread;
+use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
 use quorate_core::storage::StorageError;
@@ -12,158 +11,128 @@ use quorate_core::storage::StorageError;
 use super::directory::DataDirectory;
 use super::journaled::Journaled;
 use super::locked;
+use super::schedule::{Schedule, Usage, Writer};
 use super::values::Directory;
 
-/// The pause after a run, as a multiple of the run's duration. A run may read all rows.
-const PAUSE_FACTOR: u32 = 10;
-/// The maximum pause, which also follows a failed run.
-const PAUSE_MAX: Duration = Duration::from_secs(30);
-/// A run waits for this long without deletions, so that it does not rewrite rows that are about to be deleted.
-const QUIET: Duration = Duration::from_secs(1);
-/// The maximum number of such waits.
-const WAITS_MAX: u32 = 15;
+/// The free space below which values are rejected with `Full`. It includes free space inside the engine's files, and
+/// excludes what the engine needs for the in-memory rows.
+const RESERVE_BYTES: u64 = 192 * 1_024 * 1_024;
+/// The part of the reserve that must be free on the file system, even during a compaction. An engine may grow although
+/// it has free pages.
+const UNALLOCATED_RESERVE_BYTES: u64 = 128 * 1_024 * 1_024;
+/// The part of the reserve that a sweep may borrow: a full file of the value log that ends with the largest value.
+const SWEEP_BYTES: u64 = 80 * 1_024 * 1_024;
 
-/// The minimum number of removed objects that triggers a run.
-const REMOVED_MIN: u64 = 100_000;
-
-/// The scheduler of reclamation runs.
-#[derive(Default)]
+/// The handle of the reclamation thread. Dropping it stops the thread after the current run.
 pub(super) struct Reclaimer {
-    /// The number of objects removed since the last run was requested.
-    removed: AtomicU64,
-    runs: Arc<Runs>,
-    /// True while a thread is sweeping the value log.
-    is_sweeping: Arc<AtomicBool>,
+    schedule: Arc<Mutex<Schedule>>,
+    /// Declared last, so that the thread finds the schedule gone when it wakes.
+    thread: UnparkOnDrop,
 }
 
-/// The state shared with the reclamation thread.
-#[derive(Default)]
-struct Runs {
-    /// True if no rows have changed since the last run began, so another run would free nothing.
-    is_current: AtomicBool,
-    /// True if rows were deleted since the thread last checked.
-    is_deleting: AtomicBool,
-    is_running: AtomicBool,
-    request: Mutex<Request>,
-}
+struct UnparkOnDrop(Thread);
 
-#[derive(Default)]
-struct Request {
-    /// The free space that the next run aims for; `None` if no run is requested.
-    free_wanted: Option<u64>,
-    has_thread: bool,
-}
-
-impl Runs {
-    /// Executes runs while they are requested. Does not keep the store open between runs.
-    fn serve(&self, engine: &Weak<Journaled<Directory>>, directory: &Weak<DataDirectory>) {
-        loop {
-            for _ in 0..WAITS_MAX {
-                self.is_deleting.store(false, Ordering::Relaxed);
-                thread::sleep(QUIET);
-                if !self.is_deleting.load(Ordering::Relaxed) {
-                    break;
-                }
-            }
-            // This order closes the engine's files before the directory is unlocked for other processes.
-            let Some(directory) = directory.upgrade() else { return };
-            let Some(engine) = engine.upgrade() else { return };
-            self.is_current.store(true, Ordering::Relaxed);
-            let free_wanted = locked(&self.request).free_wanted.take();
-            let pause = self.run(&engine, free_wanted.unwrap_or(0));
-            drop((engine, directory));
-            thread::sleep(pause);
-            let mut request = locked(&self.request);
-            request.has_thread = request.free_wanted.is_some();
-            if !request.has_thread {
-                return;
-            }
-        }
-    }
-
-    /// Executes one run and returns the pause before the next.
-    fn run(&self, engine: &Journaled<Directory>, free_wanted: u64) -> Duration {
-        let (begun, before) = (Instant::now(), engine.disk_bytes());
-        self.is_running.store(true, Ordering::Relaxed);
-        let reclaimed = engine.reclaim(free_wanted);
-        self.is_running.store(false, Ordering::Relaxed);
-        let (after, reusable) = (engine.disk_bytes(), engine.reusable_bytes());
-        let sizes = format!("the store takes {after} bytes instead of {before}, and can reuse {reusable} of them");
-        match &reclaimed {
-            Ok(()) => tracing::info!("reclaimed the space of deleted rows: {sizes}"),
-            Err(StorageError::Full) => {
-                tracing::warn!("too little free space to reclaim all deleted rows: {sizes}");
-            }
-            Err(error) => tracing::warn!("cannot reclaim the space of deleted rows: {error}"),
-        }
-        if reclaimed.is_ok() {
-            return PAUSE_MAX.min(begun.elapsed() * PAUSE_FACTOR);
-        }
-        self.is_current.store(false, Ordering::Relaxed);
-        PAUSE_MAX
+impl Drop for UnparkOnDrop {
+    fn drop(&mut self) {
+        self.0.unpark();
     }
 }
 
 impl Reclaimer {
-    /// Records that rows were written or deleted.
-    pub(super) fn changed(&self, is_deletion: bool) {
-        if self.runs.is_current.load(Ordering::Relaxed) {
-            self.runs.is_current.store(false, Ordering::Relaxed);
-        }
-        if is_deletion {
-            self.runs.is_deleting.store(true, Ordering::Relaxed);
-        }
+    /// Starts the thread. It keeps the store open and the directory locked only during a run.
+    pub(super) fn start(store: &Arc<Journaled<Directory>>, directory: &Arc<DataDirectory>) -> io::Result<Self> {
+        let schedule = Arc::new(Mutex::new(Schedule::new(Instant::now(), current_headroom(store))));
+        let (shared, store, directory) = (Arc::downgrade(&schedule), Arc::downgrade(store), Arc::downgrade(directory));
+        let thread = thread::Builder::new().name("reclaim".into()).spawn(move || serve(&shared, &store, &directory))?;
+        Ok(Self { schedule, thread: UnparkOnDrop(thread.thread().clone()) })
     }
 
-    /// Records that objects were removed. Returns true if the removals since the last run reach both the number of
-    /// remaining objects and `REMOVED_MIN`.
-    pub(super) fn removed(&self, count: u64, left: u64) -> bool {
-        self.removed.fetch_add(count, Ordering::Relaxed) + count >= left.max(REMOVED_MIN)
+    /// Returns whether there is space above the reserve, given the free bytes on the file system.
+    pub(super) fn has_headroom(&self, store: &Journaled<Directory>, free: u64) -> bool {
+        self.update(|schedule| measure(schedule, store, free)) > 0
     }
 
-    /// Returns whether a run is in progress.
-    pub(super) fn is_running(&self) -> bool {
-        self.runs.is_running.load(Ordering::Relaxed)
+    /// Records a batch.
+    pub(super) fn wrote(&self, usage: Usage) {
+        let now = Instant::now();
+        self.update(|schedule| schedule.wrote(now, usage));
     }
 
-    /// Sweeps the value log on a separate thread, unless a sweep is in progress. The directory stays locked until it
-    /// finishes.
-    pub(super) fn sweep(&self, engine: &Arc<Journaled<Directory>>, directory: &Arc<DataDirectory>) {
-        if self.is_sweeping.swap(true, Ordering::Relaxed) {
-            return;
+    pub(super) fn is_throttled(&self) -> bool {
+        locked(&self.schedule).is_throttled()
+    }
+
+    /// Returns how long a writer's acknowledgements must be delayed.
+    pub(super) fn delay(&self, writer: Writer) -> Duration {
+        locked(&self.schedule).delayed_until(writer).saturating_duration_since(Instant::now())
+    }
+
+    /// Changes the schedule, and wakes the thread if that moves the next run.
+    fn update<T>(&self, change: impl FnOnce(&mut Schedule) -> T) -> T {
+        let schedule = &mut *locked(&self.schedule);
+        let due = schedule.due();
+        let result = change(schedule);
+        if schedule.due() != due {
+            self.thread.0.unpark();
         }
-        let (engine, directory, is_sweeping) = (engine.clone(), directory.clone(), self.is_sweeping.clone());
-        let sweep = move || {
-            if let Err(error) = engine.sweep() {
-                tracing::warn!("cannot remove files of large values: {error}");
+        result
+    }
+}
+
+/// Returns the space above the reserve, given the free bytes on the file system.
+fn headroom(store: &Journaled<Directory>, free: u64) -> u64 {
+    let reserve = (RESERVE_BYTES + store.merge_bytes()).saturating_sub(store.reusable_bytes());
+    free.saturating_sub(reserve.max(UNALLOCATED_RESERVE_BYTES + store.spare_bytes()))
+}
+
+fn current_headroom(store: &Journaled<Directory>) -> u64 {
+    headroom(store, store.volume.free_bytes().unwrap_or(0))
+}
+
+/// Reports the free bytes to the schedule, and returns the headroom without temporary files.
+fn measure(schedule: &mut Schedule, store: &Journaled<Directory>, free: u64) -> u64 {
+    let compaction = store.spare_bytes().saturating_sub(store.merge_bytes());
+    let temporary = if schedule.is_running() { compaction.max(SWEEP_BYTES) } else { compaction };
+    schedule.measure(headroom(store, free), headroom(store, free.saturating_add(temporary)))
+}
+
+/// Executes runs as they become due, until the store is closed.
+fn serve(schedule: &Weak<Mutex<Schedule>>, store: &Weak<Journaled<Directory>>, directory: &Weak<DataDirectory>) {
+    loop {
+        let Some(due) = schedule.upgrade().map(|schedule| locked(&schedule).due()) else { return };
+        match due.map(|due| due.saturating_duration_since(Instant::now())) {
+            None => thread::park(),
+            Some(Duration::ZERO) => {
+                // This order closes the store's files before the directory is unlocked for other processes.
+                let Some(_directory) = directory.upgrade() else { return };
+                let Some((schedule, store)) = schedule.upgrade().zip(store.upgrade()) else { return };
+                run(&schedule, &store);
             }
-            // Close the engine's files before another process may open them.
-            drop(engine);
-            drop(directory);
-            is_sweeping.store(false, Ordering::Relaxed);
-        };
-        if let Err(error) = thread::Builder::new().name("sweep".into()).spawn(sweep) {
-            tracing::warn!("cannot start a thread to remove files of large values: {error}");
-            self.is_sweeping.store(false, Ordering::Relaxed);
+            Some(pause) => thread::park_timeout(pause),
         }
     }
+}
 
-    /// Requests a run on a separate thread, unless nothing has changed since the last one. The run aims for
-    /// `free_wanted` free bytes, and the directory stays locked while it is in progress.
-    pub(super) fn request(&self, engine: &Arc<Journaled<Directory>>, directory: &Arc<DataDirectory>, free_wanted: u64) {
-        if self.runs.is_current.load(Ordering::Relaxed) {
-            return;
-        }
-        self.removed.store(0, Ordering::Relaxed);
-        let mut request = locked(&self.runs.request);
-        request.free_wanted = Some(free_wanted);
-        if request.has_thread {
-            return;
-        }
-        let (runs, engine, directory) = (self.runs.clone(), Arc::downgrade(engine), Arc::downgrade(directory));
-        match thread::Builder::new().name("reclaim".into()).spawn(move || runs.serve(&engine, &directory)) {
-            Ok(_) => request.has_thread = true,
-            Err(error) => tracing::warn!("cannot start a thread to reclaim the space of deleted rows: {error}"),
-        }
+fn run(schedule: &Mutex<Schedule>, store: &Journaled<Directory>) {
+    let headroom = || {
+        let free = store.volume.free_bytes().unwrap_or(0);
+        measure(&mut locked(schedule), store, free)
+    };
+    let (before, was_full) = (store.disk_bytes(), headroom() == 0);
+    let are_most_removed = locked(schedule).begin(Instant::now());
+    let swept = store.sweep_for(headroom);
+    // The garbage in the engine is unknown, so its size stands in for it.
+    let engine_bytes = || store.disk_bytes().saturating_sub(store.values.disk_bytes());
+    let compacted =
+        if are_most_removed || current_headroom(store) <= engine_bytes() { store.compact() } else { Ok(()) };
+    let live_bytes = compacted.and(swept).map(|bytes| bytes + engine_bytes());
+    let (after, reusable, left) = (store.disk_bytes(), store.reusable_bytes(), current_headroom(store));
+    locked(schedule).end(Instant::now(), live_bytes.as_ref().ok().copied(), left);
+    let sizes = format!("the store takes {after} bytes instead of {before}, and can reuse {reusable} of them");
+    match live_bytes {
+        Ok(_) if was_full || are_most_removed => tracing::info!("reclaimed the space of deleted rows: {sizes}"),
+        Ok(_) => tracing::debug!("reclaimed the space of deleted rows: {sizes}"),
+        Err(StorageError::Full) => tracing::warn!("too little free space to reclaim all deleted rows: {sizes}"),
+        Err(error) => tracing::warn!("cannot reclaim the space of deleted rows: {error}"),
     }
 }

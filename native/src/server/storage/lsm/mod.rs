@@ -273,6 +273,35 @@ mod tests {
     }
 
     #[test]
+    fn compacting_in_steps_drops_most_overwritten_rows() {
+        const FILE_BYTES: u64 = 32 * 1_024;
+        let root = tempfile::tempdir().expect("a directory");
+        Lsm::make(root.path()).expect("made");
+        let Lsm { compactor, trees, database: _open } =
+            Lsm::open(root.path(), &Volume::unbounded(), CacheSize::MIN).expect("opens");
+        drop(compactor);
+        let tree = &trees[Table::Objects.number()];
+        let hash = |number: u32| xxhash_rust::xxh3::xxh3_128(&number.to_le_bytes()).to_le_bytes();
+        let write = |numbers: std::ops::Range<u32>| {
+            let mut rows = Rows::default();
+            for number in numbers {
+                let row: Vec<u8> = (0..60).flat_map(|part| hash(number * 60 + part)).collect();
+                rows.set(Table::Objects, Change::new(&hash(number % 2_000), Some(&row)));
+            }
+            tree.ingest(rows.of(Table::Objects)).expect("writes");
+        };
+        write(0..2_000);
+        tree.keyspace.tree.major_compact(FILE_BYTES, fjall::SeqNo::MAX).expect("compacts");
+        let live = tree.keyspace.disk_space();
+        for round in 2..8 {
+            (round * 1_000..).step_by(125).take(8).for_each(|first| write(first..first + 125));
+            tree.push_down(FILE_BYTES).expect("compacts");
+            assert!(tree.keyspace.disk_space() < live * 13 / 10, "{} of {live}", tree.keyspace.disk_space());
+        }
+        assert_eq!(tree.range(&[], None).count(), 2_000);
+    }
+
+    #[test]
     fn an_unpartitioned_database_gets_a_cache_for_whole_indexes() {
         let root = tempfile::tempdir().expect("a directory");
         Lsm::make(root.path()).expect("made");

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
+use fjall::compaction::Leveled;
 use fjall::{AbstractTree as _, Keyspace, LsmError, SeqNo};
 use lsm_tree::Guard as _;
 use quorate_core::storage::StorageError;
@@ -24,6 +25,8 @@ use super::manifest::{self, TABLES};
 pub(super) const SPARE_BYTES_MAX: u64 = 1_024 * 1_024 * 1_024;
 /// The target file size of a full compaction.
 const FULL_FILE_BYTES: u64 = 64_000_000;
+/// The target file size of [`Tree::push_down`]. One step rewrites up to 50 such files.
+const STEP_FILE_BYTES: u64 = 16 * 1_024 * 1_024;
 /// An upper bound for a row's overhead in a file, beyond its key and value.
 const ROW_OVERHEAD_BYTES: usize = 32;
 
@@ -101,8 +104,8 @@ impl Tree {
         self.rewrite(|| self.keyspace.tree.compact(self.keyspace.config.compaction_strategy.clone(), SeqNo::MAX))
     }
 
-    /// Rewrites the table with only its live rows, unless they exceed [`SPARE_BYTES_MAX`]. Returns `Full` if they do
-    /// not fit.
+    /// Rewrites the table with only its live rows, or compacts it in steps if they exceed [`SPARE_BYTES_MAX`]. Returns
+    /// `Full` if they do not fit.
     pub(super) fn compact_fully(self: &Arc<Self>) -> Result<(), StorageError> {
         let _compacting = locked(&self.compacting);
         if self.is_compact.swap(true, Ordering::Relaxed) {
@@ -114,12 +117,33 @@ impl Tree {
                 bytes = self.live_bytes()?;
             }
             match bytes {
-                _ if bytes > SPARE_BYTES_MAX => Ok(()),
+                _ if bytes > SPARE_BYTES_MAX => self.push_down(STEP_FILE_BYTES),
                 _ if bytes >= self.volume.usable_bytes() => Err(StorageError::Full),
                 _ => self.rewrite(|| self.keyspace.tree.major_compact(FULL_FILE_BYTES, SeqNo::MAX)),
             }
         };
         compact().inspect_err(|_| self.is_compact.store(false, Ordering::Relaxed))
+    }
+
+    /// Compacts a few files at a time, until each level but the last holds at most about 1/32 of the table. With the
+    /// usual fixed level sizes, the last two levels may be equally large, so that half of the table is garbage.
+    pub(super) fn push_down(&self, file_bytes: u64) -> Result<(), StorageError> {
+        let tree = &self.keyspace.tree;
+        let ratio = u16::try_from(tree.disk_space() / 32 / (2 * file_bytes)).unwrap_or(u16::MAX).max(1);
+        let levels = Leveled::default().with_l0_threshold(2).with_table_target_size(file_bytes);
+        let levels = Arc::new(levels.with_level_ratio_policy(vec![ratio.into(), 1.0]));
+        // Bounded, because merges keep adding files.
+        for _ in 0..2 * tree.disk_space() / file_bytes {
+            if self.volume.usable_bytes() <= SPARE_BYTES_MAX {
+                return Err(StorageError::Full);
+            }
+            let before = tree.current_version().id();
+            self.rewrite(|| tree.compact(levels.clone(), SeqNo::MAX))?;
+            if tree.current_version().id() == before {
+                break;
+            }
+        }
+        Ok(())
     }
 
     /// Returns an upper bound for the size of the live rows. Stops counting once it exceeds [`SPARE_BYTES_MAX`].

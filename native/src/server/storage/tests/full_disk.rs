@@ -115,6 +115,6 @@ fn space_is_reclaimed_once_most_objects_are_removed() {
 }
 
 /// Returns the allocated size of all files below a directory.
-fn files(directory: &Path) -> u64 {
+pub(super) fn files(directory: &Path) -> u64 {
     files_below(directory).iter().filter_map(|file| fs::metadata(file).ok()).map(|file| file.blocks() * 512).sum()
 }

@@ -9,6 +9,7 @@ mod large;
 mod medium;
 mod model;
 mod power;
+mod space;
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -250,7 +250,7 @@ proptest! {
             }
             match then {
                 0 | 1 => store.sync().expect("syncs"),
-                2 => store.sweep_for(0).expect("sweeps"),
+                2 => _ = store.sweep_for(|| 0).expect("sweeps"),
                 _ => store.flush().expect("flushes"),
             }
             if then < 2 {

@@ -9,7 +9,6 @@
 
 mod folder;
 mod pointer;
-mod schedule;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -30,8 +29,6 @@ use super::rows::Rows;
 use super::table::{Table, Write};
 pub(super) use folder::{Directory, Folder};
 pub(super) use pointer::Pointer;
-pub(super) use schedule::Percent;
-use schedule::Schedule;
 
 /// The minimum size of a row that bypasses the journal.
 const LARGE_BYTES: usize = 32 * 1_024;
@@ -52,8 +49,6 @@ pub(super) struct Values<F: Folder> {
     /// False while an older release may still have to read the tables.
     is_enabled: AtomicBool,
     state: Mutex<Files<F::File>>,
-    /// True if there may be files.
-    has_files: AtomicBool,
     /// Held by each batch with large rows until the tables point to them.
     unreferenced: RwLock<()>,
     /// The same for a merge with medium rows. It is held for long, so no batch may queue behind it.
@@ -62,7 +57,6 @@ pub(super) struct Values<F: Folder> {
     syncing: Mutex<()>,
     /// Corrupt rows that no single bit explains. The search takes too long to repeat for each read.
     uncorrectable: Mutex<BTreeSet<Pointer>>,
-    pub(super) schedule: Schedule,
     /// The first disk error in a write or an fsync.
     failure: OnceLock<StorageError>,
 }
@@ -83,20 +77,17 @@ struct Files<M> {
 impl<F: Folder> Values<F> {
     pub(super) fn open(folder: F) -> Result<Self, StorageError> {
         let sizes = folder.files().map_err(failed)?;
-        let has_files = AtomicBool::new(!sizes.is_empty());
         let state = Mutex::new(Files { current: None, unsynced: Vec::new(), sizes });
-        let (is_enabled, unreferenced, merging, syncing, uncorrectable, schedule, failure) = Default::default();
+        let (is_enabled, unreferenced, merging, syncing, uncorrectable, failure) = Default::default();
         Ok(Self {
             folder,
             takes_medium_rows: false,
             is_enabled,
             state,
-            has_files,
             unreferenced,
             merging,
             syncing,
             uncorrectable,
-            schedule,
             failure,
         })
     }
@@ -160,11 +151,6 @@ impl<F: Folder> Values<F> {
         Ok(Some((separated, merging)))
     }
 
-    /// Records that rows have changed. Returns whether a sweep is due.
-    pub(super) fn changed(&self, rows: usize) -> bool {
-        self.has_files.load(Ordering::Relaxed) && self.schedule.changed(rows)
-    }
-
     /// Appends a row for the next [`Self::sync`], and returns its pointer.
     pub(super) fn put(&self, row: &[u8]) -> Result<Pointer, StorageError> {
         let (pointer, file) = self.append(row)?;
@@ -177,7 +163,6 @@ impl<F: Folder> Values<F> {
         let (number, file, at) = self.reserve(row.len()).map_err(|error| self.write_error(&error))?;
         let pointer = Pointer::new(number, at, length);
         let prefix = [&checksum(pointer, row).to_le_bytes()[..], &length.to_le_bytes()].concat();
-        self.schedule.wrote(row.len());
         let written = file.write(at, &prefix).and_then(|()| file.write(at + PREFIX_BYTES, row));
         written.map_err(|error| self.write_error(&error))?;
         Ok((pointer, file))
@@ -192,7 +177,6 @@ impl<F: Folder> Values<F> {
                 let number = state.free_number();
                 let file = Arc::new(self.folder.create(number)?);
                 state.sizes.push((number, 0));
-                self.has_files.store(true, Ordering::Relaxed);
                 (number, file, 0)
             }
         };
@@ -306,7 +290,6 @@ impl<F: Folder> Values<F> {
         let state = &mut *locked(&self.state);
         state.sizes.retain(|(other, _)| *other != number);
         locked(&self.uncorrectable).retain(|pointer| pointer.number != number);
-        self.has_files.store(!state.sizes.is_empty(), Ordering::Relaxed);
         Ok(())
     }
 
