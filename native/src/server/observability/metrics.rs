@@ -7,8 +7,8 @@ use std::time::Duration;
 use prometheus::core::{Collector, Metric as _};
 use prometheus::proto::MetricFamily;
 use prometheus::{
-    Encoder as _, GaugeVec, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec,
-    Opts, Registry, TextEncoder,
+    Counter, Encoder as _, GaugeVec, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge,
+    IntGaugeVec, Opts, Registry, TextEncoder,
 };
 use quorate_core::event::{EventKind, OperationKind};
 use quorate_core::membership::ChangeKind;
@@ -39,6 +39,8 @@ pub(crate) struct StoreMeters {
     pub(crate) damaged_reads: IntCounter,
     /// Reads that a state machine made from the disk, because their rows were not prefetched.
     pub(crate) blocking_reads: IntCounter,
+    /// The delay of acknowledgements for lack of free space.
+    pub(crate) throttled: Counter,
 }
 
 impl StoreMeters {
@@ -50,7 +52,10 @@ impl StoreMeters {
         let damaged = options("damaged_reads_total", "Reads in which the storage engine detected a checksum mismatch.");
         let blocking =
             options("blocking_reads_total", "Disk reads that held up other keys, because they were not prefetched.");
+        let throttled =
+            options("disk_throttled_seconds_total", "Time for which writes were delayed because free space was short.");
         Self {
+            throttled: Counter::with_opts(throttled).expect("a good name"),
             blocking_reads: IntCounter::with_opts(blocking).expect("a good name"),
             compaction_backlog: IntGauge::with_opts(backlog).expect("a good name"),
             fsync: Histogram::with_opts(fsync).expect("a good name"),
@@ -210,6 +215,7 @@ impl Metrics {
             names.add(store.blocking_reads);
             names.add(store.compaction_backlog);
             names.add(store.fsync);
+            names.add(store.throttled);
             names.add(store.damaged_reads);
         }
         Self::add_build_info(&names);

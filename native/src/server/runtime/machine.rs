@@ -17,7 +17,7 @@ use super::liveness::Pulse;
 use super::syncer::Syncer;
 use super::wake;
 use crate::server::process::yielding::yield_if_quick;
-use crate::server::storage::Store;
+use crate::server::storage::{Store, Writer};
 
 /// The maximum number of inputs per turn. They share one fsync.
 const TURN_MAX: usize = 512;
@@ -49,6 +49,9 @@ pub(super) trait Machine: Send + 'static {
 
     /// True if its batches must be fsynced in every durability mode.
     const WAITS_FOR_DISK: bool = false;
+
+    /// The class of its writes, if they are throttled when free space is short.
+    const WRITER: Option<Writer> = None;
 
     /// Steps with one input and executes the outputs, except for syncs, wake-ups and those left to [`Self::hand_over`].
     fn take(&mut self, now: Time, input: Self::Input) -> Due;
@@ -83,7 +86,7 @@ pub(super) fn spawn<M: Machine>(
     let mut pulses = vec![pulse.clone()];
     let syncer = if store.durability().is_some() {
         store.defer_flushes();
-        let (syncer, pulse) = Syncer::start(&name, clock, store.clone())?;
+        let (syncer, pulse) = Syncer::start(&name, clock, store.clone(), M::WRITER)?;
         pulses.push(pulse);
         Some(syncer)
     } else {
@@ -168,8 +171,10 @@ impl<M: Machine> Driver<M> {
     fn settle(&mut self, upto: Seq) -> bool {
         let Some(syncer) = &mut self.syncer else { return true };
         // Batches are reported in order, so none may overtake the fsync thread.
-        let is_settled =
-            !M::WAITS_FOR_DISK && syncer.is_idle() && self.store.try_settle().unwrap_or_else(|error| die(&error));
+        let is_settled = !M::WAITS_FOR_DISK
+            && syncer.is_idle()
+            && !self.store.is_throttled()
+            && self.store.try_settle().unwrap_or_else(|error| die(&error));
         if !is_settled {
             syncer.ask(upto);
         }

@@ -21,6 +21,7 @@ mod reclaiming;
 mod row_cache;
 mod rows;
 mod salvage;
+mod schedule;
 mod source;
 #[cfg(feature = "planted")]
 mod stuck;
@@ -48,6 +49,7 @@ pub(crate) use fork::fork;
 pub use open::{OpenError, repair};
 use prefetch::Prefetcher;
 pub use salvage::Salvaged;
+pub(crate) use schedule::Writer;
 use source::WithoutValues;
 use values::{Directory, LARGE_BYTES};
 use volume::Volume;
@@ -234,6 +236,20 @@ impl Store {
     /// are rejected while too many bytes wait for that.
     pub(crate) fn defer_flushes(&self) {
         self.disk().into_iter().for_each(Disk::defer_flushes);
+    }
+
+    /// Returns whether free space is so short that writes are being slowed down.
+    #[must_use]
+    pub fn is_throttled(&self) -> bool {
+        self.disk().is_some_and(Disk::is_throttled)
+    }
+
+    /// Blocks for up to a second while the store is throttled. Call it before acknowledging a writer's batches, and
+    /// never on a state machine's thread.
+    pub(crate) fn throttle(&self, writer: Writer) {
+        if let Some(disk) = self.disk() {
+            disk.throttle(writer);
+        }
     }
 
     /// Like [`Self::sync`], but also empties the journal, so that the next startup does not depend on it.

@@ -11,6 +11,7 @@ mod model;
 mod power;
 mod prefetch;
 mod report;
+mod space;
 
 use std::fs;
 use std::path::{Path, PathBuf};
