@@ -32,7 +32,7 @@ pub(in crate::shard) fn prefetch<S: Storage>(context: &Context<S>, slice: Slice,
     let ListMessage::Ask { wanted, parts, .. } = message else { return };
     let differs =
         |part: &&ListPart| part.known.is_none_or(|known| known != context.prefetch_sums(slice, &Arcs::of(part.span())));
-    let spans = parts.iter().filter(differs).map(|part| part.span());
+    let spans = parts.iter().filter(differs).map(ListPart::span);
     context.prefetch_spans(slice, spans, wanted.rows_max.clamp(1, limits::STEP_ROWS_MAX));
 }
 

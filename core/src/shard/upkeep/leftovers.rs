@@ -415,7 +415,7 @@ impl Job for Leftovers {
     fn prefetch<S: Storage>(&self, context: &Context<S>, _: &NodeId, _: Slice, message: &ShardMessage) {
         match message {
             ShardMessage::Leftovers { layout, entries, .. } if *layout != FLOW_CONTROL => {
-                context.prefetch_keys(entries.iter().map(|(key, _)| key))
+                context.prefetch_keys(entries.iter().map(|(key, _)| key));
             }
             ShardMessage::LeftoversAnswer { result: Ok(differing), .. } => context.prefetch_keys(differing),
             _ => {}

@@ -44,6 +44,14 @@ pub(crate) struct StoreMeters {
 }
 
 impl StoreMeters {
+    fn register(self, names: &Registrar) {
+        names.add(self.blocking_reads);
+        names.add(self.compaction_backlog);
+        names.add(self.fsync);
+        names.add(self.throttled);
+        names.add(self.damaged_reads);
+    }
+
     pub(crate) fn new() -> Self {
         let help = "Latency of the store's fsyncs. One fsync serves all writes that are waiting for it.";
         let fsync = HistogramOpts::new("quorate_fsync_duration_seconds", help).buckets(SECONDS.to_vec());
@@ -211,13 +219,7 @@ impl Metrics {
     pub(crate) fn new(store: Option<StoreMeters>) -> Self {
         let names = Registrar(Registry::new());
         let damaged_reads = store.as_ref().map(|store| store.damaged_reads.clone());
-        if let Some(store) = store {
-            names.add(store.blocking_reads);
-            names.add(store.compaction_backlog);
-            names.add(store.fsync);
-            names.add(store.throttled);
-            names.add(store.damaged_reads);
-        }
+        store.into_iter().for_each(|store| store.register(&names));
         Self::add_build_info(&names);
         let durations = names.durations(
             "request_duration_seconds",

@@ -7,7 +7,7 @@ use std::thread;
 
 use bytes::Bytes;
 use quorate_core::level::Level;
-use quorate_core::storage::{Batch, FreeSpace, PageLimit, Room, StorageError};
+use quorate_core::storage::{Batch, FreeSpace, PageLimit, Room, Space, StorageError};
 
 use super::barrier::Barrier;
 use super::bits::wide;

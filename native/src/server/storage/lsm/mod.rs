@@ -252,6 +252,8 @@ fn from_opening(error: fjall::Error) -> StorageError {
 
 #[cfg(test)]
 mod tests {
+    use fjall::AbstractTree as _;
+
     use std::time::{Duration, Instant};
 
     use super::super::change::Change;
@@ -319,7 +321,7 @@ mod tests {
         const FILE_BYTES: u64 = 32 * 1_024;
         let root = tempfile::tempdir().expect("a directory");
         Lsm::make(root.path()).expect("made");
-        let Lsm { compactor, trees, database: _open } =
+        let Lsm { compactor, trees, _database } =
             Lsm::open(root.path(), &Volume::unbounded(), CacheSize::MIN).expect("opens");
         drop(compactor);
         let tree = &trees[Table::Objects.number()];

@@ -160,7 +160,7 @@ impl Buffer {
             newer.bytes += entry.weight();
             match entry {
                 Entry::Row(version, key, row) => {
-                    _ = newer.rows[version.table.number()].insert(key, (version.merges, row))
+                    _ = newer.rows[version.table.number()].insert(key, (version.merges, row));
                 }
                 Entry::Value(pointer, row) => _ = newer.values.insert(pointer, row),
                 Entry::Extent(table, from, extent) => {
