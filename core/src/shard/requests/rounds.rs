@@ -71,9 +71,14 @@ impl<S: Storage> Coordinator<'_, S> {
         }
     }
 
-    /// Ends a write that cannot get its dot. If the local disk is full, another owner coordinates it instead.
+    /// Ends a write that cannot get its dot. If the local disk is full or behind, another owner coordinates it instead.
     fn fail(&mut self, error: RequestError) {
-        if error == RequestError::Storage(StorageError::Full) && !self.operation.may_be_stored && self.can_forward() {
+        let is_rejected = match error {
+            RequestError::Storage(StorageError::Full) => true,
+            RequestError::Storage(StorageError::Io(_)) => self.context.peek(&self.operation.request.key).is_ok(),
+            _ => false,
+        };
+        if is_rejected && !self.operation.may_be_stored && self.can_forward() {
             self.enter(Stage::Queued);
             return self.forward_with_combined();
         }

@@ -64,6 +64,12 @@ impl Memory {
             self.lacks_buffers.store(short[0], Ordering::Relaxed);
             if short.contains(&true) {
                 self.shortage.notify_waiters();
+            } else {
+                tokio::select! {
+                    () = self.buffers.ran_short.notified() => {}
+                    () = self.requests.ran_short.notified() => {}
+                    () = self.events.ran_short.notified() => {}
+                }
             }
         }
     }

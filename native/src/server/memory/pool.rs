@@ -5,13 +5,17 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use tokio::sync::oneshot;
+use tokio::sync::{Notify, oneshot};
 
 /// A waiter's position in the queue: the bytes that it wants, and its sequence number.
 type Place = (usize, u64);
 
 #[derive(Debug, Default)]
-pub(crate) struct Pool(Mutex<State>);
+pub(crate) struct Pool {
+    state: Mutex<State>,
+    /// Notified when a charge is refused or has to wait.
+    pub(super) ran_short: Notify,
+}
 
 #[derive(Debug, Default)]
 struct State {
@@ -78,16 +82,18 @@ impl State {
 
 impl Pool {
     pub(crate) fn new(capacity: usize) -> Arc<Self> {
-        Arc::new(Self(Mutex::new(State { capacity, ..State::default() })))
+        Arc::new(Self { state: Mutex::new(State { capacity, ..State::default() }), ..Self::default() })
     }
 
     /// Creates a pool that rejects the largest waiter when there are too many.
     pub(super) fn with_waiters_max(capacity: usize, waiters_max: usize) -> Arc<Self> {
-        Arc::new(Self(Mutex::new(State { capacity, waiters_max: Some(waiters_max), ..State::default() })))
+        let pool = Self::new(capacity);
+        pool.state().waiters_max = Some(waiters_max);
+        pool
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn capacity(&self) -> usize {
@@ -112,6 +118,7 @@ impl Pool {
         let charge = self.take_spare(bytes);
         if charge.is_none() {
             self.state().has_refused = true;
+            self.ran_short.notify_one();
         }
         charge
     }
@@ -129,6 +136,7 @@ impl Pool {
         }
         let (granted, is_granted) = oneshot::channel();
         let place = self.state().enqueue(bytes, Waiter { held, granted });
+        self.ran_short.notify_one();
         let mut ticket = Ticket { pool: &self, place, is_granted };
         (&mut ticket.is_granted).await.ok()?;
         Some(Charge { pool: self.clone(), bytes })

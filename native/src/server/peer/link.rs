@@ -3,6 +3,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
@@ -36,6 +37,13 @@ const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The polling interval while waiting for the queue to drain at shutdown.
 const FLUSH_POLL_INTERVAL: Duration = Duration::from_millis(2);
+
+/// Returns the time until a keepalive. The connections share a few instants, so that a large idle cluster wakes rarely.
+fn until_keepalive() -> Duration {
+    static ORIGIN: LazyLock<Instant> = LazyLock::new(Instant::now);
+    let past = ORIGIN.elapsed().as_nanos() % (KEEPALIVE_INTERVAL / 3).as_nanos();
+    KEEPALIVE_INTERVAL.saturating_sub(Duration::from_nanos_u128(past))
+}
 
 /// A batch of messages for one peer. `to` is `None` if the sender knows only the address.
 pub(super) struct Parcel {
@@ -303,7 +311,8 @@ impl<R> Queue<R> {
         mut next: Option<Queued>,
     ) -> Ended {
         let (mut used, mut cluster) = (Instant::now(), self.shared.cluster.subscribe());
-        let silence_max = if offer.has_keepalives(self.lane) { KEEPALIVE_INTERVAL } else { IDLE_TIMEOUT };
+        let has_keepalives = offer.has_keepalives(self.lane);
+        let silence_max = || if has_keepalives { until_keepalive() } else { IDLE_TIMEOUT };
         let outdated = async { cluster.wait_for(|cluster| *cluster != presented).await.is_ok() };
         tokio::pin!(outdated);
         loop {
@@ -320,7 +329,7 @@ impl<R> Queue<R> {
             let received = tokio::select! {
                 biased;
                 _ = &mut outdated => return Ended::Outdated,
-                received = timeout(silence_max, self.waiting.recv()) => received,
+                received = timeout(silence_max(), self.waiting.recv()) => received,
             };
             match received {
                 Ok(Some(queued)) => next = Some(queued),

@@ -155,6 +155,10 @@ impl<M: Machine> Driver<M> {
             due.add(self.machine.on_durable(now, upto));
             self.machine.hand_over();
         }
+        if self.store.has_backlog() {
+            // Some batches are never waited for, but must not pile up.
+            self.syncer.iter_mut().filter(|syncer| syncer.is_idle()).for_each(Syncer::flush);
+        }
         if let Some(error) = self.store.failure() {
             die(error);
         }

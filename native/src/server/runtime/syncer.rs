@@ -44,6 +44,11 @@ impl Syncer {
         self.requests.send((upto, thread::current())).expect("the thread lives as long as its handle");
     }
 
+    /// Requests a sync that no batch waits for.
+    pub(super) fn flush(&mut self) {
+        self.ask(self.requested);
+    }
+
     /// Returns true if more batches have become durable since the last report.
     pub(super) fn has_progress(&self) -> bool {
         self.durable.load(Ordering::Acquire) > self.reported.0

@@ -13,6 +13,8 @@ use crate::server::runtime::Runtime;
 
 /// The interval between checks.
 const INTERVAL: Duration = Duration::from_secs(1);
+/// The interval once the node has been ready for this long.
+const STEADY_INTERVAL: Duration = Duration::from_secs(5);
 /// The number of failed readiness checks between log lines. A normal start finishes before the first one.
 const CHECKS_PER_LINE: u64 = 5;
 
@@ -22,7 +24,7 @@ pub(super) async fn run(runtime: Arc<Runtime>, given: Arc<Options>) {
     if given.initial_nodes.is_some() && matches!(runtime.node(Node::cluster).await, Ok(Some(_))) {
         tracing::info!("--initial-nodes applies only to an empty data directory; this node already has a cluster");
     }
-    let mut logged = Logged::default();
+    let (mut logged, mut ready_for) = (Logged::default(), Duration::ZERO);
     loop {
         if let Ok(reason) = diagnosis::not_ready(&runtime).await {
             logged.update_readiness(reason);
@@ -30,7 +32,8 @@ pub(super) async fn run(runtime: Arc<Runtime>, given: Arc<Options>) {
         if let Ok(warnings) = diagnosis::warnings(&runtime, given.clone()).await {
             logged.update_warnings(warnings);
         }
-        sleep(INTERVAL).await;
+        ready_for = if logged.failed_checks == 0 { ready_for + INTERVAL } else { Duration::ZERO };
+        sleep(if ready_for > STEADY_INTERVAL { STEADY_INTERVAL } else { INTERVAL }).await;
     }
 }
 

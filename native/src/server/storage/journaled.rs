@@ -297,6 +297,10 @@ impl<F: Folder> Journaled<F> {
         }
     }
 
+    pub(super) fn has_backlog(&self) -> bool {
+        self.sizes.pending.load(Ordering::Relaxed) > wide(BACKLOG_BYTES_MAX / 4)
+    }
+
     /// Keeps [`Self::write`] from waiting for fsyncs. From now on, another thread must flush after each batch.
     pub(super) fn defer_flushes(&self) {
         self.defers_flushes.store(true, Ordering::Relaxed);

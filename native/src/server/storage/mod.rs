@@ -232,6 +232,11 @@ impl Store {
         self.disk().map_or(Ok(true), Disk::try_settle)
     }
 
+    /// Returns true if many applied bytes wait for [`Self::settle`].
+    pub(crate) fn has_backlog(&self) -> bool {
+        self.disk().is_some_and(|disk| disk.engine.has_backlog())
+    }
+
     /// Keeps `apply` from waiting for fsyncs, on all handles. Every batch must then be settled soon: objects and hints
     /// are rejected while too many bytes wait for that.
     pub(crate) fn defer_flushes(&self) {

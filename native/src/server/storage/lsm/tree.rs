@@ -62,7 +62,7 @@ impl Tree {
         // fjall does not restore this counter if its own, empty journal is missing. New rows would then lose to old ones.
         let next = keyspace.tree.get_highest_persisted_seqno().map_or(0, |highest| highest + 1);
         sequence.fetch_max(next);
-        // The compaction thread pins the files, so that startup does not wait for it.
+        // The compaction thread pins the files, unless a merge does so first.
         let snapshot = Snapshot::of(&keyspace.tree, 0, None);
         volume.meters.compaction_backlog.add(wide(snapshot.backlog).cast_signed());
         let published = Mutex::new(Arc::new(snapshot));
@@ -130,7 +130,6 @@ impl Tree {
 
     /// Runs the most urgent compaction, if any is due. Returns `Full` if it might not fit.
     pub(super) fn compact(&self) -> Result<(), StorageError> {
-        let _compacting = locked(&self.compacting);
         if self.keyspace.disk_space().min(SPARE_BYTES_MAX) >= self.volume.usable_bytes() {
             return Err(StorageError::Full);
         }
@@ -140,7 +139,6 @@ impl Tree {
     /// Rewrites the table with only its live rows, or compacts it in steps if they exceed [`SPARE_BYTES_MAX`]. Returns
     /// `Full` if they do not fit.
     pub(super) fn compact_fully(self: &Arc<Self>) -> Result<(), StorageError> {
-        let _compacting = locked(&self.compacting);
         if self.is_compact.swap(true, Ordering::Relaxed) {
             return Ok(());
         }
@@ -175,6 +173,8 @@ impl Tree {
             if tree.current_version().id() == before {
                 break;
             }
+            // Lets the compaction thread have the lock, because the other tables wait behind this one.
+            thread::sleep(READERS_POLL);
         }
         Ok(())
     }
@@ -193,7 +193,7 @@ impl Tree {
 
     /// Runs a compaction. If it hits a full disk or a flipped bit, removes its unfinished files.
     fn rewrite(&self, compact: impl Fn() -> lsm_tree::Result<()>) -> Result<(), StorageError> {
-        let tree = &self.keyspace.tree;
+        let (_compacting, tree) = (locked(&self.compacting), &self.keyspace.tree);
         let compacted = self.corrected(&[], || {
             let first = tree.get_next_table_id();
             compact().or_else(|error| {

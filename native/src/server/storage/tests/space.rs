@@ -48,7 +48,12 @@ impl Load {
             }
             assert_eq!(store.free_space(), FreeSpace::Ample, "{self:?} after {written} bytes");
             store.apply(batch).and_then(|_| store.settle()).expect("accepted");
+            let begun = std::time::Instant::now();
             store.throttle(if self.space == Space::Strong { Writer::Strong } else { Writer::Eventual });
+            // The delay is capped at a second, which a stall of the test machine could outlast.
+            if begun.elapsed() > Duration::from_millis(500) {
+                wait_until("the throttle ends", || !store.is_throttled());
+            }
         }
         expected.sort();
         assert!(store.scan(self.space, &[], None, ALL).expect("scans").rows == expected, "{self:?}");

@@ -212,7 +212,8 @@ impl<F: Folder> Values<F> {
 
     /// Returns whether [`Self::sync`] has anything to do.
     pub(super) fn needs_sync(&self) -> bool {
-        !locked(&self.state).unsynced.is_empty()
+        // The lock is held while a file is created, which the caller must not wait for.
+        !self.state.try_lock().is_ok_and(|state| state.unsynced.is_empty())
     }
 
     /// Blocks until all rows appended before the call are durable.
