@@ -36,7 +36,7 @@ const MERGE_PANICKED: &str = "the merge thread has panicked";
 
 /// An engine, its journal, and the rows that are not merged yet.
 pub(super) struct Journaled<F: Folder> {
-    engine: Arc<dyn Engine>,
+    pub(super) engine: Arc<dyn Engine>,
     ahead: Arc<Mutex<Unmerged>>,
     /// Lock this before `ahead` if both are needed.
     journal: Mutex<JournalWriter<F::File>>,

@@ -137,6 +137,16 @@ impl Lsm {
 }
 
 impl Engine for Lsm {
+    fn may_contain(&self, table: Table, key: &[u8]) -> bool {
+        self.tree(table).snapshot().may_contain(key)
+    }
+
+    fn may_overlap(&self, table: Table, from: &[u8], to: Option<&[u8]>) -> bool {
+        let snapshot = self.tree(table).snapshot();
+        let mut ranges = snapshot.files().map(|file| &file.metadata.key_range);
+        ranges.any(|range| from <= &range.max()[..] && to.is_none_or(|to| &range.min()[..] < to))
+    }
+
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
         self.tree(table).get(key)
     }

@@ -75,10 +75,14 @@ impl Pinned {
         blocks.ends.is_sorted_by(|a, b| a < b).then_some(Self { filters, blocks, id, descriptors })
     }
 
+    pub(super) fn may_contain(&self, head: u64, hash: u64) -> bool {
+        self.filters.candidates(head).iter().any(|filter| filter.maybe_contains_hash(hash).unwrap_or(true))
+    }
+
     /// Like [`Table::get`].
     pub(super) fn get(&self, table: &Table, key: &[u8], hash: u64) -> lsm_tree::Result<Option<InternalValue>> {
         let head = head(key);
-        if self.filters.candidates(head).iter().all(|filter| matches!(filter.maybe_contains_hash(hash), Ok(false))) {
+        if !self.may_contain(head, hash) {
             return Ok(None);
         }
         let file = self.open(table)?;

@@ -22,12 +22,14 @@ pub(super) struct Snapshot {
     runs: Vec<Fences<(Table, Option<Arc<Pinned>>)>>,
     /// The result of each attempt to pin a file, by its number.
     pinned: HashMap<u64, Option<Arc<Pinned>>>,
+    /// The size of all files. Reads bypass a block cache that is smaller.
+    bytes: u64,
     /// A closure, because lsm-tree does not export the type of a version.
     range: Box<dyn Fn(Bounds) -> Items + Send + Sync>,
 }
 
 impl Snapshot {
-    /// Takes a snapshot of the latest version. May wait for an fsync. If the tree exceeds the block cache, pins its
+    /// Takes a snapshot of the latest version. May wait for an fsync. Pins the
     /// newest files in up to `budget` bytes, reusing the work of the previous snapshot.
     pub(super) fn of(tree: &AnyTree, mut budget: u64, previous: Option<&Self>) -> Self {
         let version = tree.current_version();
@@ -37,7 +39,7 @@ impl Snapshot {
         };
         let bytes: u64 = version.iter_tables().map(|file| file.metadata.file_size).sum();
         let pin = |file: &Table| {
-            budget = budget.checked_sub(Pinned::bytes(file)).filter(|_| bytes > file.cache.capacity())?;
+            budget = budget.checked_sub(Pinned::bytes(file))?;
             let known = previous.and_then(|previous| previous.pinned.get(&file.id()).cloned());
             Some((file.id(), known.unwrap_or_else(|| Pinned::load(tree, file).map(Arc::new))))
         };
@@ -47,13 +49,13 @@ impl Snapshot {
         };
         let runs = version.iter_levels().flat_map(|level| level.iter());
         let runs = runs.map(|run| run.iter().map(fenced).collect()).collect();
-        Self { version: version.id(), backlog: version.l0().run_count(), runs, pinned, range: Box::new(range) }
+        Self { version: version.id(), backlog: version.l0().run_count(), runs, pinned, bytes, range: Box::new(range) }
     }
 
     pub(super) fn get(&self, key: &[u8]) -> lsm_tree::Result<Option<Slice>> {
         let (head, hash) = (head(key), Builder::get_hash(key));
         for (file, pinned) in self.runs.iter().flat_map(|run| run.candidates(head)) {
-            let found = match pinned {
+            let found = match pinned.as_ref().filter(|_| self.bytes > file.cache.capacity()) {
                 Some(pinned) => pinned.get(file, key, hash)?,
                 None if file.metadata.key_range.contains_key(key) => file.get(key, SeqNo::MAX, hash)?,
                 None => None,
@@ -63,6 +65,14 @@ impl Snapshot {
             }
         }
         Ok(None)
+    }
+
+    pub(super) fn may_contain(&self, key: &[u8]) -> bool {
+        let (head, hash) = (head(key), Builder::get_hash(key));
+        self.runs.iter().flat_map(|run| run.candidates(head)).any(|(file, pinned)| {
+            file.metadata.key_range.contains_key(key)
+                && pinned.as_ref().is_none_or(|pinned| pinned.may_contain(head, hash))
+        })
     }
 
     pub(super) fn range(&self, bounds: Bounds) -> Items {

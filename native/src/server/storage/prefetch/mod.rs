@@ -16,6 +16,7 @@ use tokio::runtime::Handle;
 
 use self::buffer::{Buffer, Entry, GENERATION_BYTES, row_bytes};
 use self::pool::{Job, Pool, Read};
+use super::engine::Engine;
 use super::journaled::Journaled;
 use super::locked;
 use super::source::{Range, Row, Source, TableVersion};
@@ -138,7 +139,12 @@ impl<F: Folder> Prefetcher<F> {
         read: impl FnOnce() -> Read,
     ) -> Option<Result<T, StorageError>> {
         let state = &mut *locked(&self.state);
-        let replay = Replay { buffer: &state.buffer, has_missed: Cell::new(false), bytes: Cell::new(0) };
+        let replay = Replay {
+            engine: &*self.pool.store.engine,
+            buffer: &state.buffer,
+            has_missed: Cell::new(false),
+            bytes: Cell::new(0),
+        };
         let result = attempt(&replay);
         match (replay.has_missed.get(), &mut state.dry_run) {
             (false, None) => {}
@@ -166,6 +172,7 @@ impl State {
 
 /// Serves disk reads from the buffer. A miss aborts the read.
 struct Replay<'a> {
+    engine: &'a dyn Engine,
     buffer: &'a Buffer,
     has_missed: Cell<bool>,
     bytes: Cell<usize>,
@@ -184,7 +191,8 @@ impl Replay<'_> {
 
 impl Source for Replay<'_> {
     fn row(&self, version: TableVersion, key: &[u8], _: impl FnOnce() -> Row) -> Row {
-        self.found(self.buffer.row(version, key))
+        let absent = || (!self.engine.may_contain(version.table, key)).then_some(Ok(None));
+        self.found(self.buffer.row(version, key).or_else(absent))
     }
 
     fn range<'a>(
@@ -194,6 +202,9 @@ impl Source for Replay<'_> {
         to: Option<&[u8]>,
         _: impl FnOnce() -> Range<'a>,
     ) -> Range<'a> {
+        if !self.engine.may_overlap(version.table, from, to) {
+            return Ok(Box::new(std::iter::empty()));
+        }
         let extent = self.buffer.extent(version, from).cloned().ok_or_else(|| self.miss())?;
         let count = |(key, row): &(Bytes, Bytes)| self.bytes.update(|bytes| bytes + key.len() + row.len());
         Ok(Box::new(extent.replay(from, to, || self.miss()).map(move |row| row.inspect(count))))
