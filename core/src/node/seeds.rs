@@ -214,7 +214,7 @@ impl Seeds {
                 self.note_foreign(now, &report.polled);
             }
         }
-        // A cluster that merely names this node as a seed is none that it was told to join.
+        // A cluster that merely names this node as a seed is not one that it should join.
         if !is_own && !standing.is_established && (report.is_response || !report.is_established) {
             report.others.retain(|address| *address != context.start.address);
             report.others.truncate(limits::SEED_REPORTS_MAX);

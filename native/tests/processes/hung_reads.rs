@@ -27,7 +27,7 @@ fn read_all(node: &Node, prefix: &str) {
     }
 }
 
-/// Stops a node, and replaces its value files with named pipes, which block whoever opens them.
+/// Stops a node, and replaces its value files with named pipes, which block every thread that opens them.
 fn hang_values(node: &mut Node) {
     node.terminate();
     let files: Vec<_> = fs::read_dir(node.directory.join("values")).expect("lists").flatten().collect();

@@ -14,7 +14,7 @@ use crate::message::{FLOW_CONTROL, ShardMessage, TransferPage};
 use crate::shard::store::{Context, rows};
 use crate::storage::{PageLimit, Storage};
 
-/// Fewer bytes than these are sent again rather than listed.
+/// Fewer bytes than these are retransmitted rather than listed.
 const LISTED_BYTES_MIN: u64 = 1_024;
 
 /// The new owner's objects, as its last request listed them.
