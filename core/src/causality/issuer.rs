@@ -95,6 +95,10 @@ impl Issuer {
     /// the store holds every dot.
     pub(crate) fn close(&mut self, leased: u64) -> u64 {
         self.extended(leased);
+        if self.issued > 0 && self.remembered_after == self.issued {
+            // The last dot may be lost too. Its return from a peer must not look like another loss to the next process.
+            self.remembered_after = self.leased;
+        }
         self.issued = self.leased;
         self.remembered_after
     }

@@ -1,4 +1,4 @@
-//! `ClusterPin`: the cluster that a group of connections stays with, the node that responds at an address.
+//! `ClusterPin`: the cluster that a group of connections stays with, whichever node responds at an address.
 
 use std::sync::{Arc, PoisonError, RwLock};
 
