@@ -114,6 +114,8 @@ impl Checker {
             let has_passed = |host: HostIndex| self.latest_since(cluster, host, written) >= deadline;
             let ahead = owners.iter().filter(|owner| has_passed(**owner)).count();
             2 * ahead > owners.len()
+                // It has really expired, and was dropped before an owner with a slow clock could pull it.
+                || (ahead > 0 && deadline <= true_wall(cluster.now).before(cluster.setting.repair.collect_after))
                 // A write that failed may have reached only one owner.
                 || (ahead > 0 && !self.oracle.is_acknowledged(open.asked.key(), dot))
                 || self.losses.is_beyond(open.asked.key(), dot, has_passed)
