@@ -218,3 +218,22 @@ fn a_corrupt_replica_is_repaired_under_client_traffic() {
     assert!(noticed >= 8, "only {noticed} rounds had corruption");
     assert_eq!(world.conclude().violations, []);
 }
+
+/// The new replica notices the corrupt rows of its snapshot before its slow disk lets it acknowledge that.
+#[test]
+fn a_new_disk_gets_a_vote_although_every_other_replica_is_corrupt() {
+    let mut world = World::new(&Setting { nodes: 3, strong: true, unsparing: true, ..Setting::default() });
+    ["A", "B", "C"].iter().for_each(|name| wait_for_seat(&mut world, name, has_vote));
+    for number in 0..40 {
+        assert_eq!(retry_until_ok(&mut world, "A", &put(&format!("key-{number}"), "1")), OutcomeView::Written);
+    }
+    world.apply(&Action::Crash { node: node("C"), disk: DiskFate::Lost });
+    for name in ["A", "B"] {
+        (0..3).for_each(|_| world.apply(&Action::Disk { node: node(name), fault: DiskFault::CorruptStrong }));
+        world.apply(&Action::Crash { node: node(name), disk: DiskFate::Kept });
+    }
+    ["A", "B", "C"].iter().for_each(|name| world.apply(&Action::Restart { node: node(name) }));
+    world.apply(&Action::Disk { node: node("C"), fault: DiskFault::AlwaysSlow { sync: Duration::from_millis(600) } });
+    wait_for_seat(&mut world, "C", has_vote);
+    assert!(world.strong_states().all(|(_, status)| status.corruption.is_some()));
+}

@@ -110,6 +110,11 @@ impl Sending {
         self.id == id
     }
 
+    /// Returns whether only the acknowledgement of the last page is missing.
+    pub(super) fn has_sent_all(&self) -> bool {
+        self.page.as_ref().is_some_and(|page| page.is_last)
+    }
+
     /// Returns the size of the buffered changes.
     pub(super) const fn buffer_bytes(&self) -> usize {
         self.changed_bytes
@@ -145,7 +150,7 @@ impl Sending {
 
     /// Records changed rows.
     pub(super) fn note(&mut self, changes: &[Change]) {
-        if self.has_overflowed || self.page.as_ref().is_some_and(|page| page.is_last) {
+        if self.has_overflowed || self.has_sent_all() {
             return;
         }
         for (key, row) in changes {

@@ -59,8 +59,12 @@ impl Replica {
         let (now, bugs) = (context.now(), context.bugs());
         let full = self.pause_full_members(now);
         let waiting = self.raft.waiting_for_snapshot().chain(self.health.corrupt_peers());
-        let can_send =
-            |id: &SeatId| !self.health.is_corrupt() || self.health.may_send_corrupt_rows(&self.raft, *id, lost);
+        // The receiver may report the corrupt rows of a snapshot before it acknowledges the last page.
+        let can_send = |id: &SeatId| {
+            !self.health.is_corrupt()
+                || self.sending.get(id).is_some_and(Sending::has_sent_all)
+                || self.health.may_send_corrupt_rows(&self.raft, *id, lost)
+        };
         let waiting: Vec<SeatId> = waiting.filter(can_send).collect();
         self.sending
             .retain(|id, sending| waiting.contains(id) && !sending.is_abandoned(now, self.raft.is_heard(now, *id)));
