@@ -1,14 +1,12 @@
 // Nothing that axe-core looks for is wrong, on any screen, in either theme, wide or narrow.
 import assert from "node:assert/strict";
-import { readFile } from "node:fs/promises";
 import { describe, test } from "node:test";
+import { audit } from "./axe.mjs";
 import { pages } from "./pages.mjs";
 
-const RULES = { runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"] };
 const DESK = { viewport: { width: 1280, height: 800 } };
 const PHONE = { viewport: { width: 360, height: 780 }, hasTouch: true, isMobile: true };
 
-const axe = await readFile(new URL("node_modules/axe-core/axe.min.js", import.meta.url), "utf8");
 const onPage = pages({ pace: "1/10" });
 
 const pane = (name) => (page) => page.getByRole("button", { name, exact: true }).tap();
@@ -86,12 +84,10 @@ describe("nothing is wrong, in the light and in the dark, with", () => {
     test(name, () =>
       onPage(options, async (page) => {
         await lead(page);
-        // Sent by the browser's own wire: the page's policy lets no foreign script in.
-        await page.evaluate(axe);
         const found = [];
         for (const colorScheme of ["light", "dark"]) {
           await page.emulateMedia({ colorScheme });
-          const { violations } = await page.evaluate((rules) => window.axe.run(document, rules), RULES);
+          const violations = await audit(page);
           for (const { id, help, nodes } of violations) {
             found.push(`${colorScheme}: ${id}: ${help}: ${nodes.map(({ html }) => html.slice(0, 120)).join(" · ")}`);
           }

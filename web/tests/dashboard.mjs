@@ -1,14 +1,10 @@
 // What the tests of the dashboard's frame share.
 import assert from "node:assert/strict";
-import { readFile } from "node:fs/promises";
-
-const RULES = { runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"] };
-const axe = await readFile(new URL("node_modules/axe-core/axe.min.js", import.meta.url), "utf8");
+import { audit } from "./axe.mjs";
 
 /** Asserts that axe finds no violation, and that the page does not scroll sideways. */
 export async function assertAccessible(page) {
-  if (!(await page.evaluate(() => "axe" in window))) await page.evaluate(axe);
-  const { violations } = await page.evaluate((rules) => window.axe.run(document, rules), RULES);
+  const violations = await audit(page);
   const found = violations.map(({ id, nodes }) => `${id}: ${nodes.map(({ html }) => html.slice(0, 120)).join(" · ")}`);
   assert.deepEqual(found, [], page.url());
   assert.ok(await page.evaluate(() => document.body.scrollWidth <= innerWidth), `${page.url()} is too wide`);

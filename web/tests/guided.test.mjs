@@ -2,17 +2,16 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { describe, test } from "node:test";
+import { audit } from "./axe.mjs";
 import { open } from "./harness.mjs";
 import { shared } from "./pages.mjs";
 
 const PROJECTOR = { viewport: { width: 1280, height: 720 } };
 const LAPTOP = { viewport: { width: 1366, height: 650 } };
 const PHONE = { viewport: { width: 390, height: 844 }, hasTouch: true, isMobile: true };
-const RULES = { runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"] };
 const IDS = ["consistent-hashing", "quorums", "vector-clocks", "merkle-trees", "gossip", "hinted-handoff", "raft", "crdts"];
 
 const read = (/** @type {string} */ path) => readFile(new URL(path, import.meta.url), "utf8");
-const axe = await read("node_modules/axe-core/axe.min.js");
 const demos = Object.fromEntries(await Promise.all(IDS.map(async (id) => [id, JSON.parse(await read(`../demos/${id}.json`))])));
 /** The example of the manual. */
 const example = /```json\n(.*?)```/s.exec(await read("../../docs/demos.md"))[1];
@@ -35,8 +34,7 @@ const shows = (page, step) => page.locator(`.demo[data-state="still"][data-step=
 const sentence = (page) => page.locator(".demo-sentence").textContent();
 
 async function assertAccessible(page) {
-  await page.evaluate(axe);
-  const { violations } = await page.evaluate((rules) => window.axe.run(rules), RULES);
+  const violations = await audit(page);
   assert.deepEqual(violations.map(({ id, nodes }) => `${id}: ${nodes[0].html}`), []);
 }
 

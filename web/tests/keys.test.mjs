@@ -6,14 +6,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, before, describe, test } from "node:test";
 import { promisify } from "node:util";
+import { audit } from "./axe.mjs";
 import { ask, serveCluster, until } from "./cluster.mjs";
 import { launch, open, serveQuorate } from "./harness.mjs";
 
-const AXE_RULES = { runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"] };
 const DESK = { width: 1366, height: 800 };
 const JSON_TYPE = "application/json";
 const KEYSPACES = ["eventual", "strong"];
-const axe = await readFile(new URL("node_modules/axe-core/axe.min.js", import.meta.url), "utf8");
 
 let browser, cluster, page, problems;
 /** The node that the tests' own requests go to. */
@@ -77,8 +76,7 @@ async function discard() {
 }
 
 async function assertAccessible() {
-  await page.evaluate(axe);
-  const { violations } = await page.evaluate((rules) => window.axe.run(".keys-page", rules), AXE_RULES);
+  const violations = await audit(page, ".keys-page");
   assert.deepEqual(violations.map(({ id, nodes }) => `${id}: ${nodes.map((node) => node.html).join(" ")}`), []);
 }
 

@@ -2,17 +2,16 @@
 // unless a case calls `rewrite`. The table of all alerts is in web/src/dashboard/health/tests.rs.
 import assert from "node:assert/strict";
 import { execFile, spawnSync } from "node:child_process";
-import { mkdir, readFile } from "node:fs/promises";
+import { mkdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
+import { audit } from "./axe.mjs";
 import { ask, put, serveCluster, until } from "./cluster.mjs";
 import { launch, open, required } from "./harness.mjs";
 import { network } from "./proxy.mjs";
 
 const HEALTH = "**/api/v1/cluster/health";
 const SIBLINGS_KEY = "<b>it's $HOME";
-const RULES = { runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"] };
-const axe = await readFile(new URL("node_modules/axe-core/axe.min.js", import.meta.url), "utf8");
 const proxies = network();
 let browser, cluster, page, problems, first, second, third, disk;
 
@@ -46,8 +45,7 @@ async function run(part) {
 }
 
 async function assertAccessible() {
-  await page.evaluate(axe);
-  const { violations } = await page.evaluate((rules) => globalThis.axe.run(document, rules), RULES);
+  const violations = await audit(page);
   assert.deepEqual(violations.map(({ id, nodes }) => `${id}: ${nodes.map((node) => node.target)}`), []);
 }
 
