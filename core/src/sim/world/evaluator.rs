@@ -112,17 +112,29 @@ fn execute(program: &Program, snapshot: &Snapshot) -> Execution {
     Execution { writes, reply: Bytes::from(crate::wire::encode(&receipt)) }
 }
 
+/// Makes a program with several keys discover them one at a time. Returns the program to evaluate next, unless this one
+/// has them all. A byte after its script marks a replacement.
+fn discover_key(program: &Program) -> Option<Program> {
+    let Program { mut keys, watched, code } = Script::of(program)?.into_program();
+    let known = if program.code == code { 0 } else { program.keys.len() };
+    (keys.len() > known.max(1)).then(|| {
+        keys.truncate(known + 1);
+        Program { keys, watched, code: [&code[..], &[0]].concat().into() }
+    })
+}
+
 /// The evaluator of one host.
 #[derive(Clone, Debug)]
 pub(crate) struct Evaluator {
     rng: Rng,
+    discovers_keys: bool,
     /// The time until which requests may fail because of it.
     pub(crate) faulty_until: Time,
 }
 
 impl Evaluator {
-    pub(super) const fn new(rng: Rng) -> Self {
-        Self { rng, faulty_until: Time::ZERO }
+    pub(super) const fn new(rng: Rng, discovers_keys: bool) -> Self {
+        Self { rng, discovers_keys, faulty_until: Time::ZERO }
     }
 
     /// Runs the programs, or only the first few. Returns the result, and the time that it takes.
@@ -138,9 +150,10 @@ impl Evaluator {
         if is_faulty {
             self.faulty_until = now + RECOVERS_WITHIN;
         }
-        let evaluated = evaluation.run(|program, snapshot| {
+        let evaluated = evaluation.run_or_replace(|program, snapshot| {
             left = left.checked_sub(1)?;
-            Some(execute(program, snapshot))
+            let replacement = self.discovers_keys.then(|| discover_key(program)).flatten();
+            Some(replacement.map_or_else(|| Ok(execute(program, snapshot)), Err))
         });
         (evaluated, Duration::from_micros(delay_us))
     }

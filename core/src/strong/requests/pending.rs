@@ -1,5 +1,6 @@
 //! The table of requests in flight, with their states, timeouts and attempts.
 
+use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -17,7 +18,7 @@ use crate::strong::replica::Replica;
 use crate::strong::state_machine::Events;
 use crate::time::Time;
 use crate::transaction::{
-    Revision, StrongAnswer, StrongError, StrongKey, StrongQuery, StrongReply, StrongRequest, TransactionError,
+    Program, Revision, StrongAnswer, StrongError, StrongKey, StrongQuery, StrongReply, StrongRequest, TransactionError,
 };
 
 /// The time after which a forwarded request without a response is retried, possibly at another node.
@@ -76,6 +77,11 @@ impl Pending {
         }
     }
 
+    /// Replaces the program that a request evaluates. Returns false if the request has ended.
+    pub(super) fn replace_program(&mut self, number: Number, program: Box<Program>) -> bool {
+        self.by_number.get_mut(&number).map(|request| request.replacement = Some(program)).is_some()
+    }
+
     /// Returns whether there is no free slot for this kind of request. Watches have separate slots.
     pub(super) fn is_full(&self, query: &StrongQuery) -> bool {
         let taken = match query {
@@ -122,7 +128,7 @@ impl Pending {
         let (until, attempts) = (now + timeout, u32::from(self.was_proposed(&caller)));
         self.forwarded.in_flight.extend(caller.origin());
         self.until.insert((until, number));
-        self.by_number.insert(number, Request { caller, query, until, state: State::New, attempts });
+        self.by_number.insert(number, Request { caller, query, until, state: State::New, attempts, replacement: None });
         self.new.push(number);
     }
 

@@ -1,6 +1,6 @@
 //! Lets a request wait for its rows before the local replica serves it; see [`crate::prefetch`].
 
-use super::request::PAGE;
+use super::request::{PAGE, Request};
 use super::{Number, Requests};
 use crate::storage::{PageLimit, Space, Storage};
 use crate::strong::context::Context;
@@ -12,30 +12,30 @@ impl Requests {
     pub(super) fn is_loaded<S: Storage>(&mut self, context: &mut Context<S>, map: &Map, number: Number) -> bool {
         let Some(request) = self.pending.get(number) else { return true };
         let mut is_behind = false;
-        each_key(&request.query, |key| is_behind |= self.loading_keys.contains(key));
-        let is_loaded = context.is_loaded(|storage| prefetch(map, storage, &request.query)) && !is_behind;
+        each_key(request, |key| is_behind |= self.loading_keys.contains(key));
+        let is_loaded = context.is_loaded(|storage| prefetch(map, storage, request)) && !is_behind;
         if !is_loaded && request.query.is_proposal() {
-            each_key(&request.query, |key| _ = self.loading_keys.insert(key.clone()));
+            each_key(request, |key| _ = self.loading_keys.insert(key.clone()));
         }
         is_loaded
     }
 }
 
-fn each_key(query: &StrongQuery, mut visit: impl FnMut(&StrongKey)) {
-    match query {
+fn each_key(request: &Request, mut visit: impl FnMut(&StrongKey)) {
+    match &request.query {
         StrongQuery::Get { key, .. } => visit(key),
         StrongQuery::Read { keys, .. } => keys.iter().for_each(visit),
         StrongQuery::Transact { transaction, .. } => transaction.all_keys().for_each(visit),
-        StrongQuery::Run { program, .. } => {
+        _ if let Some(program) = request.program() => {
             program.keys.iter().chain(program.watched.iter().map(|watched| &watched.key)).for_each(visit);
         }
         _ => {}
     }
 }
 
-fn prefetch<S: Storage>(map: &Map, storage: &S, query: &StrongQuery) {
-    each_key(query, |key| _ = storage.get(Space::Strong, &map.generation.now(key)));
-    match query {
+fn prefetch<S: Storage>(map: &Map, storage: &S, request: &Request) {
+    each_key(request, |key| _ = storage.get(Space::Strong, &map.generation.now(key)));
+    match &request.query {
         StrongQuery::Get { key, at: Moment::At(at) } => _ = (map.time_of(storage, *at), map.get(storage, key, *at)),
         StrongQuery::List { range, limit, at } => {
             let at = if let Moment::At(revision) = at { *revision } else { map.state.revision };

@@ -126,9 +126,9 @@ impl Requests {
     /// Queues a program, or a transaction that shares a key with one. Returns false for any other request.
     pub(super) fn queue_for_keys(&mut self, number: Number, bugs: Planted) -> bool {
         let queues = &mut self.programs.queues;
-        match self.pending.get(number).map(|request| &request.query) {
-            Some(StrongQuery::Run { program, .. }) => queues.enqueue(number, Access::Exclusive, program.all_keys()),
-            Some(StrongQuery::Transact { transaction, .. })
+        match self.pending.get(number).map(|request| (request.program(), &request.query)) {
+            Some((Some(program), _)) => queues.enqueue(number, Access::Exclusive, program.all_keys()),
+            Some((_, StrongQuery::Transact { transaction, .. }))
                 if written_keys(transaction, bugs).any(|key| queues.is_contended(key)) =>
             {
                 queues.enqueue(number, Access::Shared, written_keys(transaction, bugs).cloned().collect());
@@ -206,8 +206,15 @@ impl Requests {
             let Some(keys) = queues.keys(number) else { continue };
             cost += (1 + keys.len()) * KEY_COST_BYTES;
             next.extend(queues.behind(number));
-            let query = self.pending.get(number).map(|request| &request.query);
-            let Some(StrongQuery::Run { name: Some(name), program }) = query else { continue };
+            // A replaced program keeps its position while the rows of its new keys are loaded.
+            let Some(request) = self.pending.get(number).filter(|request| request.state == State::Queued) else {
+                continue;
+            };
+            let (StrongQuery::Run { name: Some(name), program: original }, Some(program)) =
+                (&request.query, request.program())
+            else {
+                continue;
+            };
             // A retry must see the result of the original.
             if !queues.is_ready(number, Some(id)) || members.iter().any(|member| member.name.id == name.id) {
                 continue;
@@ -215,7 +222,7 @@ impl Requests {
             match read.add((replica.map(), &context.storage), clock_ms, program, keys) {
                 Ok(has_changed) => {
                     cost += program.code.len();
-                    members.push(Member { number, name: *name, fingerprint: fingerprint(program) });
+                    members.push(Member { number, name: *name, fingerprint: fingerprint(original) });
                     programs.push((program.clone(), has_changed));
                     queues.grant(number, id);
                 }
@@ -258,9 +265,17 @@ impl Requests {
     pub(in crate::strong) fn on_evaluated<S>(
         &mut self,
         context: &mut Context<S>,
-        Evaluated { id, effects }: Evaluated,
+        Evaluated { id, effects, replacement }: Evaluated,
     ) {
         let Some((_, mut batch)) = self.programs.evaluating.remove(&id) else { return };
+        let is_first_replaced = replacement.is_some() && effects.is_err();
+        if let Some(program) = replacement {
+            let Member { number, .. } = batch.members[effects.as_ref().map_or(0, |effects| effects.replies.len())];
+            let keys = program.all_keys();
+            if self.pending.replace_program(number, program) {
+                self.programs.queues.enqueue(number, Access::Exclusive, keys);
+            }
+        }
         let fits = |effects: Effects| {
             let is_within = self.programs.bytes + effects.bytes() <= limits::EVALUATION_BYTES_MAX;
             if is_within { Ok(effects) } else { Err(StrongError::Overloaded) }
@@ -273,7 +288,7 @@ impl Requests {
                 self.programs.evaluated.push((batch, effects));
                 self.programs.has_new_effects = true;
             }
-            Err(error) => self.reject_batch(context, &batch, 1, &error),
+            Err(error) => self.reject_batch(context, &batch, usize::from(!is_first_replaced), &error),
         }
     }
 
@@ -302,8 +317,8 @@ impl Requests {
         }
         let ops = effects.ops(replica.clock_ms(context.now()), &batch.versions, context.bugs());
         let transaction = Transaction { conditions: batch.guards(context.bugs()), ..Transaction::of(ops) };
-        let has_large_replies = effects.reply_bytes > FULL_DISK_REPLY_BYTES_MAX;
-        if replica.lacks_space_for(context, &transaction) || has_large_replies && replica.is_short_of_space(context) {
+        let needs_space = effects.has_put() || effects.reply_bytes > FULL_DISK_REPLY_BYTES_MAX;
+        if replica.lacks_space_for(context, &transaction) || needs_space && replica.is_short_of_space(context) {
             // Several programs are evaluated again, one by one.
             return self.reject_batch(context, &batch, usize::from(batch.members.len() == 1), &StrongError::Full);
         }

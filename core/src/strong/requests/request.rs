@@ -12,7 +12,7 @@ use crate::storage::PageLimit;
 use crate::strong::context::Context;
 use crate::strong::interface::Output;
 use crate::time::Time;
-use crate::transaction::{Changed, Found, Revision, StrongError, StrongKey, StrongQuery, StrongReply};
+use crate::transaction::{Changed, Found, Program, Revision, StrongError, StrongKey, StrongQuery, StrongReply};
 
 /// The local number of a request.
 pub(in crate::strong) type Number = u64;
@@ -79,6 +79,16 @@ pub(super) struct Request {
     pub(super) state: State,
     /// The number of times that it was forwarded or proposed.
     pub(super) attempts: u32,
+    /// What this node evaluates in place of the query's program, once that has discovered further keys.
+    pub(super) replacement: Option<Box<Program>>,
+}
+
+impl Request {
+    /// Returns the program to evaluate, if the query has one.
+    pub(super) fn program(&self) -> Option<&Program> {
+        let StrongQuery::Run { program, .. } = &self.query else { return None };
+        Some(self.replacement.as_deref().unwrap_or(program))
+    }
 }
 
 /// The response format of a watch request.

@@ -1,5 +1,6 @@
 //! The evaluation of programs: the state that they see, and how their changes combine into one log entry.
 
+use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
@@ -75,6 +76,8 @@ pub struct Evaluated {
     pub(crate) id: u64,
     /// The effects of the programs that ran, or the reason why the first one is rejected.
     pub(crate) effects: Result<Effects, StrongError>,
+    /// What to evaluate in place of the first program that did not run. That one is then not rejected.
+    pub(crate) replacement: Option<Box<Program>>,
 }
 
 impl Evaluation {
@@ -87,19 +90,39 @@ impl Evaluation {
     /// entry, or when `execute` returns `None`. The remaining programs are evaluated later; if none ran, the first one
     /// is rejected as overloaded. `execute` must have no side effects, because a program may be evaluated again.
     pub fn run(self, mut execute: impl FnMut(&Program, &Snapshot) -> Option<Execution>) -> Evaluated {
+        self.run_or_replace(|program, snapshot| execute(program, snapshot).map(Ok))
+    }
+
+    /// Like [`Self::run`], for programs that discover their keys while they run. If one needs a key that it has not
+    /// declared, `execute` returns a program to evaluate in its place. The request keeps its position in the queues of
+    /// its keys, so later requests cannot change the values that led to the new key.
+    pub fn run_or_replace(
+        self,
+        mut execute: impl FnMut(&Program, &Snapshot) -> Option<Result<Execution, Program>>,
+    ) -> Evaluated {
         let Self { id, mut snapshot, programs } = self;
-        let (mut effects, mut rejection) = (Effects::default(), StrongError::Overloaded);
+        let (mut effects, mut rejection, mut replacement) = (Effects::default(), StrongError::Overloaded, None);
         for (program, had_changed) in programs {
             let is_changed = |watched: &Watched| effects.changes.contains_key(&watched.key);
             snapshot.has_watched_change = had_changed || program.watched.iter().any(is_changed);
-            let Some(execution) = execute(&program, &snapshot) else { break };
+            let execution = match execute(&program, &snapshot) {
+                Some(Ok(execution)) => execution,
+                Some(Err(next)) => {
+                    match next.validate() {
+                        Ok(()) => replacement = Some(Box::new(next)),
+                        Err(error) => rejection = error.into(),
+                    }
+                    break;
+                }
+                None => break,
+            };
             if let Err(error) = effects.check(&program, &execution) {
                 rejection = error.into();
                 break;
             }
             effects.add(&mut snapshot, execution);
         }
-        Evaluated { id, effects: if effects.replies.is_empty() { Err(rejection) } else { Ok(effects) } }
+        Evaluated { id, effects: if effects.replies.is_empty() { Err(rejection) } else { Ok(effects) }, replacement }
     }
 }
 
@@ -128,6 +151,11 @@ pub(crate) struct Effects {
 impl Effects {
     pub(crate) const fn bytes(&self) -> usize {
         self.written_bytes + self.reply_bytes
+    }
+
+    /// Returns whether a value was written, even if it was deleted afterwards.
+    pub(crate) fn has_put(&self) -> bool {
+        self.changes.values().any(|change| change.was_put)
     }
 
     /// Checks that an execution keeps to its keys, and fits into the same log entry.

@@ -307,7 +307,7 @@ impl Host {
             has_blind_leaders: setting.blind_leaders,
             sync_max: setting.sync_max,
             rng: stream("process"),
-            evaluator: Evaluator::new(stream("evaluator")),
+            evaluator: Evaluator::new(stream("evaluator"), super::slow_reads::SLOW_READ_SEEDS.contains(&setting.seed)),
             drive,
             node,
         }
