@@ -1,13 +1,15 @@
-//! The offset between the wall clock and the group's clock, on which expiry times are stored.
+//! The clocks of an evaluation. Expiry times are stored on the group's clock, which has an offset from the wall clock.
 //!
 //! A snapshot's two readings are truncated to milliseconds, and the wall clock is read later. So their difference jitters,
 //! and `PEXPIRETIME` would not return the argument of `PEXPIREAT`. The process therefore keeps one offset for as long as
 //! the readings agree with it.
 
 use std::ops::RangeInclusive;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::time::{Duration, UNIX_EPOCH};
 
 use quorate_core::transaction::Snapshot;
+use rustix::time::{ClockId, clock_gettime};
 
 /// The errors of a measured offset that truncation and scheduling explain, in milliseconds. Beyond them, a clock has been
 /// set or the leader has changed.
@@ -29,6 +31,24 @@ pub(crate) fn now_ms(snapshot: &Snapshot) -> i64 {
 fn offset_ms(kept_ms: i64, snapshot: &Snapshot) -> i64 {
     let measured_ms = 0_i64.saturating_add_unsigned(snapshot.wall.0).saturating_sub_unsigned(snapshot.clock_ms);
     if JITTER_MS.contains(&measured_ms.saturating_sub(kept_ms)) { kept_ms } else { measured_ms }
+}
+
+/// Returns the Unix time in microseconds. Each result is later than the one before, unless the clock was set back by
+/// more than a second. Scripts use it as a unique member of a sorted set.
+pub(crate) fn unique_us() -> u64 {
+    static LAST_US: AtomicU64 = AtomicU64::new(0);
+    let mut next_us = 0;
+    LAST_US.update(Ordering::Relaxed, Ordering::Relaxed, |last_us| {
+        let now_us = UNIX_EPOCH.elapsed().unwrap_or_default().as_micros() as u64;
+        next_us = if (now_us..now_us + 1_000_000).contains(&last_us) { last_us + 1 } else { now_us };
+        next_us
+    });
+    next_us
+}
+
+/// Returns the CPU time of this thread. Unlike wall-clock time, it does not fail small scripts on a busy machine.
+pub(crate) fn cpu_time() -> Duration {
+    clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default()
 }
 
 #[cfg(test)]

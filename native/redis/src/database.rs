@@ -1,18 +1,20 @@
 //! The keys as a batch sees them: a snapshot, the batch's own changes, and its remaining budget.
 
-use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_core::change::CrdtType;
-use quorate_core::limits::TRANSACTION_BYTES_MAX;
+use quorate_core::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_READ_BYTES_MAX};
 use quorate_core::transaction::{Item, Snapshot, StrongKey, Write};
 use quorate_core::value::Value;
 use xxhash_rust::xxh64::xxh64;
 
+use crate::batch::Batch;
+use crate::budget::{Budget, Excess};
 use crate::clock;
+use crate::discovery::Discovery;
 use crate::error::Error;
 use crate::key::strong_key;
 use crate::limits::{BATCH_WORK_MAX, MEMBERS_MAX};
@@ -28,17 +30,10 @@ const MEMBER_WORK: usize = 50;
 const MEMBER_CODING_WORK: usize = 150;
 /// The bytes that one unit of work copies or compares.
 const BYTES_PER_WORK: usize = 8;
-
-/// The result of a command in a batch that has exceeded a limit. The batch is discarded.
-const EXHAUSTED: Error = Error::fixed("ERR the request exceeds a limit");
-
-/// A limit that a batch has exceeded.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Excess {
-    Work,
-    WrittenBytes,
-    ReplyBytes,
-}
+/// Most work of steps that share a batch. Alone, each would decode and encode its collections again.
+const SHARED_WORK_MAX: usize = BATCH_WORK_MAX / (1 + MEMBER_CODING_WORK / MEMBER_WORK);
+/// An upper bound of the bytes that encoding adds to a member.
+const MEMBER_OVERHEAD_BYTES: usize = 64;
 
 /// The value of a key. It is decoded when a command first needs it, and encoded once, at the end of the batch.
 #[derive(Clone, Debug)]
@@ -102,25 +97,14 @@ struct Slot {
 }
 
 impl Slot {
-    fn written_bytes(&self) -> usize {
-        self.entry.as_ref().filter(|_| self.was_written).map_or(0, |entry| entry.bytes)
+    /// Returns a lower bound of the size of its written value, or an upper bound for a shared batch.
+    fn written_bytes(&self, is_shared: bool) -> usize {
+        let overhead = if is_shared { MEMBER_OVERHEAD_BYTES } else { 0 };
+        let bytes = |entry: &Entry| {
+            entry.bytes + if matches!(entry.content, Content::Changed(_)) { entry.members * overhead } else { 0 }
+        };
+        self.entry.as_ref().filter(|_| self.was_written).map_or(0, bytes)
     }
-}
-
-/// The remaining budget of a batch. Once a limit is exceeded, it stays so.
-struct Budget(Cell<Result<usize, Excess>>);
-
-impl Budget {
-    fn charge(&self, work: usize) -> Result<(), Error> {
-        self.0.update(|left| left?.checked_sub(work).ok_or(Excess::Work));
-        self.0.get().map(drop).map_err(|_| EXHAUSTED)
-    }
-}
-
-/// The state to which [`Database::roll_back`] returns.
-pub(crate) struct Savepoint {
-    slots: BTreeMap<StrongKey, Slot>,
-    written_bytes: usize,
 }
 
 /// What a write does to the expiry time.
@@ -138,9 +122,13 @@ pub(crate) struct Database<'a> {
     slots: BTreeMap<StrongKey, Slot>,
     /// The sum of [`Slot::written_bytes`].
     written_bytes: usize,
-    budget: Budget,
+    /// The highest that sum has been.
+    written_bytes_peak: usize,
+    is_shared: bool,
+    pub(crate) budget: Budget,
+    pub(crate) discovery: &'a mut Discovery,
     now_ms: i64,
-    /// The keys that may be used, in order. The snapshot knows nothing of the others.
+    /// The keys that the running command may use, in order.
     pub(crate) declared: Vec<StrongKey>,
     /// The number of the selected database.
     pub(crate) selected: u8,
@@ -152,12 +140,16 @@ pub(crate) struct Database<'a> {
 }
 
 impl<'a> Database<'a> {
-    pub(crate) fn new(snapshot: &'a Snapshot, protocol: Protocol, string_bytes_max: usize, seed: u64) -> Self {
+    pub(crate) fn new(snapshot: &'a Snapshot, batch: &Batch, discovery: &'a mut Discovery) -> Self {
+        let (&Batch { protocol, string_bytes_max, seed, .. }, is_shared) = (batch, batch.is_shared());
         Self {
             snapshot,
             slots: BTreeMap::new(),
             written_bytes: 0,
-            budget: Budget(Cell::new(Ok(BATCH_WORK_MAX))),
+            written_bytes_peak: 0,
+            is_shared,
+            budget: Budget::new(if is_shared { SHARED_WORK_MAX } else { BATCH_WORK_MAX }),
+            discovery,
             now_ms: clock::now_ms(snapshot),
             declared: Vec::new(),
             selected: 0,
@@ -179,18 +171,16 @@ impl<'a> Database<'a> {
         self.budget.charge(work)
     }
 
-    pub(crate) fn work_left(&self) -> usize {
-        self.budget.0.get().unwrap_or(0)
+    pub(crate) const fn work_left(&self) -> usize {
+        self.budget.work_left()
     }
 
-    /// Returns whether the batch has exceeded a limit, and so will be discarded.
-    pub(crate) fn is_exhausted(&self) -> bool {
-        self.budget.0.get().is_err()
-    }
-
-    /// Records that the batch has exceeded a limit.
-    pub(crate) fn exceed(&self, excess: Excess) {
-        self.budget.0.update(|left| left.and(Err(excess)));
+    /// Sets the keys that the next command may use.
+    pub(crate) fn declare<'k>(&mut self, keys: impl Iterator<Item = (u8, &'k Bytes)>) -> Result<(), Error> {
+        let keys: Result<_, _> = keys.map(|(database, key)| strong_key(database, key)).collect();
+        self.declared = keys.map_err(|error| self.budget.reject(error))?;
+        self.declared.sort_unstable();
+        Ok(())
     }
 
     /// Parses an operand of `INCRBYFLOAT`, and charges for the software arithmetic on it.
@@ -214,7 +204,7 @@ impl<'a> Database<'a> {
         self.charge(KEY_WORK + key.len())?;
         let key = strong_key(self.selected, key)?;
         if self.declared.binary_search(&key).is_err() {
-            return Err(Error::new(format_args!("the key '{}' is not declared: pass it in KEYS", key.text())));
+            return Err(self.budget.reject(Error::new(format_args!("the key '{}' is not declared", key.text()))));
         }
         let items = &self.snapshot.items;
         let load = |key: &StrongKey| Slot { entry: items.get(key).map(Entry::stored), ..Slot::default() };
@@ -223,11 +213,12 @@ impl<'a> Database<'a> {
 
     /// Changes a slot, and keeps the count of written bytes.
     fn update<T>(&mut self, key: &[u8], change: impl FnOnce(&mut Slot) -> T) -> Result<T, Error> {
-        let slot = self.slot(key)?;
-        let (before, result, after) = (slot.written_bytes(), change(slot), slot.written_bytes());
+        let (is_shared, slot) = (self.is_shared, self.slot(key)?);
+        let (before, result, after) = (slot.written_bytes(is_shared), change(slot), slot.written_bytes(is_shared));
         self.written_bytes = self.written_bytes - before + after;
+        self.written_bytes_peak = self.written_bytes_peak.max(self.written_bytes);
         if self.written_bytes > TRANSACTION_BYTES_MAX {
-            self.exceed(Excess::WrittenBytes);
+            self.budget.exceed(Excess::WrittenBytes);
         }
         Ok(result)
     }
@@ -271,7 +262,7 @@ impl<'a> Database<'a> {
                 _ => (entry.bytes / 8).min(2 * MEMBERS_MAX),
             };
             budget.charge(items * MEMBER_CODING_WORK)?;
-            let object = Object::decode(value)?;
+            let object = Object::decode(value).map_err(|error| budget.reject(error))?;
             entry.members = object.size().map_or(0, |(members, _)| members);
             entry.content = Content::Decoded(value.clone(), Rc::new(object));
         }
@@ -315,7 +306,7 @@ impl<'a> Database<'a> {
         if object.is_empty_collection() {
             return self.delete(key).map(drop);
         }
-        object.check_size(self.string_bytes_max)?;
+        object.check_size(self.string_bytes_max).map_err(|error| self.budget.reject(error))?;
         if self.has_passed(expiry) {
             return self.delete(key).map(drop);
         }
@@ -383,21 +374,28 @@ impl<'a> Database<'a> {
         self.slots.get(key).is_some_and(|slot| slot.was_deleted || slot.was_written || slot.was_renewed)
     }
 
-    pub(crate) fn savepoint(&self) -> Savepoint {
-        // A failure shows at the next access to a key.
-        let _ = self.charge(self.slots.len() * KEY_WORK);
-        Savepoint { slots: self.slots.clone(), written_bytes: self.written_bytes }
-    }
-
-    pub(crate) fn roll_back(&mut self, Savepoint { slots, written_bytes }: Savepoint) {
-        (self.slots, self.written_bytes) = (slots, written_bytes);
+    /// Returns whether one of the steps might read or write too much if it ran alone.
+    fn is_near_size_limit(&self) -> bool {
+        let items = self.slots.keys().filter_map(|key| self.snapshot.items.get(key));
+        let read_bytes: usize = items.map(|item| item.value.bytes.len()).sum();
+        let key_bytes: usize = self.slots.keys().map(|key| 2 * key.as_bytes().len()).sum();
+        self.written_bytes_peak + key_bytes > TRANSACTION_BYTES_MAX
+            || self.written_bytes_peak + read_bytes > TRANSACTION_READ_BYTES_MAX
     }
 
     /// Returns the changes of the batch, or the limit that it has exceeded.
     pub(crate) fn into_writes(self) -> Result<Vec<(StrongKey, Write)>, Excess> {
-        self.budget.0.get()?;
+        if self.is_shared && self.is_near_size_limit() {
+            return Err(Excess::WrittenBytes);
+        }
+        self.budget.finish()?;
         let (mut writes, mut bytes) = (Vec::new(), 0);
         for (key, Slot { entry, was_deleted, was_written, was_renewed }) in self.slots {
+            // A value that is deleted again was written all the same, for `WATCH` and for a full disk.
+            if was_written && entry.is_none() {
+                bytes += key.as_bytes().len();
+                writes.push((key.clone(), Write::Put(Item { value: Value::json(""), deadline_ms: None })));
+            }
             let write = match entry {
                 Some(entry) if was_written => Some(Write::Put(entry.into_item())),
                 Some(entry) if was_renewed => Some(Write::Expire(entry.deadline_ms)),

@@ -25,6 +25,13 @@ impl Error {
         Self(format!("ERR {message}").into())
     }
 
+    /// Returns the response of an `EXEC` that this error has aborted.
+    #[must_use]
+    pub fn discarding_transaction(&self) -> Self {
+        let reason = self.0.strip_prefix("ERR ").unwrap_or(&self.0);
+        Self(format!("EXECABORT Transaction discarded because of: {reason}").into())
+    }
+
     /// Creates the error for a wrong number of arguments.
     #[must_use]
     pub fn arity(command: &str) -> Self {

@@ -56,10 +56,10 @@ fn startup_error(directory: &str) -> String {
 }
 
 /// A tmpfs mount. Tests that need one are skipped without permission to mount.
-struct Mount(PathBuf);
+pub(crate) struct Mount(pub(crate) PathBuf);
 
 impl Mount {
-    fn new(path: PathBuf) -> Option<Self> {
+    pub(crate) fn new(path: PathBuf) -> Option<Self> {
         fs::create_dir(&path).expect("makes");
         let made = mount(&["-t", "tmpfs", "-o", "size=1g", "tmpfs"], &path);
         if !made {
@@ -68,7 +68,7 @@ impl Mount {
         made.then_some(Self(path))
     }
 
-    fn remount(&self, options: &str) {
+    pub(crate) fn remount(&self, options: &str) {
         assert!(mount(&["-o", &format!("remount,{options}")], &self.0));
     }
 }

@@ -163,9 +163,9 @@ impl RandomChoice {
             db.charge(count * CHOICE_WORK)?;
             (0..count).map(|_| pairs[db.random_below(pairs.len())].clone()).collect()
         } else {
-            return Err(Error::new(format_args!(
+            return Err(db.budget.reject(Error::new(format_args!(
                 "value is out of range: a negative count may ask for at most {RANDOM_MEMBERS_MAX} members"
-            )));
+            ))));
         };
         let mut chosen = chosen.into_iter();
         Ok(match self.count {

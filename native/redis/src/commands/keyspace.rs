@@ -50,8 +50,6 @@ fn exists(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
 }
 
 fn del(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
-    // Fails before the first deletion if a script has not declared a key.
-    exists(db, args)?;
     args[1..].iter().map(|key| db.delete(key).map(i64::from)).sum::<Result<_, _>>().map(Reply::Integer)
 }
 
@@ -63,7 +61,7 @@ fn type_of(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
 fn memory_usage(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
     if !args[1].eq_ignore_ascii_case(b"usage") {
         let given = String::from_utf8_lossy(&args[1]);
-        return Err(Error::new(format_args!("unknown subcommand '{given:.128}'. Supported: USAGE")));
+        return Err(db.budget.reject(Error::new(format_args!("unknown subcommand '{given:.128}'. Supported: USAGE"))));
     }
     let [_, _, key, options @ ..] = args else { return Err(Error::arity("memory|usage")) };
     for option in options.chunks(2) {

@@ -40,9 +40,9 @@ pub(super) fn lcs(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error>
     let (first, second) = (db.string_or_empty(&args[1])?, db.string_or_empty(&args[2])?);
     let cells = first.len().saturating_mul(second.len());
     if cells > LCS_CELLS_MAX {
-        return Err(Error::new(format_args!(
+        return Err(db.budget.reject(Error::new(format_args!(
             "String too long for LCS: the product of the lengths exceeds {LCS_CELLS_MAX}"
-        )));
+        ))));
     }
     db.charge((cells + first.len() + second.len()) * CELL_WORK)?;
     let runs = common_runs(&first, &second);

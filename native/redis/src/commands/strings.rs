@@ -213,7 +213,13 @@ pub(super) fn overwrite(
 }
 
 fn check_length(db: &Database<'_>, length: usize) -> Result<(), Error> {
-    if length > db.string_bytes_max { Err(string_too_large(db.string_bytes_max)) } else { Ok(()) }
+    /// Above this size, Redis has the same error.
+    const REDIS_STRING_BYTES_MAX: usize = 512 * 1_024 * 1_024;
+    if length <= db.string_bytes_max {
+        return Ok(());
+    }
+    let error = string_too_large(db.string_bytes_max);
+    Err(if length > REDIS_STRING_BYTES_MAX { error } else { db.budget.reject(error) })
 }
 
 #[cfg(test)]

@@ -2,14 +2,16 @@
 
 use bytes::Bytes;
 use mlua::{Lua, MultiValue, Value};
+use quorate_core::transaction::StrongKey;
 
+use super::budget::Limit;
 use super::native::{Call, Context, Library, as_number, field, raise};
 use super::{resp, source};
 use crate::commands;
 use crate::database::Database;
 use crate::error::Error;
-use crate::key::strong_key;
-use crate::number::{format_double, integer};
+use crate::key::database_number;
+use crate::number::format_double;
 use crate::reply::{Protocol, Reply};
 use crate::spec::Access;
 use crate::version::REDIS_VERSION;
@@ -27,9 +29,18 @@ const CONSTANTS: [(&str, u32); 10] = [
     ("REDIS_VERSION_NUM", 0x07_02_00),
 ];
 
-/// The commands that scripts are most likely to try, but that block or concern a connection, a node or a whole database.
-const NOT_ALLOWED: &str = "auth blmove blpop brpop brpoplpush bzpopmax bzpopmin client cluster config dbsize discard eval \
-    eval_ro evalsha evalsha_ro exec flushall flushdb function hello info keys multi randomkey scan script unwatch wait watch";
+/// The commands that Redis does not allow in scripts.
+const NOT_ALLOWED: &str = "acl auth bgrewriteaof bgsave blmove blpop brpop brpoplpush bzpopmax bzpopmin client config \
+    debug discard eval eval_ro evalsha evalsha_ro exec failover fcall fcall_ro function hello latency module monitor \
+    multi psubscribe psync punsubscribe quit replconf replicaof reset role save script shutdown slaveof ssubscribe \
+    subscribe sunsubscribe sync unsubscribe unwatch wait watch";
+/// The commands that scripts can call only on Redis.
+const UNSUPPORTED: &str = "asking bitfield bitfield_ro bitop blmpop bzmpop cluster command dbsize dump flushall flushdb \
+    geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch \
+    geosearchstore info keys lastsave lolwut migrate object pfadd pfcount pfdebug pfmerge pfselftest publish pubsub \
+    randomkey readonly readwrite restore restore-asking scan slowlog sort sort_ro spublish swapdb xack xadd xautoclaim \
+    xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup xrevrange xsetid xtrim zdiff zdiffstore zinter \
+    zintercard zinterstore zunion zunionstore";
 
 const WRONG_ARITY: Error = Error::fixed("ERR Wrong number of args calling Redis command from script");
 const WRONG_ARGUMENTS: &str = "ERR wrong number or type of arguments";
@@ -87,12 +98,20 @@ fn error_reply(call: &Call<'_>) -> mlua::Result<Value> {
 
 /// Runs the commands of one script.
 pub(super) struct Commands<'a, 'b> {
-    pub(super) db: &'a mut Database<'b>,
-    pub(super) context: &'a Context,
-    pub(super) is_read_only: bool,
+    db: &'a mut Database<'b>,
+    context: &'a Context,
+    is_read_only: bool,
+    /// The stored names of `KEYS`, in order.
+    declared: Vec<StrongKey>,
+    /// The result of `TIME`, which does not advance during a script.
+    time_us: Option<u64>,
 }
 
-impl Commands<'_, '_> {
+impl<'a, 'b> Commands<'a, 'b> {
+    pub(super) fn new(db: &'a mut Database<'b>, context: &'a Context, is_read_only: bool) -> Self {
+        Self { declared: std::mem::take(&mut db.declared), db, context, is_read_only, time_us: None }
+    }
+
     /// Implements `redis.call`, which raises an error response, and `redis.pcall`, which returns it.
     pub(super) fn call(&mut self, lua: &Lua, values: MultiValue, raises: bool) -> mlua::Result<Value> {
         let (budget, protocol) = (&self.context.budget, self.context.protocol.get());
@@ -100,6 +119,9 @@ impl Commands<'_, '_> {
             Some(args) => self.execute(&args),
             None => Err(Error::fixed("ERR Lua redis lib command arguments must be strings or integers")),
         };
+        if self.db.budget.is_exhausted() {
+            return Err(budget.exceed(Limit::Unsupported("a command was rejected")));
+        }
         let reply = match Reply::from(result) {
             Reply::Error(error) if raises => return Err(raise(error)),
             reply => reply,
@@ -130,34 +152,35 @@ impl Commands<'_, '_> {
         if self.is_read_only && spec.access == Access::Write {
             return Err(Error::fixed("ERR Write commands are not allowed from read-only scripts."));
         }
-        // Checked first, so that a command on several keys does not stop halfway.
-        for (database, key) in spec.keys_of(self.db.selected, args) {
-            if self.db.declared.binary_search(&strong_key(database, key)?).is_err() {
-                let key = String::from_utf8_lossy(key);
-                return Err(Error::new(format_args!(
-                    "Script attempted to access the key '{key}', which is not in KEYS"
-                )));
-            }
+        self.db.declare(spec.keys_of(self.db.selected, args))?;
+        for key in self.db.declared.iter().filter(|key| self.declared.binary_search(key).is_err()) {
+            self.db.discovery.add(key, spec.access == Access::Write).map_err(|error| self.db.budget.reject(error))?;
         }
         self.db.protocol = self.context.protocol.get();
         (spec.run)(self.db, args)
     }
 
-    fn execute_without_keys(&self, name: &[u8], args: &[Bytes]) -> Result<Reply, Error> {
-        let name = String::from_utf8_lossy(&name[..name.len().min(16)]).to_ascii_lowercase();
+    fn execute_without_keys(&mut self, name: &[u8], args: &[Bytes]) -> Result<Reply, Error> {
+        let name = String::from_utf8_lossy(&name[..name.len().min(32)]).to_ascii_lowercase();
         match (name.as_str(), args) {
             ("ping", []) => Ok(Reply::Status("PONG".into())),
             ("ping" | "echo", [message]) => Ok(Reply::Bulk(message.clone())),
             ("time", []) => {
-                let parts = [self.db.now_ms() / 1_000, self.db.now_ms() % 1_000 * 1_000];
+                let time_us = *self.time_us.get_or_insert_with(|| self.db.discovery.next_time_us());
+                let parts = [time_us / 1_000_000, time_us % 1_000_000];
                 Ok(Reply::Array(parts.map(|part| Reply::text(part.to_string())).into()))
             }
-            ("select", [number]) if integer(number)? == i64::from(self.db.selected) => Ok(Reply::OK),
-            ("select", [_]) => Err(Error::fixed("ERR a script cannot change the database: send SELECT before it")),
+            ("select", [number]) => {
+                self.db.selected = database_number(number)?;
+                Ok(Reply::OK)
+            }
             ("ping", _) => Err(Error::arity("ping")),
             ("echo" | "time" | "select", _) => Err(WRONG_ARITY),
             (name, _) if NOT_ALLOWED.split(' ').any(|known| known == name) => {
                 Err(Error::fixed("ERR This Redis command is not allowed from script"))
+            }
+            (name, _) if UNSUPPORTED.split(' ').any(|known| known == name) => {
+                Err(self.db.budget.reject(Error::new(format_args!("the '{name}' command is not supported in scripts"))))
             }
             _ => Err(Error::fixed("ERR Unknown Redis command called from script")),
         }

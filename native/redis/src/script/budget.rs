@@ -5,8 +5,8 @@ use std::fmt;
 use std::time::{Duration, Instant};
 
 use mlua::Lua;
-use rustix::time::{ClockId, clock_gettime};
 
+use crate::clock::cpu_time;
 use crate::limits::{BATCH_SCRIPT_TIME_MAX, SCRIPT_MEMORY_MAX, SCRIPT_TIME_MAX};
 
 /// A limit that aborts a script.
@@ -15,6 +15,8 @@ pub(super) enum Limit {
     Time,
     BatchTime,
     Memory,
+    /// The script needs something that only Redis has.
+    Unsupported(&'static str),
 }
 
 impl fmt::Display for Limit {
@@ -23,9 +25,10 @@ impl fmt::Display for Limit {
             Self::Time => write!(f, "the script exceeded {} ms of CPU time", SCRIPT_TIME_MAX.as_millis()),
             Self::BatchTime => write!(
                 f,
-                "the script exceeded the {} ms of CPU time that a pipeline or transaction has for all its scripts",
+                "the script exceeded the {} ms of CPU time that a transaction has for all its scripts",
                 BATCH_SCRIPT_TIME_MAX.as_millis()
             ),
+            Self::Unsupported(reason) => f.write_str(reason),
             Self::Memory => write!(f, "the script exceeded {} MiB of memory", SCRIPT_MEMORY_MAX >> 20),
         }
     }
@@ -103,9 +106,4 @@ impl Budget {
         self.check(lua, 0)?;
         lua.set_memory_limit(self.memory_max.get()).map(drop)
     }
-}
-
-/// Returns the CPU time of this thread. Unlike wall-clock time, it does not fail small scripts on a busy machine.
-fn cpu_time() -> Duration {
-    clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default()
 }

@@ -15,6 +15,7 @@ use super::source::{self, Compiled};
 use super::{bit, json, random, resp, strings};
 use crate::database::Database;
 use crate::error::Error;
+use crate::limits::SCRIPT_BYTES_MAX;
 use crate::reply::Protocol;
 
 /// The instructions between two checks of the time. They are few, because one can copy or compare megabytes.
@@ -124,7 +125,7 @@ impl Interpreter {
             }
             self.globals.raw_set(name, table)?;
         }
-        let commands = &RefCell::new(Commands { db, context, is_read_only: is_read_only || invocation.is_read_only });
+        let commands = &RefCell::new(Commands::new(db, context, is_read_only || invocation.is_read_only));
         let (is_ok, value): (bool, Value) = lua.scope(|scope| {
             for (name, raises) in [("call", true), ("pcall", false)] {
                 let call = move |lua: &Lua, args| commands.borrow_mut().call(lua, args, raises);
@@ -187,6 +188,9 @@ fn install_internal(internal: &Library<'_>, is_modified: Rc<Cell<bool>>) -> mlua
         Ok(())
     })?;
     internal.add("is_aborted", |call| Ok(call.context.budget.is_exceeded()))?;
+    internal.add("lacks_library", |call| {
+        call.unsupported("the libraries cmsgpack and struct are not available: use cjson or the string functions")
+    })?;
     internal.add("on_error", |call| {
         call.context.error_position.set(native::position(call.lua, true));
         Ok(call.value(1).clone())
@@ -196,6 +200,9 @@ fn install_internal(internal: &Library<'_>, is_modified: Rc<Cell<bool>>) -> mlua
 
 fn load_string(call: &Call<'_>) -> mlua::Result<MultiValue> {
     let code = call.string(1)?;
+    if code.as_bytes().len() > SCRIPT_BYTES_MAX {
+        call.unsupported("the code of loadstring is too large")?;
+    }
     let name = if call.value(2).is_nil() { code.clone() } else { call.string(2)? };
     let name: Vec<u8> = name.as_bytes().iter().copied().take_while(|byte| *byte != 0).take(80).collect();
     let loaded = source::load(call.lua, &code.as_bytes(), &String::from_utf8_lossy(&name));

@@ -9,6 +9,9 @@ use super::native::{Call, Library, as_number, type_name};
 const DEPTH_MAX: usize = 1_000;
 /// An array with a higher index than this must be at least half full.
 const SPARSE_INDEX_MAX: f64 = 10.0;
+/// The functions that configure Redis's `cjson`.
+const SETTINGS: &str = "decode_invalid_numbers decode_max_depth encode_invalid_numbers encode_keep_buffer \
+    encode_max_depth encode_number_precision encode_sparse_array new";
 /// The bytes that have a short escape sequence, with its letter.
 const ESCAPES: [(u8, u8); 8] =
     [(b'"', b'"'), (b'\\', b'\\'), (b'/', b'/'), (8, b'b'), (b'\t', b't'), (b'\n', b'n'), (12, b'f'), (b'\r', b'r')];
@@ -17,6 +20,9 @@ pub(super) fn install(cjson: &Library<'_>) -> mlua::Result<()> {
     let check_count =
         |call: &Call<'_>| if call.args.len() == 1 { Ok(()) } else { Err(call.bad_argument(1, "expected 1 argument")) };
     cjson.table.raw_set("null", Value::NULL)?;
+    for name in SETTINGS.split(' ') {
+        cjson.add(name, |call| call.unsupported("the settings of cjson are not available"))?;
+    }
     cjson.add("encode", move |call| {
         check_count(call)?;
         let mut encoder = Encoder { call, out: Vec::new() };

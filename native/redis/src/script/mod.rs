@@ -30,6 +30,7 @@ use self::interpreter::{Failure, Invocation};
 pub use self::source::{check, digest, too_large};
 use crate::database::Database;
 use crate::error::Error;
+use crate::limits::SCRIPT_BYTES_MAX;
 use crate::number::integer;
 use crate::reply::Reply;
 use crate::spec::{Keys, Spec};
@@ -59,15 +60,16 @@ pub fn split_keys(args: &[Bytes]) -> Result<(&[Bytes], &[Bytes]), Error> {
 /// Unlike other commands, a script that raises an error keeps the writes that it has made.
 fn eval(db: &mut Database<'_>, args: &[Bytes], is_read_only: bool) -> Result<Reply, Error> {
     let (keys, arguments) = split_keys(args)?;
-    let (savepoint, protocol) = (db.savepoint(), db.protocol);
+    if args[1].len() > SCRIPT_BYTES_MAX {
+        return Err(db.budget.reject(too_large()));
+    }
+    let protocol = db.protocol;
+    db.budget.is_atomic = true;
     let result = interpreter::run(db, &Invocation { source: &args[1], keys, arguments, is_read_only });
     db.protocol = protocol;
     match result {
         Ok(encoded) => Ok(Reply::Encoded(encoded.into())),
         Err(Failure::Raised(error)) => Err(error),
-        Err(Failure::Aborted(reason)) => {
-            db.roll_back(savepoint);
-            Err(Error::new(format_args!("{reason}; its writes were discarded")))
-        }
+        Err(Failure::Aborted(reason)) => Err(db.budget.reject(Error::new(reason))),
     }
 }

@@ -64,6 +64,11 @@ impl Call<'_> {
         self.context.budget.check(self.lua, buffer_bytes)
     }
 
+    /// Aborts the script, because it needs something that only Redis has.
+    pub(super) fn unsupported(&self, reason: &'static str) -> mlua::Result<()> {
+        Err(self.context.budget.exceed(Limit::Unsupported(reason)))
+    }
+
     pub(super) fn bad_argument(&self, position: usize, reason: impl fmt::Display) -> mlua::Error {
         mlua::Error::runtime(format_args!("bad argument #{position} to '{}' ({reason})", self.name))
     }

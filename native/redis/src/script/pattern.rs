@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use super::budget::Budget;
+use super::budget::{Budget, Limit};
 
 /// Most captures of a pattern, as in Lua.
 const CAPTURES_MAX: usize = 32;
@@ -79,7 +79,7 @@ impl<'a> Matcher<'a> {
     /// Matches the pattern from `item` on against the text from `at` on. The captures are unchanged if it fails.
     fn attempt(&mut self, at: usize, item: usize) -> End {
         if self.depth == DEPTH_MAX {
-            return Err(mlua::Error::runtime("pattern too complex"));
+            return Err(self.budget.exceed(Limit::Unsupported("pattern too complex")));
         }
         self.depth += 1;
         let end = self.sequence(at, item);

@@ -220,9 +220,7 @@ globals._G = environment
 
 setmetatable(globals, {
   __index = function(_, name)
-    if name == "cmsgpack" or name == "struct" then
-      error("the library '" .. name .. "' is not available: use cjson or the string functions", 2)
-    end
+    if name == "cmsgpack" or name == "struct" then internal.lacks_library() end
     error("Script attempted to access nonexistent global variable '" .. name .. "'", 2)
   end,
 })

@@ -74,6 +74,11 @@ impl Memory {
         }
     }
 
+    /// Returns the memory that all requests may hold together.
+    pub(crate) fn request_capacity(&self) -> usize {
+        self.requests.capacity()
+    }
+
     /// Returns true if the last shortage included connection buffers, which idle connections also hold.
     pub(crate) fn lacks_buffers(&self) -> bool {
         self.lacks_buffers.load(Ordering::Relaxed)

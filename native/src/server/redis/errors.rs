@@ -67,3 +67,24 @@ pub(super) fn of_list(error: &ListError) -> Error {
     let code = if *error == ListError::Overloaded { "TRYAGAIN" } else { "CLUSTERDOWN" };
     Error(format!("{code} {error}").into())
 }
+
+/// Returns whether a request has changed nothing, and its parts may be within the limits.
+pub(super) const fn is_too_large(error: &StrongError) -> bool {
+    match error {
+        StrongError::Transaction(TransactionError::TooManyProgramKeys { .. }) => true,
+        StrongError::Transaction(error) => error.is_too_large(),
+        _ => false,
+    }
+}
+
+/// Adapts the error of one part of a large delete. Its code must not claim that nothing has changed.
+pub(super) fn after_deleting(count: i64, error: Error) -> Error {
+    if count == 0 {
+        error
+    } else {
+        Error::new(format_args!(
+            "only {count} keys were deleted: repeat the command. The others failed with: {}",
+            error.0
+        ))
+    }
+}

@@ -4,16 +4,26 @@
 use std::io;
 
 use bytes::Bytes;
-use quorate_core::transaction::{StrongError, TransactionError, Watched};
+use quorate_core::transaction::{StrongError, Watched};
 use quorate_redis::{Error, Reply, Step};
 
 use super::command::{Call, Handler, Scope, ServerCommand};
 use super::group::{Group, Label, Size};
-use super::limits::OUTPUT_BYTES_MAX;
+use super::limits::{COMMAND_OVERHEAD_BYTES, OUTPUT_BYTES_MAX};
 use super::service::{Port, Service};
 use super::session::Session;
 use super::socket::Socket;
-use super::{errors, eventual, outcomes, strong, table};
+use super::{divisible, errors, eventual, outcomes, parts, strong, table};
+
+/// What became of a group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Progress {
+    /// It has its responses. If it is an `EXEC`, its commands ran.
+    Ran,
+    /// It has its responses. If it is an `EXEC`, it was aborted.
+    Responded,
+    MustSplit,
+}
 
 /// An error of any method means that the connection must close.
 pub(super) struct Executor<'a> {
@@ -68,15 +78,13 @@ impl<'a> Executor<'a> {
         }
     }
 
-    /// Runs the collected steps. A group that is too large has changed nothing, so its halves run one after the other.
+    /// Runs the collected steps. If they fail for a reason that may concern only some of them, they have changed
+    /// nothing, so their halves run one after the other.
     pub(super) async fn finish(&mut self) -> io::Result<()> {
         let mut later = Vec::new();
         let mut next = Some(std::mem::take(&mut self.group)).filter(|group| !group.is_empty());
         while let Some(mut group) = next.take().or_else(|| later.pop()) {
-            let start = self.socket.output.len();
-            if self.execute(&mut group, Vec::new()).await {
-                self.complete(&group.labels, start).await?;
-            } else {
+            if self.execute(&mut group, Vec::new()).await? == Progress::MustSplit {
                 later.push(group.split());
                 next = Some(group);
             }
@@ -86,43 +94,70 @@ impl<'a> Executor<'a> {
 
     /// Runs one `EXEC` by itself, after [`Self::finish`]. Returns true if its commands ran.
     pub(super) async fn exec_alone(&mut self, step: Step, label: Label, watched: Vec<Watched>) -> io::Result<bool> {
-        let (mut group, size, start) = (Group::default(), Size::of(&step, &label), self.socket.output.len());
-        group.push(step, label, size);
-        self.execute(&mut group, watched).await;
-        let has_run = matches!(self.socket.output[start..], [b'*', b'0'..=b'9', ..]);
-        self.complete(&group.labels, start).await.map(|()| has_run)
+        Ok(self.execute(&mut Group::of(step, label), watched).await? == Progress::Ran)
     }
 
-    /// Appends the responses of a group to the output. Returns false instead if the group must be split.
-    async fn execute(&mut self, group: &mut Group, watched: Vec<Watched>) -> bool {
-        let Self { service, session, socket: Socket { output, .. }, .. } = self;
-        let error = match (service.check_level().await, session.port) {
-            (Err(error), _) => error,
-            (Ok(()), Port::Eventual) => {
-                // Boxed, so that connections of the strong port do not hold its state.
-                Box::pin(eventual::execute(service, session, std::mem::take(&mut group.steps), output)).await;
-                return true;
-            }
-            (Ok(()), Port::Strong) => match strong::execute(service, session, group, watched).await {
-                Ok(responses) => {
-                    output.extend_from_slice(&responses);
-                    return true;
-                }
-                Err(error) if group.steps.len() > 1 && is_too_large(&error) => return false,
-                Err(error) => {
-                    session.is_closing = error == StrongError::NoMajority { write: true };
-                    errors::of_strong(&error)
-                }
+    /// Runs a group, and responds unless it must be split.
+    async fn execute(&mut self, group: &mut Group, watched: Vec<Watched>) -> io::Result<Progress> {
+        let responses = match (self.service.check_level().await, self.session.port) {
+            (Err(error), _) => Err(error),
+            // Boxed, so that connections of the strong port do not hold its state.
+            (Ok(()), Port::Eventual) => return Box::pin(self.execute_eventual(group)).await.map(|()| Progress::Ran),
+            (Ok(()), Port::Strong) => match self.execute_strong(group, watched).await {
+                Some(responses) => responses,
+                None => return Ok(Progress::MustSplit),
             },
         };
-        let error = Reply::Error(error);
-        for step in &group.steps {
-            match step {
+        let (start, output) = (self.socket.output.len(), &mut self.socket.output);
+        match responses.map_err(Reply::Error) {
+            Ok(responses) => output.extend_from_slice(&responses),
+            Err(error) => group.steps.iter().for_each(|step| match step {
                 Step::Reply(encoded) => output.extend_from_slice(encoded),
-                Step::Command(_) | Step::Exec { .. } => error.encode(session.protocol, output),
+                Step::Command(_) | Step::Exec { .. } => error.encode(self.session.protocol, output),
+            }),
+        }
+        let has_run = matches!(output[start..], [b'*', b'0'..=b'9', ..]);
+        self.complete(&group.labels, start).await.map(|()| if has_run { Progress::Ran } else { Progress::Responded })
+    }
+
+    /// Returns the responses of a group, or `None` if it must be split.
+    async fn execute_strong(&mut self, group: &mut Group, watched: Vec<Watched>) -> Option<Result<Bytes, Error>> {
+        let Self { service, session, .. } = self;
+        let is_divisible = matches!(&group.steps[..], [step] if divisible::is_step(step));
+        if !is_divisible || group.size.bytes <= COMMAND_OVERHEAD_BYTES {
+            let mark = session.account.spent();
+            let error = match strong::execute(service, session, group, watched).await {
+                Ok(responses) => return Some(Ok(responses)),
+                Err(error) => error,
+            };
+            // Releases the values that it has read, which cannot fail.
+            let _ = session.account.resize(mark, mark).await;
+            let is_too_large = errors::is_too_large(&error);
+            if group.steps.len() > 1
+                && (is_too_large || matches!(error, StrongError::Full | StrongError::Corrupt { .. }))
+            {
+                return None;
+            }
+            if !is_divisible || !is_too_large {
+                session.is_closing = error == StrongError::NoMajority { write: true };
+                return Some(Err(errors::of_strong(&error)));
             }
         }
-        true
+        Some(Box::pin(parts::execute(service, session, &group.steps[0])).await)
+    }
+
+    /// Sends the responses of a group as they pile up, so that their total is not limited.
+    async fn execute_eventual(&mut self, group: &mut Group) -> io::Result<()> {
+        let steps = std::mem::take(&mut group.steps);
+        let (mut running, mut labels) =
+            (eventual::Group::new(self.service, self.session.protocol, steps).await, &group.labels[..]);
+        while !labels.is_empty() {
+            let start = self.socket.output.len();
+            let count = running.advance(self.service, &mut self.session, &mut self.socket.output).await;
+            self.complete(&labels[..count], start).await?;
+            labels = &labels[count..];
+        }
+        Ok(())
     }
 
     /// Records the responses that begin at `start` in the output, and sends them if many have piled up.
@@ -141,13 +176,5 @@ impl<'a> Executor<'a> {
     pub(super) async fn flush(&mut self) -> io::Result<()> {
         let _unsent = self.session.account.settle(self.socket.output.capacity(), false);
         self.socket.flush().await
-    }
-}
-
-const fn is_too_large(error: &StrongError) -> bool {
-    match error {
-        StrongError::Transaction(TransactionError::TooManyProgramKeys { .. }) => true,
-        StrongError::Transaction(error) => error.is_too_large(),
-        _ => false,
     }
 }

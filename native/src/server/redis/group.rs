@@ -92,9 +92,16 @@ impl Group {
         self.size = self.size.plus(size);
     }
 
-    /// Removes the second half of the steps, and returns it.
+    /// Creates a group of one step.
+    pub(super) fn of(step: Step, label: Label) -> Self {
+        Self { size: Size::of(&step, &label), steps: vec![step], labels: vec![label] }
+    }
+
+    /// Removes the second half of the steps that use keys, and returns it. The last such step is split from the
+    /// responses around it.
     pub(super) fn split(&mut self) -> Self {
-        let half = self.steps.len() / 2;
+        let with_keys: Vec<_> = (0..self.steps.len()).filter(|at| !matches!(self.steps[*at], Step::Reply(_))).collect();
+        let half = with_keys.get(with_keys.len() / 2).map_or(1, |at| 1.max(*at));
         Self { steps: self.steps.split_off(half), labels: self.labels.split_off(half), size: self.size }
     }
 
@@ -112,7 +119,22 @@ impl Group {
 
     /// Returns true if a command may change a key.
     pub(super) fn writes(&self) -> bool {
-        self.commands().any(|label| label.writes && !label.keys.is_empty())
+        self.commands().any(|label| label.writes && (label.is_script() || !label.keys.is_empty()))
+    }
+
+    pub(super) fn has_script(&self) -> bool {
+        self.commands().any(Label::is_script)
+    }
+
+    /// Adds the undeclared keys that the scripts of some steps have written to their labels, for the audit log.
+    pub(super) fn add_script_keys(&mut self, keys: Vec<(usize, StrongKey)>) {
+        for (step, key) in keys {
+            let Some(label) = self.labels.get_mut(step) else { continue };
+            match label.queued.iter_mut().find(|queued| queued.is_script() && queued.writes) {
+                Some(script) => script.keys.push(key),
+                None => label.keys.push(key),
+            }
+        }
     }
 
     /// Returns true if a command converts an expiry time to Unix time. Only the leader's wall clock gives the time back that

@@ -43,7 +43,9 @@ pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 pub(super) const WAVE_COMMANDS_MAX: usize = 128;
 /// Most bytes of values that one command reads on the eventual port.
 pub(super) const EVENTUAL_READ_BYTES_MAX: usize = 16 * MIB;
-/// Size of the responses to one group, in bytes, after which the eventual port executes no more of its commands.
+/// Size of the responses, in bytes, at which the eventual port sends them before it runs later commands.
+pub(super) const EVENTUAL_UNSENT_BYTES_MAX: usize = MIB;
+/// Size of the responses to one transaction, in bytes, after which the eventual port executes no more of its commands.
 pub(super) const EVENTUAL_RESPONSE_BYTES_MAX: usize = 32 * MIB;
 /// Most requests that one connection has in flight on the eventual port.
 pub(super) const EVENTUAL_REQUESTS_MAX: usize = 512;

@@ -6,6 +6,7 @@
 //! pipeline            checks each request; MULTI, EXEC and WATCH, with their state in `transaction`
 //! executor            runs commands in order, one `group` at a time; `outcomes` records them
 //! strong  eventual/   execute a group on strong keys, or on eventual keys
+//! divisible  parts    the commands that may be split at a limit, and how that is done on strong keys
 //! table               finds a command; `command` describes those of the server, such as the ones in `control`
 //! keyspace/           the commands on whole databases, with their `cursors`
 //! cluster             discovery for cluster clients
@@ -24,6 +25,7 @@ mod command;
 mod connection;
 mod control;
 mod cursors;
+mod divisible;
 mod errors;
 mod eventual;
 mod executor;
@@ -34,6 +36,7 @@ mod keyspace;
 mod limits;
 mod outcomes;
 mod parser;
+mod parts;
 mod pipeline;
 mod port;
 mod script_cache;

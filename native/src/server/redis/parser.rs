@@ -19,6 +19,19 @@ pub(super) struct Bounds {
     pub(super) argument_bytes: usize,
     /// The limit of [`memory_of`] a command.
     pub(super) command_bytes: usize,
+    /// The same limit for a delete or an existence check.
+    pub(super) divisible_bytes: usize,
+}
+
+impl Bounds {
+    /// Returns the limit for a command, and for a transaction up to that command.
+    pub(super) fn of_command(self, args: &[Bytes]) -> usize {
+        if args.first().is_some_and(|name| super::divisible::is_command(name)) {
+            self.divisible_bytes
+        } else {
+            self.command_bytes
+        }
+    }
 }
 
 /// A command's name and arguments, of which there is at least one; or the reason why it was skipped.
@@ -173,8 +186,8 @@ impl Parser {
             self.bytes += length + ARGUMENT_OVERHEAD_BYTES;
             if length > bounds.argument_bytes {
                 self.skip(TooLarge::Argument { bytes: length, max: bounds.argument_bytes });
-            } else if self.bytes > bounds.command_bytes {
-                self.skip(TooLarge::Command { max: bounds.command_bytes });
+            } else if self.bytes > bounds.command_bytes && self.bytes > bounds.of_command(&self.args) {
+                self.skip(TooLarge::Command { max: bounds.of_command(&self.args) });
             }
         }
         Ok(())

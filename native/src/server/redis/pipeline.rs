@@ -24,11 +24,14 @@ pub(super) struct Pipeline<'a> {
     queue: Option<Queue>,
     watches: Watches,
     last_command: &'static str,
+    /// The most memory of a delete or an existence check. Its stored names take about as much again.
+    divisible_bytes: usize,
 }
 
 impl<'a> Pipeline<'a> {
     pub(super) fn new(executor: Executor<'a>) -> Self {
-        Self { executor, queue: None, watches: Watches::default(), last_command: "NULL" }
+        let divisible_bytes = executor.service.memory.request_capacity() / 2;
+        Self { executor, divisible_bytes, queue: None, watches: Watches::default(), last_command: "NULL" }
     }
 
     /// Returns the sizes that the client may send next.
@@ -36,7 +39,13 @@ impl<'a> Pipeline<'a> {
         let Executor { service, session, .. } = &self.executor;
         let argument_bytes = service.string_bytes_max(session.port).max(ARGUMENT_BYTES_MIN);
         let is_authenticated = service.tokens.is_none() || session.token.is_some();
-        Bounds { is_authenticated, argument_bytes, command_bytes: argument_bytes + COMMAND_OVERHEAD_BYTES }
+        let command_bytes = argument_bytes + COMMAND_OVERHEAD_BYTES;
+        Bounds {
+            is_authenticated,
+            argument_bytes,
+            command_bytes,
+            divisible_bytes: self.divisible_bytes.max(command_bytes),
+        }
     }
 
     /// Returns the memory of the transaction in progress.
@@ -68,7 +77,7 @@ impl<'a> Pipeline<'a> {
             self.watches.is_broken |= control_of(known) == Some(Control::Watch) && args.len() > 1;
             return self.reject(label, error).await;
         }
-        let bytes_max = self.bounds().command_bytes;
+        let bytes_max = self.bounds().of_command(&args);
         match (known, control_of(known), &mut self.queue) {
             (_, None | Some(Control::Unwatch), Some(queue)) => match queue.push(known, args, bytes_max) {
                 Ok(()) => self.executor.respond(Label::default(), Reply::Status("QUEUED".into())).await,
@@ -120,8 +129,7 @@ impl<'a> Pipeline<'a> {
     async fn reject(&mut self, label: Label, mut error: Error) -> io::Result<()> {
         if label.name == Some("exec") {
             (self.queue, self.watches) = (None, Watches::default());
-            let reason = error.0.strip_prefix("ERR ").unwrap_or(&error.0);
-            error = Error(format!("EXECABORT Transaction discarded because of: {reason}").into());
+            error = error.discarding_transaction();
         }
         self.queue.iter_mut().for_each(Queue::abort);
         // The keys of a rejected command must not become part of a request.
@@ -225,18 +233,20 @@ impl<'a> Pipeline<'a> {
     /// Runs the server commands of a transaction, and returns its steps. It checks each command again, because the
     /// token's rights may have changed.
     async fn steps_of(&mut self, queue: Queue, exec: &mut Label) -> Result<Vec<Step>, Error> {
-        let (mut steps, mut bytes, bytes_max) = (Vec::new(), 0, self.bounds().command_bytes);
+        let (mut steps, mut bytes) = (Vec::new(), 0);
         for (known, args) in queue.commands {
             let (label, checked) = self.check(known, &args);
             checked?;
+            let bytes_max = self.bounds().of_command(&args);
             let step = match known {
                 Known::Keys(spec) => {
                     self.key_step(spec, args).unwrap_or_else(|error| self.executor.encode(&Reply::Error(error)))
                 }
-                Known::Server(command) => {
-                    let reply = self.executor.call(command, &args).await;
-                    self.executor.encode(&reply.into())
-                }
+                Known::Server(command) => match self.executor.call(command, &args).await {
+                    // The other commands can fail where Redis would not, for lack of a role or a feature.
+                    Err(error) if !matches!(command.name, "select" | "ping") => return Err(error),
+                    reply => self.executor.encode(&reply.into()),
+                },
             };
             bytes += Size::of(&step, &label).bytes;
             if bytes > bytes_max {

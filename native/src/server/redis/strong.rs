@@ -4,14 +4,14 @@
 use std::hash::{BuildHasher as _, RandomState};
 
 use bytes::Bytes;
-use quorate_core::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_READ_BYTES_MAX, TRANSACTION_RETURNED_BYTES_MAX};
+use quorate_core::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_READ_BYTES_MAX};
 use quorate_core::time::WallTime;
 use quorate_core::transaction::{
     Done, Execution, Found, Op, Program, Revision, Snapshot, Stored, StrongAnswer, StrongError, StrongKey, StrongQuery,
     Transaction, TransactionError, Watched,
 };
 use quorate_redis::object::Object;
-use quorate_redis::{Batch, Command, Step};
+use quorate_redis::{Batch, Command, Step, Task};
 
 use super::group::Group;
 use super::limits::INLINE_WORK_MAX;
@@ -19,11 +19,14 @@ use super::service::{Port, Service};
 use super::session::Session;
 use crate::epoch;
 use crate::server::memory::UNCHARGED_BYTES;
+use crate::server::security::tokens::Prefixes;
 
 /// The attempts of `WATCH` to find its keys without one that has just expired.
 const WATCH_ATTEMPTS: usize = 3;
+/// The attempts of a read-only script to find its keys on this node. The leader can lock them, so that they stop changing.
+const LOCAL_ATTEMPTS: usize = 4;
 
-/// Executes a group atomically, and returns its responses. The group is unchanged afterwards.
+/// Executes a group atomically, and returns its responses. The group keeps its steps.
 pub(super) async fn execute(
     service: &Service,
     session: &mut Session,
@@ -39,29 +42,61 @@ pub(super) async fn execute(
         return Ok(Bytes::from_static(b"+OK\r\n"));
     }
     let (seed, steps) = (RandomState::new().hash_one(0), std::mem::take(&mut group.steps));
-    let batch = Batch { protocol: session.protocol, string_bytes_max, seed, steps };
-    let responses = async {
-        let (writes, mark) = (group.writes(), session.account.spent());
-        while !writes
-            && watched.is_empty()
-            && !group.needs_leader_clock()
-            && let Some(snapshot) = snapshot(service, session, &keys).await?
-        {
-            let is_quick = !group.may_be_slow() && group.size.bytes * session.read_bytes <= INLINE_WORK_MAX;
-            let responses = evaluate(service, &batch, snapshot, is_quick).await?;
-            // They are copied to the output.
-            if session.account.try_spend(2 * responses.len()) {
-                return Ok(responses);
-            }
-            drop(responses);
-            session.account.prepare_retry(mark).await.map_err(|_| StrongError::Overloaded)?;
+    let mut task = Task::new(Batch { protocol: session.protocol, string_bytes_max, seed, steps }, keys, watched);
+    if group.has_script() {
+        let prefixes = session.token.as_ref().and_then(|token| token.grant.prefixes.as_ref());
+        task.allow_undeclared_keys(prefixes.map(Prefixes::to_vec), service.audit.is_some());
+    }
+    let reply = execute_task(service, session, group, &mut task).await;
+    group.steps = task.batch.steps;
+    let (written, responses) = Task::split_reply(reply?);
+    group.add_script_keys(written);
+    Ok(responses)
+}
+
+async fn execute_task(
+    service: &Service,
+    session: &mut Session,
+    group: &Group,
+    task: &mut Task,
+) -> Result<Bytes, StrongError> {
+    let writes = group.writes();
+    let mut attempts = if task.watched.is_empty() && !group.needs_leader_clock() { LOCAL_ATTEMPTS } else { 0 };
+    while attempts > 0 && (!writes || task.keys.is_empty()) {
+        let found = read(service, session, &task.keys).await?;
+        if found.has_expired_key() {
+            break;
         }
-        let responses = run(service, Program { keys, watched, code: batch.encode() }).await;
-        if writes { responses } else { responses.map_err(without_writes) }
-    };
-    let responses = responses.await;
-    group.steps = batch.steps;
-    responses
+        match evaluate(service, session, group, task, found).await? {
+            Local::Done(execution) => return Ok(execution.reply),
+            Local::NeedsKeys => attempts -= 1,
+            Local::NeededMemory => {}
+        }
+    }
+    match run(service, task.to_program()).await {
+        Err(StrongError::Full) => Box::pin(execute_without_space(service, session, group, task)).await,
+        reply if writes => reply,
+        reply => reply.map_err(without_writes),
+    }
+}
+
+/// Executes a task for which the log has no space, provided that it changes nothing. As over HTTP, a key then exists
+/// until its expiry is in the log.
+async fn execute_without_space(
+    service: &Service,
+    session: &mut Session,
+    group: &Group,
+    task: &mut Task,
+) -> Result<Bytes, StrongError> {
+    loop {
+        task.keys.extend(task.watched.iter().map(|watched| watched.key.clone()));
+        task.keys.sort_unstable();
+        task.keys.dedup();
+        let found = read(service, session, &task.keys).await?;
+        if let Local::Done(Execution { writes, reply }) = evaluate(service, session, group, task, found).await? {
+            return if writes.is_empty() { Ok(reply) } else { Err(StrongError::Full) };
+        }
+    }
 }
 
 /// Adapts the error of a program that only reads: it has changed nothing, whatever its outcome.
@@ -92,7 +127,11 @@ pub(super) async fn watch(
         }
         // An empty program commits the time. Otherwise the expiry would count as a change after `WATCH`.
         let empty = Program { keys: keys.clone(), watched: Vec::new(), code: Batch::default().encode() };
-        run(service, empty).await.map_err(without_writes)?;
+        match run(service, empty).await {
+            Ok(_) => {}
+            Err(StrongError::Full) => break,
+            Err(error) => return Err(without_writes(error)),
+        }
         found = read(service, session, &keys).await?;
     }
     let watched = |(key, stored): (StrongKey, &Option<Stored>)| Watched {
@@ -108,9 +147,24 @@ struct Values {
     revision: Revision,
     clock_ms: u64,
     values: Vec<Option<Stored>>,
+    /// The memory that the connection held before the read.
+    spent_before: usize,
 }
 
 impl Values {
+    /// Returns the snapshot for the task whose keys were read.
+    fn into_snapshot(self, Task { keys, watched, .. }: &Task) -> Snapshot {
+        let version = |key| self.values.get(keys.binary_search(key).ok()?)?.as_ref().map(Stored::version);
+        let has_watched_change = watched.iter().any(|watched| version(&watched.key) != watched.version);
+        let items = keys.iter().zip(self.values).filter_map(|(key, stored)| Some((key.clone(), stored?.into())));
+        Snapshot {
+            clock_ms: self.clock_ms,
+            wall: WallTime(epoch::now_ms()),
+            items: items.collect(),
+            has_watched_change,
+        }
+    }
+
     /// Returns true if a key has expired, but no log entry says so yet. Another node, or the next leader, could still
     /// see it.
     fn has_expired_key(&self) -> bool {
@@ -120,13 +174,17 @@ impl Values {
 
 /// Reads keys. It reserves little memory at first, and more if the values need it.
 async fn read(service: &Service, session: &mut Session, keys: &[StrongKey]) -> Result<Values, StrongError> {
+    let spent_before = session.account.spent();
+    if keys.is_empty() {
+        return Ok(Values { revision: Revision(0), clock_ms: 0, values: Vec::new(), spent_before });
+    }
     let mut bytes_max = (2 * session.read_bytes).clamp(UNCHARGED_BYTES, TRANSACTION_BYTES_MAX);
     loop {
         let query = StrongQuery::Read { keys: keys.to_vec(), bytes_max: u32::try_from(bytes_max).unwrap_or(u32::MAX) };
         match service.strong(query).await {
             Ok(StrongAnswer { revision, clock_ms, found: Found::Values(values) }) => {
                 session.read_bytes = values.iter().flatten().map(|stored| stored.value.bytes.len()).sum();
-                return Ok(Values { revision, clock_ms, values });
+                return Ok(Values { revision, clock_ms, values, spent_before });
             }
             Ok(_) => return Err(StrongError::NoMajority { write: false }),
             Err(StrongError::Transaction(TransactionError::ReadsTooMuch)) if bytes_max < TRANSACTION_READ_BYTES_MAX => {
@@ -138,33 +196,46 @@ async fn read(service: &Service, session: &mut Session, keys: &[StrongKey]) -> R
     }
 }
 
-/// Returns the state of some keys, or `None` if only the leader can decide it.
-async fn snapshot(
-    service: &Service,
-    session: &mut Session,
-    keys: &[StrongKey],
-) -> Result<Option<Snapshot>, StrongError> {
-    let mut snapshot = Snapshot::default();
-    if !keys.is_empty() {
-        let found = read(service, session, keys).await?;
-        if found.has_expired_key() {
-            return Ok(None);
-        }
-        let items = keys.iter().zip(found.values).filter_map(|(key, stored)| Some((key.clone(), stored?.into())));
-        (snapshot.clock_ms, snapshot.items) = (found.clock_ms, items.collect());
-    }
-    snapshot.wall = WallTime(epoch::now_ms());
-    Ok(Some(snapshot))
+/// The result of an evaluation on this node. Unless it is done, the keys must be read again.
+enum Local {
+    Done(Execution),
+    NeedsKeys,
+    NeededMemory,
 }
 
-async fn evaluate(service: &Service, batch: &Batch, snapshot: Snapshot, is_quick: bool) -> Result<Bytes, StrongError> {
-    let execution =
-        if is_quick { Some(batch.run(&snapshot)) } else { service.runtime.evaluate(batch.clone(), snapshot).await };
-    let Execution { reply, .. } = execution.ok_or(StrongError::Overloaded)?;
-    if reply.len() > TRANSACTION_RETURNED_BYTES_MAX {
+/// Evaluates a task on the values of its keys.
+async fn evaluate(
+    service: &Service,
+    session: &Session,
+    group: &Group,
+    task: &mut Task,
+    found: Values,
+) -> Result<Local, StrongError> {
+    let (mark, snapshot) = (found.spent_before, found.into_snapshot(task));
+    let execution = if !group.may_be_slow() && group.size.bytes * session.read_bytes <= INLINE_WORK_MAX {
+        task.run(&snapshot)
+    } else {
+        let result = service.runtime.evaluate(task.clone(), snapshot.clone()).await.ok_or(StrongError::Overloaded)?;
+        result.map_err(|extended| *task = *extended).ok()
+    };
+    drop(snapshot);
+    let Some(execution) = execution else {
+        return session
+            .account
+            .resize(mark, mark)
+            .await
+            .map(|()| Local::NeedsKeys)
+            .map_err(|_| StrongError::Overloaded);
+    };
+    if Batch::must_split(&execution) {
         return Err(TransactionError::ReturnsTooMuch.into());
     }
-    Ok(reply)
+    // The responses are copied to the output.
+    if session.account.try_spend(2 * execution.reply.len()) {
+        return Ok(Local::Done(execution));
+    }
+    drop(execution);
+    session.account.prepare_retry(mark).await.map(|()| Local::NeededMemory).map_err(|_| StrongError::Overloaded)
 }
 
 async fn run(service: &Service, program: Program) -> Result<Bytes, StrongError> {

@@ -4,7 +4,7 @@ use super::parser::{Bounds, Parser, ProtocolError, Request, memory_of};
 use super::table;
 
 /// Small enough for short inputs to exceed them.
-const BOUNDS: Bounds = Bounds { is_authenticated: true, argument_bytes: 40, command_bytes: 400 };
+const BOUNDS: Bounds = Bounds { is_authenticated: true, argument_bytes: 40, command_bytes: 400, divisible_bytes: 400 };
 
 /// Parses a client's bytes. The result must not depend on how the network has divided them.
 pub(crate) fn read_requests(bytes: &[u8]) {

@@ -9,7 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use quorate_core::transaction::{Evaluated, Evaluation, Execution, Snapshot};
-use quorate_redis::{Batch, Cost};
+use quorate_redis::{Cost, Task};
 use tokio::sync::{mpsc, oneshot};
 
 use super::input::StrongInput;
@@ -31,7 +31,7 @@ enum Job {
     /// Programs of the leader.
     Programs(Evaluation),
     /// Commands of this node's client that write nothing.
-    Local(Batch, Snapshot, oneshot::Sender<Execution>),
+    Local(Box<Task>, Snapshot, oneshot::Sender<Result<Execution, Box<Task>>>),
 }
 
 /// The results on their way to the strong keys' thread. A worker sends them when no job waits. During a backlog that
@@ -57,11 +57,11 @@ impl Work for Results {
                 let evaluated = run_until(evaluation, Instant::now() + EVALUATION_TIME_MAX);
                 self.ready().push(evaluated);
             }
-            Job::Local(batch, snapshot, reply) => {
+            Job::Local(mut task, snapshot, reply) => {
                 // The strong keys' thread does not know of this job, so it may not be collecting.
                 self.on_idle();
                 if queued.elapsed() < WAIT_MAX && !reply.is_closed() {
-                    let _ = reply.send(batch.run(&snapshot));
+                    let _ = reply.send(task.run(&snapshot).ok_or(task));
                 }
             }
         }
@@ -116,10 +116,10 @@ impl Evaluators {
     }
 
     /// Evaluates a batch that writes nothing. The sender is dropped if the workers are overloaded.
-    pub(super) fn evaluate(&self, batch: Batch, snapshot: Snapshot) -> oneshot::Receiver<Execution> {
-        let workers = if batch.cost() == Cost::Script { &self.scripts } else { &self.commands };
+    pub(super) fn evaluate(&self, task: Task, snapshot: Snapshot) -> oneshot::Receiver<Result<Execution, Box<Task>>> {
+        let workers = if task.batch.cost() == Cost::Script { &self.scripts } else { &self.commands };
         let (reply, receiver) = oneshot::channel();
-        workers.submit(vec![(Instant::now(), Job::Local(batch, snapshot, reply))]);
+        workers.submit(vec![(Instant::now(), Job::Local(Box::new(task), snapshot, reply))]);
         receiver
     }
 }
@@ -127,8 +127,9 @@ impl Evaluators {
 /// Runs the first program, and the others until the deadline.
 fn run_until(evaluation: Evaluation, deadline: Instant) -> Evaluated {
     let mut is_first = true;
-    evaluation.run(|program, snapshot| {
-        (take(&mut is_first) || Instant::now() < deadline).then(|| quorate_redis::evaluate(program, snapshot))?
+    evaluation.run_or_replace(|program, snapshot| {
+        (take(&mut is_first) || Instant::now() < deadline)
+            .then(|| quorate_redis::evaluate_or_replace(program, snapshot))?
     })
 }
 

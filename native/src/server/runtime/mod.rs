@@ -51,7 +51,7 @@ use quorate_core::strong::{self as core_strong, Strong, StrongStatus};
 use quorate_core::time::Time;
 use quorate_core::transaction::{Execution, Snapshot, StrongError, StrongReply, StrongRequest};
 use quorate_core::view::SeatView;
-use quorate_redis::Batch;
+use quorate_redis::Task;
 use tokio::sync::{broadcast, mpsc, oneshot};
 use tokio::time::timeout;
 
@@ -293,9 +293,10 @@ impl Runtime {
         }
     }
 
-    /// Evaluates Redis commands that write nothing on a worker thread. Returns `None` if the workers are overloaded.
-    pub(crate) async fn evaluate(&self, batch: Batch, snapshot: Snapshot) -> Option<Execution> {
-        self.evaluators.evaluate(batch, snapshot).await.ok()
+    /// Evaluates Redis commands that write nothing on a worker thread. Returns the task if it needs other keys, and `None`
+    /// if the workers are overloaded.
+    pub(crate) async fn evaluate(&self, task: Task, snapshot: Snapshot) -> Option<Result<Execution, Box<Task>>> {
+        self.evaluators.evaluate(task, snapshot).await.ok()
     }
 
     /// Returns the state of the strong keys, as this node sees it.

@@ -60,6 +60,27 @@ fn roles_and_prefixes_apply_on_both_ports_and_changes_are_audited() {
 }
 
 #[test]
+fn undeclared_keys_are_checked_and_audited_and_a_denial_discards_all_writes() {
+    let root = tempfile::tempdir().expect("a directory");
+    let node = start_with_tokens(&root);
+    strong(&node).expect(&[
+        ("AUTH writer-0123456789", "+OK"),
+        ("EVAL return(redis.call('incr','cart:1')) 0", ":1"),
+        ("EVAL redis.call('incr','cart:1');pcall(redis.pcall,'get','other') 0", "-NOPERM the key \"redis/0/other\""),
+        ("EVAL_RO redis.call('select',1);redis.call('get','cart:1') 0", "-NOPERM"),
+        ("EVAL redis.call('move','cart:1',1) 1 cart:1", "-NOPERM"),
+        ("MULTI", "+OK"),
+        ("INCR cart:1", "+QUEUED"),
+        ("SCRIPT FLUSH", "+QUEUED"),
+        ("EXEC", "-EXECABORT Transaction discarded because of: NOPERM"),
+        ("GET cart:1", "\"1\""),
+    ]);
+    let log = fs::read_to_string(node.flag("--audit-log")).expect("reads");
+    let first: Value = serde_json::from_str(log.lines().next().expect("a line")).expect("JSON");
+    assert_eq!([&first["action"], &first["key"], &first["result"]], ["eval", "redis/0/cart:1", "ok"]);
+}
+
+#[test]
 fn a_reload_changes_the_rights_of_open_connections_or_closes_them() {
     let root = tempfile::tempdir().expect("a directory");
     let node = start_with_tokens(&root);

@@ -1,7 +1,7 @@
 //! Size and memory limits on the strong port.
 
 use super::client::{Value, encode};
-use super::{start, strong};
+use super::{eventual, start, strong};
 use crate::support::wait_until;
 
 #[test]
@@ -14,7 +14,7 @@ fn a_command_above_a_limit_gets_an_error_and_keeps_the_connection() {
         (&set(102_401), "-ERR an argument of 102401 bytes exceeds this port's limit of 102400 bytes"),
         (&format!("GET {}", "k".repeat(1_024)), "-ERR key is too long"),
         (&keys, "-ERR a command or transaction may use at most 1000 keys"),
-        (&format!("DEL{}", " k".repeat(100_000)), "-ERR the command exceeds the limit of 4296704 bytes"),
+        (&format!("MGET{}", " k".repeat(100_000)), "-ERR the command exceeds the limit of 4296704 bytes"),
         ("MULTI", "+OK"),
         ("DEL k", "+QUEUED"),
         (&set(102_401), "-ERR an argument"),
@@ -40,6 +40,34 @@ fn a_pipeline_that_is_too_large_for_one_request_is_split_but_a_transaction_is_no
         ("EXEC", "-EXECABORT"),
         ("STRLEN a", ":600000"),
     ]);
+}
+
+#[test]
+fn deletes_and_existence_checks_of_any_size_succeed_on_both_ports() {
+    let cluster = start(1, &[]);
+    let large: Vec<_> = (0..18).map(|number| format!("large{number}")).collect();
+    let value = "v".repeat(1 << 20);
+    let absent = (0..1_100).map(|number| format!("absent{number}")).collect::<Vec<_>>().join(" ");
+    // More than the memory of any other command.
+    let repeated = format!(" {}", "k".repeat(1_000)).repeat(5_200);
+    for mut client in [strong, eventual].map(|connect| connect(&cluster.nodes[0])) {
+        large.iter().for_each(|key| assert_eq!(client.call(&["SET", key, &value]).to_string(), "+OK"));
+        client.send(&vec![vec!["GET", "large0"]; 35]);
+        assert!((0..35).all(|_| matches!(client.read(), Value::Bulk(_))), "the responses to a pipeline have no limit");
+        let large = large.join(" ");
+        client.expect(&[
+            ("MSET a 1 b 2", "+OK"),
+            (&format!("EXISTS a {large} {absent} a"), ":20"),
+            (&format!("UNLINK a{repeated} a"), ":1"),
+            ("MULTI", "+OK"),
+            (&format!("DEL {large} large0"), "+QUEUED"),
+            ("PING", "+QUEUED"),
+            ("EXISTS b large17", "+QUEUED"),
+            (&format!("DEL {absent} b"), "+QUEUED"),
+            ("EXEC", "[:18, +PONG, :1, :1]"),
+            ("DBSIZE", ":0"),
+        ]);
+    }
 }
 
 #[test]

@@ -1,5 +1,9 @@
 //! Lua scripts and their cache.
 
+use std::collections::BTreeSet;
+use std::thread;
+
+use super::client::{Client, Value};
 use super::{eventual, start, strong};
 
 /// Has no space, so that it fits into a command line.
@@ -43,6 +47,45 @@ fn endless_scripts_lose_their_writes_and_release_their_keys() {
     let mut client = strong(&cluster.nodes[0]);
     client.send(&[vec!["MULTI"], vec!["EVAL", endless, "1", "a"], vec!["EVAL", endless, "1", "a"], vec!["EXEC"]]);
     let responses = [(); 4].map(|()| client.read().to_string());
-    assert_eq!(responses[3].matches("exceeded 100 ms of CPU time; its writes were discarded").count(), 2);
+    assert_eq!(responses[3], "-EXECABORT Transaction discarded because of: the script exceeded 100 ms of CPU time");
     client.expect(&[("EXISTS a", ":0"), (&format!("EVAL {INCREMENT} 1 a"), ":1")]);
+}
+
+#[test]
+fn concurrent_scripts_derive_keys_from_a_counter_and_get_increasing_times() {
+    const INSERT: &str = "local id, time = redis.call('incr', 'next'), redis.call('time') \
+        time = time[1] * 1e6 + time[2] return {id, time, redis.call('setnx', 'item:' .. id, 1)}";
+    let cluster = start(1, &[]);
+    let insert = |mut client: Client| {
+        client.send(&vec![vec!["EVAL", INSERT, "0"]; 3]);
+        let pipelined = [(); 3].map(|()| client.read());
+        [pipelined, [(); 3].map(|()| client.call(&["EVAL", INSERT, "1", "next"]))].concat()
+    };
+    let clients = [(); 12].map(|()| strong(&cluster.nodes[0])).map(|client| thread::spawn(move || insert(client)));
+    let responses: BTreeSet<_> = clients.into_iter().flat_map(|client| client.join().expect("no panic")).collect();
+    let mut last_time = Value::Integer(0);
+    for (id, response) in (1..).zip(&responses) {
+        let Value::Array(fields) = response else { panic!("{response}") };
+        assert_eq!([&fields[0], &fields[2]], [&Value::Integer(id), &Value::Integer(1)]);
+        assert!(std::mem::replace(&mut last_time, fields[1].clone()) < last_time, "{responses:?}");
+    }
+    assert_eq!(responses.len(), 72);
+}
+
+#[test]
+fn the_name_of_an_undeclared_key_may_depend_on_anything() {
+    let cluster = start(1, &[]);
+    let mut client = strong(&cluster.nodes[0]);
+    let chain = "local key = '0' for i = 1, 9 do key = redis.call('get', key) end return key";
+    for (command, script, expected) in [
+        ("EVAL", "for i = 0, 9 do redis.call('set', i, i + 1) end", "nil"),
+        ("EVAL", chain, "\"9\""),
+        ("EVAL_RO", chain, "\"9\""),
+        ("EVAL", "return redis.call('incr', 'random' .. math.random(1e9))", ":1"),
+        ("EVAL", "return redis.call('incr', table.concat(redis.call('time')))", ":1"),
+        ("EVAL", "redis.call('select', 1) return redis.call('incr', '5')", ":1"),
+        ("EVAL", "while not redis.call('get', '5') do end return redis.call('get', '5')", "\"6\""),
+    ] {
+        assert_eq!(client.call(&[command, script, "0"]).to_string(), expected, "{script}");
+    }
 }

@@ -94,3 +94,12 @@ fn a_transaction_does_not_run_after_its_watch_has_failed() {
         ]);
     }
 }
+
+#[test]
+fn a_key_that_one_pipeline_creates_and_deletes_aborts_its_watchers() {
+    let cluster = start(1, &[]);
+    let mut watcher = strong(&cluster.nodes[0]);
+    watcher.expect(&[("WATCH k", "+OK")]);
+    strong(&cluster.nodes[0]).expect(&[("SET k 1", "+OK"), ("DEL k", ":1")]);
+    watcher.expect(&[("MULTI", "+OK"), ("SET other 1", "+QUEUED"), ("EXEC", "*nil")]);
+}

@@ -26,9 +26,10 @@ fn batch(protocol: Protocol, steps: Vec<Step>) -> Batch {
 
 /// Runs a batch on one thread. Returns its responses with spaces for line breaks, and whether it writes the key `a`.
 fn run(protocol: Protocol, steps: Vec<Step>) -> (String, bool) {
-    let snapshot = Snapshot { wall: quorate_core::time::WallTime(1_700_000_000_123), ..Snapshot::default() };
+    let mut snapshot = Snapshot { wall: quorate_core::time::WallTime(1_700_000_000_123), ..Snapshot::default() };
     let thread = std::thread::Builder::new().stack_size(STACK_BYTES);
-    let execution = thread.spawn(move || batch(protocol, steps).run(&snapshot)).unwrap().join().unwrap();
+    let execution =
+        thread.spawn(move || crate::transcript::apply(batch(protocol, steps), &mut snapshot)).unwrap().join().unwrap();
     let writes_a = execution.writes.iter().any(|(key, _)| *key == strong_key(0, b"a").unwrap());
     (String::from_utf8_lossy(&execution.reply).replace("\r\n", " ").trim_end().to_owned(), writes_a)
 }

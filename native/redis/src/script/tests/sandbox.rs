@@ -2,7 +2,6 @@
 
 use super::{check, command, eval, run};
 use crate::Protocol::Resp2;
-use crate::limits::{BATCH_SCRIPT_TIME_MAX, SCRIPT_TIME_MAX};
 
 #[test]
 fn the_host_is_out_of_reach() {
@@ -16,7 +15,7 @@ fn the_host_is_out_of_reach() {
         ("return select(2, loadstring('\\27LuaQ'))", "$…binary"),
         ("local code = {'LuaQ', '\\27'} return select(2, load(function() return table.remove(code) end))", "$…binary"),
         ("return loadstring('return ARGV[1]')()", "$1 x"),
-        ("return select(2, loadstring((' '):rep(65537)))", "$…too large"),
+        ("return select(2, loadstring((' '):rep(65537)))", "-ERR …too large"),
     ];
     check(Resp2, &cases);
 }
@@ -136,11 +135,13 @@ fn writes_beyond_a_log_entry_are_discarded() {
 }
 
 #[test]
-fn the_scripts_of_a_batch_share_a_limit() {
-    let count = (BATCH_SCRIPT_TIME_MAX.as_millis() / SCRIPT_TIME_MAX.as_millis()) as usize;
-    let steps = [vec![eval("while true do end"); count], vec![eval("return 1"), command(&["EXISTS", "a"])]].concat();
-    let (responses, _) = run(Resp2, steps);
-    assert!(responses.ends_with("has for all its scripts; its writes were discarded :0"), "{responses}");
+fn the_scripts_of_a_transaction_share_a_limit() {
+    let steps = vec![eval("redis.call('set', 'a', 1) for i = 1, 20000 do end"); 100_000];
+    let (response, has_written) = run(Resp2, vec![crate::Step::Exec { steps, is_watching: false }]);
+    assert!(
+        response.starts_with("-EXECABORT") && response.ends_with("for all its scripts") && !has_written,
+        "{response:.300}"
+    );
 }
 
 #[test]

@@ -17,12 +17,13 @@ use quorate_redis::{Batch, Command, Error, Protocol, Spec, Step, table};
 use super::kind::{self, Kind};
 use super::requests::{self, Response};
 use crate::epoch;
+use crate::server::redis::divisible;
 use crate::server::redis::limits::INLINE_WORK_MAX;
 use crate::server::redis::parser::memory_of;
 
 /// A command that the eventual port supports.
 pub(super) struct KeyCommand {
-    command: Command,
+    pub(super) command: Command,
     spec: &'static Spec,
     pub(super) kind: Kind,
     /// Its keys, each once.
@@ -40,6 +41,10 @@ impl KeyCommand {
         keys.sort_unstable();
         keys.dedup();
         Ok(Self { spec, kind: Kind::of(spec, &command.args, epoch::now_ms())?, command, keys, rewrites_for_ttl: false })
+    }
+
+    pub(super) fn is_divisible(&self) -> bool {
+        self.keys.len() > 1 && divisible::is_command(self.spec.name.as_bytes())
     }
 
     pub(super) fn changes_ttl(&self) -> bool {

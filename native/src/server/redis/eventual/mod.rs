@@ -15,81 +15,136 @@ mod requests;
 mod wave;
 
 use std::collections::{HashSet, VecDeque};
+use std::mem::{replace, take};
 
 use bytes::Bytes;
 use quorate_core::id::Key;
-use quorate_redis::{Error, Protocol, Reply, Step};
+use quorate_redis::{Command, Error, Protocol, Reply, Step};
 
 use self::command::KeyCommand;
+use self::kind::Kind;
 use self::wave::{Outcome, Wave};
-use super::limits::{EVENTUAL_RESPONSE_BYTES_MAX, WAVE_COMMANDS_MAX};
+use super::limits::{EVENTUAL_REQUESTS_MAX, EVENTUAL_RESPONSE_BYTES_MAX, EVENTUAL_UNSENT_BYTES_MAX, WAVE_COMMANDS_MAX};
 use super::service::Service;
 use super::session::Session;
+use super::{divisible, errors};
 
 const SKIPPED: Error =
     Error::fixed("ERR the outcome of an earlier write is unknown, so this command was not executed: reconnect");
 
-/// The responses of a group in their order, and the commands whose responses are missing.
-struct Group {
+/// The steps that have not been responded to.
+pub(super) struct Group {
     protocol: Protocol,
+    /// The responses in their order. Those before `sent` have been taken.
     responses: Vec<Bytes>,
+    sent: usize,
     response_bytes: usize,
-    /// Each command with the index of its response.
+    /// The index after the last response of each step.
+    step_ends: VecDeque<usize>,
+    /// Each command with the index of its response, in order. The parts of a command share their index.
     pending: VecDeque<(usize, KeyCommand)>,
-}
-
-/// Executes a group of steps, and appends their responses.
-pub(super) async fn execute(service: &Service, session: &mut Session, steps: Vec<Step>, out: &mut Vec<u8>) {
-    let mut group =
-        Group { protocol: session.protocol, responses: Vec::new(), response_bytes: 0, pending: VecDeque::new() };
-    group.add(steps);
-    if let Err(error) = group.adapt_to_level(service).await {
-        group.fail_pending(&error);
-    }
-    let (mark, mut width) = (session.account.spent(), WAVE_COMMANDS_MAX);
-    while !group.pending.is_empty() {
-        if let Err(error) = group.check(session, mark).await {
-            group.fail_pending(&error);
-            break;
-        }
-        let (places, commands): (Vec<_>, Vec<_>) = take_independent(&mut group.pending, width).into_iter().unzip();
-        let outcomes = Wave::new(service, session).execute(&commands).await;
-        for ((place, command), outcome) in places.into_iter().zip(commands).zip(outcomes).rev() {
-            match outcome {
-                Outcome::Done(response) => group.set(place, response),
-                Outcome::Failed(error) => group.fail(place, error),
-                Outcome::Unknown(error) => {
-                    session.is_closing = true;
-                    group.fail(place, error);
-                }
-                Outcome::Deferred => {
-                    width = 1;
-                    group.pending.push_front((place, command));
-                }
-            }
-        }
-    }
-    out.reserve(group.response_bytes);
-    group.responses.into_iter().for_each(|response| out.extend_from_slice(&response));
+    /// The most commands in a wave.
+    width: usize,
 }
 
 impl Group {
-    fn add(&mut self, steps: Vec<Step>) {
+    pub(super) async fn new(service: &Service, protocol: Protocol, steps: Vec<Step>) -> Self {
+        let (responses, step_ends, pending) = Default::default();
+        let mut group =
+            Self { protocol, responses, sent: 0, response_bytes: 0, step_ends, pending, width: WAVE_COMMANDS_MAX };
         for step in steps {
-            let place = self.responses.len();
-            self.responses.push(Bytes::new());
-            match step {
-                Step::Reply(response) => self.set(place, response),
-                Step::Command(command) => match KeyCommand::new(command) {
-                    Ok(command) => self.pending.push_back((place, command)),
-                    Err(error) => self.fail(place, error),
-                },
-                Step::Exec { steps, .. } => {
-                    self.set(place, format!("*{}\r\n", steps.len()).into());
-                    self.add(steps);
-                }
+            group.add(step);
+            group.step_ends.push_back(group.responses.len());
+        }
+        if let Err(error) = group.adapt_to_level(service).await {
+            group.fail_pending(usize::MAX, &error);
+        }
+        group
+    }
+
+    /// Executes at least one step, and more until their responses are large. Appends those, and returns the number of steps.
+    pub(super) async fn advance(&mut self, service: &Service, session: &mut Session, out: &mut Vec<u8>) -> usize {
+        let (mark, first_end) = (session.account.spent(), self.step_ends.front().copied().unwrap_or(0));
+        while !self.pending.is_empty() {
+            // Large responses must be sent before later steps add to them.
+            let end = if self.response_bytes > EVENTUAL_UNSENT_BYTES_MAX && !session.is_closing {
+                first_end
+            } else {
+                usize::MAX
+            };
+            let count = self.pending.partition_point(|(place, _)| *place < end);
+            if count == 0 {
+                break;
+            }
+            match self.check(session, mark, first_end).await {
+                Ok(()) => self.run_wave(service, session, self.width.min(count)).await,
+                Err(error) => self.fail_pending(end, &error),
             }
         }
+        let done = self.pending.front().map_or(usize::MAX, |(place, _)| *place);
+        let count = self.step_ends.partition_point(|end| *end <= done);
+        let end = self.step_ends.drain(..count).next_back().unwrap_or(self.sent);
+        out.reserve(self.response_bytes);
+        for response in &mut self.responses[replace(&mut self.sent, end)..end] {
+            self.response_bytes -= response.len();
+            out.extend_from_slice(&take(response));
+        }
+        count
+    }
+
+    async fn run_wave(&mut self, service: &Service, session: &mut Session, width: usize) {
+        let (places, commands): (Vec<_>, Vec<_>) = take_independent(&mut self.pending, width).into_iter().unzip();
+        let outcomes = Wave::new(service, session).execute(&commands).await;
+        for ((place, command), outcome) in places.into_iter().zip(commands).zip(outcomes) {
+            match outcome {
+                Outcome::Done(response) => self.set(place, response),
+                Outcome::Failed(error) => self.fail_command(place, &command, error),
+                Outcome::Unknown(error) => {
+                    session.is_closing = true;
+                    self.fail(place, error);
+                }
+                Outcome::Deferred => {
+                    self.width = 1;
+                    self.insert(place, command);
+                }
+                Outcome::TooLarge => self.split(place, &command.command),
+            }
+        }
+    }
+
+    fn add(&mut self, step: Step) {
+        let place = self.responses.len();
+        self.responses.push(Bytes::new());
+        match step {
+            Step::Reply(response) => self.set(place, response),
+            Step::Command(command)
+                if command.args.len() > EVENTUAL_REQUESTS_MAX && divisible::is_command(&command.args[0]) =>
+            {
+                self.split(place, &command);
+            }
+            Step::Command(command) => self.add_command(place, command),
+            Step::Exec { steps, .. } => {
+                self.set(place, format!("*{}\r\n", steps.len()).into());
+                steps.into_iter().for_each(|step| self.add(step));
+            }
+        }
+    }
+
+    fn add_command(&mut self, place: usize, command: Command) {
+        match KeyCommand::new(command) {
+            Ok(command) => self.insert(place, command),
+            Err(error) => self.fail(place, error),
+        }
+    }
+
+    fn insert(&mut self, place: usize, command: KeyCommand) {
+        self.pending.insert(self.pending.partition_point(|(other, _)| *other < place), (place, command));
+    }
+
+    /// Adds the parts of a divisible command. They run one at a time.
+    fn split(&mut self, place: usize, command: &Command) {
+        self.width = 1;
+        divisible::split(command).rev().for_each(|part| self.add_command(place, part));
     }
 
     /// Keeps the commands that change a TTL working until the upgrade is finished.
@@ -101,34 +156,49 @@ impl Group {
     }
 
     /// Checks that more commands may run. The values of the last wave are dropped, so only the responses stay charged.
-    async fn check(&self, session: &Session, mark: usize) -> Result<(), Error> {
+    async fn check(&self, session: &Session, mark: usize, first_end: usize) -> Result<(), Error> {
         if session.is_closing {
             return Err(SKIPPED);
         }
-        if self.response_bytes > EVENTUAL_RESPONSE_BYTES_MAX {
+        let first_bytes = || self.responses[self.sent..first_end].iter().map(Bytes::len).sum::<usize>();
+        if self.response_bytes > EVENTUAL_RESPONSE_BYTES_MAX && first_bytes() > EVENTUAL_RESPONSE_BYTES_MAX {
             return Err(Error::new(format_args!(
-                "the responses to this pipeline exceed {EVENTUAL_RESPONSE_BYTES_MAX} bytes, so this command was not \
-                 executed: send fewer commands at once"
+                "the responses to this transaction exceed {EVENTUAL_RESPONSE_BYTES_MAX} bytes, so this command was not \
+                 executed: split the transaction"
             )));
         }
         let held = mark + self.response_bytes;
-        session.account.resize(held, held).await.map_err(super::errors::of_memory)
+        session.account.resize(held, held).await.map_err(errors::of_memory)
     }
 
-    fn set(&mut self, place: usize, response: Bytes) {
-        self.response_bytes += response.len();
+    /// Sets a response. The counts of a command's parts add up.
+    fn set(&mut self, place: usize, mut response: Bytes) {
+        let earlier = &self.responses[place];
+        if earlier.starts_with(b":") && response.starts_with(b":") {
+            let total: i64 = divisible::counts(earlier).chain(divisible::counts(&response)).sum();
+            response = format!(":{total}\r\n").into();
+        }
+        self.response_bytes = self.response_bytes - earlier.len() + response.len();
         self.responses[place] = response;
     }
 
+    /// Responds with an error, and drops the remaining parts of the command.
     fn fail(&mut self, place: usize, error: Error) {
         let mut response = Vec::new();
         Reply::Error(error).encode(self.protocol, &mut response);
         self.set(place, response.into());
+        while self.pending.pop_front_if(|(other, _)| *other == place).is_some() {}
     }
 
-    fn fail_pending(&mut self, error: &Error) {
-        while let Some((place, _)) = self.pending.pop_front() {
-            self.fail(place, error.clone());
+    fn fail_command(&mut self, place: usize, command: &KeyCommand, error: Error) {
+        let deleted = divisible::counts(&self.responses[place]).filter(|_| command.kind == Kind::Delete).sum();
+        self.fail(place, errors::after_deleting(deleted, error));
+    }
+
+    /// Fails the commands whose responses come before `end`.
+    fn fail_pending(&mut self, end: usize, error: &Error) {
+        while let Some((place, command)) = self.pending.pop_front_if(|(place, _)| *place < end) {
+            self.fail_command(place, &command, error.clone());
         }
     }
 }
@@ -148,8 +218,6 @@ fn take_independent(pending: &mut VecDeque<(usize, KeyCommand)>, width: usize) -
 
 #[cfg(test)]
 mod tests {
-    use quorate_redis::Command;
-
     use super::*;
 
     #[test]

@@ -8,7 +8,7 @@ use quorate_core::config::Strategies;
 use quorate_core::error::RequestError;
 use quorate_core::shard::{Reply, Request, Success};
 use quorate_core::transaction::Execution;
-use quorate_redis::Error;
+use quorate_redis::{Error, Task};
 
 use super::command::KeyCommand;
 use super::kind::Kind;
@@ -31,6 +31,8 @@ pub(super) enum Outcome {
     Unknown(Error),
     /// It changed nothing, and must run again on its own: the other commands took the memory for its values.
     Deferred,
+    /// It changed nothing, and must run in parts: its values exceed the limit.
+    TooLarge,
 }
 
 pub(super) struct Wave<'a> {
@@ -87,7 +89,7 @@ impl<'a> Wave<'a> {
         loop {
             let requests = commands.iter().flat_map(KeyCommand::read_keys).cloned().map(Request::get).collect();
             let replies = self.service.eventual(requests, &self.budget).await;
-            if commands.len() > 1 || !account.is_refused() {
+            if commands.len() > 1 || commands[0].is_divisible() || !account.is_refused() {
                 return Ok(replies);
             }
             drop(replies);
@@ -107,6 +109,7 @@ impl<'a> Wave<'a> {
         let result = match reads {
             Ok(reads) => self.run(command, &reads).await,
             Err(RequestError::Overloaded) if lacks_memory && !is_alone => return Err(Outcome::Deferred),
+            Err(RequestError::Overloaded) if lacks_memory && command.is_divisible() => return Err(Outcome::TooLarge),
             Err(RequestError::Overloaded) if lacks_memory => Err(Error::new(format_args!(
                 "the values of these keys exceed {EVENTUAL_READ_BYTES_MAX} bytes: name fewer keys at once"
             ))),
@@ -122,8 +125,9 @@ impl<'a> Wave<'a> {
         let batch = command.batch(self.session.protocol, self.service.string_bytes_max(Port::Eventual));
         let snapshot = command.snapshot(reads, epoch::now_ms());
         if command.is_slow(&snapshot) {
-            let execution = self.service.runtime.evaluate(batch, snapshot).await;
-            let execution = execution.ok_or_else(|| errors::of_eventual(&RequestError::Overloaded))?;
+            let execution = self.service.runtime.evaluate(Task::new(batch, Vec::new(), Vec::new()), snapshot).await;
+            let execution =
+                execution.and_then(Result::ok).ok_or_else(|| errors::of_eventual(&RequestError::Overloaded))?;
             return Ok((Response::Encoded(execution.reply), Vec::new()));
         }
         let Execution { writes, reply } = command.evaluate(&batch, &snapshot);

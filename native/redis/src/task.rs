@@ -1,0 +1,126 @@
+//! A batch with the keys that must be read for it, and its encoding as a program.
+
+use bytes::Bytes;
+use quorate_core::transaction::{Execution, Program, Snapshot, StrongKey, Watched};
+
+use crate::batch::{Batch, Command, Step};
+use crate::budget::Excess;
+use crate::cost::Cost;
+use crate::discovery::{Discovery, Scope};
+use crate::key::strong_key;
+use crate::{clock, table};
+
+/// Precedes the list of undeclared keys in a program's reply. No RESP response starts with it.
+const KEYS_MARKER: u8 = 0;
+
+/// A batch with its keys, which grow as its scripts discover them.
+#[derive(Clone, Debug)]
+pub struct Task {
+    /// The batch.
+    pub batch: Batch,
+    /// The keys that its snapshot must cover, in order.
+    pub keys: Vec<StrongKey>,
+    /// The condition of its transaction.
+    pub watched: Vec<Watched>,
+    scope: Option<Scope>,
+}
+
+impl Task {
+    /// Creates a task whose scripts may use only the keys that they declare.
+    #[must_use]
+    pub const fn new(batch: Batch, keys: Vec<StrongKey>, watched: Vec<Watched>) -> Self {
+        Self { batch, keys, watched, scope: None }
+    }
+
+    /// Lets its scripts use any key with one of these prefixes, or any at all. With `reports_keys`, the reply names
+    /// those that they write; see [`Self::split_reply`].
+    pub fn allow_undeclared_keys(&mut self, prefixes: Option<Vec<String>>, reports_keys: bool) {
+        self.scope = Some(Scope { prefixes, reports_keys, ..Scope::default() });
+    }
+
+    /// Returns its program. The scope follows the batch, where earlier releases ignore it.
+    #[must_use]
+    pub fn to_program(&self) -> Program {
+        let with_scope = |scope| postcard::to_allocvec(&(&self.batch, scope, Cost::Script as u8));
+        let code = self.scope.as_ref().map(|scope| with_scope(scope).expect("every batch serialises").into());
+        Program {
+            keys: self.keys.clone(),
+            watched: self.watched.clone(),
+            code: code.unwrap_or_else(|| self.batch.encode()),
+        }
+    }
+
+    /// Runs the batch. Returns `None` if it needs other keys: read [`Self::keys`] again, and repeat the call.
+    pub fn run(&mut self, snapshot: &Snapshot) -> Option<Execution> {
+        let Some(scope) = &self.scope else {
+            return Some(self.batch.run_with(snapshot, &self.watched, &mut Discovery::default()));
+        };
+        let started = clock::cpu_time();
+        let (mut execution, mut discovery) = self.attempt(snapshot, Scope { times_us: Vec::new(), ..scope.clone() });
+        // If the names of keys depend on the time, only the time of the previous attempt leads to the same ones.
+        if self.lacks_keys(&discovery) && !scope.times_us.is_empty() {
+            let repeated = self.attempt(snapshot, scope.clone());
+            if repeated.1.used != discovery.used {
+                (execution, discovery) = repeated;
+            }
+        }
+        if Batch::must_split(&execution) {
+            return Some(execution);
+        }
+        if self.lacks_keys(&discovery) {
+            match discovery.next_attempt(clock::cpu_time().saturating_sub(started)) {
+                Ok((keys, scope)) => (self.keys, self.scope) = (keys, Some(scope)),
+                Err(error) => return Some(self.batch.reject(&Excess::Rejected(error))),
+            }
+            return None;
+        }
+        if !discovery.written.is_empty() {
+            let keys = postcard::to_allocvec(&(KEYS_MARKER, &discovery.written)).expect("every key serialises");
+            execution.reply = [&keys[..], &execution.reply].concat().into();
+        }
+        Some(execution)
+    }
+
+    fn attempt(&self, snapshot: &Snapshot, scope: Scope) -> (Execution, Discovery) {
+        let used = self.batch.steps.iter().flat_map(Step::commands).flat_map(declared_keys).collect();
+        let mut discovery = Discovery { scope: Some(scope), used, ..Discovery::default() };
+        (self.batch.run_with(snapshot, &self.watched, &mut discovery), discovery)
+    }
+
+    fn lacks_keys(&self, discovery: &Discovery) -> bool {
+        discovery.used.iter().any(|key| self.keys.binary_search(key).is_err())
+    }
+
+    /// Splits a reply into the undeclared keys that were written, each with the index of its step, and the responses.
+    pub fn split_reply(reply: Bytes) -> (Vec<(usize, StrongKey)>, Bytes) {
+        match reply.strip_prefix(&[KEYS_MARKER]).map(postcard::take_from_bytes) {
+            Some(Ok((keys, responses))) => (keys, reply.slice_ref(responses)),
+            _ => (Vec::new(), reply),
+        }
+    }
+}
+
+fn declared_keys(Command { database, args }: &Command) -> impl Iterator<Item = StrongKey> {
+    let spec = args.first().and_then(|name| table::find(name));
+    let keys = spec.into_iter().flat_map(|spec| spec.keys_of(*database, args));
+    keys.filter_map(|(database, key)| strong_key(database, key).ok())
+}
+
+/// Evaluates the program of a [`Task`] on the leader. Returns its result, or the program that must replace it because
+/// it needs other keys. Returns `None` if the code is not a batch.
+#[must_use]
+pub fn evaluate_or_replace(program: &Program, snapshot: &Snapshot) -> Option<Result<Execution, Program>> {
+    clock::observe(snapshot);
+    let (batch, rest) = postcard::take_from_bytes::<Batch>(&program.code).ok()?;
+    let Ok(scope) = postcard::from_bytes(rest) else {
+        return Some(Ok(batch.run_with(snapshot, &program.watched, &mut Discovery::default())));
+    };
+    let mut task = Task { batch, keys: program.keys.clone(), watched: program.watched.clone(), scope: Some(scope) };
+    Some(task.run(snapshot).ok_or_else(|| task.to_program()))
+}
+
+/// Evaluates a program whose code is from [`Batch::encode`]. Returns `None` if it is not.
+#[must_use]
+pub fn evaluate(program: &Program, snapshot: &Snapshot) -> Option<Execution> {
+    evaluate_or_replace(program, snapshot)?.ok()
+}
