@@ -111,6 +111,7 @@ mod tests {
     use quorate_core::transaction::{Revision, Write};
 
     use super::*;
+    use crate::key::strong_key;
     use crate::transcript::{batch, command};
 
     fn run(steps: Vec<Step>) -> Execution {
