@@ -7,7 +7,7 @@ use futures_util::stream::{self, StreamExt as _};
 use hyper::header::CONTENT_TYPE;
 use hyper::{Method, StatusCode};
 
-use crate::api::{BATCH, LAYOUT};
+use crate::api::{BATCH, LAYOUT, TtlUnit};
 use crate::change::{Change, Changed};
 use crate::client::{Client, Deadline, PAUSE_MIN, TRY_MAX, attempt_limit};
 use crate::error::Error;
@@ -128,6 +128,19 @@ impl Client {
         responses.into_iter().map(|reply| reply.and_then(changed)).collect()
     }
 
+    /// Replaces several keys under a strict quorum, each with its own TTL. No value may be invalid JSON.
+    #[doc(hidden)]
+    pub async fn replace_many(
+        &self,
+        entries: impl Iterator<Item = (&str, Value, Option<u64>)>,
+        unit: TtlUnit,
+    ) -> Vec<Result<(), Error>> {
+        let requests = entries.map(|(key, value, ttl)| {
+            Ok(Request::write(key, Some(value), WriteOptions::default())?.strictly().with_batch_ttl(ttl, unit))
+        });
+        self.execute_all(requests.collect(), None).await.into_iter().map(|reply| reply.map(drop)).collect()
+    }
+
     async fn write_many(
         &self,
         entries: impl Iterator<Item = (impl AsRef<str>, Option<Value>, Option<Context>)>,
@@ -151,7 +164,8 @@ impl Client {
         let (mut outcomes, mut waiting) = (Vec::with_capacity(requests.len()), Vec::new());
         for (place, request) in requests.into_iter().enumerate() {
             let taken = request.map(|request| {
-                let operation = request.operation().filter(|operation| operation.len() <= BYTES_MAX);
+                let operation =
+                    request.operation().filter(|operation| request.needs_batch || operation.len() <= BYTES_MAX);
                 waiting.push(Item { place, request, operation, failure: None });
             });
             outcomes.push(taken.err().map(Err));

@@ -10,7 +10,7 @@ use hyper::Method;
 use hyper::header::{ACCEPT, CONTENT_TYPE, HeaderValue};
 use serde::{Deserialize, Serialize};
 
-use crate::api::{BATCH, BatchOperation, CONTEXT, DATA, LAYOUT, encoded};
+use crate::api::{BATCH, BatchOperation, CONTEXT, DATA, LAYOUT, TtlUnit, encoded};
 use crate::change::{Change, whole_seconds};
 use crate::error::Error;
 use crate::names::check_key;
@@ -89,6 +89,8 @@ pub struct Request {
     /// True for a change, or a put of a CRDT. It is resent only if it certainly had no effect, because a node recognises
     /// an idempotency key only if its quorum has seen the first attempt.
     pub(crate) is_change: bool,
+    /// True if it must be sent in a batch, however large it is.
+    pub(crate) needs_batch: bool,
 }
 
 impl Request {
@@ -138,6 +140,12 @@ impl Request {
         self.ttl_s = Some(whole_seconds(ttl));
         self.set("ttl_s", self.ttl_s);
         self
+    }
+
+    /// Sets the TTL of a write in a batch, whose operations share their query.
+    pub(crate) fn with_batch_ttl(mut self, ttl: Option<u64>, unit: TtlUnit) -> Self {
+        self.target += unit.query();
+        Self { ttl_s: ttl, needs_batch: true, ..self }
     }
 
     /// Builds a request for a page of the keys with a prefix, with their values.
@@ -270,6 +278,7 @@ impl Request {
             is_strong: false,
             batched: 0,
             is_change: false,
+            needs_batch: false,
         }
     }
 

@@ -16,7 +16,7 @@ pub use self::list::Entries;
 pub use self::lock::Lock;
 pub use self::transaction::{Condition, Outcome, Step, StepResult, Transaction};
 pub use self::watch::Changes;
-use crate::api::{StrongAdvanceResponse, StrongDeletePrefixResponse, encoded};
+use crate::api::{StrongAdvanceResponse, StrongDeletePrefixResponse, TtlUnit, encoded};
 use crate::client::Client;
 use crate::error::Error;
 use crate::request::Request;
@@ -176,8 +176,15 @@ impl Strong {
     /// Executes a transaction given as JSON. Returns the full response.
     #[doc(hidden)]
     pub async fn transact(&self, json: String) -> Result<Response, Error> {
+        self.transact_with(json, TtlUnit::Seconds).await
+    }
+
+    /// As [`Self::transact`], with TTLs in this unit.
+    #[doc(hidden)]
+    pub async fn transact_with(&self, json: String, unit: TtlUnit) -> Result<Response, Error> {
         let (sessions, session) = (&self.0.0.sessions, self.0.0.sessions.take());
-        let request = Request::post(format!("{ROOT}/transaction?"), json, (session.id.clone(), session.number));
+        let request =
+            Request::post(format!("{ROOT}/transaction?{}", unit.query()), json, (session.id.clone(), session.number));
         let response = self.0.execute(request, None).await;
         // A session is not reused while its last transaction may still be applied.
         if response.as_ref().err().is_none_or(|error| !error.may_appear()) {

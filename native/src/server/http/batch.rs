@@ -7,7 +7,7 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use hyper::StatusCode;
 use hyper::http::request::Parts;
-use quorate_client::api::{self, BatchOperation, BatchRequest};
+use quorate_client::api::{self, BatchOperation, BatchRequest, TtlUnit};
 use quorate_core::error::RequestError;
 use quorate_core::event::OperationKind;
 use quorate_core::id::{Key, RequestKey};
@@ -83,7 +83,7 @@ pub(crate) async fn execute(State(app): State<Arc<App>>, request: Request) -> Re
     let replication_factor = app.replication_factor();
     let (read, write) =
         (RequestOptions::of_read(&query, replication_factor)?, RequestOptions::of_write(&query, replication_factor)?);
-    let name = data::idempotency_key(&parts.headers)?;
+    let (name, unit) = (data::idempotency_key(&parts.headers)?, query.ttl_unit()?);
     let bytes_max = app.settings.core.value_bytes_max.div_ceil(3) * 4 + BATCH_OVERHEAD_BYTES;
     let body = app.read_whole_body(&parts, body, bytes_max).await;
     let body = body.map_err(|error| error.of_batch(bytes_max))?;
@@ -91,7 +91,8 @@ pub(crate) async fn execute(State(app): State<Arc<App>>, request: Request) -> Re
     Account::current().spend(operations.len() * OPERATION_BYTES).await?;
     let may_write = app.may(Access::Write, &parts.headers).await;
     let plan = |(place, operation): (u128, BatchOperation<'_>)| {
-        let request = core_request(operation, name.map(|name| RequestKey(name.0.wrapping_add(place))))?;
+        let mut request = core_request(operation, name.map(|name| RequestKey(name.0.wrapping_add(place))))?;
+        request.ttl_ms = request.ttl_s.take_if(|_| unit == TtlUnit::Milliseconds);
         let audit_denial = |_: &ApiError| {
             audit::begin(&request);
             audit::end(request.kind(), &request.key, Some("forbidden"));

@@ -28,6 +28,7 @@ mod identity;
 mod kv;
 mod layout;
 mod layout_version;
+mod limits;
 mod lingering;
 mod list;
 mod local_facts;

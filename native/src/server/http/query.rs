@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use hyper::Uri;
 use percent_encoding::percent_decode_str;
+use quorate_client::api::TtlUnit;
 use quorate_core::id::Key;
 use quorate_core::limits;
 use quorate_core::shard::Quorum;
@@ -88,6 +89,15 @@ impl Query {
             Some("true") => Ok(Some(true)),
             Some("false") => Ok(Some(false)),
             Some(text) => Err(ApiError::invalid(format!("{name} must be true or false, not {text:?}"))),
+        }
+    }
+
+    /// Returns the unit of the TTLs in the body.
+    pub(crate) fn ttl_unit(&self) -> Result<TtlUnit, ApiError> {
+        match self.get("ttl_unit") {
+            None | Some("s") => Ok(TtlUnit::Seconds),
+            Some("ms") => Ok(TtlUnit::Milliseconds),
+            Some(other) => Err(ApiError::invalid(format!("ttl_unit must be s or ms, not {other:?}"))),
         }
     }
 

@@ -17,8 +17,8 @@ use super::relay::NODE;
 use super::route::{Access, Kind, Parameter, Route, TIMEOUT, deletes, posts, puts, reads};
 use super::server::Answer;
 use super::{
-    App, batch, cluster, data, events, gossip, health, history, kv, layout, list, members, merkle, metrics, openapi,
-    page, profile, replicas, schema, strong, upgrade, watch, whoami,
+    App, batch, cluster, data, events, gossip, health, history, kv, layout, limits, list, members, merkle, metrics,
+    openapi, page, profile, replicas, schema, strong, upgrade, watch, whoami,
 };
 use crate::server::peer;
 
@@ -42,6 +42,8 @@ const IDEMPOTENCY: Parameter = Parameter(
 );
 
 const TTL: Parameter = Parameter("ttl_s", Kind::Whole, "TTL in seconds; by default the value never expires");
+const TTL_UNIT: Parameter =
+    Parameter("ttl_unit", Kind::Text, "ms: every ttl_s in the request is in milliseconds; defaults to s");
 
 const READ: &[Parameter] = &[R, PR, SLOPPY, TIMEOUT];
 const PUT: &[Parameter] = &[W, PW, SLOPPY, TIMEOUT, TTL, CONTEXT, IDEMPOTENCY];
@@ -83,7 +85,7 @@ const STRONG_DELETE: &[Parameter] = &[TIMEOUT, IF_MATCH, IF_NONE_MATCH, IDEMPOTE
 const OWN_KEYS: &str = "only keys under the token's prefixes";
 const OWN_PREFIX: &str = "only with a prefix that the token allows";
 
-const BATCH: &[Parameter] = &[R, PR, W, PW, SLOPPY, TIMEOUT, IDEMPOTENCY];
+const BATCH: &[Parameter] = &[R, PR, W, PW, SLOPPY, TIMEOUT, IDEMPOTENCY, TTL_UNIT];
 
 const NEXT_CONTEXT: Parameter = Parameter("X-Quorate-Context", Kind::Text, "the causal context for the next write");
 const LAYOUT: Parameter =
@@ -213,7 +215,7 @@ pub(crate) const ROUTES: &[Route] = &[
         || post(strong::transact),
         "Compare, read and write strong keys in one atomic transaction; writes need the write role.",
     )
-    .with(&[TIMEOUT, IDEMPOTENCY, IDEMPOTENCY_NUMBER])
+    .with(&[TIMEOUT, IDEMPOTENCY, IDEMPOTENCY_NUMBER, TTL_UNIT])
     .limited(OWN_KEYS)
     .body::<api::TransactionRequest<'_>>()
     .writes_keys()
@@ -292,6 +294,10 @@ pub(crate) const ROUTES: &[Route] = &[
         .with(&[Parameter("origin", Kind::Text, "the origin of the calling page; defaults to the Origin header")])
         .limited("allowed")
         .returns::<api::WhoamiResponse>(),
+    reads("/api/v1/limits", Access::Read, || get(limits::get), "Get this node's limit for the size of a value.")
+        .with(&[TIMEOUT])
+        .limited("allowed")
+        .returns::<api::LimitsResponse>(),
     reads("/api/v1/merkle-tree", Access::Read, || get(merkle::tree), "Get this node's Merkle trees.")
         .with(&[
             Parameter("depth", Kind::Whole, "tree levels to return below the roots, 0 to 3; defaults to 1"),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use quorate_client::api::{
-    TRANSACTION_STEPS_MAX, TransactionCondition, TransactionRequest, TransactionResponse, TransactionStep,
+    TRANSACTION_STEPS_MAX, TransactionCondition, TransactionRequest, TransactionResponse, TransactionStep, TtlUnit,
 };
 use quorate_core::id::Key;
 use quorate_core::limits;
@@ -48,9 +48,17 @@ fn condition(
     Ok(Condition { key: check(&given.key)?, test })
 }
 
-fn step(given: &TransactionStep<'_>, check: &impl Fn(&str) -> Result<StrongKey, ApiError>) -> Result<Op, ApiError> {
+fn step(
+    given: &TransactionStep<'_>,
+    unit: TtlUnit,
+    check: &impl Fn(&str) -> Result<StrongKey, ApiError>,
+) -> Result<Op, ApiError> {
     let value = data::value_in_fields(given.value, given.value_base64.as_deref(), given.content_type.as_deref())?;
-    let ttl_ms = ttl_ms(given.ttl_s)?;
+    let ttl_ms = match (unit, given.ttl_s) {
+        // The range is that of the strong Redis port.
+        (TtlUnit::Milliseconds, Some(ttl_ms)) if ttl_ms.cast_signed() > 0 => Some(ttl_ms),
+        (_, ttl_s) => ttl_ms(ttl_s)?,
+    };
     let verbs = (&given.get, &given.put, &given.delete, &given.add, &given.renew);
     match (verbs, value, given.amount, ttl_ms) {
         ((Some(key), None, None, None, None), None, None, None) => Ok(Op::Get(check(key)?)),
@@ -70,10 +78,14 @@ fn step(given: &TransactionStep<'_>, check: &impl Fn(&str) -> Result<StrongKey, 
 }
 
 /// Parses a transaction. `check` validates and authorises each key.
-fn read(body: &[u8], check: &impl Fn(&str) -> Result<StrongKey, ApiError>) -> Result<Transaction, ApiError> {
+fn read(
+    body: &[u8],
+    unit: TtlUnit,
+    check: &impl Fn(&str) -> Result<StrongKey, ApiError>,
+) -> Result<Transaction, ApiError> {
     let TransactionRequest { conditions, then, otherwise } = parse(body)?;
     let steps =
-        |steps: Vec<TransactionStep<'_>>| steps.iter().map(|given| step(given, check)).collect::<Result<_, _>>();
+        |steps: Vec<TransactionStep<'_>>| steps.iter().map(|given| step(given, unit, check)).collect::<Result<_, _>>();
     let conditions = conditions.iter().map(|given| condition(given, check)).collect::<Result<_, _>>()?;
     let transaction = Transaction { conditions, then: steps(then)?, otherwise: steps(otherwise)? };
     if transaction.keys() == 0 {
@@ -85,7 +97,7 @@ fn read(body: &[u8], check: &impl Fn(&str) -> Result<StrongKey, ApiError>) -> Re
 /// Parses a transaction, for the fuzzer.
 #[cfg(any(test, fuzzing))]
 pub(crate) fn read_body(bytes: &[u8]) {
-    let _ = read(bytes, &|text| strong(&Key::new(text)?));
+    let _ = read(bytes, TtlUnit::Seconds, &|text| strong(&Key::new(text)?));
 }
 
 /// Executes a transaction.
@@ -98,7 +110,7 @@ pub(crate) async fn transact(State(app): State<Arc<App>>, request: Request) -> R
         check_key(&head.extensions, &key)?;
         strong(&key)
     };
-    let transaction = read(&body, &check)?;
+    let transaction = read(&body, query.ttl_unit()?, &check)?;
     if !transaction.is_read() {
         app.may(Access::Write, &head.headers).await?;
     }
@@ -118,7 +130,7 @@ mod tests {
 
     fn parsed(body: &str) -> Result<Transaction, String> {
         let check = |text: &str| strong(&Key::new(text)?);
-        read(body.as_bytes(), &check).map_err(|error| error.to_string())
+        read(body.as_bytes(), TtlUnit::Seconds, &check).map_err(|error| error.to_string())
     }
 
     #[test]
