@@ -14,12 +14,14 @@ use serde_json::value::RawValue;
 const ESCAPE_PREFIX: &str = "quorate-base64:";
 
 /// Returns the text that stores bytes.
-pub(crate) fn to_text(bytes: &[u8]) -> Text {
+#[must_use]
+pub fn to_text(bytes: &[u8]) -> Text {
     plain_text(bytes).map_or_else(|| format!("{ESCAPE_PREFIX}{}", STANDARD.encode(bytes)).into(), Text::from)
 }
 
 /// Returns the JSON string that stores the value of a field.
-pub(crate) fn to_json(bytes: &[u8]) -> Text {
+#[must_use]
+pub fn to_json(bytes: &[u8]) -> Text {
     serde_json::Value::from(to_text(bytes).as_str()).to_string().into()
 }
 

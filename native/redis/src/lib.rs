@@ -23,7 +23,7 @@ mod budget;
 mod clock;
 mod commands;
 mod cost;
-mod crdt;
+pub mod crdt;
 mod database;
 mod discovery;
 mod error;

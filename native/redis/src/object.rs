@@ -60,7 +60,8 @@ pub fn type_name(content_type: &ContentType) -> &'static str {
 
 impl Object {
     /// Returns the number of members of a collection, and their size in bytes.
-    pub(crate) fn size(&self) -> Option<(usize, usize)> {
+    #[must_use]
+    pub fn size(&self) -> Option<(usize, usize)> {
         Some(match self {
             Self::String(_) => return None,
             Self::Hash(hash) => (hash.len(), hash.iter().map(|(field, value)| field.len() + value.len()).sum()),

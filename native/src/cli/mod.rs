@@ -7,6 +7,7 @@ pub mod bench;
 pub(crate) mod commands;
 mod console;
 pub mod demo;
+mod import;
 pub mod load;
 pub(crate) mod remote;
 pub mod sim;
@@ -116,6 +117,11 @@ enum Command {
     /// No node may be using the directory. Copies of several nodes that are forked under the same name form one cluster.
     /// This cannot be undone.
     Fork(commands::fork::ForkArguments),
+    /// Copy the keys of a running Redis or Valkey into the cluster, with their types and TTLs.
+    ///
+    /// Keys that exist in the cluster are replaced, and no key is deleted. So it is safe to run again, until applications
+    /// write to the cluster. Keys that do not fit are named, the rest is imported, and the exit code is 1.
+    Import(Box<import::ImportArguments>),
     #[command(flatten)]
     Client(ClientCommand),
 }
@@ -169,6 +175,10 @@ pub fn run() -> ExitCode {
         Command::Fork(arguments) => {
             commands::fork::run(&arguments, &mut Stdout).map_or_else(|error| fail(&error, 1), |()| ExitCode::SUCCESS)
         }
+        Command::Import(arguments) => match arguments.source.validate() {
+            Ok(source) => block_on(import::run(&arguments, &source)),
+            Err(error) => fail(&error, USAGE),
+        },
         Command::Client(command) => run_client(command),
     }
 }

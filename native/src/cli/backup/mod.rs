@@ -14,7 +14,6 @@ mod strong;
 mod target;
 mod value;
 mod verify;
-mod window;
 mod write;
 
 use std::io::{self, BufRead, Write};

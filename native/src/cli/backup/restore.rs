@@ -13,9 +13,9 @@ use tokio::task::JoinSet;
 use super::file::{FileError, Reader, Saved};
 use super::gap::Gap;
 use super::value::SavedValue;
-use super::window::Window;
 use super::write::{self, Outcome};
 use crate::cli::remote::progress::Progress;
+use crate::cli::remote::window::Window;
 
 /// The number of keys restored concurrently.
 const CONCURRENCY: usize = 64;

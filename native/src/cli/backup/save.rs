@@ -17,8 +17,8 @@ use super::requests;
 use super::spool::Spool;
 use super::strong::StrongScan;
 use super::value::{SavedValue, Visibility, listed_key, without_replaced};
-use super::window::Window;
 use crate::cli::remote::progress::Progress;
+use crate::cli::remote::window::Window;
 use crate::epoch;
 use crate::server::limits::LIST_KEYS_MAX;
 

@@ -8,6 +8,7 @@ mod databases;
 mod differential;
 mod discovery;
 mod eventual_keys;
+mod import;
 mod interplay;
 mod limits;
 mod protocol;

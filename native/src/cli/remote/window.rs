@@ -7,18 +7,18 @@ use std::time::Duration;
 const LATENCY_MAX: Duration = Duration::from_millis(1_200);
 
 /// A congestion window, in bytes or keys. It starts at its minimum.
-pub(super) struct Window {
-    pub(super) size: usize,
+pub(crate) struct Window {
+    pub(crate) size: usize,
     range: RangeInclusive<usize>,
 }
 
 impl Window {
-    pub(super) const fn new(range: RangeInclusive<usize>) -> Self {
+    pub(crate) const fn new(range: RangeInclusive<usize>) -> Self {
         Self { size: *range.start(), range }
     }
 
     /// Records that `amount` was transferred with this latency.
-    pub(super) fn adapt(&mut self, amount: usize, latency: Duration) {
+    pub(crate) fn adapt(&mut self, amount: usize, latency: Duration) {
         if latency > LATENCY_MAX {
             self.size = (self.size / 2).max(*self.range.start());
         } else if latency < LATENCY_MAX / 2 {

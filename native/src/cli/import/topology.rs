@@ -1,0 +1,111 @@
+//! Finds the servers and databases of the source, with whichever commands its user may run.
+
+use std::collections::BTreeMap;
+use std::{fmt, io};
+
+use quorate_client::transport::Endpoint;
+
+use super::connection::Connection;
+use super::source::Source;
+
+/// A server that holds keys.
+#[derive(PartialEq, Eq)]
+pub(super) struct Primary {
+    pub(super) address: Endpoint,
+    /// Its slots; empty unless the source is a cluster.
+    slots: String,
+}
+
+impl fmt::Display for Primary {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.address.as_ref())?;
+        if self.slots.is_empty() { Ok(()) } else { write!(f, " (slots {})", self.slots) }
+    }
+}
+
+#[derive(Default, PartialEq, Eq)]
+pub(super) struct Topology {
+    pub(super) primaries: Vec<Primary>,
+    /// The reasons why they may not have all keys.
+    pub(super) gaps: Vec<String>,
+}
+
+impl Topology {
+    pub(super) async fn discover(source: &Source) -> io::Result<Self> {
+        let mut connection = source.connect(&source.address).await?;
+        let error = match connection.text(&[b"CLUSTER", b"NODES"]).await? {
+            Ok(nodes) => return Ok(Self::of_cluster(&nodes, source)),
+            Err(error) => error,
+        };
+        // Every user may run `HELLO`.
+        let is_cluster = connection.text(&[b"HELLO", b"2"]).await?.is_ok_and(|hello| hello.contains("mode cluster"));
+        let gap = is_cluster.then(|| format!("the other nodes of the source's cluster were not read: {error}"));
+        let primaries = vec![Primary { address: source.address.clone(), slots: String::new() }];
+        Ok(Self { primaries, gaps: gap.into_iter().collect() })
+    }
+
+    /// Parses the response to `CLUSTER NODES`.
+    fn of_cluster(nodes: &str, source: &Source) -> Self {
+        let mut topology = Self::default();
+        for line in nodes.lines() {
+            // Only primaries have the last field.
+            let [_, announced, flags, _, _, _, _, _, slots] = line.trim().splitn(9, ' ').collect::<Vec<_>>()[..] else {
+                continue;
+            };
+            let own = flags.contains("myself").then(|| source.address.clone());
+            match own.or_else(|| address_of(announced, source.tls.is_some())) {
+                Some(address) => topology.primaries.push(Primary { address, slots: slots.into() }),
+                None => topology.gaps.push(format!("the slots {slots} were not read: their primary has no address")),
+            }
+        }
+        if topology.primaries.is_empty() {
+            topology.gaps.push("the source is in cluster mode, and knows no primary with slots".into());
+        }
+        topology.primaries.sort_by(|one, other| one.slots.cmp(&other.slots));
+        topology
+    }
+
+    pub(super) fn is_cluster(&self) -> bool {
+        self.primaries.iter().any(|primary| !primary.slots.is_empty())
+    }
+}
+
+/// Parses `IP:PORT@BUS_PORT,HOSTNAME`. TLS prefers the host name, which is what certificates have.
+fn address_of(announced: &str, has_tls: bool) -> Option<Endpoint> {
+    let (ip, port) = announced.split('@').next()?.rsplit_once(':')?;
+    let host = announced.split(',').nth(1).filter(|name| has_tls && !name.is_empty()).unwrap_or(ip);
+    format!("{host}:{port}").parse().or_else(|_| format!("[{host}]:{port}").parse()).ok()
+}
+
+/// Returns the reason why a scan of this server may miss keys, if it reports one.
+pub(super) async fn instability(connection: &mut Connection) -> io::Result<Option<&'static str>> {
+    if connection.text(&[b"INFO", b"replication"]).await?.is_ok_and(|info| info.contains("master_link_status:down")) {
+        return Ok(Some("is a replica without a link to its primary"));
+    }
+    // A node lists only its own migrations.
+    let is_migrating = connection.text(&[b"CLUSTER", b"NODES"]).await?.is_ok_and(|nodes| nodes.contains("->-"));
+    Ok(is_migrating.then_some("is migrating a slot"))
+}
+
+/// Returns the databases that may have keys, each with their number or 0. `None` if the user may not find out.
+pub(super) async fn databases(connection: &mut Connection) -> io::Result<Option<BTreeMap<u32, u64>>> {
+    let parse = |line: &str| {
+        let (database, rest) = line.strip_prefix("db")?.split_once(":keys=")?;
+        Some((database.parse().ok()?, rest.split(',').next()?.parse().ok()?))
+    };
+    if let Ok(info) = connection.text(&[b"INFO", b"keyspace"]).await? {
+        // Database 0 is scanned in any case, so that a Sentinel or a proxy does not pass for an empty server.
+        return Ok(Some([(0, 0)].into_iter().chain(info.lines().filter_map(parse)).collect()));
+    }
+    let mut databases = BTreeMap::new();
+    for database in 0..=u32::from(u16::MAX) {
+        if let Err(error) = connection.select(database).await? {
+            let is_last = error.contains("out of range") || error.contains("cluster mode");
+            return Ok(is_last.then_some(databases));
+        }
+        connection.queue(&[b"DBSIZE"]);
+        let keys = connection.read_number().await?;
+        databases.extend((keys != Ok(0)).then(|| (database, keys.unwrap_or(0))));
+    }
+    Ok(None)
+}
