@@ -20,7 +20,8 @@ use crate::progress::Progress;
 use crate::workspace::Workspace;
 
 /// As in `Trunk.toml`.
-const WATCHED: [&str; 7] = ["index.html", "Cargo.toml", "core", "wasm", "web", "docs", "native/client"];
+const WATCHED: [&str; 8] =
+    ["index.html", "Cargo.toml", "core", "wasm", "web", "docs", "native/client", "native/collection"];
 const WATCH_INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(Args)]

@@ -5,9 +5,9 @@ use std::time::Duration;
 /// The number of databases.
 pub const DATABASES: u8 = quorate_core::limits::REDIS_DATABASES;
 /// Most members of a collection: a hash, set, list or sorted set. Each change rewrites all of them.
-pub const MEMBERS_MAX: usize = 1_000;
+pub const MEMBERS_MAX: usize = quorate_collection::MEMBERS_MAX;
 /// Most bytes of the members of a collection, or of its fields and values.
-pub const COLLECTION_BYTES_MAX: usize = 64 * 1_024;
+pub const COLLECTION_BYTES_MAX: usize = quorate_collection::BYTES_MAX;
 /// Most members that `SRANDMEMBER`, `HRANDFIELD` and `ZRANDMEMBER` return for a negative count, which allows repetitions.
 pub const RANDOM_MEMBERS_MAX: usize = 10_000;
 /// Most work of one batch, in units of about a nanosecond of CPU time. Commands estimate it from their input.

@@ -1,23 +1,23 @@
 //! Redis values, and how they are stored. A string is stored as its bytes. A collection is one value with a content type of
-//! its own, encoded as a RESP array of bulk strings. These encodings never change. The merged value of a CRDT is
+//! its own, encoded by `quorate_collection`. These encodings never change. The merged value of a CRDT is
 //! decoded too: a counter is a string, and a map is a hash.
 
 use std::collections::{BTreeSet, VecDeque};
 
 use bytes::Bytes;
+use quorate_collection::{Kind, Malformed, encode_score};
 use quorate_core::change::CrdtType;
 use quorate_core::value::{ContentType, Value};
 
+use crate::crdt;
 use crate::error::Error;
 use crate::limits::{COLLECTION_BYTES_MAX, MEMBERS_MAX};
-use crate::reply::{bulk, header};
-use crate::{crdt, number};
 
 const STRING: &str = "application/octet-stream";
-const HASH: &str = "application/x-redis-hash";
-const SET: &str = "application/x-redis-set";
-const LIST: &str = "application/x-redis-list";
-const SORTED_SET: &str = "application/x-redis-zset";
+const HASH: &str = Kind::Hash.content_type();
+const SET: &str = Kind::Set.content_type();
+const LIST: &str = Kind::List.content_type();
+const SORTED_SET: &str = Kind::SortedSet.content_type();
 
 const MALFORMED: Error =
     Error::fixed("ERR the key has the content type of a collection, but not its encoding: delete or overwrite it");
@@ -99,7 +99,7 @@ impl Object {
             Self::Set(set) => (SET, array(set.len(), set)),
             Self::List(list) => (LIST, array(list.len(), list)),
             Self::SortedSet(set) => {
-                let pair = |(member, score): &(Bytes, f64)| [member.clone(), format!("{score:?}").into()];
+                let pair = |(member, score): &(Bytes, f64)| [member.clone(), encode_score(*score).into()];
                 (SORTED_SET, array(2 * set.len(), set.iter().flat_map(pair)))
             }
         };
@@ -109,23 +109,66 @@ impl Object {
     /// Decodes a stored value.
     ///
     /// # Errors
-    /// It is a malformed collection, which only an HTTP client can have written.
+    /// It is a malformed collection, which earlier releases accepted over HTTP.
     pub fn decode(value: &Value) -> Result<Self, Error> {
-        let items = || parse_array(&value.bytes);
-        let merged = CrdtType::of(&value.content_type);
-        let object = match (value.content_type.as_str(), merged) {
-            (HASH, _) => items().and_then(pairs).filter(|hash| has_unique_names(hash)).map(Self::Hash),
-            (SET, _) => items().map(|items| Self::Set(items.into_iter().collect())),
-            (LIST, _) => items().map(|items| Self::List(items.into())),
-            (SORTED_SET, _) => items().and_then(pairs).and_then(sorted_set).map(Self::SortedSet),
-            (_, Some(CrdtType::Map)) => crdt::hash(&value.bytes).map(Self::Hash),
-            (_, Some(CrdtType::Set)) => crdt::set(&value.bytes).map(Self::Set),
+        if let Some(kind) = Kind::of(value.content_type.as_str()) {
+            return Self::collection(kind, &value.bytes).map_err(|_| MALFORMED);
+        }
+        // The limits do not apply, because concurrent additions can take a CRDT beyond them.
+        let merged = match CrdtType::of(&value.content_type) {
+            Some(CrdtType::Map) => crdt::hash(&value.bytes).map(Self::Hash),
+            Some(CrdtType::Set) => crdt::set(&value.bytes).map(Self::Set),
             _ => return Ok(Self::String(value.bytes.clone())),
         };
-        // Concurrent additions can take a CRDT beyond the limits.
-        let has_valid_size = |object: &Self| merged.is_some() || object.check_size(0).is_ok();
-        object.filter(|object| !object.is_empty_collection() && has_valid_size(object)).ok_or(MALFORMED)
+        merged.filter(|object| !object.is_empty_collection()).ok_or(MALFORMED)
     }
+
+    fn collection(kind: Kind, bytes: &Bytes) -> Result<Self, Malformed> {
+        let (elements, part) = (quorate_collection::decode(kind, bytes)?.into_iter(), |part| bytes.slice_ref(part));
+        Ok(match kind {
+            Kind::Hash => Self::Hash(elements.map(|field| (part(field.name), part(field.value))).collect()),
+            Kind::Set => Self::Set(elements.map(|member| part(member.name)).collect()),
+            Kind::List => Self::List(elements.map(|element| part(element.name)).collect()),
+            Kind::SortedSet => Self::SortedSet(elements.map(|member| (part(member.name), member.score)).collect()),
+        })
+    }
+}
+
+/// Checks that the Redis ports can use a value that another interface is about to store. Returns the value to store:
+/// the content type of a collection is matched in any case and with any parameters, and stored without them.
+///
+/// # Errors
+/// Its content type is that of a collection, but its bytes are not. The message names the cause and the fix.
+pub fn checked(value: Value) -> Result<Value, String> {
+    let essence = value.content_type.as_str().split(';').next().unwrap_or_default().trim();
+    let Some(kind) = Kind::ALL.into_iter().find(|kind| kind.content_type().eq_ignore_ascii_case(essence)) else {
+        return check_merged(&value).map(|()| value);
+    };
+    if let Err(cause) = quorate_collection::decode(kind, &value.bytes) {
+        let fix = match cause {
+            Malformed::Empty => "delete the key instead",
+            Malformed::TooLarge => "split it into several keys",
+            _ => "correct it, write it through a Redis port, or use another content type",
+        };
+        return Err(format!("the value is not a valid {}, because {cause}: {fix}", kind.name()));
+    }
+    Ok(Value { content_type: ContentType::new(kind.content_type()).expect("a short content type"), ..value })
+}
+
+/// Checks a strong key with the content type of a set or map CRDT, which the strong port reads as a collection.
+fn check_merged(value: &Value) -> Result<(), String> {
+    let format = match CrdtType::of(&value.content_type) {
+        Some(CrdtType::Map) => "object",
+        Some(CrdtType::Set) => "array of strings",
+        _ => return Ok(()),
+    };
+    Object::decode(value).and_then(|object| object.check_size(0)).map_err(|_| {
+        format!(
+            "a strong key of the type {} must be a JSON {format} with 1 to {MEMBERS_MAX} elements and at most \
+             {COLLECTION_BYTES_MAX} bytes: correct it, or use another content type",
+            value.content_type.as_str()
+        )
+    })
 }
 
 /// Returns the error for a string above the node's limit.
@@ -135,42 +178,7 @@ pub fn string_too_large(bytes_max: usize) -> Error {
 }
 
 fn array(count: usize, items: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Bytes {
-    let mut out = Vec::new();
-    header(&mut out, '*', count);
-    items.into_iter().for_each(|item| bulk(&mut out, '$', item.as_ref()));
-    out.into()
-}
-
-fn parse_array(bytes: &Bytes) -> Option<Vec<Bytes>> {
-    fn length(bytes: &[u8], kind: u8) -> Option<(usize, &[u8])> {
-        let (digits, rest) = bytes.strip_prefix(&[kind])?.split_at(bytes.iter().position(|byte| *byte == b'\r')? - 1);
-        Some((number::integer(digits).ok()?.try_into().ok()?, rest.strip_prefix(b"\r\n")?))
-    }
-    let (count, mut rest) = length(bytes, b'*').filter(|(count, _)| *count <= 2 * MEMBERS_MAX)?;
-    let mut items = Vec::with_capacity(count);
-    for _ in 0..count {
-        let (item, after) = length(rest, b'$').and_then(|(length, rest)| rest.split_at_checked(length))?;
-        items.push(bytes.slice_ref(item));
-        rest = after.strip_prefix(b"\r\n")?;
-    }
-    rest.is_empty().then_some(items)
-}
-
-fn pairs(items: Vec<Bytes>) -> Option<Vec<(Bytes, Bytes)>> {
-    let (is_even, mut items) = (items.len().is_multiple_of(2), items.into_iter());
-    is_even.then(|| std::iter::from_fn(|| items.next().zip(items.next())).collect())
-}
-
-fn has_unique_names<T>(pairs: &[(Bytes, T)]) -> bool {
-    pairs.iter().map(|(name, _)| name).collect::<BTreeSet<_>>().len() == pairs.len()
-}
-
-fn sorted_set(pairs: Vec<(Bytes, Bytes)>) -> Option<SortedSet> {
-    // Not the parser of arguments, which may change with Redis. The addition turns -0 into 0.
-    let parse = |score: &[u8]| Some(str::from_utf8(score).ok()?.parse::<f64>().ok()? + 0.0).filter(|s| !s.is_nan());
-    let scored = pairs.into_iter().map(|(member, score)| Some((member, parse(&score)?)));
-    let set: SortedSet = scored.collect::<Option<_>>()?;
-    (has_unique_names(&set) && set.is_sorted_by_key(|(member, score)| (*score, member))).then_some(set)
+    quorate_collection::encode(count, items).into()
 }
 
 #[cfg(test)]

@@ -149,10 +149,12 @@ fn workspace_crates_have_only_the_allowed_dependencies() {
     for (package, used) in dependencies() {
         let allowed = match package.as_str() {
             "quorate" => &["quorate-client", "quorate-core", "quorate-local", "quorate-redis"][..],
-            "quorate-protocol" | "quorate-redis" | "quorate-wasm" => &["quorate-core"],
-            "quorate-web" => &["quorate-client", "quorate-core"],
+            "quorate-protocol" | "quorate-wasm" => &["quorate-core"],
+            "quorate-redis" => &["quorate-collection", "quorate-core"],
+            "quorate-web" => &["quorate-client", "quorate-collection", "quorate-core"],
             "xtask" => &["quorate-local"],
-            "quorate-client" | "quorate-core" | "quorate-local" | "xtask-bindgen" | "xtask-others" => &[],
+            "quorate-client" | "quorate-collection" | "quorate-core" | "quorate-local" | "xtask-bindgen"
+            | "xtask-others" => &[],
             _ => panic!("the package {package} has no rule here"),
         };
         for wrong in used.iter().filter(|name| !allowed.contains(&name.as_str())) {

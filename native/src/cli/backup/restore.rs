@@ -126,7 +126,7 @@ impl<F: FnMut(String)> Restore<F> {
         // Only a window that is in use has been shown to fit the link.
         let tested = if 2 * self.bytes_in_flight >= self.window.size { bytes } else { 0 };
         match result {
-            Ok(Outcome::Written | Outcome::Same) => self.window.adapt(tested, latency),
+            Ok(Outcome::Written | Outcome::WrittenAsBytes | Outcome::Same) => self.window.adapt(tested, latency),
             Ok(Outcome::Kept | Outcome::Expired) => {}
             // In an outage, keys must not time out one at a time.
             Err(_) => self.window.adapt(tested, Duration::ZERO),
@@ -139,13 +139,21 @@ impl<F: FnMut(String)> Restore<F> {
             Ok(Outcome::Expired) => {}
             _ => *timeouts = 0,
         }
+        let kind = if is_strong { "strong key" } else { "key" };
         *match result {
             Ok(Outcome::Written) => &mut self.counts.written,
+            Ok(Outcome::WrittenAsBytes) => {
+                (self.report)(format!(
+                    "warning: {kind} {:?} is not a valid Redis collection: its bytes were restored as \
+                     application/octet-stream",
+                    key.as_str()
+                ));
+                &mut self.counts.written
+            }
             Ok(Outcome::Same) => &mut self.counts.same,
             Ok(Outcome::Kept) => &mut self.counts.kept,
             Ok(Outcome::Expired) => &mut self.counts.expired,
             Err(error) => {
-                let kind = if is_strong { "strong key" } else { "key" };
                 let remedy = if error.may_appear() { "; to complete it, restore again with --replace" } else { "" };
                 (self.report)(format!("not restored: {kind} {:?}: {error}{remedy}", key.as_str()));
                 &mut self.counts.failed

@@ -7,6 +7,7 @@ use quorate_client::{Error, Value};
 use quorate_core::id::Key;
 use quorate_core::limits;
 use quorate_core::value::ContentType;
+use quorate_redis::object;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
@@ -108,6 +109,14 @@ pub(super) fn without_replaced<T>(key: &Key, mut values: Vec<T>) -> Vec<T> {
         values.truncate(1);
     }
     values
+}
+
+/// Returns true if a value has the content type of a Redis collection, but nodes would not store it as it is.
+pub(super) fn is_malformed(value: &Value) -> bool {
+    ContentType::new(&value.content_type).is_ok_and(|content_type| {
+        let stored = object::checked(quorate_core::value::Value { content_type, bytes: value.bytes.clone() });
+        !stored.is_ok_and(|stored| stored.content_type.as_str() == value.content_type)
+    })
 }
 
 /// Returns the remaining TTL in seconds, rounded up and clamped to the range that nodes accept.

@@ -13,7 +13,7 @@ use serde_json::value::RawValue;
 use super::crdt;
 use super::file::{Saved, SavedKey, SavedStrong};
 use super::requests::{self, Expiring, execute_step, get_step, put_step};
-use super::value::{SavedValue, Visibility, ttl_s, without_replaced};
+use super::value::{SavedValue, Visibility, is_malformed, ttl_s, without_replaced};
 use crate::epoch;
 
 /// Expiry times that are this close count as equal. TTLs are rounded up to seconds when they are read and when they are written.
@@ -25,6 +25,8 @@ const LARGE_BYTES: usize = 4_096;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
     Written,
+    /// It is a malformed Redis collection, and was written as plain bytes.
+    WrittenAsBytes,
     /// It has the values and expiry times of the backup already.
     Same,
     /// It differs, and was not changed.
@@ -36,6 +38,8 @@ pub(super) enum Outcome {
 struct Version {
     value: Value,
     deadline_ms: Option<u64>,
+    /// True for a malformed Redis collection, which only earlier releases stored. It is written as plain bytes.
+    is_malformed: bool,
 }
 
 impl Version {
@@ -46,7 +50,7 @@ impl Version {
     }
 
     fn of(saved: SavedValue) -> Result<Self, Error> {
-        Ok(Self { deadline_ms: saved.deadline_ms, value: saved.into_value()? })
+        Ok(Self { deadline_ms: saved.deadline_ms, value: saved.into_value()?, is_malformed: false })
     }
 
     fn matches(&self, other: &Self) -> bool {
@@ -54,11 +58,16 @@ impl Version {
             (Some(one), Some(other)) => one.abs_diff(other) <= EXPIRY_TOLERANCE_MS,
             (one, other) => one == other,
         };
-        expires_alike && self.value == other.value
+        expires_alike && (self.value == other.value || self.storable() == other.value)
+    }
+
+    fn storable(&self) -> Value {
+        let content_type = if self.is_malformed { "application/octet-stream" } else { &self.value.content_type };
+        Value { content_type: content_type.into(), bytes: self.value.bytes.clone() }
     }
 
     fn to_write(&self) -> Expiring {
-        (self.value.clone(), self.deadline_ms.map(|deadline_ms| ttl_s(deadline_ms, epoch::now_ms())))
+        (self.storable(), self.deadline_ms.map(|deadline_ms| ttl_s(deadline_ms, epoch::now_ms())))
     }
 }
 
@@ -73,10 +82,14 @@ fn compare(wanted: &[Version], found: Option<Vec<StoredValue<'_>>>, replaces: bo
 
 /// Restores a key. With `replaces`, overwrites an existing key that differs.
 pub(super) async fn restore(cluster: &Client, saved: Saved, replaces: bool) -> Result<Outcome, Error> {
-    let (wanted, key, is_strong) = match saved {
+    let (mut wanted, key, is_strong) = match saved {
         Saved::Key(SavedKey { key, values }) => (Version::all_of(without_replaced(&key, values))?, key, false),
         Saved::Strong(SavedStrong { key, values }) => (Version::all_of(values)?, key, true),
     };
+    for version in wanted.iter_mut().filter(|version| is_strong || version.value.crdt_type().is_none()) {
+        version.is_malformed = is_malformed(&version.value);
+    }
+    let has_malformed = wanted.iter().any(|version| version.is_malformed);
     let plain = wanted.iter().filter(|version| version.value.crdt_type().is_none());
     let largest = plain.map(|version| version.value.bytes.len()).max();
     let result = if is_strong {
@@ -84,6 +97,9 @@ pub(super) async fn restore(cluster: &Client, saved: Saved, replaces: bool) -> R
     } else {
         restore_eventual(cluster, key, wanted, replaces).await
     };
+    if has_malformed && matches!(result, Ok(Outcome::Written)) {
+        return Ok(Outcome::WrittenAsBytes);
+    }
     result.map_err(|error| match largest {
         Some(bytes) if error.kind() == ErrorKind::TooLarge => {
             Error::invalid(format!("{error}; start the nodes with --max-value-size {bytes} or more, and restore again"))

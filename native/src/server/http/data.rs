@@ -18,6 +18,7 @@ use quorate_core::event::OperationKind;
 use quorate_core::id::{Key, RequestKey};
 use quorate_core::shard::{Operation, Quorum, Reply, Request as CoreRequest, Success};
 use quorate_core::value::{ContentType, Value};
+use quorate_redis::object;
 use serde_json::value::RawValue;
 use sha2::{Digest as _, Sha256};
 
@@ -213,7 +214,7 @@ pub(super) fn write_request(
         }
         return crdt::replacement(key, kind, value, name);
     }
-    let mut request = CoreRequest::write(key, value, context);
+    let mut request = CoreRequest::write(key, value.map(storable).transpose()?, context);
     if let Operation::Write { request_key, .. } = &mut request.operation {
         *request_key = name;
     }
@@ -445,6 +446,11 @@ pub(super) fn value_in_fields(
 pub(super) fn raw_value(content_type: &str, bytes: Bytes) -> Result<Value, ApiError> {
     let content_type = ContentType::new(content_type).map_err(|error| ApiError::invalid(error.to_string()))?;
     Ok(Value { content_type, bytes })
+}
+
+/// Checks the value of a put. That of a condition is not checked, so that it can match a malformed one.
+pub(super) fn storable(value: Value) -> Result<Value, ApiError> {
+    object::checked(value).map_err(ApiError::invalid)
 }
 
 fn is_json(content_type: &str) -> bool {

@@ -32,5 +32,5 @@ fn values_that_grew_beyond_the_value_size_limit_are_restored() {
     }
     let malformed =
         node.request("PUT", "/api/v1/strong/data/l", &[("Content-Type", "application/x-redis-list")], b"abc");
-    assert_eq!(malformed.code(), "too_large");
+    assert_eq!(malformed.status, 400);
 }

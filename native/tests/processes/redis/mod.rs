@@ -11,6 +11,7 @@ mod eventual_keys;
 mod import;
 mod interplay;
 mod limits;
+mod malformed;
 mod protocol;
 mod scripts;
 mod siblings;

@@ -194,7 +194,7 @@ pub(crate) async fn put(State(app): State<Arc<App>>, request: Request) -> Result
     let body = super::body::read(&head.headers, body, value_bytes_max + BODY_OVERHEAD_BYTES, too_large).await?;
     let (given, named) = data::written_value(&head, &body)?;
     let ttl_ms = ttl_ms(named.agreed_ttl(query.number("ttl_s")?)?)?;
-    let step = Op::Put { key: strong(&key)?, value: given.value, ttl_ms };
+    let step = Op::Put { key: strong(&key)?, value: data::storable(given.value)?, ttl_ms };
     let (Revision(revision), done) = app.change(&key, step, &head, &query).await?;
     let Done::Put(Revision(created_revision)) = done else { return Err(other_request()) };
     let mut response = response::json(&StrongPutResponse { key: key.as_str().into(), revision, created_revision });
