@@ -77,7 +77,11 @@ impl Target {
         is_eventual: bool,
     ) -> Result<Self, ClientError> {
         let WhoamiResponse { role, prefixes, .. } = match accepted(client.send(Call::get("/api/v1/whoami")).await?) {
-            Err(ClientError::Refused { code, .. }) if code == "not_found" => WhoamiResponse::default(),
+            Err(ClientError::Refused { code, .. }) if code == "not_found" => {
+                // Release 0.1.0 would store sets and hashes as plain values.
+                let message = "an import needs nodes of release 0.2.0 or later".into();
+                return Err(ClientError::Refused { code, message });
+            }
             response => parsed(&response?)?,
         };
         if role.as_deref() == Some("read") {

@@ -23,7 +23,7 @@ fn proxy(redis: &Redis, mut hook: impl FnMut(&str) -> Option<&'static str> + Sen
             let (client, mut server) = (client?, socket(port));
             client.set_nodelay(true)?;
             let (mut from, mut to) = (server.try_clone()?, client.try_clone()?);
-            thread::spawn(move || io::copy(&mut from, &mut to).and(to.shutdown(Shutdown::Both)));
+            thread::spawn(move || (io::copy(&mut from, &mut to), to.shutdown(Shutdown::Both)));
             let mut client = Client::over(client);
             while let Some(Value::Array(words)) = client.try_read() {
                 let line = words.iter().map(|word| word.to_string().replace('"', "")).collect::<Vec<_>>().join(" ");
@@ -87,7 +87,10 @@ fn expiry_times_keep_their_milliseconds_although_the_cluster_stalls() {
             let (sender, scans) = mpsc::sync_channel(0);
             // The scan waits until both messages are received.
             let url = proxy(&redis, move |line| {
-                line.starts_with("SCAN").then(|| sender.send(()).and(sender.send(()))).and(None)
+                if line.starts_with("SCAN") {
+                    (0..2).for_each(|_| sender.send(()).expect("the test waits"));
+                }
+                None
             });
             let mut command = import(node, &url, flags);
             let mut child = Process::spawn(command.stdout(Stdio::null()).stderr(Stdio::piped())).expect("it starts");

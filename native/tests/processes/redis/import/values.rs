@@ -1,5 +1,7 @@
 //! What an import stores, and what it skips.
 
+use serde_json::json;
+
 use super::{Redis, check, import, keyspaces, run};
 use crate::redis::client::Value;
 use crate::redis::start;
@@ -113,5 +115,19 @@ fn the_database_the_pattern_and_the_token_select_keys_without_a_redis_port() {
         let mut command = import(&node, &(redis.url() + path), flags);
         command.env("QUORATE_TOKEN", "writer-0123456789");
         check(command, code, parts);
+    }
+}
+
+#[test]
+fn the_unit_of_ttls_is_validated() {
+    let cluster = start(1, &[]);
+    for (route, list) in [("batch", "operations"), ("strong/transaction", "then")] {
+        for (unit, ttl, part) in
+            [("h", 1, "must be s or ms"), ("ms", 0, "ttl_s must be"), ("ms", u64::MAX, "ttl_s must be")]
+        {
+            let body = json!({ list: [{ "put": "k", "value": 1, "ttl_s": ttl }] });
+            let response = cluster.nodes[0].post(&format!("/api/v1/{route}?ttl_unit={unit}"), &body).json();
+            assert!(response.to_string().contains(part), "{route} {unit} {ttl}: {response}");
+        }
     }
 }
