@@ -1,15 +1,19 @@
 //! What the user can do with an open key.
 
 use quorate_client::api::CrdtType;
+use yew::{Callback, KeyboardEvent};
 
 use super::change::Edit;
 use super::draft::{Draft, Ttl};
+use super::elements::ElementEdit;
 use super::write::Change;
 
 /// A request by the user.
 pub(super) enum Action {
     /// The text area has this content.
     Type(String),
+    /// Change an element of a Redis collection.
+    Element(ElementEdit),
     /// Set the content type.
     ContentType(String),
     /// Set the TTL.
@@ -38,6 +42,18 @@ pub(super) enum Action {
     Prompt(Prompt),
     /// Close the dialog; true if the user confirmed.
     Close(bool),
+}
+
+impl Action {
+    /// Returns a key listener that saves on Ctrl+Enter.
+    pub(super) fn save_shortcut(dispatch: &Callback<Self>) -> Callback<KeyboardEvent> {
+        let dispatch = dispatch.clone();
+        Callback::from(move |event: KeyboardEvent| {
+            if event.key() == "Enter" && (event.ctrl_key() || event.meta_key()) {
+                dispatch.emit(Self::Save);
+            }
+        })
+    }
 }
 
 /// A dialog. It holds what it applies to, so that a live update cannot change that while it is open.

@@ -57,8 +57,13 @@ pub(super) fn Compare(Props { old, new }: &Props) -> Html {
 fn comparable(old: Option<&Value>, new: Option<&Value>) -> ([String; 2], Option<&'static str>) {
     let is_equal = old.zip(new).is_some_and(|(old, new)| old.bytes == new.bytes);
     let equal = is_equal.then_some("Both have the same bytes.");
-    let texts =
-        [old, new].map(|value| value.map_or(Some(""), Value::text).filter(|text| text.lines().count() <= LINES_MAX));
+    let lines = [old, new].map(|value| value.and_then(Value::element_lines));
+    let texts = [(old, &lines[0]), (new, &lines[1])].map(|(value, lines)| {
+        lines
+            .as_deref()
+            .or_else(|| value.map_or(Some(""), Value::text))
+            .filter(|text| text.lines().count() <= LINES_MAX)
+    });
     let [Some(old_text), Some(new_text)] = texts else {
         let note = "Binary or large values: only their first bytes are shown, and the rest may differ.";
         return ([old, new].map(|value| value.map(Value::hex).unwrap_or_default()), equal.or(Some(note)));

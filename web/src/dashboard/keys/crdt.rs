@@ -111,7 +111,8 @@ fn Collection(props: &Props) -> Html {
             </li>
         }
     };
-    let named = Some((*name).clone()).filter(|name| !name.is_empty()).ok_or_else(|| "type a name first".to_owned());
+    let is_usable = |name: &String| !name.is_empty() || entries.iter().any(|(entry, _)| entry.is_empty());
+    let named = Some((*name).clone()).filter(is_usable).ok_or_else(|| "type a name first".to_owned());
     html! {<>
         <p class="key-note">{format::count(entries.len(), if is_map { "field" } else { "member" })}</p>
         <ul class="key-entries" tabindex="0" aria-label="Merged value">{for entries.iter().map(row)}</ul>

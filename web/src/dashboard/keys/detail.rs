@@ -175,7 +175,10 @@ impl Detail {
     fn act(&mut self, context: &Context<Self>, action: Action) {
         match action {
             Action::Type(text) => self.state.edit(|draft| draft.type_text(&text)),
-            Action::ContentType(content_type) => self.state.edit(|draft| draft.value.content_type = content_type),
+            Action::Element(edit) => self.state.edit(|draft| draft.edit_element(edit)),
+            Action::ContentType(content_type) => {
+                self.state.edit(|draft| draft.set_value(Value { content_type, bytes: draft.value.bytes.clone() }));
+            }
             Action::Ttl(ttl) => self.state.edit(|draft| draft.ttl = ttl),
             Action::Format => self.state.edit(|draft| {
                 if let Some(text) = draft.text().and_then(json::formatted) {
@@ -185,7 +188,7 @@ impl Detail {
             Action::Upload(file) => context.link().send_future(async move { Msg::Uploaded(files::read(&file).await) }),
             Action::Edit(draft) => {
                 self.state.set_draft(Some(draft));
-                focus_on("#key-value");
+                focus_on("#key-value, .key-elements textarea");
             }
             Action::NewCrdt(kind) => {
                 self.state.set_draft(None);
@@ -223,7 +226,9 @@ impl Detail {
 
     fn save(&mut self, context: &Context<Self>) {
         let Some(mut draft) = unsaved::get(&self.state.name) else { return };
-        if let Err(reason) = draft.ttl_s(&draft.base, now_ms()) {
+        if draft.deletes_key() {
+            self.state.prompt = Some(Prompt::Confirm(Change::Delete(draft.base)));
+        } else if let Some(reason) = draft.ttl_s(&draft.base, now_ms()).err().or_else(|| draft.collection_error()) {
             self.state.status = Some(Status::Warning(format!("Not saved: {reason}.")));
         } else if let Some(error) = draft.json_error().filter(|_| draft.original() != Some(&draft.value)) {
             draft.value.content_type = draft.value.plain_type().into();
@@ -340,7 +345,11 @@ impl Detail {
         let has_edit =
             draft.original().map_or(!draft.value.bytes.is_empty(), |original| original.bytes != draft.value.bytes);
         // An existing key keeps its content type.
-        draft.value = if draft.original().is_some() { Value { bytes: file.bytes, ..draft.value } } else { file };
+        draft.set_value(if draft.original().is_some() {
+            Value { bytes: file.bytes, ..draft.value.clone() }
+        } else {
+            file
+        });
         draft.is_typed = false;
         if has_edit {
             self.state.prompt = Some(Prompt::Discard(Some(draft)));

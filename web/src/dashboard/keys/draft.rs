@@ -2,6 +2,9 @@
 
 use std::rc::Rc;
 
+use quorate_collection::{Malformed, decode};
+
+use super::elements::{ElementEdit, Elements};
 use super::snapshot::Snapshot;
 use super::value::{JSON, Value};
 use super::{json, line_endings};
@@ -31,6 +34,8 @@ pub(super) struct Draft {
     pub(super) ttl: Ttl,
     /// True if the value comes from the text area, which then stays whatever was pasted into it.
     pub(super) is_typed: bool,
+    /// The rows of a Redis collection. While they are invalid, `value` holds their last valid state.
+    pub(super) elements: Option<Rc<Elements>>,
 }
 
 impl Draft {
@@ -40,7 +45,8 @@ impl Draft {
             Some(version) => (version.value.clone(), Ttl::Keep),
             None => (Value::new(JSON, ""), Ttl::Never),
         };
-        Self { base, source, value, ttl, is_typed: false }
+        let elements = Elements::of(&value).map(Rc::new);
+        Self { base, source, value, ttl, is_typed: false, elements }
     }
 
     /// Starts from a proposed merge of all siblings, with the longest of their TTLs. Returns `None` if there is none.
@@ -62,7 +68,7 @@ impl Draft {
 
     /// Returns true if saving would write exactly what was read.
     pub(super) fn is_unchanged(&self) -> bool {
-        self.keeps_value() && self.ttl == Ttl::Keep
+        self.keeps_value() && self.ttl == Ttl::Keep && self.elements.as_deref() == Elements::of(&self.value).as_ref()
     }
 
     /// Returns true if the edit changes at most the TTL.
@@ -72,6 +78,9 @@ impl Draft {
 
     /// Returns the value as text, if it is edited as text.
     pub(super) fn text(&self) -> Option<&str> {
+        if self.value.collection().is_some() {
+            return None;
+        }
         if self.is_typed { std::str::from_utf8(&self.value.bytes).ok() } else { self.value.text() }
     }
 
@@ -81,6 +90,37 @@ impl Draft {
         let original = self.original().and_then(Value::text).filter(|text| line_endings::normalized(text) == typed);
         let text = original.map_or_else(|| line_endings::edited(self.text().unwrap_or_default(), typed), Into::into);
         (self.value.bytes, self.is_typed) = (text.as_bytes().into(), true);
+    }
+
+    /// Replaces the value or its content type. Without bytes, it starts a new collection.
+    pub(super) fn set_value(&mut self, value: Value) {
+        let blank =
+            value.collection().filter(|_| value.bytes.is_empty()).map(|kind| Elements { kind, rows: Vec::new() });
+        self.elements = Elements::of(&value).or(blank).map(Rc::new);
+        self.value = value;
+    }
+
+    /// Changes an element of a Redis collection.
+    pub(super) fn edit_element(&mut self, edit: ElementEdit) {
+        let Some(elements) = self.elements.as_mut().map(Rc::make_mut) else { return };
+        elements.apply(edit);
+        if let Ok(bytes) = elements.encode() {
+            self.value.bytes = bytes.into();
+        }
+    }
+
+    /// Returns true if the edit removes the last element, and with it the key.
+    pub(super) fn deletes_key(&self) -> bool {
+        self.original().is_some() && self.elements.as_ref().is_some_and(|elements| elements.rows.is_empty())
+    }
+
+    /// Returns the reason why a value that is declared as a Redis collection cannot be saved.
+    pub(super) fn collection_error(&self) -> Option<String> {
+        match &self.elements {
+            Some(elements) if elements.rows.is_empty() && !self.deletes_key() => Some(Malformed::Empty.to_string()),
+            Some(elements) => elements.encode().err(),
+            None => decode(self.value.collection()?, &self.value.bytes).err().map(|error| error.to_string()),
+        }
     }
 
     /// Returns the syntax error of a value that is declared as JSON.

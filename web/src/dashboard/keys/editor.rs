@@ -1,13 +1,15 @@
-//! The fields of the editor: the value as text or as a preview, its content type and its TTL.
+//! The fields of the editor: the value as text, by element or as a preview, its content type and its TTL.
 
+use quorate_collection::Kind;
 use web_sys::{HtmlInputElement, HtmlSelectElement, HtmlTextAreaElement};
 use yew::prelude::*;
 
 use super::action::Action;
 use super::draft::{Draft, Ttl};
+use super::element_table::ElementTable;
 use super::line_endings::normalized;
 use super::snapshot::ttl_text;
-use super::value::{BINARY, HEX_BYTES, JSON, TEXT, Value};
+use super::value::{BINARY, HEX_BYTES, JSON, TEXT, Value, type_label};
 use crate::platform::browser::value_of;
 use crate::text::format;
 
@@ -34,11 +36,13 @@ pub(super) fn Editor(props: &Props) -> Html {
     let error = use_memo(draft.value.clone(), |_| draft.json_error());
     let is_blank = draft.original().is_none() && draft.value.bytes.is_empty();
     let check = match &*error {
+        _ if draft.value.collection().is_some() => collection_check(draft),
         _ if !draft.value.is_json() || is_blank => Html::default(),
         Some(error) => html! { <span class="warn">{format!("Invalid JSON: {error}")}</span> },
         None => html! { {"Valid JSON"} },
     };
     let can_format = !is_locked && draft.value.is_json() && error.is_none() && draft.text().is_some();
+    let content_types = [JSON, TEXT, BINARY].into_iter().chain(Kind::ALL.map(Kind::content_type));
     let onchange = dispatch_if(dispatch, |event: Event| {
         let input: HtmlInputElement = event.target_unchecked_into();
         let file = input.files()?.get(0);
@@ -48,7 +52,9 @@ pub(super) fn Editor(props: &Props) -> Html {
     });
     html! {
         <div class="key-editor">
-            if let Some(text) = draft.text() {
+            if let Some(elements) = draft.elements.clone() {
+                <ElementTable {elements} is_locked={*is_locked} dispatch={dispatch.clone()} />
+            } else if let Some(text) = draft.text() {
                 {text_area(props, text, error.is_some() && !is_blank)}
             } else {
                 {preview(&draft.value)}
@@ -62,7 +68,7 @@ pub(super) fn Editor(props: &Props) -> Html {
                         autocomplete="off" spellcheck="false" />
                 </label>
                 <datalist id="key-types">
-                    {for [JSON, TEXT, BINARY].into_iter().map(|value| html! { <option {value} /> })}
+                    {for content_types.map(|value| html! { <option {value} /> })}
                 </datalist>
                 {ttl_field(props)}
                 <div class="key-buttons">
@@ -81,6 +87,21 @@ pub(super) fn Editor(props: &Props) -> Html {
     }
 }
 
+/// Explains why a Redis collection cannot be saved, or that saving deletes it.
+fn collection_check(draft: &Draft) -> Html {
+    let name = type_label(&draft.value.content_type);
+    let text = match draft.collection_error() {
+        Some(cause) if draft.elements.is_some() => format!("Invalid {name}: {cause}."),
+        Some(cause) => format!(
+            "Malformed {name}: {cause}. Redis clients cannot read it. Upload a valid one, change the content type to \
+             keep the bytes as a string, or delete the key."
+        ),
+        None if draft.deletes_key() => "No element is left, so saving deletes the key.".into(),
+        None => return Html::default(),
+    };
+    html! { <span class="warn">{text}</span> }
+}
+
 /// Returns a listener for events of which only some are actions.
 fn dispatch_if<E: 'static>(dispatch: &Callback<Action>, action: fn(E) -> Option<Action>) -> Callback<E> {
     let dispatch = dispatch.clone();
@@ -91,9 +112,7 @@ fn text_area(props: &Props, text: &str, is_invalid: bool) -> Html {
     let oninput = props
         .dispatch
         .reform(|event: InputEvent| Action::Type(event.target_unchecked_into::<HtmlTextAreaElement>().value()));
-    let onkeydown = dispatch_if(&props.dispatch, |event: KeyboardEvent| {
-        (event.key() == "Enter" && (event.ctrl_key() || event.meta_key())).then_some(Action::Save)
-    });
+    let onkeydown = Action::save_shortcut(&props.dispatch);
     let text = normalized(text);
     let rows = (text.lines().map(|line| line.len() / 100 + 1).sum::<usize>() + 1).clamp(6, 24).to_string();
     html! {
@@ -104,10 +123,12 @@ fn text_area(props: &Props, text: &str, is_invalid: bool) -> Html {
     }
 }
 
-/// Renders the beginning of a value, as text or in hexadecimal.
+/// Renders the beginning of a value, by element, as text or in hexadecimal.
 pub(super) fn preview(value: &Value) -> Html {
     let size = value.size();
-    let (shown, note) = match value.any_text() {
+    let lines = value.element_lines();
+    let text = lines.as_deref().or_else(|| value.any_text());
+    let (shown, note) = match text {
         Some("") => ("(empty)".into(), None),
         Some(text) if text.chars().nth(PREVIEW_CHARS).is_none() => (text.into(), None),
         Some(text) => (
@@ -117,7 +138,7 @@ pub(super) fn preview(value: &Value) -> Html {
         None if value.bytes.len() <= HEX_BYTES => (value.hex(), Some(format!("Binary, {size}."))),
         None => (value.hex(), Some(format!("Binary: the first {HEX_BYTES} bytes of {size}."))),
     };
-    let class = classes!("key-preview", "mono", value.any_text().is_none().then_some("hex"));
+    let class = classes!("key-preview", "mono", text.is_none().then_some("hex"));
     html! {<>
         <pre {class} tabindex="0" role="group" aria-label="Preview">{shown}</pre>
         if let Some(note) = note { <p class="key-note">{note}</p> }

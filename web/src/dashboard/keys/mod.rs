@@ -7,7 +7,8 @@
 //! pane, editor, crdt, siblings, prompts, compare, replicas, history   its views
 //! read, write, change, watch    the requests for one key
 //! draft, unsaved                an edit, and the edits of all keys in this tab
-//! value, snapshot, json, line_endings, curl   pure logic on exact bytes
+//! elements, element_table       the edit of a Redis collection, and its view
+//! value, snapshot, json, escape, line_endings, curl   pure logic on exact bytes
 //! ```
 
 mod action;
@@ -20,6 +21,9 @@ mod detail;
 mod dialog;
 mod draft;
 mod editor;
+mod element_table;
+mod elements;
+mod escape;
 mod files;
 mod history;
 mod json;

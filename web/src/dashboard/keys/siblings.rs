@@ -106,6 +106,7 @@ pub(super) fn facts(snapshot: &Snapshot, index: usize) -> String {
     let version = &snapshot.versions[index];
     let written = version.written_s.map_or_else(String::new, |at_s| format!(" · written {}", timestamp_text(at_s)));
     let ttl = ttl_text(snapshot.ttl_s(index, now_ms()));
-    let kind = version.value.crdt_type().map_or(version.value.content_type.as_str(), |kind| kind.name());
+    let plain = version.value.collection().map_or(version.value.content_type.as_str(), |kind| kind.name());
+    let kind = version.value.crdt_type().map_or(plain, |kind| kind.name());
     format!("{kind} · {} · {ttl}{written}", version.value.size())
 }

@@ -55,9 +55,9 @@ impl Snapshot {
         }
     }
 
-    /// Returns the type of the newest value, if it is a CRDT.
+    /// Returns the type of the newest value, if it is a CRDT. A strong key never is, whatever its content type.
     pub(super) fn crdt_type(&self) -> Option<CrdtType> {
-        self.versions.first()?.value.crdt_type()
+        self.versions.first()?.value.crdt_type().filter(|_| matches!(self.precondition, Precondition::Context(_)))
     }
 
     /// Returns the remaining TTL of one of the values; `None` if it does not expire.

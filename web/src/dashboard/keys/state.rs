@@ -197,7 +197,11 @@ impl State {
 
 /// Removes the unsaved edit once it has been written, unless the user has continued it.
 pub(super) fn clear_saved(name: &Name, change: &Change) {
-    if matches!(change, Change::Save(draft) if unsaved::get(name).as_ref() == Some(draft)) {
+    let is_written = |edit: Draft| match change {
+        Change::Save(draft) => edit == *draft,
+        Change::Delete(_) => edit.deletes_key(),
+    };
+    if unsaved::get(name).is_some_and(is_written) {
         unsaved::set(name, None);
     }
 }

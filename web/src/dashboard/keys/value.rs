@@ -6,7 +6,9 @@ use std::rc::Rc;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_client::api::{CrdtType, StoredValue};
+use quorate_collection::{Element, Kind, decode, encode_score};
 
+use super::escape::quoted;
 use crate::text::format;
 
 /// The content type of JSON.
@@ -53,6 +55,25 @@ impl Value {
         CrdtType::of(&self.content_type)
     }
 
+    /// Returns the type of Redis collection that the content type declares.
+    pub(super) fn collection(&self) -> Option<Kind> {
+        Kind::of(&self.content_type)
+    }
+
+    /// Returns a line of text for each element of a valid Redis collection.
+    pub(super) fn element_lines(&self) -> Option<String> {
+        let kind = self.collection()?;
+        let line = |element: Element<'_>| {
+            let name = visible(&quoted(element.name));
+            match kind {
+                Kind::Hash => format!("{name}: {}\n", visible(&quoted(element.value))),
+                Kind::SortedSet => format!("{name}: {}\n", score_text(element.score)),
+                Kind::Set | Kind::List => name + "\n",
+            }
+        };
+        Some(decode(kind, &self.bytes).ok()?.into_iter().map(line).collect())
+    }
+
     /// Returns the bytes in Base64.
     pub(super) fn base64(&self) -> String {
         STANDARD.encode(&self.bytes)
@@ -71,8 +92,7 @@ impl Value {
 
     /// Returns the value as text of any size, unless it is binary.
     pub(super) fn any_text(&self) -> Option<&str> {
-        let is_binary = |byte: &u8| *byte < b' ' && !matches!(byte, b'\t' | b'\n' | b'\r');
-        std::str::from_utf8(&self.bytes).ok().filter(|_| !self.bytes.iter().any(is_binary))
+        as_text(&self.bytes)
     }
 
     /// Returns the content type that claims no more than whether the value is text.
@@ -87,6 +107,10 @@ impl Value {
 
     /// Returns the beginning of the value on one line.
     pub(super) fn preview(&self) -> String {
+        if let Some(kind) = self.collection() {
+            let joined = |lines: String| format::short(&lines.lines().take(80).collect::<Vec<_>>().join(", "), 80);
+            return self.element_lines().map_or_else(|| format!("(malformed {})", kind.name()), joined);
+        }
         match self.any_text() {
             Some("") => "(empty)".into(),
             Some(text) => format::short(&text.split_whitespace().take(80).collect::<Vec<_>>().join(" "), 80),
@@ -107,12 +131,26 @@ impl Value {
     }
 }
 
+/// Returns bytes as text, unless they are binary.
+pub(super) fn as_text(bytes: &[u8]) -> Option<&str> {
+    let is_binary = |byte: &u8| *byte < b' ' && !matches!(byte, b'\t' | b'\n' | b'\r');
+    std::str::from_utf8(bytes).ok().filter(|_| !bytes.iter().any(is_binary))
+}
+
+/// Formats the score of a member exactly.
+pub(super) fn score_text(score: f64) -> String {
+    encode_score(score).trim_end_matches(".0").into()
+}
+
 fn essence(content_type: &str) -> &str {
     content_type.split(';').next().unwrap_or_default().trim()
 }
 
 /// Abbreviates a content type for a list.
 pub(super) fn type_label(content_type: &str) -> &str {
+    if let Some(kind) = Kind::of(content_type) {
+        return kind.name();
+    }
     match essence(content_type) {
         JSON => "JSON",
         "text/plain" => "text",
