@@ -20,6 +20,8 @@ pub(crate) struct Scope {
     pub(crate) prefixes: Option<Vec<String>>,
     /// True if the response must name the undeclared keys that were written.
     pub(crate) reports_keys: bool,
+    /// True if an attempt ends at the first key that has not been read.
+    pub(crate) is_exact: bool,
     pub(crate) attempts: u32,
     /// The CPU time of these attempts.
     pub(crate) spent: Duration,
@@ -34,6 +36,8 @@ pub(crate) struct Discovery {
     pub(crate) scope: Option<Scope>,
     /// The keys that the batch declares, and those that its scripts have used.
     pub(crate) used: BTreeSet<StrongKey>,
+    /// The keys that have been read, in order.
+    pub(crate) read: Vec<StrongKey>,
     /// The undeclared keys that scripts have written, each with the index of its step.
     pub(crate) written: BTreeSet<(usize, StrongKey)>,
     /// The index of the running step.
@@ -45,7 +49,7 @@ impl Discovery {
     /// Checks and records a script's use of a key that it has not declared.
     pub(crate) fn add(&mut self, key: &StrongKey, writes: bool) -> Result<(), Error> {
         let name = key.text();
-        let Some(Scope { prefixes, reports_keys, .. }) = &self.scope else {
+        let Some(Scope { prefixes, reports_keys, is_exact, .. }) = &self.scope else {
             return Err(Error::new(format_args!("Script attempted to access the key '{name}', which is not in KEYS")));
         };
         if prefixes.as_ref().is_some_and(|prefixes| !prefixes.iter().any(|prefix| name.starts_with(prefix))) {
@@ -58,6 +62,9 @@ impl Discovery {
             self.written.insert((self.step, key.clone()));
         }
         self.used.insert(key.clone());
+        if *is_exact && self.read.binary_search(key).is_err() {
+            return Err(Error::fixed("ERR the key has not been read"));
+        }
         Ok(())
     }
 

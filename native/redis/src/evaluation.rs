@@ -112,7 +112,7 @@ mod tests {
 
     use super::*;
     use crate::key::strong_key;
-    use crate::transcript::{batch, command};
+    use crate::transcript::{apply, batch, command};
 
     fn run(steps: Vec<Step>) -> Execution {
         batch(steps).run(&Snapshot::default())
@@ -134,7 +134,7 @@ mod tests {
             steps.extend(vec![command(line); count]);
             let pipeline = run(steps.clone());
             assert!(pipeline.writes.is_empty() && Batch::must_split(&pipeline), "{line}");
-            let transaction = run(vec![Step::Reply("+OK\r\n".into()), exec(steps)]);
+            let transaction = apply(batch(vec![Step::Reply("+OK\r\n".into()), exec(steps)]), &mut Snapshot::default());
             let reply = format!("+OK\r\n-EXECABORT the transaction {reason}: split it. Nothing was changed\r\n");
             assert_eq!(transaction, Execution { writes: Vec::new(), reply: reply.into() });
         }

@@ -24,7 +24,7 @@ pub const BATCH_SCRIPT_TIME_MAX: Duration = Duration::from_millis(500);
 pub const SCRIPT_MEMORY_MAX: usize = 16 * 1_024 * 1_024;
 /// The CPU time of a batch's scripts after which its remaining steps must run in another batch, with a new clock reading.
 pub const SHARED_SCRIPT_TIME_MAX: Duration = Duration::from_millis(10);
-/// Most evaluations of a batch whose scripts use undeclared keys. A key whose name depends on another one takes one more.
-pub const DISCOVERY_ATTEMPTS_MAX: u32 = 256;
+/// Most evaluations of a batch whose scripts use undeclared keys. Each finds at least one of them.
+pub const DISCOVERY_ATTEMPTS_MAX: u32 = 1_024;
 /// Most CPU time of those that are discarded.
 pub const DISCOVERY_TIME_MAX: Duration = Duration::from_secs(1);

@@ -1,5 +1,7 @@
 //! A batch with the keys that must be read for it, and its encoding as a program.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use quorate_core::transaction::{Execution, Program, Snapshot, StrongKey, Watched};
 
@@ -36,6 +38,19 @@ impl Task {
     /// those that they write; see [`Self::split_reply`].
     pub fn allow_undeclared_keys(&mut self, prefixes: Option<Vec<String>>, reports_keys: bool) {
         self.scope = Some(Scope { prefixes, reports_keys, ..Scope::default() });
+    }
+
+    /// Starts over with its declared keys, and from now on adds only keys that its scripts certainly need. Returns false
+    /// if that changes nothing.
+    pub fn stop_speculating(&mut self) -> bool {
+        let Some(scope) = self.scope.as_mut().filter(|scope| !scope.is_exact) else { return false };
+        scope.is_exact = true;
+        self.keys = self.declared_keys().into_iter().collect();
+        true
+    }
+
+    fn declared_keys(&self) -> BTreeSet<StrongKey> {
+        self.batch.steps.iter().flat_map(Step::commands).flat_map(keys_of).collect()
     }
 
     /// Returns its program. The scope follows the batch, where earlier releases ignore it.
@@ -82,8 +97,8 @@ impl Task {
     }
 
     fn attempt(&self, snapshot: &Snapshot, scope: Scope) -> (Execution, Discovery) {
-        let used = self.batch.steps.iter().flat_map(Step::commands).flat_map(declared_keys).collect();
-        let mut discovery = Discovery { scope: Some(scope), used, ..Discovery::default() };
+        let used = self.declared_keys();
+        let mut discovery = Discovery { scope: Some(scope), used, read: self.keys.clone(), ..Discovery::default() };
         (self.batch.run_with(snapshot, &self.watched, &mut discovery), discovery)
     }
 
@@ -100,7 +115,7 @@ impl Task {
     }
 }
 
-fn declared_keys(Command { database, args }: &Command) -> impl Iterator<Item = StrongKey> {
+fn keys_of(Command { database, args }: &Command) -> impl Iterator<Item = StrongKey> {
     let spec = args.first().and_then(|name| table::find(name));
     let keys = spec.into_iter().flat_map(|spec| spec.keys_of(*database, args));
     keys.filter_map(|(database, key)| strong_key(database, key).ok())

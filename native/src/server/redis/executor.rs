@@ -138,7 +138,8 @@ impl<'a> Executor<'a> {
             {
                 return None;
             }
-            if !is_divisible || !is_too_large {
+            let needs_parts = is_too_large || error == StrongError::Full && matches!(group.steps[0], Step::Command(_));
+            if !is_divisible || !needs_parts {
                 session.is_closing = error == StrongError::NoMajority { write: true };
                 return Some(Err(errors::of_strong(&error)));
             }

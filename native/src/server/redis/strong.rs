@@ -47,7 +47,14 @@ pub(super) async fn execute(
         let prefixes = session.token.as_ref().and_then(|token| token.grant.prefixes.as_ref());
         task.allow_undeclared_keys(prefixes.map(Prefixes::to_vec), service.audit.is_some());
     }
-    let reply = execute_task(service, session, group, &mut task).await;
+    let reply = loop {
+        match execute_task(service, session, group, &mut task).await {
+            // A script may have asked for these values only because a key that had not been read looked absent.
+            Err(StrongError::Transaction(TransactionError::ReadsTooMuch) | StrongError::Corrupt { .. })
+                if task.stop_speculating() => {}
+            reply => break reply,
+        }
+    };
     group.steps = task.batch.steps;
     let (written, responses) = Task::split_reply(reply?);
     group.add_script_keys(written);

@@ -40,6 +40,13 @@ fn a_pipeline_that_is_too_large_for_one_request_is_split_but_a_transaction_is_no
         ("EXEC", "-EXECABORT"),
         ("STRLEN a", ":600000"),
     ]);
+    (0..14).for_each(|key| client.expect(&[(&format!("COPY a {key}"), ":1")]));
+    let guarded = "if redis.call('exists', 'a') == 0 then for key = 0, 13 do redis.call('del', key) end end return 1";
+    assert_eq!(
+        client.call(&["EVAL", guarded, "0"]),
+        Value::Integer(1),
+        "keys in a branch that is not taken do not count"
+    );
 }
 
 #[test]

@@ -93,14 +93,18 @@ impl Group {
     }
 
     async fn run_wave(&mut self, service: &Service, session: &mut Session, width: usize) {
+        // The parts of a command run one at a time.
+        let width = (1..width).find(|at| self.pending[at - 1].0 == self.pending[*at].0).unwrap_or(width);
         let (places, commands): (Vec<_>, Vec<_>) = take_independent(&mut self.pending, width).into_iter().unzip();
         let outcomes = Wave::new(service, session).execute(&commands).await;
+        let mut unknown = usize::MAX;
         for ((place, command), outcome) in places.into_iter().zip(commands).zip(outcomes) {
             match outcome {
                 Outcome::Done(response) => self.set(place, response),
                 Outcome::Failed(error) => self.fail_command(place, &command, error),
                 Outcome::Unknown(error) => {
                     session.is_closing = true;
+                    unknown = unknown.min(place);
                     self.fail(place, error);
                 }
                 Outcome::Deferred => {
@@ -109,6 +113,10 @@ impl Group {
                 }
                 Outcome::TooLarge => self.split(place, &command.command),
             }
+        }
+        // Earlier commands still run, as they would have without a pipeline.
+        while let Some((place, _)) = self.pending.pop_back_if(|(place, _)| *place > unknown) {
+            self.fail(place, SKIPPED);
         }
     }
 
@@ -141,9 +149,8 @@ impl Group {
         self.pending.insert(self.pending.partition_point(|(other, _)| *other < place), (place, command));
     }
 
-    /// Adds the parts of a divisible command. They run one at a time.
+    /// Adds the parts of a divisible command.
     fn split(&mut self, place: usize, command: &Command) {
-        self.width = 1;
         divisible::split(command).rev().for_each(|part| self.add_command(place, part));
     }
 
@@ -157,9 +164,6 @@ impl Group {
 
     /// Checks that more commands may run. The values of the last wave are dropped, so only the responses stay charged.
     async fn check(&self, session: &Session, mark: usize, first_end: usize) -> Result<(), Error> {
-        if session.is_closing {
-            return Err(SKIPPED);
-        }
         let first_bytes = || self.responses[self.sent..first_end].iter().map(Bytes::len).sum::<usize>();
         if self.response_bytes > EVENTUAL_RESPONSE_BYTES_MAX && first_bytes() > EVENTUAL_RESPONSE_BYTES_MAX {
             return Err(Error::new(format_args!(
@@ -187,7 +191,8 @@ impl Group {
         let mut response = Vec::new();
         Reply::Error(error).encode(self.protocol, &mut response);
         self.set(place, response.into());
-        while self.pending.pop_front_if(|(other, _)| *other == place).is_some() {}
+        let [from, to] = [place, place + 1].map(|end| self.pending.partition_point(|(other, _)| *other < end));
+        self.pending.drain(from..to);
     }
 
     fn fail_command(&mut self, place: usize, command: &KeyCommand, error: Error) {

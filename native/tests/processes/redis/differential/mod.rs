@@ -83,6 +83,7 @@ fn near_the_limits_a_step_runs_as_on_redis_or_not_at_all_whatever_shares_its_bat
         ("PEXPIRETIME other", ":-2"),
     ]);
     assert!(client.run("MGET kept session").starts_with("[\"1\", "));
+    super::eventual(&node).expect(&[("GET a", "nil"), ("GET a", "nil"), ("SET b 1", "-")]);
     servers.compare_without_space(count / 2);
 }
 
