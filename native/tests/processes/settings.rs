@@ -49,6 +49,7 @@ const ALONE: &[Restart] = &[
         ("--kv-port FREE", Applied(|node| http::send(port(node, "--kv-port"), "GET", "/health", &[], b"").is_ok())),
         ("--redis-port FREE", Applied(|node| speaks_redis(port(node, "--redis-port")))),
         ("--redis-eventual-port FREE", Applied(|node| speaks_redis(port(node, "--redis-eventual-port")))),
+        ("--redis-standby-offset 0", Applied(|node| !body(node, "/gossip/members").contains("standby"))),
         ("--tag rack=7", Served("/gossip/members", r#""rack":"7""#)),
         ("--gossip-interval 150ms", Served("/gossip/status", "150ms")),
         ("--probe-interval 1s", Served("/gossip/status", r#""probe_interval":"1s""#)),

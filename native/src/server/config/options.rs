@@ -64,6 +64,9 @@ pub struct Options {
     /// Port for the Redis protocol on eventual keys [default: none]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     pub redis_eventual_port: Option<u16>,
+    /// Distance from each Redis port to its standby port, through which phpredis fails over; 0 opens none [default: 21000]
+    #[arg(long, value_name = "N")]
+    pub redis_standby_offset: Option<u16>,
     /// IP address to listen on [default: 127.0.0.1]
     #[arg(long, value_name = "IP", value_parser = parse_ip)]
     pub listen: Option<IpAddr>,
@@ -246,4 +249,5 @@ every_option! {
     probe_interval, probe_timeout, suspicion_multiplier, evict_after, stay_when_left, durability, storage, shards,
     hints_max, max_value_size, client_memory, tls_cert, tls_key, tls_ca, tokens_file, peer_secret_file, insecure,
     allow_origin, dashboard_write, log_format, log_file, audit_log, redis_port, redis_eventual_port, cache_size,
+    redis_standby_offset,
 }

@@ -21,6 +21,8 @@ use crate::server::process::memory;
 /// The memory of a machine that does not report it.
 const ASSUMED_MEMORY_BYTES: usize = 2 * 1_024 * 1_024 * 1_024;
 
+/// The default of `--redis-standby-offset`. It avoids 16379 and 26379, the ports of Redis's cluster bus and of Sentinel.
+const REDIS_STANDBY_OFFSET: u16 = 21_000;
 /// The member tag with which a node publishes its Redis port for strong keys.
 pub(crate) const REDIS_PORT_TAG: &str = "redis_port";
 /// The member tag with which a node publishes its Redis port for eventual keys.
@@ -39,6 +41,8 @@ pub struct Settings {
     pub redis_listen: Option<SocketAddr>,
     /// The listen address of the Redis protocol for eventual keys.
     pub redis_eventual_listen: Option<SocketAddr>,
+    /// The distance from each Redis port to its standby port; 0 for none.
+    pub redis_standby_offset: u16,
     /// The address advertised to peers.
     pub advertise: Address,
     /// The data directory.
@@ -209,6 +213,7 @@ impl Settings {
             audit_log: options.audit_log.clone(),
             redis_listen: options.redis_port.map(|port| SocketAddr::new(ip, port)),
             redis_eventual_listen: options.redis_eventual_port.map(|port| SocketAddr::new(ip, port)),
+            redis_standby_offset: options.redis_standby_offset.unwrap_or(REDIS_STANDBY_OFFSET),
             core: core_config(options)?,
             node_id,
             kv_listen,

@@ -142,6 +142,11 @@ impl RedisMeters {
         meters
     }
 
+    /// Returns the open connections of a port, and all that it has accepted.
+    pub(crate) fn connections(&self, port: &str) -> (i64, u64) {
+        (self.open.with_label_values(&[port]).get(), self.accepted.with_label_values(&[port]).get())
+    }
+
     /// Counts a new connection, and returns the gauge to decrement when it closes.
     pub(crate) fn connected(&self, port: &str) -> IntGauge {
         self.accepted.with_label_values(&[port]).inc();

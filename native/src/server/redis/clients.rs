@@ -94,16 +94,6 @@ impl Clients {
         self.state().open.remove(&id);
     }
 
-    /// Returns the number of open connections.
-    pub(super) fn count(&self) -> usize {
-        self.state().open.len()
-    }
-
-    /// Returns the number of connections since the start.
-    pub(super) fn accepted(&self) -> u64 {
-        self.state().accepted
-    }
-
     /// Returns the open connections, oldest first.
     pub(super) fn list(&self) -> Vec<Arc<Client>> {
         self.state().open.values().cloned().collect()

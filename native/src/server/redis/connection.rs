@@ -19,6 +19,7 @@ use super::pipeline::Pipeline;
 use super::service::{Port, Service};
 use super::session::Session;
 use super::socket::{Ended, Socket};
+use super::statistics::Stopwatch;
 use crate::server::listener::{Activity, Connection, End, locked};
 use crate::server::memory::Account;
 use crate::server::security::tokens::TokenChanges;
@@ -69,6 +70,7 @@ async fn run(mut pipeline: Pipeline<'_>, stop: &AtomicBool) {
 async fn converse(pipeline: &mut Pipeline<'_>, stop: &AtomicBool) -> io::Result<()> {
     let mut parser = Parser::default();
     let mut token_changes = pipeline.executor.service.tokens.as_ref().map(|tokens| tokens.changes());
+    let statistics = &pipeline.executor.service.port(pipeline.executor.session.port).statistics;
     let error = loop {
         if stop.load(Ordering::Relaxed) && !pipeline.executor.socket.unread().is_empty() {
             pipeline.executor.finish().await?;
@@ -77,6 +79,7 @@ async fn converse(pipeline: &mut Pipeline<'_>, stop: &AtomicBool) -> io::Result<
         let (bounds, socket) = (pipeline.bounds(), &mut pipeline.executor.socket);
         let mut input = socket.unread();
         let parsed = parser.next(&mut input, bounds);
+        statistics.received(socket.unread().len() - input.len());
         socket.leave(input.len());
         match parsed {
             Ok(Some(_)) if is_revoked(&mut token_changes, &mut pipeline.executor.session) => {
@@ -94,7 +97,7 @@ async fn converse(pipeline: &mut Pipeline<'_>, stop: &AtomicBool) -> io::Result<
                     continue;
                 }
                 match socket.fill(held_bytes, parser.is_within_command(), stop).await {
-                    Ok(()) => {}
+                    Ok(()) => pipeline.executor.session.stopwatch = Stopwatch::start(),
                     Err(Ended::Closed) => return Ok(()),
                     Err(Ended::OutOfMemory(error)) => break errors::of_memory(error),
                 }

@@ -9,7 +9,9 @@
 //! divisible  parts    the commands that may be split at a limit, and how that is done on strong keys
 //! table               finds a command; `command` describes those of the server, such as the ones in `control`
 //! keyspace/           the commands on whole databases, with their `cursors`
-//! cluster             discovery for cluster clients
+//! cluster             discovery for cluster clients; phpredis also needs the `standby` ports
+//! admission           sends a client elsewhere, above all when the `quorum` is lost
+//! statistics          the counters of INFO, from the `encoded` responses; it also has `key_counts`
 //! introspection/      the commands that describe the node; `subcommand` checks their first argument
 //! scripts             SCRIPT and FUNCTION; `script_cache` also turns EVALSHA into EVAL
 //! service  session    the state of the node, and of one connection; `clients` lists the connections
@@ -18,6 +20,7 @@
 //! errors  limits  port
 //! ```
 
+mod admission;
 mod clients;
 mod cluster;
 mod combiner;
@@ -26,12 +29,14 @@ mod connection;
 mod control;
 mod cursors;
 mod divisible;
+mod encoded;
 mod errors;
 mod eventual;
 mod executor;
 mod group;
 mod inline;
 mod introspection;
+mod key_counts;
 mod keyspace;
 mod limits;
 mod outcomes;
@@ -39,11 +44,14 @@ mod parser;
 mod parts;
 mod pipeline;
 mod port;
+mod quorum;
 mod script_cache;
 mod scripts;
 mod service;
 mod session;
 mod socket;
+mod standby;
+mod statistics;
 mod strong;
 mod subcommand;
 mod table;
@@ -57,6 +65,7 @@ use tokio::sync::watch;
 
 pub(crate) use self::port::Port;
 pub(crate) use self::service::Service;
+pub(crate) use self::standby::bind_standby;
 #[cfg(any(test, fuzzing))]
 pub(crate) use self::untrusted::read_requests;
 use crate::server::listener::Listener;

@@ -14,7 +14,7 @@ use super::limits::{ARGUMENT_BYTES_MIN, COMMAND_OVERHEAD_BYTES};
 use super::parser::{Bounds, Request, TooLarge};
 use super::table::{self, Known};
 use super::transaction::{Queue, Watches};
-use super::{errors, strong};
+use super::{admission, errors, strong};
 use crate::server::security::tokens::Role;
 
 /// An error of any method means that the connection must close.
@@ -72,7 +72,10 @@ impl<'a> Pipeline<'a> {
             Err(error) => return self.reject(Label::named("unknown"), error).await,
         };
         self.last_command = known.name();
-        let (label, checked) = self.check(known, &args);
+        let (label, mut checked) = self.check(known, &args);
+        if checked.is_ok() {
+            checked = admission::check(self.executor.service, &self.executor.session, known, &args).await;
+        }
         if let Err(error) = checked {
             self.watches.is_broken |= control_of(known) == Some(Control::Watch) && args.len() > 1;
             return self.reject(label, error).await;

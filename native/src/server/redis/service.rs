@@ -1,7 +1,8 @@
 //! The state that the connections of both ports share, and their requests to the runtime.
 
-use std::sync::Arc;
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Instant;
 
 use quorate_core::error::RequestError;
@@ -16,9 +17,12 @@ use quorate_redis::Error;
 use super::clients::Clients;
 use super::combiner::Combiner;
 use super::cursors::Cursors;
+use super::key_counts::KeyCounts;
 use super::limits::EVENTUAL_REQUESTS_MAX;
 pub(super) use super::port::Port;
+use super::quorum::Quorum;
 use super::script_cache::ScriptCache;
+use super::statistics::Statistics;
 use crate::server::config::Settings;
 use crate::server::memory::{Account, Memory, UNCHARGED_BYTES, returned_bytes};
 use crate::server::observability::audit::AuditLog;
@@ -28,7 +32,19 @@ use crate::server::operations::{LoggedOperation, OperationLog};
 use crate::server::runtime::{ReplyBudget, Runtime};
 use crate::server::security::tokens::Tokens;
 
+const NO_QUORUM: Error =
+    Error::fixed("CLUSTERDOWN this node cannot reach a quorum: use another node. Nothing was changed");
+
+/// The state that each port has for itself.
+pub(super) struct PortState {
+    pub(super) quorum: Arc<Quorum>,
+    pub(super) statistics: Statistics,
+    pub(super) key_counts: KeyCounts,
+}
+
 pub(crate) struct Service {
+    this: Weak<Self>,
+    ports: [PortState; 2],
     pub(super) settings: Settings,
     pub(super) runtime: Arc<Runtime>,
     pub(super) metrics: Arc<Metrics>,
@@ -56,7 +72,14 @@ impl Service {
         tokens: Option<Arc<Tokens>>,
         audit: Option<AuditLog>,
     ) -> Arc<Self> {
-        Arc::new(Self {
+        let ports = Port::ALL.map(|port| PortState {
+            quorum: Quorum::start(runtime.clone(), &settings, port),
+            statistics: Statistics::default(),
+            key_counts: KeyCounts::default(),
+        });
+        Arc::new_cyclic(|this| Self {
+            this: this.clone(),
+            ports,
             clients: Clients::default(),
             cursors: Cursors::new(runtime.instance()),
             scripts: ScriptCache::default(),
@@ -71,6 +94,29 @@ impl Service {
             tokens,
             audit,
         })
+    }
+
+    /// Returns a handle for a background task.
+    pub(super) fn shared(&self) -> Arc<Self> {
+        self.this.upgrade().expect("the caller holds it")
+    }
+
+    pub(super) const fn port(&self, port: Port) -> &PortState {
+        &self.ports[port as usize]
+    }
+
+    /// Returns true if a local address is the standby of a port.
+    pub(crate) fn is_standby(&self, port: Port, address: SocketAddr) -> bool {
+        port.address(&self.settings).is_some_and(|main| main.port() != address.port())
+    }
+
+    /// Fails if this node has lost the quorum of a port.
+    pub(super) async fn check_quorum(&self, port: Port) -> Result<(), Error> {
+        if self.port(port).quorum.is_lost().await {
+            // That error says more about a node that has not joined yet.
+            return self.check_level().await.and(Err(NO_QUORUM));
+        }
+        Ok(())
     }
 
     /// Returns the size of the largest string on a port.

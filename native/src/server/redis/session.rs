@@ -6,6 +6,7 @@ use quorate_redis::{Error, Protocol};
 
 use super::clients::Client;
 use super::port::Port;
+use super::statistics::Stopwatch;
 use crate::server::memory::Account;
 use crate::server::security::tokens::{Role, Token};
 
@@ -15,6 +16,7 @@ pub(super) struct Session {
     pub(super) database: u8,
     /// `None` before `AUTH`, and on a node without tokens.
     pub(super) token: Option<Token>,
+    pub(super) stopwatch: Stopwatch,
     pub(super) client: Arc<Client>,
     /// The memory of values that were read, until their responses are sent.
     pub(super) account: Arc<Account>,
@@ -28,7 +30,17 @@ pub(super) struct Session {
 impl Session {
     pub(super) fn new(client: Arc<Client>, account: Arc<Account>) -> Self {
         let (port, protocol) = (client.port, Protocol::Resp2);
-        Self { port, protocol, database: 0, token: None, client, account, is_closing: false, read_bytes: 0 }
+        Self {
+            port,
+            protocol,
+            database: 0,
+            token: None,
+            stopwatch: Stopwatch::start(),
+            client,
+            account,
+            is_closing: false,
+            read_bytes: 0,
+        }
     }
 
     /// Checks a stored name against the token's prefixes.

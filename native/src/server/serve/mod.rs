@@ -88,14 +88,19 @@ fn not_bound(address: SocketAddr) -> impl FnOnce(io::Error) -> ServeError {
     }
 }
 
-fn bind_redis(settings: &Settings, server: &Server) -> Result<Vec<(Port, SocketAddr, Listener)>, ServeError> {
-    let ports = [(Port::Strong, settings.redis_listen), (Port::Eventual, settings.redis_eventual_listen)];
+fn bind_redis(settings: &mut Settings, server: &Server) -> Result<Vec<(Port, SocketAddr, Listener)>, ServeError> {
     let bind = |(port, address)| match server.listener().beside(address) {
         Ok(listener) => Ok((port, address, listener)),
         // `PortInUse` would advise another --port.
         Err(source) => Err(ServeError::Listen { address, source }),
     };
-    ports.into_iter().filter_map(|(port, address)| Some((port, address?))).map(bind).collect()
+    let open = Port::ALL.into_iter().filter_map(|port| Some((port, port.address(settings)?)));
+    let mut listeners = open.map(bind).collect::<Result<Vec<_>, _>>()?;
+    for port in Port::ALL {
+        let standby = redis::bind_standby(settings, port, server.listener());
+        listeners.extend(standby.map(|(address, listener)| (port, address, listener)));
+    }
+    Ok(listeners)
 }
 
 /// Starts to serve the Redis ports. Awaiting the result closes them, and waits for the commands in flight.
@@ -105,7 +110,8 @@ fn serve_redis(
 ) -> impl Future<Output = ()> + use<> {
     let (stop, stopped) = watch::channel(false);
     let spawn = |(port, address, listener): (Port, _, _)| {
-        tracing::info!("serving the Redis protocol for {} keys on {address}", port.name());
+        let kind = if service.is_standby(port, address) { ", a standby port for phpredis" } else { "" };
+        tracing::info!("serving the Redis protocol for {} keys on {address}{kind}", port.name());
         tokio::spawn(redis::serve(service.clone(), port, listener, stopped.clone()))
     };
     let serving = join_all(listeners.into_iter().map(spawn));
@@ -149,7 +155,7 @@ pub async fn serve(settings: Settings, reloads: &Reloads) -> Result<(), ServeErr
 
 /// Like [`serve`], but reports those of the explicitly `given` options that are not in effect.
 pub(crate) async fn serve_with_options(
-    settings: Settings,
+    mut settings: Settings,
     given: Arc<Options>,
     reloads: &Reloads,
 ) -> Result<(), ServeError> {
@@ -172,7 +178,7 @@ pub(crate) async fn serve_with_options(
         Some(address) => Some(server.beside(address).await.map_err(not_bound(address))?),
         None => None,
     };
-    let redis_listeners = bind_redis(&settings, &server)?;
+    let redis_listeners = bind_redis(&mut settings, &server)?;
     let store = supervisor.keep_alive_during(open_store(&settings)).await?;
     let operations = OperationLog::open(settings.node_id.clone(), store.clone())?;
     let metrics = Arc::new(Metrics::new(store.meters()));

@@ -76,6 +76,9 @@ fn a_token_with_prefixes_sees_and_deletes_only_its_keys() {
         let (mut admin, shop) = (connect("admin-token-0123456789"), || connect("shop-token-0123456789"));
         wait_until("the port serves keys", || admin.run("MSET a1 v b1 v c1 v d1 v") == "+OK");
         assert_eq!(scan(shop, &["COUNT", "1"]), ["a1", "c1"]);
+        wait_until("all keys are counted", || admin.run("INFO").contains("db0:keys=4,"));
+        assert!(!shop().run("INFO").contains("db0:keys=4,"));
+        wait_until("the token's keys are counted", || shop().run("INFO").contains("db0:keys=2,"));
         shop().expect(&[
             ("KEYS b*", "[]"),
             ("DBSIZE", ":2"),

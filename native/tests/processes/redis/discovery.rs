@@ -6,10 +6,10 @@ use super::client::{Client, Value};
 use super::{eventual, eventual_port, start, strong, strong_port};
 use crate::support::wait_until;
 
-/// Returns the ports in `CLUSTER SLOTS`, the primary's first.
+/// Returns the ports in `CLUSTER SLOTS`, the primary's first; none without a quorum.
 fn advertised(mut client: Client) -> Vec<u16> {
-    let response = client.call(&["CLUSTER", "SLOTS"]);
-    let Value::Array(ranges) = &response else { panic!("{response}") };
+    let response = client.call(&["cluster", "slots"]);
+    let Value::Array(ranges) = &response else { return Vec::new() };
     let [Value::Array(range)] = &ranges[..] else { panic!("{response}") };
     assert_eq!(range[..2], [Value::Integer(0), Value::Integer(16_383)]);
     let port = |node: &Value| node.to_string().strip_prefix(r#"["127.0.0.1", :"#)?.split(',').next()?.parse().ok();
@@ -19,11 +19,15 @@ fn advertised(mut client: Client) -> Vec<u16> {
 #[test]
 fn all_nodes_name_one_primary_and_omit_a_crashed_node_before_it_is_suspected() {
     let mut cluster = start(3, &[]);
-    wait_until("all nodes are connected", || cluster.nodes.iter().all(|node| advertised(strong(node)).len() == 3));
-    let ports = advertised(strong(&cluster.nodes[0]));
+    let mut ports = Vec::new();
+    wait_until("all nodes agree", || {
+        ports = advertised(strong(&cluster.nodes[0]));
+        ports.len() == 3 && cluster.nodes.iter().all(|node| advertised(strong(node)) == ports)
+    });
     for node in &cluster.nodes {
-        assert_eq!(advertised(strong(node)), ports);
-        assert_eq!(BTreeSet::from_iter(advertised(eventual(node))), cluster.nodes.iter().map(eventual_port).collect());
+        wait_until("the eventual ports are named", || {
+            BTreeSet::from_iter(advertised(eventual(node))) == cluster.nodes.iter().map(eventual_port).collect()
+        });
     }
     cluster.wait_voters();
     wait_until("a write needs a second node", || strong(&cluster.nodes[0]).run("WAIT 2 0") == ":1");

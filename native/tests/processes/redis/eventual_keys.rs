@@ -110,7 +110,7 @@ fn a_minority_serves_keys_and_the_majority_gets_its_writes() {
 #[test]
 fn a_write_without_its_quorum_closes_the_connection() {
     let mut cluster = start(2, &["--probe-interval", "100ms", "--probe-timeout", "50ms"]);
-    cluster.nodes[1].terminate();
+    cluster.nodes[1].kill();
     let mut client = eventual(&cluster.nodes[0]);
     client.expect(&[
         ("SET k 1", "-ERR the outcome is unknown"),

@@ -2,10 +2,12 @@
 //! deletes only its own keys.
 //!
 //! ```text
+//! census     counts the keys for INFO
 //! pages      reads and deletes the pages of either port
 //! selection  the keys that a command concerns
 //! ```
 
+mod census;
 mod pages;
 mod selection;
 
@@ -17,6 +19,7 @@ use quorate_redis::key::{PREFIX, stored_name};
 use quorate_redis::number::integer;
 use quorate_redis::{Error, Eventual, Reply};
 
+pub(super) use self::census::count_keys;
 use self::pages::{Cursor, Pages};
 use self::selection::Selection;
 use super::command::{Call, ServerCommand};

@@ -13,6 +13,7 @@ use quorate_redis::Error;
 use quorate_redis::object::type_name;
 
 use super::selection::{Listed, Selection};
+use crate::epoch;
 use crate::server::redis::errors;
 use crate::server::redis::service::{Port, Service};
 use crate::server::redis::session::Session;
@@ -74,15 +75,24 @@ impl Pages<'_> {
 
     /// Reads a page. `count` limits the strong keys; a page of eventual keys has the core's size.
     pub(super) async fn read(&self, cursor: Cursor, count: usize) -> Result<Page<Listed>, Error> {
+        if self.service.is_standby(self.session.port, self.session.client.local_address) {
+            return Ok(Page { keys: Vec::new(), next: None });
+        }
         if self.session.port == Port::Strong {
             return self.released(self.strong(&cursor.name, count)).await;
         }
         let Page { keys, next } = self.eventual(cursor.arc, Detail::Keys).await?;
+        let now_ms = epoch::now_ms();
         let listed = |ListedKey { key, set, is_lost, .. }| {
             let newest = set.newest_value().and_then(|(_, version)| version.value.value());
             let type_name = newest.map_or("string", |value| type_name(&value.content_type));
-            (newest.is_some() || is_lost)
-                .then(|| Listed { stored_name: Bytes::copy_from_slice(key.as_bytes()), type_name })
+            let expiry = set.newest_value().and_then(|(_, version)| version.value.deadline());
+            let ttl_ms = expiry.map(|at| at.0.saturating_sub(now_ms));
+            (newest.is_some() || is_lost).then(|| Listed {
+                stored_name: Bytes::copy_from_slice(key.as_bytes()),
+                type_name,
+                ttl_ms,
+            })
         };
         Ok(Page { keys: keys.into_iter().filter_map(listed).collect(), next })
     }
@@ -112,12 +122,14 @@ impl Pages<'_> {
         let Some(range) = ranges.next() else { return Ok(Page { keys: Vec::new(), next: None }) };
         let range = KeyRange { from: range.from.max(from.clone()), to: range.to };
         let list = StrongQuery::List { range, at: Moment::Now, limit: u32::try_from(count).unwrap_or(u32::MAX) };
-        let Found::Keys(KeyPage { keys, next }) = self.service.strong(list).await?.found else {
+        let answer = self.service.strong(list).await?;
+        let Found::Keys(KeyPage { keys, next }) = answer.found else {
             return Err(StrongError::Overloaded);
         };
         let keys = keys.iter().map(|(key, stored)| Listed {
             stored_name: Bytes::copy_from_slice(key.as_bytes()),
             type_name: type_name(&stored.value.content_type),
+            ttl_ms: stored.deadline_ms.map(|at| at.saturating_sub(answer.clock_ms)),
         });
         let next = next.or_else(|| ranges.next().map(|range| range.from));
         Ok(Page { keys: keys.collect(), next: next.map(|name| Cursor { name, arc: 0 }) })

@@ -12,6 +12,7 @@ use crate::server::redis::session::Session;
 pub(super) struct Listed {
     pub(super) stored_name: Bytes,
     pub(super) type_name: &'static str,
+    pub(super) ttl_ms: Option<u64>,
 }
 
 pub(super) struct Selection {
