@@ -29,7 +29,7 @@ impl Batch {
     pub(crate) fn run_with(&self, snapshot: &Snapshot, watched: &[Watched], discovery: &mut Discovery) -> Execution {
         let (mut db, mut reply) = (Database::new(snapshot, self, discovery), Vec::new());
         for (index, step) in self.steps.iter().enumerate() {
-            // The batch's clock stands still, which a later step must not notice.
+            // The batch's clock does not advance, which a later step must not notice.
             let is_late = |started| clock::cpu_time().saturating_sub(started) > SHARED_SCRIPT_TIME_MAX;
             if !matches!(step, Step::Reply(_)) && db.scripts_started.is_some_and(is_late) {
                 db.budget.exceed(Excess::Work);
@@ -42,7 +42,7 @@ impl Batch {
             let has_changed = || snapshot.has_watched_change || watched.iter().any(|one| db.has_changed(&one.key));
             match step {
                 Step::Exec { is_watching: true, .. } if has_changed() => {
-                    Reply::NilArray.encode(db.protocol, &mut reply)
+                    Reply::NilArray.encode(db.protocol, &mut reply);
                 }
                 step => run_step(&mut db, step, &mut reply),
             }
@@ -60,7 +60,7 @@ impl Batch {
             match step {
                 Step::Reply(encoded) => out.extend_from_slice(encoded),
                 step => {
-                    Reply::Error(error_of(excess, matches!(step, Step::Exec { .. }))).encode(self.protocol, &mut out)
+                    Reply::Error(error_of(excess, matches!(step, Step::Exec { .. }))).encode(self.protocol, &mut out);
                 }
             }
         }

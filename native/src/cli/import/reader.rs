@@ -193,7 +193,7 @@ impl<'a> Reader<'a> {
                     }
                 }
                 (Err(error), _) if error == OVERSIZED && kind != Kind::String => {
-                    self.reject(key, &collection_too_large())
+                    self.reject(key, &collection_too_large());
                 }
                 (Err(error), _) | (_, Err(error)) => self.reject(key, &error),
             }

@@ -55,7 +55,7 @@ async fn refresh(service: Arc<Service>, session: Session, selection: Selection, 
     });
 }
 
-/// Reads all pages. Returns `None` if one fails, or if nobody wants the result any more.
+/// Reads all pages. Returns `None` if one fails, or if no client wants the result any more.
 async fn count(pages: Pages<'_>, census: &watch::Sender<Census>) -> Option<Databases> {
     let budget = &pages.service.port(pages.session.port).key_counts;
     let (mut databases, mut cursor) = (Databases::new(), Some(Cursor::FIRST));
