@@ -144,7 +144,13 @@ mod tests {
     fn only_the_last_value_of_a_key_counts_as_written() {
         let lines = ["SETRANGE a 999999 x", "APPEND a y", "RENAME a b", "DEL b", "SETRANGE c 999999 x"];
         let writes = run(lines.map(command).into()).writes;
-        assert!(matches!(&writes[..], [.., (_, Write::Delete), (_, Write::Put(_))]));
+        let size = |write: &Write| match write {
+            Write::Put(item) => Some(item.value.bytes.len()),
+            Write::Delete => None,
+            Write::Expire(_) => panic!("no TTL was changed"),
+        };
+        let sizes: Vec<_> = writes.iter().map(|(_, write)| size(write)).collect();
+        assert_eq!(sizes, [Some(0), None, Some(0), None, Some(1_000_000)]);
     }
 
     #[test]

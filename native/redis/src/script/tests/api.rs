@@ -134,3 +134,11 @@ fn the_leader_reads_the_cost_of_a_batch_from_its_code() {
         assert!(crate::evaluate(&program, &Default::default()).is_some());
     }
 }
+
+#[test]
+fn time_is_the_unix_time_in_seconds_and_microseconds() {
+    let now_us = || std::time::UNIX_EPOCH.elapsed().unwrap().as_micros();
+    let before = now_us();
+    let (response, _) = run(Resp2, vec![eval("local time = redis.call('time') return time[1] * 1e6 + time[2]")]);
+    assert!((before..=now_us()).contains(&response[1..].parse().unwrap()), "{response}");
+}
