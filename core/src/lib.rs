@@ -8,6 +8,10 @@
 //! keys of some slices of the ring) and [`strong::Strong`] (the strong keys, replicated by Raft). Each is driven
 //! through a single method, `step`. A runtime feeds them inputs and executes their outputs: either the native server or
 //! the simulator in `sim`.
+//!
+//! Each module uses only those after it: `sim`, `shard`, `strong`, `salvage`, `node`, `message`, `view`, `effects`,
+//! `request`, `change`, `transaction`, `listing`, `outage`, `event`, `layout`, `broadcast`, `merkle`, `raft`,
+//! `membership`, `ring`, `error`, `causality`, `prefetch`, `storage`, and then the basic types.
 #![no_std]
 #![forbid(unsafe_code)]
 
