@@ -1,7 +1,7 @@
 //! Development and CI tasks for this repository: `cargo xtask COMMAND`.
 //!
-//! All automation lives here: CI and the README call nothing else. It is not part of the product, and the product does
-//! not depend on it.
+//! All automation lives here: CI and the README call nothing else. The product does not link to it, but a release
+//! build runs it to build the embedded web UI.
 
 #![cfg_attr(not(unix), allow(dead_code, reason = "the tasks that run nodes use the rest"))]
 

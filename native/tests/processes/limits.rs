@@ -89,7 +89,7 @@ fn eventual_key_rows() -> Vec<Row> {
     vec![
         ("Siblings of a key", siblings, "`422 too_many_siblings`"),
         ("Members of a set, or fields of a map", entries, "additions get `413 too_large`"),
-        ("Crashes and replaced nodes that a counter outlives", core::COUNTER_RUNS_MAX.to_string(), TOO_LARGE),
+        ("Entries of a counter, about one per store", core::COUNTER_RUNS_MAX.to_string(), TOO_LARGE),
         ("Body of a change", size(server::CHANGE_BODY_BYTES_MAX), TOO_LARGE),
         (
             "Sets and maps that the changes of a batch return",
