@@ -26,6 +26,14 @@ pub(crate) fn bind_standby(settings: &mut Settings, port: Port, beside: &Listene
     let mut numbers = main.port().checked_add(offset).into_iter().chain([0]);
     let listener = numbers.find_map(|number| beside.beside(SocketAddr::new(main.ip(), number)).ok())?;
     let address = listener.socket.local_addr().ok()?;
+    let wanted = u32::from(main.port()) + u32::from(offset);
+    if u32::from(address.port()) != wanted {
+        tracing::warn!(
+            "the Redis standby port {wanted} is in use or out of range, so it is {} until the next restart: \
+             set --redis-standby-offset to another value, or to 0 if no client uses phpredis",
+            address.port()
+        );
+    }
     tags.entry(port.standby_tag().into()).or_insert_with(|| address.port().to_string());
     Some((address, listener))
 }

@@ -12,7 +12,7 @@ use serde_json::json;
 
 use super::change::Edit;
 use super::clock::now_ms;
-use super::draft::Draft;
+use super::draft::{Draft, Ttl};
 use super::name::Name;
 use super::read::{VALUE_TIMEOUT_MS, read};
 use super::snapshot::{Precondition, Snapshot};
@@ -40,8 +40,8 @@ impl Change {
     pub(super) fn is_reflected_in(&self, current: &Snapshot) -> bool {
         let Self::Save(draft) = self else { return current.versions.is_empty() };
         let [version] = &current.versions[..] else { return false };
-        let expires = draft.ttl_s(&draft.base, current.read_at_ms).is_ok_and(|ttl_s| ttl_s.is_some());
-        version.value == draft.value && version.ttl_s.is_some() == expires
+        // A kept TTL is the one at the time of the write, which another client may have changed during the edit.
+        version.value == draft.value && (draft.ttl == Ttl::Keep || version.ttl_s.is_none() == (draft.ttl == Ttl::Never))
     }
 }
 
