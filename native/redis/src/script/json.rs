@@ -20,6 +20,8 @@ pub(super) fn install(cjson: &Library<'_>) -> mlua::Result<()> {
     let check_count =
         |call: &Call<'_>| if call.args.len() == 1 { Ok(()) } else { Err(call.bad_argument(1, "expected 1 argument")) };
     cjson.table.raw_set("null", Value::NULL)?;
+    cjson.table.raw_set("_NAME", "cjson")?;
+    cjson.table.raw_set("_VERSION", "2.1.0")?;
     for name in SETTINGS.split(' ') {
         cjson.add(name, |call| call.unsupported("the settings of cjson are not available"))?;
     }

@@ -16,7 +16,7 @@ for _, name in ipairs({
 }) do
   globals[name] = _G[name]
 end
-string.dump = nil
+string.dump = internal.lacks_dump
 
 -- Errors. Once a limit is exceeded, every call raises an error, so catching it does not help.
 
