@@ -15,7 +15,6 @@ use super::source::{self, Compiled};
 use super::{bit, json, random, resp, strings};
 use crate::database::Database;
 use crate::error::Error;
-use crate::limits::SCRIPT_BYTES_MAX;
 use crate::reply::Protocol;
 
 /// The instructions between two checks of the time. They are few, because one can copy or compare megabytes.
@@ -201,7 +200,7 @@ fn install_internal(internal: &Library<'_>, is_modified: Rc<Cell<bool>>) -> mlua
 
 fn load_string(call: &Call<'_>) -> mlua::Result<MultiValue> {
     let code = call.string(1)?;
-    if code.as_bytes().len() > SCRIPT_BYTES_MAX {
+    if source::check_size(&code.as_bytes()).is_err() {
         call.unsupported("the code of loadstring is too large")?;
     }
     let name = if call.value(2).is_nil() { code.clone() } else { call.string(2)? };

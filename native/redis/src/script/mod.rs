@@ -27,10 +27,9 @@ mod tests;
 use bytes::Bytes;
 
 use self::interpreter::{Failure, Invocation};
-pub use self::source::{check, digest, too_large};
+pub use self::source::{check, check_size, digest};
 use crate::database::Database;
 use crate::error::Error;
-use crate::limits::SCRIPT_BYTES_MAX;
 use crate::number::integer;
 use crate::reply::Reply;
 use crate::spec::{Keys, Spec};
@@ -60,9 +59,7 @@ pub fn split_keys(args: &[Bytes]) -> Result<(&[Bytes], &[Bytes]), Error> {
 /// Unlike other commands, a script that raises an error keeps the writes that it has made.
 fn eval(db: &mut Database<'_>, args: &[Bytes], is_read_only: bool) -> Result<Reply, Error> {
     let (keys, arguments) = split_keys(args)?;
-    if args[1].len() > SCRIPT_BYTES_MAX {
-        return Err(db.budget.reject(too_large()));
-    }
+    check_size(&args[1]).map_err(|error| db.budget.reject(error))?;
     let protocol = db.protocol;
     db.budget.is_atomic = true;
     let result = interpreter::run(db, &Invocation { source: &args[1], keys, arguments, is_read_only });

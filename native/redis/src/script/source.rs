@@ -28,20 +28,23 @@ pub fn digest(source: &[u8]) -> String {
 /// # Errors
 /// The error that `EVAL` would return.
 pub fn check(source: &[u8]) -> Result<(), Error> {
+    check_size(source)?;
     let lua = Lua::new_with(StdLib::NONE, LuaOptions::new()).map_err(Error::new)?;
     compile(&lua, source).map(drop)
 }
 
-/// Returns the error for a script above [`SCRIPT_BYTES_MAX`].
-#[must_use]
-pub fn too_large() -> Error {
-    Error::new(format_args!("the script is too large: it may have {SCRIPT_BYTES_MAX} bytes"))
+/// Checks the size of code, before it is compiled or cached.
+///
+/// # Errors
+/// If it exceeds [`SCRIPT_BYTES_MAX`].
+pub fn check_size(source: &[u8]) -> Result<(), Error> {
+    if source.len() > SCRIPT_BYTES_MAX {
+        return Err(Error::new(format_args!("the script is too large: it may have {SCRIPT_BYTES_MAX} bytes")));
+    }
+    Ok(())
 }
 
 pub(super) fn compile(lua: &Lua, source: &[u8]) -> Result<Compiled, Error> {
-    if source.len() > SCRIPT_BYTES_MAX {
-        return Err(too_large());
-    }
     let (is_read_only, body) = split_shebang(source)?;
     let function = load(lua, body, "@user_script")
         .map_err(|message| Error::new(format_args!("Error compiling script (new function): {message}")))?;
@@ -50,9 +53,6 @@ pub(super) fn compile(lua: &Lua, source: &[u8]) -> Result<Compiled, Error> {
 
 /// Compiles Lua source code. Bytecode is rejected, because Lua does not verify it.
 pub(super) fn load(lua: &Lua, code: &[u8], name: &str) -> Result<Function, String> {
-    if code.len() > SCRIPT_BYTES_MAX {
-        return Err(too_large().0.into());
-    }
     lua.load(code).set_name(name).set_mode(ChunkMode::Text).into_function().map_err(|error| match error {
         mlua::Error::SyntaxError { message, .. } | mlua::Error::MemoryError(message) => message,
         other => other.to_string(),

@@ -3,7 +3,6 @@
 use bytes::Bytes;
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
-use quorate_redis::limits::SCRIPT_BYTES_MAX;
 use quorate_redis::{Error, Reply, Spec, script};
 use tokio::sync::Semaphore;
 
@@ -71,9 +70,6 @@ impl ScriptCache {
 
     /// Compiles and caches a script, and returns its digest.
     pub(super) async fn load(&self, source: &Bytes) -> Result<Reply, Error> {
-        if source.len() > SCRIPT_BYTES_MAX {
-            return Err(script::too_large());
-        }
         let digest = script::digest(source);
         if Digest::try_from(digest.as_bytes()).is_ok_and(|digest| !self.loaded.contains_key(&digest)) {
             let (_permit, owned) = (self.compiler.acquire().await, source.clone());
@@ -90,7 +86,7 @@ impl ScriptCache {
 }
 
 fn remember(cache: &Cache<Digest, Bytes, BySize>, source: &[u8]) {
-    if source.len() <= SCRIPT_BYTES_MAX
+    if script::check_size(source).is_ok()
         && let Ok(digest) = Digest::try_from(script::digest(source).as_bytes())
         && cache.get(&digest).is_none()
     {

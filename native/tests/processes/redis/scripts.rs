@@ -33,6 +33,7 @@ fn each_node_caches_scripts_and_any_leader_runs_them() {
         ("EVAL_RO return(redis.call('get',KEYS[1])) 1 counter", "\"5\""),
         ("EVAL return(ARGV[1]) 0 keyless", "\"keyless\""),
         ("SCRIPT LOAD return(", "-ERR Error compiling script"),
+        (&format!("SCRIPT LOAD {}", "-".repeat(65_537)), "-ERR the script is too large"),
         ("SCRIPT KILL", "-NOTBUSY"),
     ]);
     for command in [&load, &run, "EVAL return(1) 0"] {

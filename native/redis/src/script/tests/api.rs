@@ -110,7 +110,7 @@ fn a_script_writes_only_what_it_may() {
 fn a_check_finds_what_does_not_compile() {
     let largest = " ".repeat(SCRIPT_BYTES_MAX);
     assert_eq!(script::check(largest.as_bytes()), Ok(()));
-    assert_eq!(script::check((largest + " ").as_bytes()), Err(script::too_large()));
+    assert!(script::check((largest + " ").as_bytes()).is_err_and(|error| error.0.contains("too large")));
     assert_eq!(script::check(b"error('not run')"), Ok(()));
     assert!(script::check(b"if").is_err_and(|error| error.0.starts_with("ERR Error compiling script")));
 }
