@@ -148,7 +148,9 @@ fn workspace_crates_have_only_the_allowed_dependencies() {
     let mut problems = Vec::new();
     for (package, used) in dependencies() {
         let allowed = match package.as_str() {
-            "quorate" => &["quorate-client", "quorate-core", "quorate-local", "quorate-redis"][..],
+            "quorate" => {
+                &["quorate-client", "quorate-collection", "quorate-core", "quorate-local", "quorate-redis"][..]
+            }
             "quorate-protocol" | "quorate-wasm" => &["quorate-core"],
             "quorate-redis" => &["quorate-collection", "quorate-core"],
             "quorate-web" => &["quorate-client", "quorate-collection", "quorate-core"],

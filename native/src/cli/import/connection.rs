@@ -56,12 +56,7 @@ impl Connection {
 
     /// Adds a command to the pipeline, which the next [`Self::read`] sends.
     pub(super) fn queue(&mut self, command: &[&[u8]]) {
-        self.output.extend_from_slice(format!("*{}\r\n", command.len()).as_bytes());
-        for argument in command {
-            self.output.extend_from_slice(format!("${}\r\n", argument.len()).as_bytes());
-            self.output.extend_from_slice(argument);
-            self.output.extend_from_slice(b"\r\n");
-        }
+        self.output.extend(quorate_collection::encode(command.len(), command));
     }
 
     pub(super) async fn call(&mut self, command: &[&[u8]]) -> io::Result<Reply> {
@@ -166,7 +161,7 @@ async fn within<T>(timeout: Duration, operation: impl Future<Output = io::Result
     tokio::time::timeout(timeout, operation).await.map_err(late)?
 }
 
-pub(super) fn number<T: FromStr>(text: &[u8]) -> io::Result<T> {
+fn number<T: FromStr>(text: &[u8]) -> io::Result<T> {
     str::from_utf8(text).ok().and_then(|text| text.parse().ok()).ok_or_else(malformed)
 }
 

@@ -5,11 +5,12 @@ use std::io;
 use std::time::Instant;
 
 use bytes::Bytes;
+use quorate_collection::decode_score;
 use quorate_core::limits::KEY_BYTES_MAX;
 use quorate_redis::limits::{COLLECTION_BYTES_MAX, MEMBERS_MAX};
 use quorate_redis::object::Object;
 
-use super::connection::{Budget, Connection, OVERSIZED, malformed, number};
+use super::connection::{Budget, Connection, OVERSIZED, malformed};
 use super::report::Report;
 use super::target::{Entry, Key, Kind, Target, collection_too_large};
 
@@ -250,8 +251,7 @@ fn object_of(kind: Kind, mut items: Vec<Bytes>) -> io::Result<Object> {
     Ok(match kind {
         Kind::Hash => Object::Hash(pairs().collect()),
         Kind::SortedSet => {
-            // The addition turns -0 into 0.
-            let scored = pairs().map(|(member, score)| Ok((member, number::<f64>(&score)? + 0.0)));
+            let scored = pairs().map(|(member, score)| Ok((member, decode_score(&score).ok_or_else(malformed)?)));
             Object::SortedSet(scored.collect::<io::Result<_>>()?)
         }
         Kind::String => Object::String(items.pop().ok_or_else(malformed)?),
