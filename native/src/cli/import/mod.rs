@@ -23,7 +23,6 @@ use std::io;
 use std::process::ExitCode;
 
 use clap::Args;
-use quorate_client::transport::Endpoint;
 use tokio::task::LocalSet;
 
 use self::reader::Reader;
@@ -93,9 +92,9 @@ struct Import<'a> {
 impl Import<'_> {
     async fn copy(mut self, topology: &Topology) {
         topology.gaps.iter().for_each(|gap| self.report.gap(gap));
-        for primary @ Primary { address, .. } in &topology.primaries {
+        for primary in &topology.primaries {
             if !self.writer.has_failed()
-                && let Err(error) = self.copy_server(address).await
+                && let Err(error) = self.copy_server(primary).await
             {
                 self.report.gap(format_args!("the remaining keys of {primary} were not read: {error}"));
             }
@@ -106,9 +105,9 @@ impl Import<'_> {
         }
     }
 
-    async fn copy_server(&mut self, address: &Endpoint) -> io::Result<()> {
-        let (mut connection, address) = (self.source.connect(address).await?, address.as_ref());
-        if let Some(state) = topology::instability(&mut connection).await? {
+    async fn copy_server(&mut self, primary: &Primary) -> io::Result<()> {
+        let (mut connection, address) = (self.source.connect(&primary.address).await?, primary.address.as_ref());
+        if let Some(state) = topology::instability(&mut connection, primary).await? {
             self.report.gap(format_args!("{address} {state}, so keys may be missing"));
         }
         let mut databases = topology::databases(&mut connection).await?.unwrap_or_else(|| {

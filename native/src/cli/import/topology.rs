@@ -12,6 +12,8 @@ use super::source::Source;
 #[derive(PartialEq, Eq)]
 pub(super) struct Primary {
     pub(super) address: Endpoint,
+    /// Its node id; empty unless the source is a cluster.
+    id: String,
     /// Its slots; empty unless the source is a cluster.
     slots: String,
 }
@@ -40,7 +42,7 @@ impl Topology {
         // Every user may run `HELLO`.
         let is_cluster = connection.text(&[b"HELLO", b"2"]).await?.is_ok_and(|hello| hello.contains("mode cluster"));
         let gap = is_cluster.then(|| format!("the other nodes of the source's cluster were not read: {error}"));
-        let primaries = vec![Primary { address: source.address.clone(), slots: String::new() }];
+        let primaries = vec![Primary { address: source.address.clone(), id: String::new(), slots: String::new() }];
         Ok(Self { primaries, gaps: gap.into_iter().collect() })
     }
 
@@ -49,12 +51,13 @@ impl Topology {
         let mut topology = Self::default();
         for line in nodes.lines() {
             // Only primaries have the last field.
-            let [_, announced, flags, _, _, _, _, _, slots] = line.trim().splitn(9, ' ').collect::<Vec<_>>()[..] else {
+            let [id, announced, flags, _, _, _, _, _, slots] = line.trim().splitn(9, ' ').collect::<Vec<_>>()[..]
+            else {
                 continue;
             };
             let own = flags.contains("myself").then(|| source.address.clone());
             match own.or_else(|| address_of(announced, source.tls.is_some())) {
-                Some(address) => topology.primaries.push(Primary { address, slots: slots.into() }),
+                Some(address) => topology.primaries.push(Primary { address, id: id.into(), slots: slots.into() }),
                 None => topology.gaps.push(format!("the slots {slots} were not read: their primary has no address")),
             }
         }
@@ -78,13 +81,16 @@ fn address_of(announced: &str, has_tls: bool) -> Option<Endpoint> {
 }
 
 /// Returns the reason why a scan of this server may miss keys, if it reports one.
-pub(super) async fn instability(connection: &mut Connection) -> io::Result<Option<&'static str>> {
+pub(super) async fn instability(connection: &mut Connection, primary: &Primary) -> io::Result<Option<&'static str>> {
     if connection.text(&[b"INFO", b"replication"]).await?.is_ok_and(|info| info.contains("master_link_status:down")) {
         return Ok(Some("is a replica without a link to its primary"));
     }
+    let nodes = connection.text(&[b"CLUSTER", b"NODES"]).await?.unwrap_or_default();
+    if nodes.lines().any(|line| line.contains(" myself,") && !line.starts_with(&primary.id)) {
+        return Ok(Some("leads to several nodes (use the address of one)"));
+    }
     // A node lists only its own migrations.
-    let is_migrating = connection.text(&[b"CLUSTER", b"NODES"]).await?.is_ok_and(|nodes| nodes.contains("->-"));
-    Ok(is_migrating.then_some("is migrating a slot"))
+    Ok(nodes.contains("->-").then_some("is migrating a slot"))
 }
 
 /// Returns the databases that may have keys, each with their number or 0. `None` if the user may not find out.

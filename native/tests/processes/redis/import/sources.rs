@@ -1,6 +1,10 @@
 //! Passwords, TLS, restricted users, replicas and clusters as the source.
 
+use std::net::{Shutdown, TcpListener};
+use std::{io, thread};
+
 use super::{Redis, check, import};
+use crate::redis::client::socket;
 use crate::support::{Cluster, free_port, wait_until, write_file};
 use crate::trust::Certificates;
 
@@ -59,6 +63,22 @@ fn a_replica_is_complete_only_while_it_has_a_primary() {
     }
 }
 
+/// Starts a load balancer that forwards one connection to each port in turn, and returns its URL.
+fn balancer(ports: [u16; 3]) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let url = format!("redis://{}", listener.local_addr().expect("an address"));
+    thread::spawn(move || -> io::Result<()> {
+        for port in ports {
+            let (client, server) = (listener.accept()?.0, socket(port));
+            for (mut from, mut to) in [(client.try_clone()?, server.try_clone()?), (server, client)] {
+                thread::spawn(move || (io::copy(&mut from, &mut to), to.shutdown(Shutdown::Both)));
+            }
+        }
+        Ok(())
+    });
+    url
+}
+
 #[test]
 fn all_primaries_of_a_cluster_are_read_or_named() {
     let buses = [0; 2].map(|_| free_port().to_string());
@@ -74,6 +94,9 @@ fn all_primaries_of_a_cluster_are_read_or_named() {
     second.run(&["SET a v"]);
     check(import(node, &first.url(), &[]), 0, &["2 keys imported"]);
     check(import(node, &first.url().replace("//", "//reader:password@"), &[]), 1, &["other nodes", "1 keys imported"]);
+    for (scanned, code, part) in [(first.port, 0, "2 keys imported"), (second.port, 1, "leads to several nodes")] {
+        check(import(node, &balancer([first.port, scanned, first.port]), &[]), code, &[part]);
+    }
     let id = first.run(&["CLUSTER MYID"]).to_string();
     second.run(&[&format!("CLUSTER SETSLOT 9000 MIGRATING {}", id.trim_matches('"'))]);
     check(import(node, &first.url(), &[]), 1, &["is migrating a slot", "2 keys imported"]);
