@@ -11,11 +11,12 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use clap::Args;
 
-use crate::cluster::{Cluster, Plan, SIZE};
-use crate::process_group::Group;
-use crate::progress::Progress;
-use crate::workspace::{Workspace, this_binary};
-use crate::{server, tools};
+use crate::build::server;
+use crate::support::cluster::{Cluster, Plan, SIZE};
+use crate::support::process_group::Group;
+use crate::support::progress::Progress;
+use crate::support::tools;
+use crate::support::workspace::{Workspace, this_binary};
 
 /// Interval at which the running nodes are checked.
 const WATCH_INTERVAL: Duration = Duration::from_millis(200);

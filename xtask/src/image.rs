@@ -13,9 +13,11 @@ use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use serde_json::{Value, json};
 
-use crate::progress::Progress;
-use crate::workspace::Workspace;
-use crate::{server, tools, trained};
+use crate::build::server;
+use crate::pgo;
+use crate::support::progress::Progress;
+use crate::support::tools;
+use crate::support::workspace::Workspace;
 
 /// Maximum size of an image.
 const IMAGE_BYTES_MAX: u64 = 30_000_000;
@@ -95,7 +97,7 @@ fn static_release(workspace: &Workspace, progress: &mut Progress) -> Result<Path
         // The npm packages provide wasm-opt, without which the web UI is larger.
         tools::ensure_npm_packages(workspace, progress)?;
     }
-    trained::server_for(workspace, progress, &target)
+    pgo::server_for(workspace, progress, &target)
 }
 
 fn files(binary: &Path) -> Result<Vec<root::File>> {

@@ -5,11 +5,10 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::Subcommand;
 
-use crate::progress::Progress;
-use crate::workspace::Workspace;
-use crate::{
-    bench, browser, bugs, demo, fuzz, image, kubernetes, lint, redis_suite, release, sim, soak, test, torture, trained,
-};
+use crate::check::{browser, bugs, fuzz, kubernetes, lint, redis_suite, sim, test, torture};
+use crate::support::progress::Progress;
+use crate::support::workspace::Workspace;
+use crate::{bench, demo, image, pgo, release, soak};
 
 #[derive(Subcommand)]
 pub(crate) enum Task {
@@ -57,15 +56,13 @@ pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, task: Task) ->
         Task::Screenshots(options) => browser::screenshots(workspace, progress, &options),
         Task::Lint => return lint::run(workspace, progress),
         Task::Sim(options) => sim::run(workspace, progress, &options),
-        Task::Bench(options) => {
-            bench::run(workspace, progress, &options, |progress| trained::server(workspace, progress))
-        }
+        Task::Bench(options) => bench::run(workspace, progress, &options, |progress| pgo::server(workspace, progress)),
         Task::Bugs(options) => bugs::run(workspace, progress, &options),
         Task::Fuzz(options) => return fuzz::run(workspace, progress, &options),
         Task::Torture(options) => torture::run(workspace, progress, &options),
         Task::Soak(options) => soak::run(workspace, progress, &options),
         Task::RedisSuite(options) => redis_suite::run(workspace, progress, &options),
-        Task::Sweep(sweep) => sweep.run(workspace, &crate::server::fast(workspace, progress)?).map(drop),
+        Task::Sweep(sweep) => sweep.run(workspace, &crate::build::server::fast(workspace, progress)?).map(drop),
         Task::Archive => return release::archives(workspace, progress),
         Task::Release(sweep) => return release::run(workspace, progress, &sweep),
         Task::Kubernetes(options) => kubernetes::run(workspace, progress, &options),

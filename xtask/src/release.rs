@@ -15,11 +15,14 @@ use anyhow::{Context, Result, anyhow, ensure};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use crate::page::{self, Quality};
-use crate::progress::{Outcome, Progress};
-use crate::sim::Sweep;
-use crate::workspace::Workspace;
-use crate::{browser, command, directory, lint, server, tools, trained, trunk};
+use crate::build::page::{self, Quality};
+use crate::build::server;
+use crate::check::sim::Sweep;
+use crate::check::{browser, lint, trunk};
+use crate::pgo;
+use crate::support::progress::{Outcome, Progress};
+use crate::support::workspace::Workspace;
+use crate::support::{command, directory, tools};
 
 /// Repository files that are shipped with the binary.
 const FILES: [&str; 7] = [
@@ -64,7 +67,7 @@ fn build_and_pack(workspace: &Workspace, progress: &mut Progress) -> Result<Opti
     ensure!(cfg!(target_os = "linux"), "packaging needs Linux: use `cargo install --locked --path native` here");
     // The npm packages provide wasm-opt, without which the web UI is larger.
     tools::ensure_npm_packages(workspace, progress)?;
-    let binary = trained::server(workspace, progress)?;
+    let binary = pgo::server(workspace, progress)?;
     progress.check("smoke", |progress| smoke(workspace, progress, &binary));
     pack(workspace, progress, &binary);
     Ok(Some(binary))

@@ -15,9 +15,9 @@ use anyhow::{Context, Result};
 use clap::Args;
 
 use self::http::Site;
-use crate::page::{self, Quality};
-use crate::progress::Progress;
-use crate::workspace::Workspace;
+use crate::build::page::{self, Quality};
+use crate::support::progress::Progress;
+use crate::support::workspace::Workspace;
 
 /// As in `Trunk.toml`.
 const WATCHED: [&str; 8] =
@@ -78,7 +78,7 @@ fn sources(root: &Path) -> Vec<(PathBuf, Option<SystemTime>)> {
         if let Ok(entries) = fs::read_dir(&path) {
             pending.extend(entries.flatten().filter(is_source).map(|entry| entry.path()));
         } else {
-            let modified = crate::tools::modified(&path);
+            let modified = crate::support::tools::modified(&path);
             files.push((path, modified));
         }
     }

@@ -10,7 +10,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
 use super::table::Figures;
-use crate::{command, usage};
+use crate::support::{command, usage};
 
 /// Text that the load generators print once the keys are preloaded.
 const READY_MARKER: &str = "measuring";

@@ -3,6 +3,8 @@
 //!
 //! There is no pass or fail: it prints a table and the machine's load average.
 
+#[cfg(unix)]
+pub(super) mod bare_quorum;
 mod load;
 mod parts;
 mod profile;
@@ -15,10 +17,11 @@ use anyhow::Result;
 use clap::{Args, ValueEnum};
 
 use self::parts::Run;
+use crate::build::server;
 use crate::demo::interruption;
-use crate::progress::Progress;
-use crate::workspace::Workspace;
-use crate::{command, directory, server, usage};
+use crate::support::progress::Progress;
+use crate::support::workspace::Workspace;
+use crate::support::{command, directory, usage};
 
 /// Duration of each workload in [`train_pgo`].
 const TRAINING_LENGTH: &str = "3s";

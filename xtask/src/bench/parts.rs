@@ -29,9 +29,9 @@ use quorate_local::{Ports, http, poll};
 use super::Options;
 use super::load::{Client, Load, Outcome, rate_in};
 use super::table::Row;
-use crate::cluster::{Cluster, Plan, SIZE};
-use crate::progress::Progress;
-use crate::usage;
+use crate::support::cluster::{Cluster, Plan, SIZE};
+use crate::support::progress::Progress;
+use crate::support::usage;
 
 /// Timeout for all nodes to become ready and own their part of the ring.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);

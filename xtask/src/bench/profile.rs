@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result, ensure};
 use quorate_local::{Process, Signal};
 
-use crate::command;
+use crate::support::command;
 
 /// Samples per second. Not a round number, to avoid aliasing with work that runs every millisecond.
 const FREQUENCY: &str = "997";

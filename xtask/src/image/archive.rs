@@ -9,7 +9,7 @@ use sha2::{Digest as _, Sha256};
 use tar::{Builder, Header};
 
 use super::root::Layer;
-use crate::directory;
+use crate::support::directory;
 
 /// The image's creation time, fixed for reproducibility.
 pub(super) const CREATED: &str = "1970-01-01T00:00:00Z";

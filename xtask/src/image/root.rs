@@ -9,7 +9,7 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use tar::{Builder, EntryType, Header};
 
-use crate::directory;
+use crate::support::directory;
 
 /// The UID and GID of the process.
 const ACCOUNT: u64 = 65_532;

@@ -9,8 +9,9 @@ use std::process::Command;
 
 use anyhow::{Context, Result};
 
-use crate::workspace::Workspace;
-use crate::{command, directory, page};
+use crate::build::page;
+use crate::support::workspace::Workspace;
+use crate::support::{command, directory};
 
 /// Repository files and their paths in the package. Those below `etc` are conffiles, which the operator may edit.
 const FILES: [(&str, &str); 7] = [
@@ -166,7 +167,7 @@ mod tests {
     fn the_package_is_reproducible() {
         let is_installed = |program: &str| Command::new(program).arg("--version").output().is_ok();
         if !is_installed("dpkg-deb") {
-            assert!(!crate::tools::is_ci(), "dpkg-deb is not installed");
+            assert!(!crate::support::tools::is_ci(), "dpkg-deb is not installed");
             eprintln!("skipped: dpkg-deb is not installed");
             return;
         }

@@ -10,7 +10,7 @@ use anyhow::{Context, Result, anyhow, ensure};
 
 use super::connection::{Connection, Request};
 use super::workloads::Client;
-use crate::cluster::Plan;
+use crate::support::cluster::Plan;
 
 /// Restarts fail a few requests. A client with more failures has checked too little.
 const FAILED_PERCENT_MAX: u64 = 5;

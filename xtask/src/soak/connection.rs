@@ -10,7 +10,7 @@ use quorate_local::http;
 use serde_json::Value;
 
 use super::resp;
-use crate::cluster::Plan;
+use crate::support::cluster::Plan;
 
 /// Longer than the server's own timeout.
 const TIMEOUT: Duration = Duration::from_secs(15);

@@ -23,11 +23,12 @@ use quorate_local::{Ports, Signal};
 use self::clients::Clients;
 use self::window::Window;
 use self::workloads::Client;
-use crate::cluster::{Cluster, Plan, SIZE};
+use crate::build::server;
 use crate::demo::interruption;
-use crate::progress::Progress;
-use crate::workspace::Workspace;
-use crate::{directory, server};
+use crate::support::cluster::{Cluster, Plan, SIZE};
+use crate::support::directory;
+use crate::support::progress::Progress;
+use crate::support::workspace::Workspace;
 
 /// The duration of a window. A short run has shorter ones, so that it still restarts nodes.
 const WINDOW: Duration = Duration::from_secs(60);

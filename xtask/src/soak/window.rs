@@ -7,8 +7,8 @@ use anyhow::Result;
 
 use super::connection::Request;
 use super::flatness::{DESCRIPTORS, DISK, LATENCY, MEMORY, Series};
-use crate::cluster::{self, Cluster, Plan};
-use crate::{directory, usage};
+use crate::support::cluster::{self, Cluster, Plan};
+use crate::support::{directory, usage};
 
 pub(super) const HEADER: &str =
     "   time  requests  failed   p99 ms           memory MiB             disk MiB     descriptors   load";

@@ -1,67 +1,21 @@
 //! The HTTP API of a node. It translates and validates requests and enforces limits; the core makes all decisions about
 //! data and members. Every error has the form `{"error": {..}}`, and no request may crash or hang the node.
 //!
-//! `routes` lists every route with its handler, which is in the file named after its part of the API (`data`, `layout`,
-//! `strong`). The other files serve all routes: connections, access checks, parsing, errors and the audit log.
+//! `routes` lists every route with its handler, which is in `eventual`, `strong`, `cluster`, `diagnostics` or `ui`. A
+//! request reaches it through `transport` and `middleware`. `common` and `spec` serve all routes.
 
-mod access;
-mod affected;
-mod audit;
-mod batch;
-mod body;
-mod change;
 mod cluster;
-mod convert;
-mod crdt;
-mod data;
-mod encoding;
-mod error;
-mod event_source;
-mod events;
-mod failure;
-mod form;
-mod gossip;
-mod headers;
-mod health;
-mod history;
-mod identity;
-mod kv;
-mod layout;
-mod layout_version;
-mod limits;
-mod lingering;
-mod list;
-mod local_facts;
-mod members;
-mod merkle;
-mod metrics;
-mod names;
-mod openapi;
-mod origin;
-mod page;
-mod premise;
-mod profile;
-mod query;
-mod rebalancing;
-mod relay;
-mod replicas;
-mod request_id;
-mod response;
-mod revocation;
-mod risk;
-mod route;
+mod common;
+mod diagnostics;
+mod eventual;
+mod middleware;
 mod routes;
-mod schema;
-mod server;
-mod siblings;
+mod spec;
 mod strong;
-mod traceparent;
+mod transport;
+mod ui;
 #[cfg(any(test, fuzzing))]
 mod untrusted;
-mod upgrade;
-mod watch;
-mod watched;
-mod whoami;
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -75,11 +29,11 @@ use hyper::http::request::Parts;
 use tokio::sync::{Mutex, Notify, OwnedSemaphorePermit, watch as shared};
 use tokio::time::timeout;
 
-use self::error::ApiError;
-use self::form::Form;
-use self::origin::Origins;
+use self::common::error::ApiError;
+use self::common::json_body::Form;
+use self::middleware::origin::Origins;
 pub use self::routes::Routes;
-pub use self::server::Server;
+pub use self::transport::server::Server;
 #[cfg(any(test, fuzzing))]
 pub(crate) use self::untrusted::{read_body, read_target};
 use crate::server::config::{Options, Settings};
@@ -227,27 +181,28 @@ impl App {
     /// Reads a body that holds a value and little else, in any form.
     async fn read_value_body(&self, head: &Parts, body: Body) -> Result<Bytes, ApiError> {
         let value_max = self.settings.core.value_bytes_max;
-        body::read(&head.headers, body, value_max + BODY_OVERHEAD_BYTES, || ApiError::too_large(value_max)).await
+        common::body::read(&head.headers, body, value_max + BODY_OVERHEAD_BYTES, || ApiError::too_large(value_max))
+            .await
     }
 
     /// Reads a JSON body that holds a value and little else.
     async fn read_body(&self, head: &Parts, body: Body) -> Result<Bytes, ApiError> {
         let body = self.read_value_body(head, body).await?;
-        names::check_body(&head.extensions, &body)?;
+        middleware::unknown_fields::check_body(&head.extensions, &body)?;
         Ok(body)
     }
 
     /// Reads a JSON body of at most `bytes_max`.
     async fn read_whole_body(&self, head: &Parts, body: Body, bytes_max: usize) -> Result<Bytes, ApiError> {
-        let body = body::read(&head.headers, body, bytes_max, || ApiError::body_too_large(bytes_max)).await?;
-        names::check_body(&head.extensions, &body)?;
+        let body = common::body::read(&head.headers, body, bytes_max, || ApiError::body_too_large(bytes_max)).await?;
+        middleware::unknown_fields::check_body(&head.extensions, &body)?;
         Ok(body)
     }
 
     /// Reads and parses a JSON body that holds no value.
     async fn read_json<T: for<'a> Form<'a>>(&self, request: Request, bytes_max: usize) -> Result<T, ApiError> {
         let (head, body) = request.into_parts();
-        form::parse(&self.read_whole_body(&head, body, bytes_max).await?)
+        common::json_body::parse(&self.read_whole_body(&head, body, bytes_max).await?)
     }
 }
 
@@ -289,16 +244,16 @@ async fn peers(State(app): State<Arc<App>>, mut request: Request) -> Result<Resp
 async fn unrouted(request: Request) -> Result<Response, ApiError> {
     let (head, _) = request.into_parts();
     let path = head.uri.path();
-    if path == data::PREFIX {
-        query::key_in_path(&head.uri, data::PREFIX)?;
+    if path == eventual::single_key::PREFIX {
+        common::query::key_in_path(&head.uri, eventual::single_key::PREFIX)?;
     }
-    let file = page::file(&head.method, path, &head.headers).await;
+    let file = ui::assets::file(&head.method, path, &head.headers).await;
     file.ok_or_else(|| ApiError::not_found(format!("no route for {path}")))
 }
 
 async fn method_not_allowed(State(app): State<Arc<App>>, request: Request) -> Response {
     let (parts, _) = request.into_parts();
-    match access::preflight(&app, &parts.method, &parts.headers).await {
+    match middleware::access::preflight(&app, &parts.method, &parts.headers).await {
         Some(answer) => answer,
         None => ApiError::method_not_allowed(&parts.method, parts.uri.path()).into_response(),
     }

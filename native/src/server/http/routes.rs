@@ -12,14 +12,16 @@ use hyper::Method;
 use quorate_client::api;
 use schemars::JsonSchema;
 
-use super::access::{self, Gate};
-use super::relay::NODE;
-use super::route::{Access, Kind, Parameter, Route, TIMEOUT, deletes, posts, puts, reads};
-use super::server::Answer;
-use super::{
-    App, batch, cluster, data, events, gossip, health, history, kv, layout, limits, list, members, merkle, metrics,
-    openapi, page, profile, replicas, schema, strong, upgrade, watch, whoami,
-};
+use super::cluster::{events, gossip, layout, limits, members, status, upgrade};
+use super::diagnostics::{health, merkle, metrics, metrics_history, profile, replicas};
+use super::eventual::{batch, kv, list, single_key};
+use super::middleware::access::{self, Gate};
+use super::middleware::relay::NODE;
+use super::spec::route::{Access, Kind, Parameter, Route, TIMEOUT, deletes, posts, puts, reads};
+use super::spec::{openapi, schema};
+use super::transport::server::Answer;
+use super::ui::{assets, websocket, whoami};
+use super::{App, strong};
 use crate::server::peer;
 
 const DATA: &str = "/api/v1/data/{*key}";
@@ -115,13 +117,18 @@ impl Route {
 
 /// The route table.
 pub(crate) const ROUTES: &[Route] = &[
-    reads(DATA, Access::Read, || get(data::get), "Read an eventual key.").eventual_read(READ),
-    puts(DATA, Access::Write, || put(data::put), "Write an eventual key.")
+    reads(DATA, Access::Read, || get(single_key::get), "Read an eventual key.").eventual_read(READ),
+    puts(DATA, Access::Write, || put(single_key::put), "Write an eventual key.")
         .eventual_write::<api::PutRequest<'_>>(PUT)
         .or_bytes(),
-    posts(DATA, Access::Write, || post(data::post), "Change a counter, set or map, or the TTL of an eventual key.")
-        .eventual_write::<api::ChangeRequest<'_>>(CHANGE),
-    deletes(DATA, Access::Write, || delete(data::delete), "Delete an eventual key, if it exists.")
+    posts(
+        DATA,
+        Access::Write,
+        || post(single_key::post),
+        "Change a counter, set or map, or the TTL of an eventual key.",
+    )
+    .eventual_write::<api::ChangeRequest<'_>>(CHANGE),
+    deletes(DATA, Access::Write, || delete(single_key::delete), "Delete an eventual key, if it exists.")
         .eventual_write::<api::DeleteRequest>(WRITE),
     posts(
         "/api/v1/batch",
@@ -266,16 +273,11 @@ pub(crate) const ROUTES: &[Route] = &[
     )
     .with(strong::ADVANCE)
     .returns::<api::StrongAdvanceResponse>(),
-    reads("/api/v1/status", Access::Read, || get(cluster::status), "Get the status of this node and the cluster.")
+    reads("/api/v1/status", Access::Read, || get(status::status), "Get the status of this node and the cluster.")
         .returns::<api::WithWarnings<api::StatusResponse>>(),
-    reads(
-        "/status",
-        Access::Read,
-        || get(cluster::status),
-        "Get the node and cluster status; alias of /api/v1/status.",
-    )
-    .returns::<api::WithWarnings<api::StatusResponse>>(),
-    reads("/api/v1/ring", Access::Read, || get(cluster::ring), "Get the hash ring, and optionally a key's owners.")
+    reads("/status", Access::Read, || get(status::status), "Get the node and cluster status; alias of /api/v1/status.")
+        .returns::<api::WithWarnings<api::StatusResponse>>(),
+    reads("/api/v1/ring", Access::Read, || get(status::ring), "Get the hash ring, and optionally a key's owners.")
         .with(&[
             Parameter("key", Kind::Text, "also return the owners and fallback nodes of this key"),
             Parameter("replicas", Kind::Flag, "true: also return the owners of each token's range"),
@@ -285,7 +287,7 @@ pub(crate) const ROUTES: &[Route] = &[
     reads(
         "/api/v1/vector-clock",
         Access::Read,
-        || get(cluster::vector_clock),
+        || get(status::vector_clock),
         "List recent operations through this node, with their vector clocks.",
     )
     .with(&[Parameter("since", Kind::Whole, "return only the events after this event id"), NODE])
@@ -327,10 +329,10 @@ pub(crate) const ROUTES: &[Route] = &[
     reads(
         "/api/v1/cluster/history",
         Access::Read,
-        || get(history::gathered),
+        || get(metrics_history::gathered),
         "Get the requests, errors, latency and hints of the last 15 minutes, summed over the members.",
     )
-    .with(history::PARAMETERS)
+    .with(metrics_history::PARAMETERS)
     .returns::<api::HistoryResponse>(),
     reads("/api/v1/cluster/members", Access::Read, || get(members::list), "List the members and their ring ownership.")
         .returns::<api::ClusterMembersResponse>(),
@@ -429,14 +431,14 @@ pub(crate) const ROUTES: &[Route] = &[
     reads(
         "/health",
         Access::Anyone,
-        || get(cluster::health),
+        || get(status::health),
         "Liveness probe: succeeds while all of the node's threads make progress.",
     )
     .returns::<api::LivenessResponse>(),
     reads(
         "/ready",
         Access::Anyone,
-        || get(cluster::ready),
+        || get(status::ready),
         "Readiness probe: succeeds if the node serves requests and the next node may be stopped.",
     )
     .returns::<api::WithWarnings<api::ReadinessResponse>>(),
@@ -445,18 +447,18 @@ pub(crate) const ROUTES: &[Route] = &[
     reads("/debug/pprof/profile", Access::Admin, || get(profile::profile), "Record a CPU profile for `go tool pprof`.")
         .with(&[Parameter("seconds", Kind::Whole, "profile duration in seconds, 1 to 60; defaults to 10")])
         .content_type("application/octet-stream"),
-    reads("/ws", Access::Read, || get(watch::watch), "Stream live events from the whole cluster over a WebSocket.")
+    reads("/ws", Access::Read, || get(websocket::watch), "Stream live events from the whole cluster over a WebSocket.")
         .with(&[
             Parameter("stream", Kind::Whole, "with since: the stream id of the last message received"),
             Parameter("since", Kind::Whole, "resume after this sequence number, if the node still can"),
         ])
         .status(101),
     reads("/openapi.json", Access::Public, || get(document), "Get the OpenAPI description of the HTTP API."),
-    reads("/", Access::Public, || get(page::dashboard), "Open the cluster dashboard.").content_type("text/html"),
+    reads("/", Access::Public, || get(assets::dashboard), "Open the cluster dashboard.").content_type("text/html"),
     reads(
         "/playground",
         Access::Public,
-        || get(page::document),
+        || get(assets::document),
         "Open the playground, a cluster simulated in the browser.",
     )
     .content_type("text/html"),
@@ -514,7 +516,7 @@ impl Answer for Routes {
         let has_key = |prefix| path.strip_prefix(prefix).is_some_and(|key| !key.is_empty());
         let is_strong = has_key(strong::PREFIX);
         let route = if is_strong { STRONG_DATA } else { DATA };
-        let is_data = is_strong || has_key(data::PREFIX);
+        let is_data = is_strong || has_key(single_key::PREFIX);
         let fits = |gate: &&Gate| is_data && gate.route.path == route && gate.method == *request.method();
         let Some(gate) = self.data.iter().find(fits) else { return self.router.answer(request).await };
         let app = State(gate.app.clone());
@@ -528,11 +530,17 @@ impl Answer for Routes {
             Method::DELETE if is_strong => {
                 gate.admit(request, async |request| strong::delete(app, request).await.into_response()).await
             }
-            Method::GET => gate.admit(request, async |request| data::get(app, request).await.into_response()).await,
-            Method::PUT => gate.admit(request, async |request| data::put(app, request).await.into_response()).await,
-            Method::POST => gate.admit(request, async |request| data::post(app, request).await.into_response()).await,
+            Method::GET => {
+                gate.admit(request, async |request| single_key::get(app, request).await.into_response()).await
+            }
+            Method::PUT => {
+                gate.admit(request, async |request| single_key::put(app, request).await.into_response()).await
+            }
+            Method::POST => {
+                gate.admit(request, async |request| single_key::post(app, request).await.into_response()).await
+            }
             Method::DELETE => {
-                gate.admit(request, async |request| data::delete(app, request).await.into_response()).await
+                gate.admit(request, async |request| single_key::delete(app, request).await.into_response()).await
             }
             // The router handles all other methods.
             _ => self.router.answer(request).await,

@@ -2,60 +2,24 @@
 //! `quorate-redis`.
 //!
 //! ```text
-//! connection          reads requests, and decides when to close
-//! pipeline            checks each request; MULTI, EXEC and WATCH, with their state in `transaction`
-//! executor            runs commands in order, one `group` at a time; `outcomes` records them
-//! strong  eventual/   execute a group on strong keys, or on eventual keys
-//! divisible  parts    the commands that may be split at a limit, and how that is done on strong keys
-//! table               finds a command; `command` describes those of the server, such as the ones in `control`
-//! keyspace/           the commands on whole databases, with their `cursors`
-//! cluster             discovery for cluster clients; phpredis also needs the `standby` ports
-//! admission           sends a client elsewhere, above all when the `quorum` is lost
-//! statistics          the counters of INFO, from the `encoded` responses; it also has `key_counts`
-//! introspection/      the commands that describe the node; `subcommand` checks their first argument
-//! scripts             SCRIPT and FUNCTION; `script_cache` also turns EVALSHA into EVAL
-//! service  session    the state of the node, and of one connection; `clients` lists the connections
-//! combiner            turns the small strong requests of many connections into one
-//! socket  parser      buffers; RESP and `inline` requests
-//! errors  limits  port
+//! connection/   reads requests and checks each; MULTI, EXEC and WATCH
+//! execution/    runs commands in order, on strong or eventual keys
+//! commands/     the table of commands, and those that the server handles itself
+//! state/        the state of the node, and of one connection
+//! protocol/     RESP
+//! divisible     the commands that may be split at a limit
+//! standby       the ports through which phpredis fails over
 //! ```
 
-mod admission;
-mod clients;
-mod cluster;
-mod combiner;
-mod command;
+mod commands;
 mod connection;
-mod control;
-mod cursors;
 mod divisible;
-mod encoded;
-mod errors;
-mod eventual;
-mod executor;
-mod group;
-mod inline;
-mod introspection;
-mod key_counts;
-mod keyspace;
+mod execution;
 mod limits;
-mod outcomes;
-mod parser;
-mod parts;
-mod pipeline;
 mod port;
-mod quorum;
-mod script_cache;
-mod scripts;
-mod service;
-mod session;
-mod socket;
+mod protocol;
 mod standby;
-mod statistics;
-mod strong;
-mod subcommand;
-mod table;
-mod transaction;
+mod state;
 #[cfg(any(test, fuzzing))]
 mod untrusted;
 
@@ -64,8 +28,8 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 pub(crate) use self::port::Port;
-pub(crate) use self::service::Service;
 pub(crate) use self::standby::bind_standby;
+pub(crate) use self::state::service::Service;
 #[cfg(any(test, fuzzing))]
 pub(crate) use self::untrusted::read_requests;
 use crate::server::listener::Listener;

@@ -1,7 +1,7 @@
 //! The fuzz target of the request parser, and its tests.
 
-use super::parser::{Bounds, Parser, ProtocolError, Request, memory_of};
-use super::table;
+use super::commands::table;
+use super::protocol::parser::{Bounds, Parser, ProtocolError, Request, memory_of};
 
 /// Small enough for short inputs to exceed them.
 const BOUNDS: Bounds = Bounds { is_authenticated: true, argument_bytes: 40, command_bytes: 400, divisible_bytes: 400 };
@@ -44,8 +44,8 @@ mod tests {
     use proptest::test_runner::RngSeed;
     use quorate_redis::{Protocol, Reply};
 
-    use super::super::parser::TooLarge;
     use super::*;
+    use crate::server::redis::protocol::parser::TooLarge;
 
     #[test]
     fn inline_commands_are_split_into_words() {

@@ -6,8 +6,8 @@ use serde_json::Value;
 
 use super::client::{Client, socket};
 use super::{eventual, open_ports, strong, strong_port};
+use crate::security::trust::{Certificates, tls_client};
 use crate::support::{Node, wait_until, write_file};
-use crate::trust::{Certificates, tls_client};
 
 const TOKENS: &str = "read reader-0123456789\nwrite writer-0123456789 name=shop prefix=redis/0/cart:\n";
 

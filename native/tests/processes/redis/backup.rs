@@ -4,7 +4,7 @@ use quorate_core::limits::{CRDT_BYTES_MAX, CRDT_RESTORE_FACTOR};
 use serde_json::json;
 
 use super::{eventual, start, strong};
-use crate::crdt::{change, replace};
+use crate::eventual::crdt::{change, replace};
 
 #[test]
 fn values_that_grew_beyond_the_value_size_limit_are_restored() {

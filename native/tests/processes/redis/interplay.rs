@@ -1,7 +1,7 @@
 //! Redis keys in the rest of the product: over HTTP, in watches and backups, and below the cluster version.
 
 use super::{eventual, open_ports, start, strong};
-use crate::strong_watch::{open, read_until};
+use crate::strong::watch::{open, read_until};
 use crate::support::{Node, free_port, wait_until};
 
 #[test]

@@ -5,7 +5,7 @@ use anyhow::Result;
 use super::{CONNECTIONS, FEW_CONNECTIONS, Nodes, READS, Run, SIZE, WRITES};
 use crate::bench::load::Load;
 use crate::bench::table::Figures;
-use crate::progress::Progress;
+use crate::support::progress::Progress;
 
 const BATCH_KEYS: u32 = 5_000;
 const FEW_KEYS: u32 = 500;

@@ -13,8 +13,8 @@ use serde_json::{Value, json};
 use super::counters::{Clients, Done, TRANSACTION};
 use super::leaders::leader;
 use super::{MANY_KEYS, Nodes, REQUEST_TIMEOUT, Run, SIZE, VALUE_BYTES, wait_until};
-use crate::cluster::{Cluster, Plan};
-use crate::progress::Progress;
+use crate::support::cluster::{Cluster, Plan};
+use crate::support::progress::Progress;
 
 /// Maximum number of steps in a transaction.
 const STEPS: u32 = 128;

@@ -8,8 +8,8 @@ use quorate_local::{http, poll};
 
 use super::{CONNECTIONS, HALF_WRITES, MANY_KEYS, Nodes, REQUEST_TIMEOUT, Run, SIZE, mebibytes};
 use crate::bench::load::Load;
-use crate::directory;
-use crate::progress::Progress;
+use crate::support::directory;
+use crate::support::progress::Progress;
 
 /// The TTL of the keys, as passed to `quorate bench`. It is longer than it takes to write them all.
 const TTL: Duration = Duration::from_secs(300);

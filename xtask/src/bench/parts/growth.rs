@@ -9,9 +9,9 @@ use quorate_local::http;
 use serde_json::{Value, json};
 
 use super::{Nodes, Run, SIZE, is_ready, mebibytes};
-use crate::cluster::Plan;
-use crate::progress::Progress;
-use crate::{directory, usage};
+use crate::support::cluster::Plan;
+use crate::support::progress::Progress;
+use crate::support::{directory, usage};
 
 const KEYS: usize = 1_000;
 /// The timeout of the growth, and of the detection of a crash.

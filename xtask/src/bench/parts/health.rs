@@ -10,7 +10,7 @@ use anyhow::{Result, ensure};
 use quorate_local::http;
 
 use super::{CONNECTIONS, HALF_WRITES, Run, SIZE};
-use crate::progress::Progress;
+use crate::support::progress::Progress;
 
 /// Interval between probes.
 const INTERVAL: Duration = Duration::from_millis(10);

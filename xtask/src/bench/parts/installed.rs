@@ -3,9 +3,9 @@
 use anyhow::Result;
 
 use super::{BLIND, CONNECTIONS, FEW_CONNECTIONS, READS, Run, SIZE, VALUE_BYTES};
-use crate::bare::Bare;
+use crate::bench::bare_quorum::Bare;
 use crate::bench::load::Load;
-use crate::progress::Progress;
+use crate::support::progress::Progress;
 
 /// The name, connections, value size and flags of each load.
 const LOADS: [(&str, u32, u32, &[&str]); 5] = [
@@ -32,7 +32,7 @@ impl Run<'_> {
                 lines.extend([(what.into(), own, Some(other)), (format!("bare: {what}"), other, None)]);
             }
             nodes.cluster.stop()?;
-            crate::directory::remove(&run.data)?;
+            crate::support::directory::remove(&run.data)?;
             Ok(lines)
         })
     }

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::counters::{Clients, Done};
 use super::{Nodes, POLL_INTERVAL, REQUEST_TIMEOUT, Run, SETTLE_TIMEOUT};
-use crate::progress::Progress;
+use crate::support::progress::Progress;
 
 const NODES: u16 = 5;
 /// The number of failovers per signal.

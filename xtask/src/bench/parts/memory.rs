@@ -4,8 +4,8 @@ use anyhow::Result;
 
 use super::{BLIND, CONNECTIONS, KEYS, Run, SIZE, STRONG_WRITES, mebibytes};
 use crate::bench::load::Load;
-use crate::progress::Progress;
-use crate::{directory, usage};
+use crate::support::progress::Progress;
+use crate::support::{directory, usage};
 
 /// Number of samples to print.
 const SHOWN: usize = 10;

@@ -12,8 +12,8 @@ use serde_json::json;
 use super::speed::{Line, Servers};
 use super::{CONNECTIONS, READS, REQUEST_TIMEOUT, Run, SETTLE_TIMEOUT, SIZE, WRITES, wait_until};
 use crate::bench::load::Client;
-use crate::directory;
-use crate::progress::Progress;
+use crate::support::directory;
+use crate::support::progress::Progress;
 
 /// Flags that make the load generator for other stores read.
 pub(super) const OTHER_READS: &[&str] = &["--reads"];

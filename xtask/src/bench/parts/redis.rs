@@ -18,9 +18,9 @@ use super::speed::{Line, Servers};
 use super::{CONNECTIONS, KEYS, Run, SIZE, STRONG_READS, STRONG_WRITES, VALUE_BYTES};
 use crate::bench::load::Client;
 use crate::bench::table::Figures;
-use crate::cluster::Plan;
-use crate::progress::Progress;
-use crate::{command, usage};
+use crate::support::cluster::Plan;
+use crate::support::progress::Progress;
+use crate::support::{command, usage};
 
 /// The requests of one run of `redis-benchmark`, which has no option for a duration.
 const REQUESTS: u32 = 200_000;

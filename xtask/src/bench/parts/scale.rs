@@ -14,9 +14,9 @@ use quorate_local::{Signal, http};
 use super::{CONNECTIONS, KEYS, MANY_KEYS, Nodes, REQUEST_TIMEOUT, Run, SIZE, is_ready, mebibytes, wait_until};
 use crate::bench::load::Load;
 use crate::bench::table::{Figures, Row};
-use crate::cluster::Plan;
-use crate::progress::Progress;
-use crate::{directory, usage};
+use crate::support::cluster::Plan;
+use crate::support::progress::Progress;
+use crate::support::{directory, usage};
 
 const MOST_KEYS: u32 = 10 * MANY_KEYS;
 const BATCH_KEYS: u32 = 500;

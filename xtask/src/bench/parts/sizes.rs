@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 
 use super::{CONNECTIONS, OPEN, READS, Run, SIZE, WRITES};
-use crate::bare::Bare;
-use crate::progress::Progress;
-use crate::usage;
+use crate::bench::bare_quorum::Bare;
+use crate::support::progress::Progress;
+use crate::support::usage;
 
 /// The cluster sizes to compare. The replication factor is always three.
 const SIZES: [u16; 3] = [SIZE, 5, 7];

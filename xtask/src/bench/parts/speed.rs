@@ -7,12 +7,12 @@ use anyhow::Result;
 use super::{
     BLIND, CONNECTIONS, FEW_CONNECTIONS, Nodes, OPEN, READS, Run, SIZE, STRONG_READS, STRONG_WRITES, WRITES, mebibytes,
 };
-use crate::bare::Bare;
+use crate::bench::bare_quorum::Bare;
 use crate::bench::load::{Client, Load};
 use crate::bench::profile::Profile;
 use crate::bench::table::{Figures, Row};
-use crate::progress::Progress;
-use crate::usage;
+use crate::support::progress::Progress;
+use crate::support::usage;
 
 /// A workload, with the row names for the nodes and for the bare quorum.
 struct Comparison {

@@ -7,7 +7,7 @@ use anyhow::Result;
 
 use super::others::{OTHER_READS, start_etcd};
 use super::{Run, SIZE, STRONG_READS, STRONG_WRITES, WRITES};
-use crate::progress::Progress;
+use crate::support::progress::Progress;
 
 impl Run<'_> {
     /// Measures durable writes and linearizable reads.

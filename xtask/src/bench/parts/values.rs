@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 
 use super::{CONNECTIONS, KEYS, READS, Run, SIZE, VALUE_BYTES, WRITES};
 use crate::bench::load::Load;
-use crate::progress::Progress;
+use crate::support::progress::Progress;
 
 /// Value sizes, from a counter to an image. Larger values use fewer keys, so that the total stays within
 /// `ALL_VALUES_BYTES`.

@@ -7,10 +7,11 @@ use axum::response::Response;
 use quorate_client::api::StrongAdvanceResponse;
 use quorate_core::transaction::{Revision, StrongAnswer, StrongQuery};
 
-use crate::server::http::error::ApiError;
-use crate::server::http::query::Query;
-use crate::server::http::route::{Kind, Parameter, TIMEOUT};
-use crate::server::http::{App, response};
+use crate::server::http::App;
+use crate::server::http::common::error::ApiError;
+use crate::server::http::common::query::Query;
+use crate::server::http::common::response;
+use crate::server::http::spec::route::{Kind, Parameter, TIMEOUT};
 
 /// The parameters of the route.
 pub(crate) const ADVANCE: &[Parameter] = &[

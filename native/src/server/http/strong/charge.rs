@@ -6,8 +6,9 @@ use std::time::Duration;
 use quorate_core::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_RETURNED_BYTES_MAX};
 use quorate_core::transaction::{Moment, Op, StrongAnswer, StrongError, StrongQuery, StrongRequest};
 
-use crate::server::http::error::ApiError;
-use crate::server::http::{App, audit};
+use crate::server::http::App;
+use crate::server::http::common::error::ApiError;
+use crate::server::http::middleware::audit;
 use crate::server::memory::{Account, READ_COPIES, returned_bytes};
 
 type Reply = Result<StrongAnswer, StrongError>;

@@ -6,7 +6,7 @@ use hyper::HeaderMap;
 use hyper::header::{HeaderName, IF_MATCH, IF_NONE_MATCH};
 use quorate_core::transaction::{Condition, Revision, StrongKey, Test};
 
-use crate::server::http::error::ApiError;
+use crate::server::http::common::error::ApiError;
 
 /// Returns the test for a revision. As in etcd, an absent key has revision 0.
 pub(super) const fn has_revision(revision: Revision) -> Test {

@@ -12,11 +12,12 @@ use quorate_core::transaction::{
     Done, Found, KeyPage, KeyRange, Moment, Op, StrongAnswer, StrongError, StrongKey, StrongQuery, Transaction,
 };
 
-use crate::server::http::access::check_prefix;
-use crate::server::http::error::ApiError;
-use crate::server::http::query::Query;
-use crate::server::http::route::{Kind, Parameter};
-use crate::server::http::{App, response};
+use crate::server::http::App;
+use crate::server::http::common::error::ApiError;
+use crate::server::http::common::query::Query;
+use crate::server::http::common::response;
+use crate::server::http::middleware::access::check_prefix;
+use crate::server::http::spec::route::{Kind, Parameter};
 use crate::server::memory::Account;
 
 /// The parameters of a deletion.

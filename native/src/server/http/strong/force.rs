@@ -8,10 +8,11 @@ use quorate_client::api::{StrongForceRequest, StrongForceResponse, StrongReplica
 use quorate_core::id::NodeId;
 use quorate_core::transaction::{Found, Revision, StrongAnswer, StrongQuery};
 
-use crate::server::http::error::ApiError;
-use crate::server::http::form::Form;
-use crate::server::http::identity::authorization;
-use crate::server::http::{App, response};
+use crate::server::http::App;
+use crate::server::http::common::error::ApiError;
+use crate::server::http::common::json_body::Form;
+use crate::server::http::common::response;
+use crate::server::http::middleware::cluster_id::authorization;
 
 /// The maximum body size, enough to list every node of the largest cluster.
 const BODY_BYTES_MAX: usize = 64 * 1_024;

@@ -10,8 +10,9 @@ use quorate_core::level::Level;
 use quorate_core::transaction::TransactionName;
 use sha2::{Digest as _, Sha256};
 
-use crate::server::http::error::ApiError;
-use crate::server::http::{App, data};
+use crate::server::http::App;
+use crate::server::http::common::error::ApiError;
+use crate::server::http::eventual::single_key;
 
 /// The header with a request's sequence number within its session.
 const IDEMPOTENCY_NUMBER: HeaderName = HeaderName::from_static("idempotency-number");
@@ -23,7 +24,7 @@ impl App {
             let number = value.to_str().ok().and_then(|text| text.trim().parse().ok());
             number.ok_or_else(|| ApiError::invalid("Idempotency-Number must be a whole number"))
         });
-        match (data::idempotency_key(headers)?, number.transpose()?) {
+        match (single_key::idempotency_key(headers)?, number.transpose()?) {
             (Some(id), number) => {
                 let id = if self.separates_callers().await? { for_caller(id, headers) } else { id };
                 Ok(Some(TransactionName { id, number: number.unwrap_or(0) }))

@@ -13,11 +13,12 @@ use quorate_core::transaction::{
 
 use super::moment;
 use super::render::{entry, seconds_left, text_of};
-use crate::server::http::access::check_prefix;
-use crate::server::http::error::ApiError;
-use crate::server::http::query::Query;
-use crate::server::http::route::{Kind, LIMIT, PREFIX, Parameter, TIMEOUT};
-use crate::server::http::{App, response};
+use crate::server::http::App;
+use crate::server::http::common::error::ApiError;
+use crate::server::http::common::query::Query;
+use crate::server::http::common::response;
+use crate::server::http::middleware::access::check_prefix;
+use crate::server::http::spec::route::{Kind, LIMIT, PREFIX, Parameter, TIMEOUT};
 use crate::server::limits::STRONG_LIST_BYTES_MAX;
 
 /// The time after which a response ends: very many keys of its range may be expired or deleted.

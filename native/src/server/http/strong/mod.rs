@@ -42,11 +42,12 @@ pub(crate) use self::status::{lag, log, member, status};
 pub(crate) use self::transaction::read_body;
 pub(crate) use self::transaction::transact;
 pub(crate) use self::watch::{WATCH, Watchers, watch};
-use super::access::check_key;
-use super::data;
-use super::error::ApiError;
-use super::query::{Query, key_in_path};
-use super::{App, response};
+use super::App;
+use super::common::error::ApiError;
+use super::common::query::{Query, key_in_path};
+use super::common::response;
+use super::eventual::single_key;
+use super::middleware::access::check_key;
 use crate::server::observability::metrics::Metrics;
 
 /// The path prefix of strong keys.
@@ -166,7 +167,7 @@ pub(crate) async fn get(State(app): State<Arc<App>>, request: Request) -> Result
     let mut response = match ReadCondition::of(&head.headers, stored.revision) {
         ReadCondition::Fails => return Err(ApiError::precondition_failed(&key, Some(&entry()), revision)),
         ReadCondition::NotModified => StatusCode::NOT_MODIFIED.into_response(),
-        ReadCondition::Holds if data::wants_bytes(&head.headers) => {
+        ReadCondition::Holds if single_key::wants_bytes(&head.headers) => {
             response::bytes(&stored.value, render::seconds_left(&stored, clock_ms))
         }
         ReadCondition::Holds => response::json(&entry()),
@@ -191,10 +192,10 @@ pub(crate) async fn put(State(app): State<Arc<App>>, request: Request) -> Result
     let (key, query) = (key_in_path(&head.uri, PREFIX)?, Query::of(&head.uri)?);
     let value_bytes_max = app.settings.core.value_bytes_max.min(limits::TRANSACTION_BYTES_MAX);
     let too_large = || ApiError::too_large(value_bytes_max);
-    let body = super::body::read(&head.headers, body, value_bytes_max + BODY_OVERHEAD_BYTES, too_large).await?;
-    let (given, named) = data::written_value(&head, &body)?;
+    let body = super::common::body::read(&head.headers, body, value_bytes_max + BODY_OVERHEAD_BYTES, too_large).await?;
+    let (given, named) = single_key::written_value(&head, &body)?;
     let ttl_ms = ttl_ms(named.agreed_ttl(query.number("ttl_s")?)?)?;
-    let step = Op::Put { key: strong(&key)?, value: data::storable(given.value)?, ttl_ms };
+    let step = Op::Put { key: strong(&key)?, value: single_key::storable(given.value)?, ttl_ms };
     let (Revision(revision), done) = app.change(&key, step, &head, &query).await?;
     let Done::Put(Revision(created_revision)) = done else { return Err(other_request()) };
     let mut response = response::json(&StrongPutResponse { key: key.as_str().into(), revision, created_revision });
@@ -208,7 +209,7 @@ pub(crate) async fn delete(State(app): State<Arc<App>>, request: Request) -> Res
     let (key, query) = (key_in_path(&head.uri, PREFIX)?, Query::of(&head.uri)?);
     // A chunked body may contain something that the client intended as a condition.
     if head.headers.contains_key(TRANSFER_ENCODING) {
-        super::headers::check_no_body(app.read_whole_body(&head, body, BODY_OVERHEAD_BYTES).await?.len())?;
+        super::middleware::headers::check_no_body(app.read_whole_body(&head, body, BODY_OVERHEAD_BYTES).await?.len())?;
     }
     let (Revision(revision), done) = app.change(&key, Op::Delete(strong(&key)?), &head, &query).await?;
     let Done::Deleted(deleted) = done else { return Err(other_request()) };

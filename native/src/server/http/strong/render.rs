@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use quorate_client::api::{StoredValue, StrongEntry, TransactionResult};
 use quorate_core::transaction::{Done, Stored, StrongKey};
 
-use crate::server::http::response::stored_value;
+use crate::server::http::common::response::stored_value;
 
 /// Formats a key. `clock_ms` is the time on the Raft group's clock, by which keys expire.
 pub(super) fn entry<'a>(key: &'a StrongKey, stored: &'a Stored, clock_ms: u64) -> StrongEntry<'a> {

@@ -11,9 +11,10 @@ use quorate_core::raft::Index;
 use quorate_core::strong::{SeatStatus, StrongStatus};
 use tokio::time::timeout;
 
-use crate::server::http::error::ApiError;
-use crate::server::http::query::Query;
-use crate::server::http::{App, response};
+use crate::server::http::App;
+use crate::server::http::common::error::ApiError;
+use crate::server::http::common::query::Query;
+use crate::server::http::common::response;
 use crate::server::runtime::NoAnswer;
 
 pub(crate) fn member(seat: &SeatStatus, status: &StrongStatus) -> StrongMember {

@@ -14,12 +14,14 @@ use quorate_core::transaction::{Condition, Op, Revision, StrongKey, Test, Transa
 use super::conditions::has_revision;
 use super::render::step_result;
 use super::{strong, ttl_ms};
-use crate::server::http::access::check_key;
-use crate::server::http::error::ApiError;
-use crate::server::http::form::{Form, parse};
-use crate::server::http::query::Query;
-use crate::server::http::route::Access;
-use crate::server::http::{App, data, response};
+use crate::server::http::App;
+use crate::server::http::common::error::ApiError;
+use crate::server::http::common::json_body::{Form, parse};
+use crate::server::http::common::query::Query;
+use crate::server::http::common::response;
+use crate::server::http::eventual::single_key;
+use crate::server::http::middleware::access::check_key;
+use crate::server::http::spec::route::Access;
 
 /// The maximum body size. Base64 and escapes make a value longer in JSON.
 const BODY_BYTES_MAX: usize = 2 * limits::TRANSACTION_BYTES_MAX;
@@ -34,7 +36,7 @@ fn condition(
     given: &TransactionCondition<'_>,
     check: &impl Fn(&str) -> Result<StrongKey, ApiError>,
 ) -> Result<Condition, ApiError> {
-    let value = data::value_in_fields(given.value, given.value_base64.as_deref(), given.content_type.as_deref())?;
+    let value = single_key::value_in_fields(given.value, given.value_base64.as_deref(), given.content_type.as_deref())?;
     let test = match (given.revision, given.exists, value) {
         (Some(revision), None, None) => has_revision(Revision(revision)),
         (None, Some(exists), None) => Test::Exists(exists),
@@ -53,7 +55,7 @@ fn step(
     unit: TtlUnit,
     check: &impl Fn(&str) -> Result<StrongKey, ApiError>,
 ) -> Result<Op, ApiError> {
-    let value = data::value_in_fields(given.value, given.value_base64.as_deref(), given.content_type.as_deref())?;
+    let value = single_key::value_in_fields(given.value, given.value_base64.as_deref(), given.content_type.as_deref())?;
     let ttl_ms = match (unit, given.ttl_s) {
         // The range is that of the strong Redis port.
         (TtlUnit::Milliseconds, Some(ttl_ms)) if ttl_ms.cast_signed() > 0 => Some(ttl_ms),
@@ -63,7 +65,7 @@ fn step(
     match (verbs, value, given.amount, ttl_ms) {
         ((Some(key), None, None, None, None), None, None, None) => Ok(Op::Get(check(key)?)),
         ((None, Some(key), None, None, None), Some(value), None, ttl_ms) => {
-            Ok(Op::Put { key: check(key)?, value: data::storable(value)?, ttl_ms })
+            Ok(Op::Put { key: check(key)?, value: single_key::storable(value)?, ttl_ms })
         }
         ((None, None, Some(key), None, None), None, None, None) => Ok(Op::Delete(check(key)?)),
         ((None, None, None, Some(key), None), None, amount, None) => {
@@ -141,7 +143,7 @@ mod tests {
                 "then": [{"put": "a", "value": null, "ttl_s": 2}, {"add": "n", "amount": -2}, {"renew": "a"}],
                 "else": [{"get": "a"}, {"delete": "b"}, {"put": "d", "value_base64": "AAE=", "content_type": "x/y"}]}"#,
         );
-        let bytes = data::raw_value("x/y", vec![0, 1].into()).expect("good");
+        let bytes = single_key::raw_value("x/y", vec![0, 1].into()).expect("good");
         let expected = Transaction {
             conditions: vec![
                 Condition { key: key("a"), test: Test::Revision(Revision(3)) },

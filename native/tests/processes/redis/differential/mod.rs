@@ -18,7 +18,7 @@ use self::generator::Target;
 use self::near_limits::Servers;
 use super::client::{Client, Value};
 use super::{eventual_port, open_ports, start, strong, strong_port};
-use crate::storage::Mount;
+use crate::storage::disks::Mount;
 use crate::support::{Node, free_port, skip, wait_until};
 
 fn setting(name: &str, default: u64) -> u64 {

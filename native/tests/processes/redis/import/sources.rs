@@ -5,8 +5,8 @@ use std::{io, thread};
 
 use super::{Redis, check, import};
 use crate::redis::client::socket;
+use crate::security::trust::Certificates;
 use crate::support::{Cluster, free_port, wait_until, write_file};
-use crate::trust::Certificates;
 
 #[test]
 fn a_source_may_need_credentials_which_are_never_printed() {

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use quorate_client::api::WatchChange;
 use quorate_core::transaction::{Revision, Stored, StrongError, StrongKey};
 
-use crate::server::http::response::json_text;
+use crate::server::http::common::response::json_text;
 use crate::server::http::strong::render::{entry, seconds_left, text_of};
 use crate::server::memory::Pool;
 

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::event::{Encoder, Event};
 use super::registry::{Audience, Id, Page, Read, Registry, Signal};
-use crate::server::http::error::ApiError;
+use crate::server::http::common::error::ApiError;
 use crate::server::memory::Pool;
 use crate::server::runtime::Runtime;
 

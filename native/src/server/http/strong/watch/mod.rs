@@ -28,11 +28,11 @@ use self::event::Event;
 use self::feed::Subscription;
 pub(crate) use self::feed::Watchers;
 use crate::server::http::App;
-use crate::server::http::access::check_prefix;
-use crate::server::http::error::ApiError;
-use crate::server::http::event_source::event_stream;
-use crate::server::http::query::Query;
-use crate::server::http::route::{Kind, Parameter};
+use crate::server::http::common::error::ApiError;
+use crate::server::http::common::event_source::event_stream;
+use crate::server::http::common::query::Query;
+use crate::server::http::middleware::access::check_prefix;
+use crate::server::http::spec::route::{Kind, Parameter};
 
 /// The time in which a leader must confirm the start of a watch.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(3);

@@ -1,0 +1,179 @@
+//! The layout routes: show ownership, preview a change, and propose one. The owners decide on proposals.
+
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
+use axum::response::Response;
+use quorate_client::api::{
+    LayoutForceRequest, LayoutOwner, LayoutProgress, LayoutResponse, LayoutVersionResponse, PlanBasis, PlanNode,
+    PlanResponse, PlanTransfer, RebalancingStatus,
+};
+use quorate_core::hash::SLICES;
+use quorate_core::id::NodeId;
+use quorate_core::layout::{Change, ChangeError, LayoutId, Move, Plan, Progress, Role};
+use quorate_core::node::{Node, Wish};
+use quorate_core::ring::Place;
+
+use super::layout_change::{self, ChangesBody, removal};
+use super::rebalancing;
+use super::risk::Risk;
+use crate::server::http::App;
+use crate::server::http::common::convert::{percent, strings};
+use crate::server::http::common::error::ApiError;
+use crate::server::http::common::json_body::Form;
+use crate::server::http::common::response;
+use crate::server::http::middleware::cluster_id::authorization;
+use crate::server::storage::Store;
+
+/// The maximum body size of a change, enough to list every node of the largest cluster.
+const BODY_BYTES_MAX: usize = 64 * 1_024;
+
+impl App {
+    /// Proposes a layout change to the owners.
+    pub(crate) async fn propose_layout(&self, wish: Wish) -> Result<LayoutId, ApiError> {
+        Ok(self.runtime.wish(wish).await.ok_or_else(ApiError::interrupted)??)
+    }
+}
+
+/// Returns the newest layout and the progress of rebalancing.
+pub(crate) async fn show(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
+    let (layout, outlook) = app.runtime.node(|node| (newest_layout(node), node.outlook())).await?;
+    let RebalancingStatus { waits_for, remedy } = rebalancing::status(&outlook);
+    Ok(response::json(&LayoutResponse { waits_for, remedy, ..layout }))
+}
+
+/// Describes the newest layout, except for the nodes that rebalancing waits for.
+pub(crate) fn newest_layout(node: &Node<Store>) -> LayoutResponse {
+    let (layout, Progress { active, synced, read, passed }) = (node.rings().layout(), node.progress());
+    let owner = |(id, role): (&NodeId, &Role)| LayoutOwner {
+        node_id: id.to_string(),
+        zone: role.zone.to_string(),
+        weight: role.weight.get(),
+        place: place_text(&role.place),
+        slices_synced: synced.get(id).copied().unwrap_or(0),
+    };
+    let owners = layout.roles().map(owner).collect();
+    let synced = synced.into_iter().map(|(id, slices)| (id.into(), slices)).collect();
+    let LayoutVersionResponse { version, epoch, hash } = version_of(layout.id());
+    let strategies = node.cluster_config().strategies;
+    LayoutResponse {
+        version,
+        epoch,
+        hash,
+        owners,
+        level: Some(layout.level().number()),
+        strategies: strategies.iter().map(|(prefix, strategy)| (prefix.into(), strategy.as_str().into())).collect(),
+        active_versions: active,
+        progress: LayoutProgress { slices: SLICES.into(), synced, read, passed },
+        not_ready: node.not_ready(),
+        ..LayoutResponse::default()
+    }
+}
+
+/// Formats a place as the name of its original node. That node's later places also have a number.
+fn place_text(place: &Place) -> String {
+    if place.turn == 0 { place.node.to_string() } else { format!("{}#{}", place.node, place.turn) }
+}
+
+/// Formats a layout id. The hash is a string, because many JSON parsers would lose digits of a number.
+fn version_of(id: LayoutId) -> LayoutVersionResponse {
+    LayoutVersionResponse { version: id.version, epoch: id.epoch, hash: format!("{:016x}", id.hash) }
+}
+
+/// Previews the data movement that changes would cause, without applying them.
+pub(crate) async fn plan(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
+    let body: ChangesBody = app.read_json(request, BODY_BYTES_MAX).await?;
+    let (layout, plan, outlook) = app
+        .runtime
+        .node(move |node| {
+            let changes = layout_change::changes(&body, node)?;
+            let current = node.rings().id.version;
+            if let Some(planned) = body.base.filter(|base| *base != current) {
+                return Err(ChangeError::Stale { planned, current }.into());
+            }
+            let (layout, plan) = node.plan(&changes)?;
+            Ok::<_, ApiError>((layout, plan, node.outlook()))
+        })
+        .await??;
+    Ok(response::json(&plan_response(&app, layout.version(), &plan, &outlook.blockers_of(&layout))))
+}
+
+fn plan_response(app: &App, version: u64, plan: &Plan, blockers: &[NodeId]) -> PlanResponse {
+    let me = &app.settings.node_id;
+    let stored_bytes = app.runtime.store().disk_bytes();
+    let own_ppm = plan.moves.get(me).map_or(0, |own| own.before_ppm);
+    let estimate = |ppm: u64| {
+        let bytes = u128::from(stored_bytes) * u128::from(ppm) / u128::from(own_ppm.max(1));
+        (own_ppm > 0 && stored_bytes > 0).then(|| u64::try_from(bytes).unwrap_or(u64::MAX))
+    };
+    let transfer = |ppm, ranges| PlanTransfer { percent: percent(ppm), ranges, bytes: estimate(ppm) };
+    let node = |(id, moved): (&NodeId, &Move)| PlanNode {
+        node_id: id.to_string(),
+        share_before_percent: percent(moved.before_ppm),
+        share_after_percent: percent(moved.after_ppm),
+        takes: transfer(moved.takes_ppm, moved.ranges_taken),
+        gives: transfer(moved.gives_ppm, moved.ranges_given),
+    };
+    let note = "dry run: no data has moved; bytes are estimated from the stored size and ring share of the node in \
+                estimated_from, and are null if it stores nothing on disk or owns nothing";
+    PlanResponse {
+        base: plan.from,
+        version,
+        nodes: plan.moves.iter().map(node).collect(),
+        waits_for: strings(blockers),
+        estimated_from: PlanBasis { node_id: me.to_string(), stored_bytes, share_percent: percent(own_ppm) },
+        note: note.into(),
+    }
+}
+
+/// Applies changes, provided that the layout still has the version that they were planned for.
+pub(crate) async fn apply(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
+    let body: ChangesBody = app.read_json(request, BODY_BYTES_MAX).await?;
+    let Some(base) = body.base else {
+        return Err(ApiError::invalid(
+            "the body has no \"base\": set it to the layout version that the change was planned for, as \
+             returned by POST /api/v1/layout/plan",
+        ));
+    };
+    let changes = app.runtime.node(move |node| layout_change::changes(&body, node)).await??;
+    let id = app.propose_layout(Wish::Changes { base: Some(base), changes }).await?;
+    Ok(response::json(&version_of(id)))
+}
+
+/// Reverts all layout changes in progress.
+pub(crate) async fn revert(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
+    Ok(response::json(&version_of(app.propose_layout(Wish::Revert).await?)))
+}
+
+impl Form<'_> for LayoutForceRequest<NodeId> {
+    const FORMAT: &'static str = r#"{"lost": [NODE, ..], "i_know_what_is_lost": true}"#;
+}
+
+/// Removes nodes without the owners' agreement, because a majority is lost or rebalancing is blocked on those nodes.
+pub(crate) async fn force(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
+    let token = authorization(request.headers());
+    let LayoutForceRequest::<NodeId> { mut lost, i_know_what_is_lost } = app.read_json(request, BODY_BYTES_MAX).await?;
+    lost.sort_unstable();
+    lost.dedup();
+    if lost.is_empty() || lost.contains(&app.settings.node_id) {
+        return Err(ApiError::invalid(format!(
+            "\"lost\" must list the permanently lost nodes, and cannot include this node, {}: send the request to a \
+             surviving node",
+            app.settings.node_id
+        )));
+    }
+    app.check_layout_force(lost.clone(), token.as_deref()).await?;
+    let changes: Vec<Change> = lost.iter().cloned().map(removal).collect();
+    let replication = app.settings.core.cluster.replication;
+    let planned = changes.clone();
+    let risk = move |node: &Node<Store>| {
+        node.plan_force(&planned).map(|_| Risk::of(node.rings(), &node.outlook(), &lost, replication))
+    };
+    let risk = app.runtime.node(risk).await??;
+    if !i_know_what_is_lost {
+        return Err(ApiError::unacknowledged(&risk));
+    }
+    let id = app.propose_layout(Wish::Force { changes }).await?;
+    tracing::warn!("the layout was forced to version {}: {risk}", id.version);
+    Ok(response::json(&version_of(id)))
+}

@@ -1,0 +1,77 @@
+//! Parses layout changes from a request body into the core's types. The core decides whether a change is possible.
+
+use std::collections::BTreeSet;
+use std::num::NonZeroU16;
+
+use quorate_client::api::LayoutChangeRequest;
+use quorate_core::config::Strategy;
+use quorate_core::id::{NodeId, Zone};
+use quorate_core::layout::{Change, Farewell};
+use quorate_core::membership::State as MemberState;
+use quorate_core::node::Node;
+
+use crate::server::http::common::error::ApiError;
+use crate::server::http::common::json_body::Form;
+use crate::server::storage::Store;
+
+/// The maximum weight of a node.
+const WEIGHT_MAX: u16 = 100;
+
+/// The body of a layout change, with validated names.
+pub(crate) type ChangesBody = LayoutChangeRequest<NodeId, Zone, Strategy>;
+
+impl Form<'_> for ChangesBody {
+    const FORMAT: &'static str = r#"{"remove": [NODE, ..], "replace": {OLD: NEW}, "weight": {NODE: NUMBER}, "zone": {NODE: ZONE}, "strategy": {PREFIX: "siblings" or "lww"}, "base": VERSION}, where each field is optional"#;
+}
+
+/// Converts the body to the core's changes.
+pub(crate) fn changes(body: &ChangesBody, node: &Node<Store>) -> Result<Vec<Change>, ApiError> {
+    let mut changes: Vec<Change> = body.remove.iter().cloned().map(removal).collect();
+    for (old, new) in &body.replace {
+        changes.push(replacement(node, old, new)?);
+    }
+    let adjusted: BTreeSet<&NodeId> = body.weight.keys().chain(body.zone.keys()).collect();
+    for owner in adjusted {
+        let weight = body.weight.get(owner).map(|weight| checked_weight(owner, *weight)).transpose()?;
+        changes.push(Change::Adjust { node: owner.clone(), zone: body.zone.get(owner).cloned(), weight });
+    }
+    for (prefix, &strategy) in &body.strategy {
+        changes.push(Change::Strategy { prefix: prefix.clone(), strategy });
+    }
+    if changes.is_empty() {
+        return Err(ApiError::invalid(
+            "the body contains no change: set at least one of \"remove\": [NODE], \"replace\": {OLD: NEW}, \
+             \"weight\": {NODE: 2}, \"zone\": {NODE: ZONE}, \"strategy\": {PREFIX: \"lww\"}",
+        ));
+    }
+    Ok(changes)
+}
+
+/// Returns the change that removes a node from the ring.
+pub(crate) const fn removal(node: NodeId) -> Change {
+    Change::Remove { node, why: Farewell::Removed }
+}
+
+/// Returns the change that replaces `old`. The new node must be alive, which proves that its store exists.
+pub(crate) fn replacement(node: &Node<Store>, old: &NodeId, new: &NodeId) -> Result<Change, ApiError> {
+    let Some(known) = node.membership().member(new) else {
+        return Err(ApiError::not_found(format!(
+            "{new} is not a member of this cluster, so it cannot replace {old}: start it with a seed node of this \
+             cluster, or add it with `quorate join ADDRESS`, then retry"
+        )));
+    };
+    if known.member.state != MemberState::Alive {
+        return Err(ApiError::conflict(format!(
+            "{new} is not alive, so it cannot replace {old}: start it, then retry"
+        )));
+    }
+    Ok(Change::Replace { old: old.clone(), new: new.clone(), store: known.member.actor })
+}
+
+fn checked_weight(node: &NodeId, weight: u16) -> Result<NonZeroU16, ApiError> {
+    NonZeroU16::new(weight).filter(|weight| weight.get() <= WEIGHT_MAX).ok_or_else(|| {
+        ApiError::invalid(format!(
+            "the weight of {node} must be 1 to {WEIGHT_MAX}, not {weight}; to drain the node, remove it"
+        ))
+    })
+}

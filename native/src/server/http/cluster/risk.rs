@@ -1,0 +1,57 @@
+//! The risk of declaring nodes lost: the share of the ring with no replica left, and the share that may lose its latest
+//! writes. Computed locally from the layout.
+
+use std::fmt;
+
+use quorate_client::api::LayoutRisk;
+use quorate_core::config::Replication;
+use quorate_core::hash::Slice;
+use quorate_core::id::NodeId;
+use quorate_core::layout::{Outlook, Rings};
+use serde::Serialize;
+
+use crate::server::http::common::convert::{percent, strings};
+
+/// The data at risk if some owners are declared lost.
+#[derive(Debug, Serialize)]
+pub(crate) struct Risk(LayoutRisk);
+
+impl Risk {
+    pub(crate) fn of(rings: &Rings, outlook: &Outlook, lost: &[NodeId], replication: Replication) -> Self {
+        let write_quorum = usize::from(replication.w.get());
+        let (mut all, mut gone, mut doubtful) = (0_u128, 0_u128, 0_u128);
+        for slice in Slice::all() {
+            let mut first = slice.first();
+            // The data is with the owners that serve reads; the newest layout may not have the lost nodes any more.
+            for (last, owners) in rings.reading(slice).ring.arcs_of(slice) {
+                let width = u128::from(last.0 - first.0) + 1;
+                let lost_owners = owners.iter().filter(|owner| lost.contains(owner)).count();
+                let lacks = |owner: &&NodeId| lost.contains(owner) || outlook.is_still_pulling(owner, slice);
+                all += width;
+                if lost_owners == owners.len() {
+                    gone += width;
+                } else if lost_owners > 0 && owners.iter().filter(lacks).count() >= write_quorum.min(owners.len()) {
+                    doubtful += width;
+                }
+                first = last.next();
+            }
+        }
+        let share = |part: u128| percent(u64::try_from(part * 1_000_000 / all.max(1)).unwrap_or(u64::MAX));
+        let (no_copy_left_percent, last_writes_at_risk_percent) = (share(gone), share(doubtful));
+        let also_down = strings(outlook.down().filter(|node| !lost.contains(node)));
+        Self(LayoutRisk { lost: strings(lost), no_copy_left_percent, last_writes_at_risk_percent, also_down })
+    }
+}
+
+impl fmt::Display for Risk {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "without {}, {}% of all keys have no owner left and are lost; {}% may lose their latest acknowledged \
+             writes, because a write quorum of their owners is gone; a lost node that still runs is overruled",
+            self.0.lost.join(", "),
+            self.0.no_copy_left_percent,
+            self.0.last_writes_at_risk_percent,
+        )
+    }
+}

@@ -1,0 +1,48 @@
+//! The routes for rolling upgrades: the cluster version that each node supports, and finishing the upgrade.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::response::Response;
+use quorate_client::api::{UpgradeNode, UpgradeResponse};
+use quorate_core::id::NodeId;
+use quorate_core::layout::Change;
+use quorate_core::level::Level;
+use quorate_core::node::{Node, Wish};
+
+use crate::server::diagnosis::roster;
+use crate::server::http::App;
+use crate::server::http::common::convert::strings;
+use crate::server::http::common::error::ApiError;
+use crate::server::http::common::response;
+use crate::server::storage::Store;
+
+/// Returns the cluster version, and the nodes that do not support the newest one.
+pub(crate) async fn status(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
+    Ok(response::json(&app.runtime.node(progress).await?))
+}
+
+pub(crate) fn progress(node: &Node<Store>) -> UpgradeResponse {
+    let members = roster::members(node).map(|known| known.member.node.clone());
+    let nodes: BTreeSet<NodeId> = members.chain(node.rings().layout().owners().cloned()).collect();
+    let row = |id: &NodeId| UpgradeNode { node_id: id.to_string(), speaks: node.speaks(id).map(Level::number) };
+    UpgradeResponse {
+        level: node.level().number(),
+        newest: Level::NEWEST.number(),
+        finished: node.level() >= Level::NEWEST,
+        nodes: nodes.iter().map(row).collect(),
+        waits_for: strings(node.unable(Level::NEWEST)),
+    }
+}
+
+/// Raises the cluster version to the newest one. Nodes cannot be downgraded afterwards.
+pub(crate) async fn finish(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
+    let is_finished = app.runtime.node(|node| node.level() >= Level::NEWEST).await?;
+    if !is_finished {
+        let changes = vec![Change::Raise { level: Level::NEWEST }];
+        app.propose_layout(Wish::Changes { base: None, changes }).await?;
+    }
+    let progress = app.runtime.node(progress).await.map_err(|error| ApiError::from(error).with_unknown_outcome())?;
+    Ok(response::json(&progress))
+}

@@ -1,0 +1,6 @@
+//! The HTTP API and the client library.
+
+pub(super) mod http;
+pub(super) mod interoperability;
+pub(super) mod library;
+pub(super) mod unknown_fields;

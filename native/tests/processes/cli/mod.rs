@@ -1,0 +1,10 @@
+//! The command line.
+
+pub(super) mod bench;
+pub(super) mod commands;
+pub(super) mod demo;
+#[cfg(target_os = "linux")]
+pub(super) mod lock;
+pub(super) mod replan;
+pub(super) mod scripting;
+pub(super) mod sim;

@@ -1,0 +1,7 @@
+//! Authentication, access control, TLS and the audit log.
+
+pub(super) mod access;
+pub(super) mod audit;
+pub(super) mod credentials;
+pub(super) mod tls_reload;
+pub(super) mod trust;

@@ -1,0 +1,8 @@
+//! One server process: its settings, signals and limits.
+
+pub(super) mod limits;
+pub(super) mod reload;
+pub(super) mod settings;
+pub(super) mod startup;
+#[cfg(target_os = "linux")]
+pub(super) mod supervisor;

@@ -1,0 +1,6 @@
+//! Strong keys.
+
+pub(super) mod delete_prefix;
+pub(super) mod isolation;
+pub(super) mod requests;
+pub(super) mod watch;

@@ -1,0 +1,232 @@
+//! The list of the keys with a prefix, one page at a time. A new prefix replaces it, which cancels its scan.
+
+use std::rc::Rc;
+
+use gloo::timers::callback::Interval;
+use yew::prelude::*;
+
+use super::listing::{self, Batch, Listing, PAGE_KEYS};
+use super::rows;
+use crate::dashboard::http::Error;
+use crate::dashboard::keys::model::clock::{now_ms, time_text};
+use crate::dashboard::keys::model::name::Name;
+use crate::dashboard::keys::model::snapshot::Snapshot;
+use crate::dashboard::keys::requests::task::Task;
+use crate::dashboard::live::is_hidden;
+use crate::dashboard::route::{KeysRoute, Keyspace};
+use crate::dashboard::session::Session;
+use crate::text::format;
+
+/// The number of requests after which a scan pauses. A rare prefix would otherwise read the whole store unasked.
+const SCAN_REQUESTS_MAX: u32 = 25;
+/// The interval at which the remaining TTLs are updated.
+const TICK_MS: u32 = 5_000;
+
+/// The list's properties.
+#[derive(PartialEq, Properties)]
+pub(crate) struct Props {
+    /// The session.
+    pub(crate) session: Session,
+    /// The keyspace, the prefix and the open key.
+    pub(crate) route: KeysRoute,
+    /// The latest read of an open key, which is newer than its row.
+    pub(crate) latest: Option<(Name, Rc<Snapshot>)>,
+}
+
+/// A message to the list.
+pub(crate) enum Msg {
+    /// List the current page again.
+    Refresh,
+    /// Go to the next page.
+    Next,
+    /// Go to the previous page.
+    Previous,
+    /// Resume a scan that has paused or failed.
+    Resume,
+    /// Resume it, and skip the ranges of the ring that lack a quorum.
+    SkipUnavailable,
+    /// A response arrived.
+    Listed(Result<Batch, Error>),
+    /// Time has passed.
+    Tick,
+}
+
+/// The list.
+#[derive(Default)]
+pub(crate) struct List {
+    listing: Listing,
+    /// The cursors at which the pages after the first begin, up to the current one.
+    page_starts: Vec<String>,
+    scan: Option<Task>,
+    requests_left: u32,
+    error: Option<Error>,
+    skips_unavailable: bool,
+    has_skipped: bool,
+    listed_at_ms: f64,
+    ticks: Option<Interval>,
+}
+
+impl Component for List {
+    type Message = Msg;
+    type Properties = Props;
+
+    fn create(context: &Context<Self>) -> Self {
+        let (mut list, link) = (Self::default(), context.link().clone());
+        list.ticks = Some(Interval::new(TICK_MS, move || link.send_message(Msg::Tick)));
+        list.load_page(context);
+        list
+    }
+
+    fn changed(&mut self, context: &Context<Self>, old: &Props) -> bool {
+        let Props { session, route, latest } = context.props();
+        if session.rights != old.session.rights {
+            self.load_page(context);
+        } else if *session != old.session && (self.scan.is_some() || self.error.is_some()) {
+            self.resume(context);
+        }
+        if let Some((name, snapshot)) = latest.as_ref().filter(|_| *latest != old.latest)
+            && name.keyspace == route.keyspace
+        {
+            let is_only_page = self.listing.is_finished && self.page_starts.is_empty();
+            self.listing.update(&name.key, snapshot, is_only_page && name.key.starts_with(&route.prefix));
+        }
+        true
+    }
+
+    fn update(&mut self, context: &Context<Self>, msg: Msg) -> bool {
+        match msg {
+            Msg::Refresh => self.load_page(context),
+            Msg::Next => {
+                self.page_starts.extend(self.listing.cursor.clone());
+                self.load_page(context);
+            }
+            Msg::Previous => {
+                self.page_starts.pop();
+                self.load_page(context);
+            }
+            Msg::Resume => self.resume(context),
+            Msg::SkipUnavailable => {
+                self.skips_unavailable = true;
+                self.resume(context);
+            }
+            Msg::Listed(result) => self.on_response(context, result),
+            Msg::Tick => {
+                let mut summaries = self.listing.rows.iter().filter_map(|row| row.summary.as_ref());
+                return !is_hidden() && summaries.any(|summary| summary.ttl_s.is_some());
+            }
+        }
+        true
+    }
+
+    fn view(&self, context: &Context<Self>) -> Html {
+        let (route, link) = (&context.props().route, context.link());
+        let button = |label: &'static str, msg: fn() -> Msg, is_enabled: bool| {
+            html! {
+                <button class="button quiet" disabled={!is_enabled} onclick={link.callback(move |_| msg())}>
+                    {label}
+                </button>
+            }
+        };
+        let Listing { cursor, is_finished, .. } = &self.listing;
+        let (is_idle, has_next) = (self.scan.is_none(), self.listing.is_full() && cursor.is_some());
+        let is_eventual = route.keyspace == Keyspace::Eventual;
+        html! {<>
+            {rows::view(&self.listing.rows, route)}
+            <div class="key-scan" aria-busy={(!is_idle).to_string()}>
+                if let Some(error) = &self.error {
+                    <p class="callout warning" role="alert">{format!("The list is incomplete: {error}.")}</p>
+                } else if self.has_skipped {
+                    <p class="callout warning">
+                        {"The list is incomplete: ranges of the ring without a read quorum were skipped."}
+                    </p>
+                }
+                if is_eventual && !is_finished {
+                    <progress max="100" value={self.listing.percent().to_string()}
+                        aria-label="Share of the ring scanned" />
+                }
+                <p role="status">{self.status(route)}</p>
+                <div class="key-buttons">
+                    if has_next || !self.page_starts.is_empty() {
+                        {button("Previous", || Msg::Previous, !self.page_starts.is_empty())}
+                        {button("Next", || Msg::Next, has_next)}
+                    }
+                    if is_idle && !is_finished && !has_next {
+                        {button(if self.error.is_some() { "Retry" } else { "Scan further" }, || Msg::Resume, true)}
+                    }
+                    if self.error.as_ref().and_then(skip_cursor).is_some() {
+                        {button("Skip unavailable keys", || Msg::SkipUnavailable, true)}
+                    }
+                    {button("Refresh", || Msg::Refresh, true)}
+                    <span class="muted">{format!("as of {}", time_text(self.listed_at_ms))}</span>
+                </div>
+            </div>
+        </>}
+    }
+}
+
+impl List {
+    fn load_page(&mut self, context: &Context<Self>) {
+        self.listing = Listing { cursor: self.page_starts.last().cloned(), ..Listing::default() };
+        self.has_skipped &= !self.page_starts.is_empty();
+        self.listed_at_ms = now_ms();
+        self.resume(context);
+    }
+
+    fn resume(&mut self, context: &Context<Self>) {
+        (self.requests_left, self.error) = (SCAN_REQUESTS_MAX, None);
+        self.request(context);
+    }
+
+    fn request(&mut self, context: &Context<Self>) {
+        let (session, route, link) =
+            (context.props().session.clone(), context.props().route.clone(), context.link().clone());
+        let (cursor, limit) = (self.listing.cursor.clone(), PAGE_KEYS.saturating_sub(self.listing.rows.len()).max(1));
+        self.requests_left -= 1;
+        self.scan = Some(Task::spawn(async move {
+            let batch = listing::fetch(&session, route.keyspace, &route.prefix, cursor.as_deref(), limit).await;
+            link.send_message(Msg::Listed(batch));
+        }));
+    }
+
+    fn on_response(&mut self, context: &Context<Self>, result: Result<Batch, Error>) {
+        self.scan = None;
+        match result {
+            Ok(batch) => self.listing.extend(batch),
+            Err(error) => {
+                let Some(cursor) = skip_cursor(&error).filter(|_| self.skips_unavailable) else {
+                    self.error = Some(error);
+                    return;
+                };
+                // A skipped range costs the nodes no scan, and the ring has a bounded number of them.
+                (self.has_skipped, self.requests_left) = (true, self.requests_left + 1);
+                self.listing.cursor = Some(cursor);
+            }
+        }
+        if !self.listing.is_finished && !self.listing.is_full() && self.requests_left > 0 {
+            self.request(context);
+        }
+    }
+
+    fn status(&self, route: &KeysRoute) -> String {
+        let (count, page) = (self.listing.rows.len(), self.page_starts.len() + 1);
+        let (keys, percent) = (format::count(count, "key"), self.listing.percent());
+        let is_eventual = route.keyspace == Keyspace::Eventual;
+        let scanned = if is_eventual { format!(", {percent} % of the ring scanned") } else { String::new() };
+        let order = if is_eventual { " Pages are in hash order." } else { "" };
+        match (self.listing.is_finished, page) {
+            (true, 1) if self.has_skipped => format!("{keys} in the available ranges."),
+            (true, 1) if count == 0 && route.prefix.is_empty() => format!("No {} keys.", route.keyspace.name()),
+            (true, 1) if count == 0 => format!("No {} keys have this prefix.", route.keyspace.name()),
+            (true, 1) => format!("{keys}."),
+            (true, _) => format!("Page {page}, the last: {keys}.{order}"),
+            (false, _) if self.listing.is_full() => format!("Page {page}: {keys}{scanned}.{order}"),
+            (false, _) if self.scan.is_some() => format!("Scanning: {keys} so far{scanned}."),
+            (false, _) => format!("{keys} so far{scanned}. There may be more."),
+        }
+    }
+}
+
+/// Returns the cursor that skips an unavailable range.
+fn skip_cursor(error: &Error) -> Option<String> {
+    error.body()?.error.skip_to.clone()
+}

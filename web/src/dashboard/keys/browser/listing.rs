@@ -1,0 +1,150 @@
+//! One page of the key list, which grows as the responses of a scan arrive.
+
+use quorate_client::api::{
+    BATCH, BatchResponse, KeySummary, ListResponse, ReadResponse, StrongEntry, StrongListResponse, encoded,
+};
+use quorate_core::listing::parse_cursor;
+use serde_json::json;
+
+use crate::dashboard::http::{Error, Request};
+use crate::dashboard::keys::model::clock::now_ms;
+use crate::dashboard::keys::model::snapshot::Snapshot;
+use crate::dashboard::route::Keyspace;
+use crate::dashboard::session::Session;
+use crate::text::format;
+
+/// The number of keys on a page, which bounds both memory and the DOM.
+pub(crate) const PAGE_KEYS: usize = 200;
+/// The number of strong keys to request from a release that lists them only with their values.
+const KEYS_WITH_VALUES: usize = 20;
+/// The size of the largest CRDT whose value is read for the list.
+const MERGED_BYTES_MAX: u64 = 1_024;
+
+/// A listed key.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Row {
+    /// The key.
+    pub(crate) key: String,
+    /// Its type, size and TTL; `None` if the node's release does not list them.
+    pub(crate) summary: Option<KeySummary>,
+    /// The beginning of a CRDT's merged value, if it was read.
+    pub(crate) merged: Option<String>,
+    /// The browser's time at which it was listed.
+    pub(crate) at_ms: f64,
+}
+
+/// The keys of one response, and the cursor after them; `None` at the end.
+pub(crate) type Batch = (Vec<Row>, Option<String>);
+
+/// A page.
+#[derive(Debug, Default)]
+pub(crate) struct Listing {
+    /// The keys, sorted.
+    pub(crate) rows: Vec<Row>,
+    /// Where the scan continues; `None` before the first response, and at the end.
+    pub(crate) cursor: Option<String>,
+    /// True if the scan has reached the end.
+    pub(crate) is_finished: bool,
+}
+
+impl Listing {
+    /// Adds the keys of a response.
+    pub(crate) fn extend(&mut self, (rows, cursor): Batch) {
+        self.rows.extend(rows);
+        self.rows.sort_by(|one, other| one.key.cmp(&other.key));
+        self.rows.dedup_by(|one, other| one.key == other.key);
+        (self.is_finished, self.cursor) = (cursor.is_none(), cursor);
+    }
+
+    /// Returns true if the page has no space left.
+    pub(crate) const fn is_full(&self) -> bool {
+        self.rows.len() >= PAGE_KEYS
+    }
+
+    /// Returns the percentage of the ring before the cursor of a scan of eventual keys.
+    pub(crate) fn percent(&self) -> u128 {
+        let position = self.cursor.as_deref().and_then(parse_cursor).map_or(0, |position| position.0);
+        if self.is_finished { 100 } else { (u128::from(position) * 100) >> 64 }
+    }
+
+    /// Updates the row of a key from a read. Adds a row only if `may_add`, since the key may belong on another page.
+    pub(crate) fn update(&mut self, key: &str, snapshot: &Snapshot, may_add: bool) {
+        let row = snapshot.versions.first().map(|newest| {
+            let summary = KeySummary {
+                key: key.into(),
+                value_count: snapshot.versions.len(),
+                bytes: snapshot.versions.iter().map(|version| version.value.bytes.len() as u64).sum(),
+                crdt_type: quorate_client::api::CrdtType::of(&newest.value.content_type),
+                content_type: Some(newest.value.content_type.clone()),
+                ttl_s: newest.ttl_s,
+            };
+            let merged = snapshot.crdt_type().map(|_| newest.value.preview());
+            Row { key: key.into(), summary: Some(summary), merged, at_ms: snapshot.read_at_ms }
+        });
+        match (self.rows.binary_search_by(|row| row.key.as_str().cmp(key)), row) {
+            (Ok(index), Some(row)) => self.rows[index] = row,
+            (Ok(index), None) => drop(self.rows.remove(index)),
+            (Err(index), Some(row)) if may_add => self.rows.insert(index, row),
+            (Err(_), _) => {}
+        }
+    }
+}
+
+/// Requests up to `limit` keys after a cursor. A node of an older release rejects the request for summaries, and is
+/// asked for names instead.
+pub(crate) async fn fetch(
+    session: &Session,
+    keyspace: Keyspace,
+    prefix: &str,
+    cursor: Option<&str>,
+    limit: usize,
+) -> Result<Batch, Error> {
+    let query = |cursor_name: &str, limit: usize| {
+        let cursor = cursor.map_or_else(String::new, |cursor| format!("&{cursor_name}={}", encoded(cursor)));
+        format!("prefix={}&limit={limit}{cursor}", encoded(prefix))
+    };
+    let described =
+        |summary: KeySummary| Row { key: summary.key.clone(), summary: Some(summary), merged: None, at_ms: now_ms() };
+    let named = |key: String| Row { key, summary: None, merged: None, at_ms: now_ms() };
+    if keyspace == Keyspace::Eventual {
+        let path = format!("/api/v1/keys?{}", query("after", limit));
+        return match session.get::<ListResponse<KeySummary>>(&format!("{path}&summary=true")).await {
+            Err(error) if error.status() == Some(400) => {
+                let page: ListResponse<String> = session.get(&path).await?;
+                Ok((page.keys.into_iter().map(named).collect(), page.after))
+            }
+            result => {
+                let page = result?;
+                let mut rows: Vec<Row> = page.keys.into_iter().map(described).collect();
+                read_merged(session, &mut rows).await;
+                Ok((rows, page.after))
+            }
+        };
+    }
+    match session.get::<StrongListResponse<KeySummary>>(&format!("/api/v1/strong/keys?{}", query("from", limit))).await
+    {
+        // An older release's 405 has no CORS headers, so after a failover the browser hides it.
+        Err(Error::Status(405, _) | Error::NoResponse(_)) => {
+            let path = format!("/api/v1/strong/list?{}", query("from", limit.min(KEYS_WITH_VALUES)));
+            let response = session.send(Request::get(path)).await?.success()?;
+            let page: StrongListResponse<StrongEntry<'_>> = response.json()?;
+            Ok((page.keys.into_iter().map(|entry| named(entry.key.into())).collect(), page.next))
+        }
+        result => result.map(|page| (page.keys.into_iter().map(described).collect(), page.next)),
+    }
+}
+
+/// Reads the values of the small CRDTs among some rows, in one batch. If that fails, the rows show only their types.
+async fn read_merged(session: &Session, rows: &mut [Row]) -> Option<()> {
+    let is_small = |summary: &KeySummary| summary.crdt_type.is_some() && summary.bytes <= MERGED_BYTES_MAX;
+    let rows: Vec<_> = rows.iter_mut().filter(|row| row.summary.as_ref().is_some_and(is_small)).collect();
+    let operations: Vec<_> = rows.iter().map(|row| json!({ "get": row.key })).collect();
+    let request = (!rows.is_empty()).then(|| Request::post(BATCH).json(&json!({ "operations": operations })))?;
+    let response = session.send(request).await.ok()?;
+    let results = BatchResponse::parse(&response.body, rows.len()).ok()?.results;
+    for (row, result) in rows.into_iter().zip(results) {
+        let found = serde_json::from_str::<ReadResponse<'_>>(result.body.get()).ok();
+        row.merged = found.and_then(|found| found.crdt_type.and(found.value)).map(|json| format::short(json.get(), 80));
+    }
+    Some(())
+}

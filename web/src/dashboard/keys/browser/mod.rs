@@ -1,0 +1,6 @@
+//! The prefix field and the paged list of keys.
+
+pub(super) mod list;
+pub(super) mod listing;
+pub(super) mod rows;
+pub(super) mod search;

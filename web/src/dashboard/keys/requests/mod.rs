@@ -1,0 +1,7 @@
+//! The requests for one key.
+
+pub(super) mod change;
+pub(super) mod read;
+pub(super) mod task;
+pub(super) mod watch;
+pub(super) mod write;

@@ -1,0 +1,19 @@
+//! Tests and static checks. `test` runs those that CI needs.
+
+pub(super) mod background;
+pub(super) mod browser;
+pub(super) mod bugs;
+pub(super) mod components;
+pub(super) mod cross;
+pub(super) mod demo_test;
+pub(super) mod deploy;
+pub(super) mod fuzz;
+pub(super) mod generated_clients;
+pub(super) mod kubernetes;
+pub(super) mod lint;
+pub(super) mod redis_failover;
+pub(super) mod redis_suite;
+pub(super) mod sim;
+pub(super) mod test;
+pub(super) mod torture;
+pub(super) mod trunk;
