@@ -1,7 +1,7 @@
 //! Bugs that can be injected on purpose, to show that the simulator's checkers catch them. They need the `planted`
 //! feature, which no release build has.
 //!
-//! The bugs are branches in the code rather than patches, each of which would need its own build of several minutes.
+//! The bugs are `planted!` statements rather than patches, each of which would need its own build of several minutes.
 //! This way one build has them all, and the compiler checks them.
 
 use serde::{Deserialize, Serialize};
@@ -205,24 +205,38 @@ pub enum PlantedBug {
     CoverProposedDot,
 }
 
-/// The planted bug of a state machine, for components that do not have the whole configuration.
+/// The planted bug of a state machine. Empty without the `planted` feature.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Planted(#[cfg(feature = "planted")] pub(crate) Option<PlantedBug>);
 
-impl Planted {
-    /// Returns `true` if this bug is planted.
-    #[cfg(feature = "planted")]
-    pub(crate) fn has(self, bug: PlantedBug) -> bool {
-        self.0 == Some(bug)
-    }
-
-    /// Returns `false`: this build has no planted bugs.
-    #[cfg(not(feature = "planted"))]
-    #[allow(clippy::unused_self, reason = "the same call in every build")]
-    pub(crate) const fn has(self, _: PlantedBug) -> bool {
-        false
-    }
+/// Plants a bug. It is always a statement of its own, so **skip it when reading**: the code around it is the correct
+/// algorithm. Without the `planted` feature, the wrong code is not compiled.
+///
+/// The arguments are a [`Planted`], a variant of [`PlantedBug`], and the code to run if that bug is enabled:
+///
+/// ```text
+/// planted!(self.bugs, ReadUnasked, return leadership.round);
+/// planted!(self.bugs, CommitOlderTerm, is_own_term = true);
+/// ```
+///
+/// An assignment to a local variable shadows it until the end of the enclosing block, so the variable needs no `mut`.
+/// A variable that only the wrong code uses begins with an underscore.
+macro_rules! planted {
+    ($bugs:expr, $bug:ident, $local:ident = $wrong:expr) => {
+        #[cfg(feature = "planted")]
+        #[allow(unused_mut, reason = "the shadowed variable may be mutable")]
+        let mut $local = if $bugs.0 == Some($crate::planted::PlantedBug::$bug) { $wrong } else { $local };
+        let _: $crate::planted::Planted = $bugs;
+    };
+    ($bugs:expr, $bug:ident, $wrong:expr) => {
+        #[cfg(feature = "planted")]
+        if $bugs.0 == Some($crate::planted::PlantedBug::$bug) {
+            $wrong;
+        }
+        let _: $crate::planted::Planted = $bugs;
+    };
 }
+pub(crate) use planted;
 
 impl PlantedBug {
     /// All bugs.

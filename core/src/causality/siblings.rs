@@ -349,6 +349,7 @@ impl SiblingSet {
     }
 
     /// Clears the expiry time of values that have expired by `at`. Used only by a planted bug.
+    #[cfg(feature = "planted")]
     pub(crate) fn revive(&mut self, at: WallTime) {
         self.live.retain(|_, version| {
             if let Content::Until(value, deadline) = &version.value

@@ -13,7 +13,7 @@ use crate::causality::{
 };
 use crate::error::RequestError;
 use crate::limits;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::time::WallTime;
 use crate::value::Value;
 
@@ -57,9 +57,7 @@ impl Plan {
         let mut planner = Planner::new(draft, rules);
         planner.removed.append(&mut expired);
         planner.remove(false);
-        if rules.bugs.has(PlantedBug::ExpiredCounterIsNotReset) {
-            planner.plan.versions.clear();
-        }
+        planted!(rules.bugs, ExpiredCounterIsNotReset, planner.plan.versions.clear());
         Some(planner.plan)
     }
 
@@ -78,11 +76,17 @@ impl Plan {
             Expiry::At(at) => Some(Some(at)),
             // Even if this node sees no TTL, another owner may have one.
             Expiry::Never => Some(None),
-            Expiry::Keep if planner.plan.increment.is_some() && rules.bugs.has(PlantedBug::IncrementCarriesExpiry) => {
-                Some(planner.shown.as_ref().and_then(|shown| shown.expiry))
-            }
             Expiry::Keep => None,
         };
+        planted!(
+            rules.bugs,
+            IncrementCarriesExpiry,
+            expiry = match expiry {
+                None if planner.plan.increment.is_some() =>
+                    Some(planner.shown.as_ref().and_then(|shown| shown._expiry)),
+                expiry => expiry,
+            }
+        );
         let expiry = expiry.filter(|_| exists);
         if change.edit == Edit::Keep {
             let had_ttl = planner.live().any(|life| life.lifetime.expiry().is_some());
@@ -104,7 +108,7 @@ struct Shown {
     stamp: Stamp,
     kind: Option<CrdtType>,
     value: Value,
-    expiry: Option<WallTime>,
+    _expiry: Option<WallTime>,
 }
 
 struct Planner<'a> {
@@ -130,7 +134,7 @@ impl<'a> Planner<'a> {
             let value = version.value.value()?.clone();
             // An earlier release may have stored a plain value under the content type of a CRDT.
             let kind = CrdtType::of(&value.content_type).filter(|_| timeline.get(Generation::Value(dot)).is_none());
-            Some(Shown { dot, stamp: version.stamp, kind, value, expiry: version.value.deadline() })
+            Some(Shown { dot, stamp: version.stamp, kind, value, _expiry: version.value.deadline() })
         });
         // The values that the newest one hides must not reappear after the change.
         let is_shown = |life: &Life| {
@@ -195,7 +199,9 @@ impl<'a> Planner<'a> {
         }
         let adds = kind.filter(|_| edit.written().next().is_some());
         // Even an addition that replaces as much is rejected: concurrent ones would make the key grow without bound.
-        if adds.is_some() || self.rules.bugs.has(PlantedBug::FullSetRejectsRemoval) {
+        let may_grow = adds.is_some();
+        planted!(self.rules.bugs, FullSetRejectsRemoval, may_grow = true);
+        if may_grow {
             let factor =
                 if self.rules.has_scopes { limits::CRDT_RESTORE_FACTOR } else { limits::CRDT_RESTORE_FACTOR_MIXED };
             check_size(names, bytes, if *replace { factor } else { 1 })?;
@@ -224,12 +230,12 @@ impl<'a> Planner<'a> {
     }
 
     fn set_ttl(&mut self, expiry: Option<WallTime>) {
-        if let Some(Shown { dot, kind: None, value, .. }) = &self.shown
-            && self.rules.bugs.has(PlantedBug::ExpireRewritesValue)
-        {
-            self.removed.insert(Generation::Value(*dot));
-            return self.plan.versions.push(Content::new(value.clone(), expiry).into());
-        }
+        planted!(self.rules.bugs, ExpireRewritesValue, {
+            if let Some(Shown { dot, kind: None, value, .. }) = &self.shown {
+                self.removed.insert(Generation::Value(*dot));
+                return self.plan.versions.push(Content::new(value.clone(), expiry).into());
+            }
+        });
         let target = self.target.map(|(kind, created)| (Generation::Crdt(kind, created), created));
         let live: BTreeMap<_, _> = self.live().map(|life| (life.generation, life.created)).chain(target).collect();
         let expired = self.timeline.lives().filter(|life| !life.is_live(self.rules.now)).map(|life| life.generation);

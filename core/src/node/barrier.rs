@@ -9,6 +9,7 @@ use super::Output;
 use crate::effects::Effects;
 use crate::limits;
 use crate::message::{Message, NodeMessage};
+use crate::planted::{Planted, planted};
 use crate::storage::Seq;
 
 /// The held outputs, and the batches that they wait for.
@@ -41,9 +42,10 @@ impl Barrier {
         seq <= self.durable
     }
 
-    /// Holds back outputs whose state is not yet durable, and releases those whose state is. `holds_all` plants the bug
-    /// that membership messages wait like any other.
-    pub(super) fn filter(&mut self, effects: &mut Effects<Output>, holds_all: bool) {
+    /// Holds back outputs whose state is not yet durable, and releases those whose state is.
+    pub(super) fn filter(&mut self, effects: &mut Effects<Output>, bugs: Planted) {
+        let is_identity_durable = self.identifying <= self.durable;
+        planted!(bugs, AnswerAfterSync, is_identity_durable = false);
         let made: Vec<Output> = effects.outputs().collect();
         while let Some((_, output)) = self.held.pop_front_if(|(seq, _)| *seq <= self.durable) {
             effects.push(output);
@@ -54,9 +56,7 @@ impl Barrier {
                     effects.push(output);
                 }
                 other if self.applied <= self.durable && self.held.is_empty() => effects.push(other),
-                alive if self.identifying <= self.durable && is_membership_message(&alive) && !holds_all => {
-                    effects.push(alive);
-                }
+                alive if is_identity_durable && is_membership_message(&alive) => effects.push(alive),
                 other => self.hold(other),
             }
         }

@@ -11,7 +11,7 @@ use crate::id::{NodeId, Token};
 use crate::layout::{Acceptor, Ballot, Decision, Layout, LayoutId, Proposal, Step, Verdict};
 use crate::limits;
 use crate::message::NodeMessage;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::storage::Storage;
 use crate::time::Time;
 
@@ -144,9 +144,7 @@ impl Consensus {
 
     /// Votes on a ballot. Call [`Self::save_vote`] before the response is sent.
     pub(super) fn vote(&mut self, context: &Context<impl Storage>, request: Decision) -> Option<Decision> {
-        if context.has_bug(PlantedBug::TwoContents) {
-            self.acceptor = Acceptor::default();
-        }
+        planted!(context.bugs(), TwoContents, self.acceptor = Acceptor::default());
         let response = self.acceptor.answer(request)?;
         if response.verdict == Verdict::Accepted {
             self.accepted_at = context.now();

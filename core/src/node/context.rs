@@ -14,7 +14,7 @@ use crate::event::EventKind;
 use crate::id::{Address, ClusterId, NodeId};
 use crate::layout::{History, Layout};
 use crate::message::{Envelope, Message, NodeMessage};
-use crate::planted::PlantedBug;
+use crate::planted::Planted;
 use crate::rng::Rng;
 use crate::storage::{Batch, Seq, Space, Storage, StorageError};
 use crate::time::Time;
@@ -76,7 +76,7 @@ impl<S: Storage> Context<S> {
 
     /// Passes the step's outputs through the barrier, and requests the next timer.
     pub(super) fn end_step(&mut self, wake: Time) {
-        self.barrier.filter(&mut self.effects, self.start.config.has_bug(PlantedBug::AnswerAfterSync));
+        self.barrier.filter(&mut self.effects, self.start.config.planted_bug());
         self.effects.push(Output::Wake { at: wake.max(self.effects.now) });
     }
 
@@ -88,8 +88,8 @@ impl<S: Storage> Context<S> {
         &self.start.node
     }
 
-    pub(super) fn has_bug(&self, bug: PlantedBug) -> bool {
-        self.start.config.has_bug(bug)
+    pub(super) const fn bugs(&self) -> Planted {
+        self.start.config.planted_bug()
     }
 
     /// Returns the cluster's configuration: as bootstrapped, with later changes from the layout.

@@ -8,7 +8,7 @@ use crate::id::{ActorId, GroupId, NodeId};
 use crate::layout::{Change, Group, Layout};
 use crate::level::Level;
 use crate::membership::{Member, Membership};
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::sorted::SortedMap;
 use crate::storage::Storage;
 use crate::time::Time;
@@ -65,8 +65,8 @@ impl GroupState {
 
     /// Returns whether the Raft group no longer depends on this store. Leaving earlier could cost the group its quorum.
     pub(super) fn may_leave(&self, context: &Context<impl Storage>) -> bool {
-        let config = &context.start.config;
-        !config.strong_keys || self.is_member == Some(false) || config.has_bug(PlantedBug::LeaveSeated)
+        planted!(context.bugs(), LeaveSeated, return true);
+        !context.start.config.strong_keys || self.is_member == Some(false)
     }
 
     /// Returns the next bootstrap step, if any: naming the group, or opening it.
@@ -92,7 +92,9 @@ impl GroupState {
             if group.is_open {
                 return None;
             }
-            if group.is_unknown() && !context.has_bug(PlantedBug::FoundByForce) {
+            let is_unknown = group.is_unknown();
+            planted!(context.bugs(), FoundByForce, is_unknown = false);
+            if is_unknown {
                 return self.reopen(membership.me(), layout);
             }
             if self.leads == Some(group.id) {

@@ -16,7 +16,7 @@ use crate::id::{ActorId, Key, NodeId};
 use crate::layout::{History, Layout, LayoutId, Learned, News, NewsDigest, Rings, Role, bit};
 use crate::membership::{Membership, State};
 use crate::message::NodeMessage;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::sorted::SortedMap;
 use crate::storage::Storage;
 use crate::time::Time;
@@ -182,8 +182,8 @@ impl Layouts {
         self.evaluate_at = context.now() + context.batching;
         // A dead node may never sync, so reads do not wait for it. A suspected node may be alive, so they do.
         let awaited = |node: &NodeId| node == me || membership.state_of(node).is_present();
-        let waits = context.has_bug(PlantedBug::WaitForRemoved);
-        let abandoned = if waits { SortedMap::new() } else { self.abandoned(context.now(), membership, dead_since) };
+        let abandoned = self.abandoned(context.now(), membership, dead_since);
+        planted!(context.bugs(), WaitForRemoved, abandoned = SortedMap::new());
         let gone = |node: &NodeId, store| membership.has_left(node, store) || abandoned.get(node) == Some(&store);
         self.history.advance(context.start.config.cluster.replication, awaited, gone)
     }

@@ -40,7 +40,7 @@ use crate::layout::{History, Layout, NewsDigest};
 use crate::limits;
 use crate::membership::{self, Member, Membership};
 use crate::message::{LifeVerdict, NodeMessage};
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::sorted::SortedSet;
 use crate::storage::{Batch, Seq, Space, Storage};
 use crate::time::Time;
@@ -247,7 +247,9 @@ impl LocalStore {
             return None;
         }
         let (now, others) = (context.now(), witnesses(context.me(), history));
-        if others.is_empty() && !context.has_bug(PlantedBug::WaitForNobody) {
+        let is_alone = others.is_empty();
+        planted!(context.bugs(), WaitForNobody, is_alone = false);
+        if is_alone {
             let reason = "the layout names no other owner that could remember this store";
             return Some(self.renew(now, false, None, reason));
         }
@@ -275,8 +277,9 @@ impl LocalStore {
         from: NodeId,
         verdict: LifeVerdict,
     ) -> Option<NewActor> {
+        planted!(context.bugs(), TrustOldCopy, verdict = LifeVerdict::Confirmed);
         match verdict {
-            LifeVerdict::Stale { boot } if !context.has_bug(PlantedBug::TrustOldCopy) => {
+            LifeVerdict::Stale { boot } => {
                 let forgot = match self.check.origin {
                     ActorOrigin::Unproven => true,
                     ActorOrigin::Returned => false,
@@ -288,7 +291,7 @@ impl LocalStore {
                 self.boot = self.boot.max(boot);
                 Some(self.renew(context.now(), forgot, former, &reason))
             }
-            LifeVerdict::Stale { .. } | LifeVerdict::Confirmed => {
+            LifeVerdict::Confirmed => {
                 self.check.responded.insert(from);
                 self.finish_check(context, membership, history)
             }
@@ -298,7 +301,8 @@ impl LocalStore {
     /// Takes a new identity because the store has lost state: either a shard saw dots that the store does not remember
     /// issuing, or a layout names owners that it does not know.
     pub(super) fn on_forgotten(&mut self, context: &Context<impl Storage>, reason: &str) -> Option<NewActor> {
-        (!context.has_bug(PlantedBug::TrustOldCopy)).then(|| self.renew(context.now(), true, None, reason))
+        planted!(context.bugs(), TrustOldCopy, return None);
+        Some(self.renew(context.now(), true, None, reason))
     }
 
     /// Rejoins as a new store after the other members have stopped relying on this one. Its data is intact. The old

@@ -7,7 +7,7 @@ use super::context::Context;
 use crate::id::NodeId;
 use crate::layout::{ChangeError, History, Layout, Outlook};
 use crate::membership::{Membership, State};
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::sorted::SortedSet;
 use crate::storage::Storage;
 use crate::time::Time;
@@ -39,7 +39,8 @@ impl RemovalCheck {
         next: &Layout,
     ) -> Result<bool, ChangeError> {
         let removes = history.layout().owners().any(|node| !next.is_owner(node));
-        if !removes || context.has_bug(PlantedBug::RemoveWithoutQuorum) {
+        planted!(context.bugs(), RemoveWithoutQuorum, return Ok(true));
+        if !removes {
             return Ok(true);
         }
         let (now, is_first) = (context.now(), check.is_none());

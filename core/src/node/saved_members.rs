@@ -3,7 +3,7 @@
 use super::context::Context;
 use super::rows::{self, MembersRow};
 use crate::membership::{INCARNATION_MAX, Membership};
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::storage::{Seq, Storage};
 use crate::time::Time;
 
@@ -39,7 +39,8 @@ impl SavedMembers {
             self.upto = upto;
         }
         let written = self.next.map_or(self.upto, |(_, next)| next);
-        let ahead = if context.has_bug(PlantedBug::AnswerAfterSync) { 0 } else { INCARNATIONS_RESERVED };
+        let ahead = INCARNATIONS_RESERVED;
+        planted!(context.bugs(), AnswerAfterSync, ahead = 0);
         let needs_more = advertised + ahead / 2 > written;
         self.is_dirty = context.now() < self.save_at && !needs_more && advertised <= self.upto;
         if self.is_dirty {

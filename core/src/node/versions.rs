@@ -11,7 +11,7 @@ use crate::layout::{Change, ChangeError, History, Layout};
 use crate::level::Level;
 use crate::limits;
 use crate::membership::Membership;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::Storage;
 use crate::time::Time;
@@ -59,9 +59,7 @@ impl Versions {
         history: &History,
         level: Level,
     ) -> Vec<NodeId> {
-        if context.has_bug(PlantedBug::RaiseUnasked) {
-            return Vec::new();
-        }
+        planted!(context.bugs(), RaiseUnasked, return Vec::new());
         let is_unable = |node: &&NodeId| self.supported_by(context, node).is_none_or(|supported| supported < level);
         participants(membership, history).into_iter().filter(is_unable).cloned().collect()
     }
@@ -137,7 +135,8 @@ impl Versions {
         let proposed = proposed.map_or(Level::FIRST, Layout::level);
         let stored = history.active().map(Layout::level).fold(proposed, Level::max);
         // A node with nothing to lose may join a cluster of older releases.
-        let needed = if is_established && !context.has_bug(PlantedBug::RaiseUnasked) { stored } else { Level::FIRST };
+        let needed = if is_established { stored } else { Level::FIRST };
+        planted!(context.bugs(), RaiseUnasked, needed = Level::FIRST);
         if self.reported.replace((stored, needed)) != Some((stored, needed)) {
             context.effects.push(Output::Level { stored, needed });
         }

@@ -5,7 +5,7 @@ use core::time::Duration;
 
 use super::{ELECTION_TIMEOUT, HEARTBEAT_INTERVAL, Message, Raft, RequestVote, Role, Stage, Term, Vote};
 use crate::id::SeatId;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::sorted::SortedSet;
 use crate::time::Time;
 
@@ -69,8 +69,8 @@ impl Raft {
     /// Returns the minimum wait before the next pre-vote. A failed pre-vote changes no term, so it is retried without
     /// backoff.
     pub(super) fn election_timeout(&self) -> Duration {
-        let is_fixed = self.is_pre_candidate() || self.bugs.has(PlantedBug::FixedElectionTimeout);
-        if is_fixed { ELECTION_TIMEOUT } else { self.backoff.timeout() }
+        planted!(self.bugs, FixedElectionTimeout, return ELECTION_TIMEOUT);
+        if self.is_pre_candidate() { ELECTION_TIMEOUT } else { self.backoff.timeout() }
     }
 
     /// Returns whether this member is in a pre-vote.
@@ -80,9 +80,8 @@ impl Raft {
 
     /// Returns whether the term of an election in progress is not yet durable.
     pub(super) fn is_voting(&self) -> bool {
-        self.backoff.terms > 0
-            && self.durable.term < self.current_term
-            && !self.bugs.has(PlantedBug::FixedElectionTimeout)
+        planted!(self.bugs, FixedElectionTimeout, return false);
+        self.backoff.terms > 0 && self.durable.term < self.current_term
     }
 
     /// Returns the latest term in which this member can no longer be leader. A candidate may still win its current

@@ -45,7 +45,7 @@ pub use self::log_id::{Index, Point, Term};
 pub use self::message::{AppendEntries, Appended, Message, RequestVote, Stage, Vote};
 use self::replication::Leadership;
 use crate::id::{NodeId, SeatId};
-use crate::planted::{Planted, PlantedBug};
+use crate::planted::{Planted, planted};
 use crate::rng::Rng;
 use crate::time::Time;
 
@@ -138,9 +138,6 @@ pub struct Raft {
     /// True if a leader lacks an entry that is committed here, which means that some store has lost acknowledged state.
     is_torn: bool,
     outbox: Vec<Outgoing>,
-    /// See `trust_itself`.
-    #[cfg(feature = "sim")]
-    is_naive_leader: bool,
 }
 
 impl Raft {
@@ -169,8 +166,6 @@ impl Raft {
             left_behind_since: None,
             is_torn: false,
             outbox: Vec::new(),
-            #[cfg(feature = "sim")]
-            is_naive_leader: false,
         };
         raft.reset_election_timer(now);
         raft
@@ -235,8 +230,8 @@ impl Raft {
         if core::mem::replace(&mut self.is_vote_saved, true) {
             return None;
         }
-        let vote = if self.bugs.has(PlantedBug::ForgetVote) { None } else { self.voted_for };
-        Some((self.current_term, vote))
+        planted!(self.bugs, ForgetVote, return Some((self.current_term, None)));
+        Some((self.current_term, self.voted_for))
     }
 
     /// Returns the log changes that the caller must persist.
@@ -423,7 +418,8 @@ impl Raft {
             let index = last.next();
             if !self.log.has(Point { term: entry.term, index }) {
                 let fits = Some(place) < no_op || self.accepts(&entry.content);
-                if !fits || !has_room && self.bugs.has(PlantedBug::FullDiskRejectsDeletes) {
+                planted!(self.bugs, FullDiskRejectsDeletes, fits = fits && has_room);
+                if !fits {
                     break;
                 }
                 if index <= self.commit_index {
@@ -443,9 +439,9 @@ impl Raft {
         self.everywhere = everywhere;
         self.left_behind_since.take_if(|_| leader_commit <= self.log.last().index);
         // Respond to a heartbeat immediately, reporting only what is already durable.
-        let waits = is_new && !self.bugs.has(PlantedBug::AppendBeforeDurable);
         let matched = if is_new { last } else { last.min(self.durable.last.index) };
-        self.send(from, response(Ok(matched)), waits);
+        planted!(self.bugs, AppendBeforeDurable, return self.send(from, response(Ok(matched)), false));
+        self.send(from, response(Ok(matched)), is_new);
     }
 
     fn truncate_from(&mut self, from: Index) {

@@ -9,7 +9,7 @@ use super::{
     Point, Raft, Role,
 };
 use crate::id::SeatId;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::sorted::SortedMap;
 use crate::time::Time;
 
@@ -203,10 +203,9 @@ impl Raft {
     /// Leaders, periodically: send a heartbeat. Steps down if no quorum has responded (check quorum).
     pub(super) fn heartbeat(&mut self, now: Time) {
         self.due = now + HEARTBEAT_INTERVAL;
-        let skips_quorum_checks = self.skips_quorum_checks();
         let Role::Leader(leadership) = &mut self.role else { return };
         let is_heard = |seat| leadership.followers.get(&seat).is_none_or(|follower| follower.is_heard(now));
-        if !self.log.seats().decides(is_heard) && now >= leadership.check_quorum_from && !skips_quorum_checks {
+        if !self.log.seats().decides(is_heard) && now >= leadership.check_quorum_from {
             return self.become_follower(now);
         }
         for full in leadership.followers.values_mut().filter_map(|follower| follower.full.as_mut()) {
@@ -273,8 +272,8 @@ impl Raft {
             Flow::Stream { pending } => pending.len() < IN_FLIGHT_MAX,
             Flow::Snapshot => false,
         };
-        let most = if self.bugs.has(PlantedBug::CommitOlderTerm) { 1 } else { APPEND_ENTRIES_MAX };
-        let most = most.min(follower.entries_allowed());
+        let most = APPEND_ENTRIES_MAX.min(follower.entries_allowed());
+        planted!(self.bugs, CommitOlderTerm, most = most.min(1));
         let entries = if may_send { next_entries(&self.log, follower.next_index, most) } else { Vec::new() };
         // While later entries are uncommitted, the commit index is sent with the next entries, heartbeat or commit.
         let sends_commit = may_send && follower.commit_sent < commit && commit == self.log.last().index;
@@ -348,12 +347,13 @@ impl Raft {
     /// Leaders: an entry is committed if a quorum has it and it is from the current term (sections 5.3 and 5.4.2).
     pub(super) fn advance_commit_index(&mut self, now: Time) {
         let Role::Leader(leadership) = &self.role else { return };
-        let own =
-            if self.bugs.has(PlantedBug::CountOwnEarly) { self.log.last().index } else { self.durable.last.index };
+        let own = self.durable.last.index;
+        planted!(self.bugs, CountOwnEarly, own = self.log.last().index);
         let reached = |seat| leadership.followers.get(&seat).map_or(own, |follower| follower.match_index);
         let agreed = self.log.seats().agreed(reached);
         let is_own_term = self.log.term(agreed) == Some(self.current_term);
-        if agreed <= self.commit_index || !is_own_term && !self.bugs.has(PlantedBug::CommitOlderTerm) {
+        planted!(self.bugs, CommitOlderTerm, is_own_term = true);
+        if agreed <= self.commit_index || !is_own_term {
             return;
         }
         self.commit_index = agreed;
@@ -366,7 +366,8 @@ impl Raft {
             self.log.push(Entry { term: self.current_term, content: Payload::Seats(settled) });
             self.update_followers(now);
             self.replicate(now);
-        } else if !self.log.seats().may_vote(self.seat) && !self.bugs.has(PlantedBug::LeadWithoutSeat) {
+        } else if !self.log.seats().may_vote(self.seat) {
+            planted!(self.bugs, LeadWithoutSeat, return);
             // The leader has been removed. It sends the final commit index before it steps down.
             self.send_to_all(now, true);
             self.become_follower(now);
@@ -377,9 +378,10 @@ impl Raft {
     /// be applied. Returns `None` if this member is not the leader or has not yet committed an entry in its term.
     #[doc(alias = "read_index")]
     pub fn begin_round(&mut self, now: Time) -> Option<(u64, Index)> {
-        let knows = self.has_committed_in_term() || self.bugs.has(PlantedBug::ReadBeforeFirstEntry);
+        let is_commit_index_current = self.has_committed_in_term();
+        planted!(self.bugs, ReadBeforeFirstEntry, is_commit_index_current = true);
         let Role::Leader(leadership) = &mut self.role else { return None };
-        if !knows {
+        if !is_commit_index_current {
             return None;
         }
         leadership.round += 1;
@@ -392,11 +394,18 @@ impl Raft {
     #[must_use]
     pub fn confirmed_round(&self) -> u64 {
         let Role::Leader(leadership) = &self.role else { return 0 };
-        if self.bugs.has(PlantedBug::ReadUnasked) || self.skips_quorum_checks() {
-            return leadership.round;
-        }
+        planted!(self.bugs, ReadUnasked, return leadership.round);
         let round = |seat| leadership.followers.get(&seat).map_or(leadership.round, |follower| follower.round);
         self.log.seats().agreed(|seat| Index(round(seat))).0
+    }
+
+    /// A fault that the simulator injects: overwrites a leader's state as if its followers had acknowledged all future
+    /// heartbeats. It then serves stale reads until it sees a higher term, as naive implementations do.
+    #[cfg(feature = "sim")]
+    pub(crate) fn forge_quorum(&mut self) {
+        let Role::Leader(leadership) = &mut self.role else { return };
+        leadership.check_quorum_from = Time(u64::MAX);
+        leadership.followers.values_mut().for_each(|follower| follower.round = u64::MAX);
     }
 
     /// Transfers leadership to the most up-to-date voter, preferring one with free space. Returns false if there is

@@ -1,5 +1,4 @@
-//! Read-only introspection of a Raft member, for status views. The one exception is a simulator switch for the lesson
-//! on stale leaders.
+//! Read-only introspection of a Raft member, for status views.
 
 use alloc::vec::Vec;
 
@@ -46,20 +45,5 @@ impl Raft {
             |count: &usize| seats.decides(|seat| has(seat) || missing.iter().take(*count).any(|one| *one == seat));
         let needed = (0..=missing.len()).find(decides).unwrap_or(missing.len());
         Some((needed, missing))
-    }
-
-    /// Disables check quorum and the quorum check of reads: the member acts as leader until it sees a higher term.
-    /// Naive implementations behave like this, and serve stale reads.
-    #[cfg(feature = "sim")]
-    pub(crate) const fn trust_itself(&mut self) {
-        self.is_naive_leader = true;
-    }
-
-    /// Returns whether quorum checks are disabled.
-    pub(super) const fn skips_quorum_checks(&self) -> bool {
-        #[cfg(feature = "sim")]
-        return self.is_naive_leader;
-        #[cfg(not(feature = "sim"))]
-        return false;
     }
 }

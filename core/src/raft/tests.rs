@@ -7,6 +7,8 @@ use core::time::Duration;
 
 use super::*;
 use crate::id::NodeId;
+#[cfg(feature = "planted")]
+use crate::planted::PlantedBug;
 use crate::sorted::SortedMap;
 
 /// The persistent state of one member.

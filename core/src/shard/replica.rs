@@ -1,16 +1,14 @@
 //! The replica side of a request: serves reads from the local store and merges writes from coordinators. It mints no
 //! dots, and rejects requests made under a different layout.
 
-use alloc::vec::Vec;
-
 use super::store::Context;
-use crate::causality::{Dot, SiblingSet, Version};
+use crate::causality::{Dot, SiblingSet};
 use crate::event::EventKind;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId, RequestId};
 use crate::layout::{Layout, LayoutId};
 use crate::message::{Answer, Refusal, ShardMessage};
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::storage::Storage;
 
 /// The header of a request to a replica.
@@ -65,17 +63,21 @@ impl<S: Storage> Context<S> {
     }
 
     fn holds(&mut self, under: u64, key: &Key) -> Result<Answer, Refusal> {
-        let mut set = self.load(key).map_err(Refusal::Storage)?;
+        let set = self.load(key).map_err(Refusal::Storage)?;
         let at = Position::of(key);
-        if self.has_bug(PlantedBug::EndAlone) {
-            let now = self.wall_now();
-            let is_expired = |version: &Version| version.value.deadline().is_some_and(|deadline| deadline <= now);
-            let expired: Vec<Dot> = set.live().filter(|(_, version)| is_expired(version)).map(|(dot, _)| dot).collect();
-            set.bury(|dot| expired.contains(&dot));
-        }
-        let synced = self.is_synced_under(at.slice(), under)
-            || self.needs_no_pull(at, under)
-            || self.has_bug(PlantedBug::ReadUnsynced);
+        planted!(
+            self.bugs(),
+            EndAlone,
+            set = {
+                let (mut set, now) = (set, self.wall_now());
+                let expired = set.live().filter(|(_, version)| version.value.deadline().is_some_and(|at| at <= now));
+                let expired: alloc::vec::Vec<_> = expired.map(|(dot, _)| dot).collect();
+                set.bury(|dot| expired.contains(&dot));
+                set
+            }
+        );
+        let synced = self.is_synced_under(at.slice(), under) || self.needs_no_pull(at, under);
+        planted!(self.bugs(), ReadUnsynced, synced = true);
         Ok(Answer::Holds { set, synced })
     }
 
@@ -114,14 +116,14 @@ impl<S: Storage> Context<S> {
         if checked.is_ok() && !self.routing().rings.owns(&self.start.node, at) {
             return self.reject(from, "a proposal for a key that this node does not own");
         }
-        let is_proposing = self.proposed.contains_key(key) && !self.has_bug(PlantedBug::AcceptWhileProposing);
+        let is_proposing = self.proposed.contains_key(key);
+        planted!(self.bugs(), AcceptWhileProposing, is_proposing = false);
         let may_accept = !is_proposing && checked.is_ok() && self.takes_proposals(at.slice());
-        let is_blind = self.has_bug(PlantedBug::AcceptStaleProposal);
         let result = match checked.and_then(|()| self.holds(under, key)) {
-            Ok(Answer::Holds { set, synced: true })
-                if may_accept && (is_blind || write.set.context().descends(set.context())) =>
-            {
-                self.merge_fresh(write, Some(set))
+            Ok(Answer::Holds { set, synced: true }) if may_accept => {
+                let is_current = write.set.context().descends(set.context());
+                planted!(self.bugs(), AcceptStaleProposal, is_current = true);
+                if is_current { self.merge_fresh(write, Some(set)) } else { Ok(Answer::Holds { set, synced: true }) }
             }
             other => other,
         };
@@ -155,9 +157,7 @@ impl<S: Storage> Context<S> {
         let held = held.map_or_else(|| self.load_to_write(key), Ok).map_err(Refusal::Storage)?;
         if set.contains(fresh) && held.is_covered(fresh) {
             self.effects.event(|| EventKind::DotRefused { key: key.clone() });
-            if self.has_bug(PlantedBug::AcknowledgeCovered) {
-                return Ok(Answer::Written);
-            }
+            planted!(self.bugs(), AcknowledgeCovered, return Ok(Answer::Written));
             self.note_stored_dot(key, fresh);
             return Err(Refusal::CoveredDot(held));
         }

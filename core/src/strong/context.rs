@@ -15,7 +15,7 @@ use crate::layout::{Group, Layout};
 use crate::level::Level;
 use crate::message::{Envelope, Message, StrongMessage};
 use crate::node::{FromShard, NodeEvent, Picture};
-use crate::planted::{Planted, PlantedBug};
+use crate::planted::Planted;
 use crate::prefetch::Prefetcher;
 use crate::rng::Rng;
 use crate::storage::Seq;
@@ -86,10 +86,6 @@ impl<S> Context<S> {
 
     pub(super) const fn bugs(&self) -> Planted {
         self.start.config.planted_bug()
-    }
-
-    pub(super) fn has_bug(&self, bug: PlantedBug) -> bool {
-        self.start.config.has_bug(bug)
     }
 
     pub(super) fn layout(&self) -> Option<&Layout> {

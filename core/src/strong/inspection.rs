@@ -108,10 +108,10 @@ impl<S: Storage> Strong<S> {
         Some((raft.log().seats_since(), raft.log().seats()))
     }
 
-    /// Disables the leader's quorum checks. See [`raft::Raft::trust_itself`].
-    pub(crate) fn trust_itself(&mut self) {
+    /// Makes a leader assume that it has a quorum. See [`raft::Raft::forge_quorum`].
+    pub(crate) fn forge_quorum(&mut self) {
         if let Some(replica) = self.membership.replica_mut() {
-            replica.raft.trust_itself();
+            replica.raft.forge_quorum();
         }
     }
 

@@ -19,7 +19,7 @@ use crate::layout::{Group, Layout};
 use crate::level::Level;
 use crate::message::{StrongCopy, StrongMessage};
 use crate::node::FromShard;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::sorted::SortedMap;
 use crate::time::Time;
 use crate::transaction::{Found, StrongAnswer, StrongError, StrongReply};
@@ -213,8 +213,8 @@ impl Recovery {
 
 /// Returns the named nodes, and all others that may have a replica.
 fn nodes_to_poll<S>(context: &Context<S>, named: &[NodeId]) -> BTreeSet<NodeId> {
-    let picture = context.picture.iter().filter(|_| !context.has_bug(PlantedBug::ForceAsksNamedNodes));
-    let others = picture.flat_map(|picture| {
+    planted!(context.bugs(), ForceAsksNamedNodes, return named.iter().cloned().collect());
+    let others = context.picture.iter().flat_map(|picture| {
         let members = picture.issuers.values().filter(|node| !picture.down.contains(*node));
         picture.rings.layout().owners().chain(members)
     });

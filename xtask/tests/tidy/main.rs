@@ -4,6 +4,7 @@
 //! The tests read sources as text, and run nothing but `cargo metadata`.
 
 mod cycles;
+mod planted;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

@@ -8,7 +8,7 @@ use crate::layout::{Change, ChangeError, Decision, Farewell, Layout, Step, Verdi
 use crate::message::NodeMessage;
 use crate::node::layout_requests::respond;
 use crate::node::{Node, Wish, reconciler};
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::storage::Storage;
 
 impl<S: Storage> Node<S> {
@@ -118,7 +118,8 @@ impl<S: Storage> Node<S> {
     /// Votes on a ballot, unless this store must abstain. The vote is durable before it is sent.
     fn vote(&mut self, request: Decision) -> Option<Decision> {
         let may_vote = self.local_store.may_vote(self.membership.me(), self.layouts.newest());
-        if !may_vote && !self.context.has_bug(PlantedBug::VoteAfterLoss) {
+        planted!(self.context.bugs(), VoteAfterLoss, may_vote = true);
+        if !may_vote {
             return None;
         }
         let response = self.consensus.vote(&self.context, request)?;

@@ -30,7 +30,7 @@ use crate::limits;
 use crate::listing::{Detail, ListError, ListPage, ListRequest, ListedKey};
 use crate::message::{ListAnswer, ListMessage, ListPart, Refusal, ShardMessage, Wanted};
 use crate::node::{FromShard, Picture};
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::sorted::SortedSet;
 use crate::storage::Storage;
 use crate::time::{Time, WallTime};
@@ -262,11 +262,13 @@ impl Listing {
     }
 
     fn send<S: Storage>(&self, context: &mut Context<S>, picture: &Picture, asked: &SentQuery) {
-        let (slice, is_planted) = (self.request.slice(), context.has_bug(PlantedBug::ListDroppedValues));
+        let slice = self.request.slice();
         let part = |index: &usize| {
             let part = self.parts.get(*index)?;
             // Sums cover only dots, so an owner with the same sum may still have a value that the lead has dropped.
-            let is_whole = |upto: Position| upto == part.last && (is_planted || !part.has_dropped_value());
+            let has_dropped_value = part.has_dropped_value();
+            planted!(context.bugs(), ListDroppedValues, has_dropped_value = false);
+            let is_whole = |upto: Position| upto == part.last && !has_dropped_value;
             let known = part.lead().filter(|(upto, _)| asked.known && is_whole(*upto)).map(|(_, sum)| sum);
             Some(ListPart { first: part.first, last: part.last, known })
         };
@@ -388,11 +390,10 @@ impl Listing {
             };
             !timed_out && is_up(picture, node) && !self.asked.iter().any(failed)
         };
-        let use_longest = context.has_bug(PlantedBug::ListBehindShortest);
         let slice = self.request.slice();
         let now = listing_time(context);
         let lacks_value = |set: &SiblingSet| set.lacks_value(now.max(context.horizon_of(slice, [set])));
-        match evaluate(&self.parts, usize::from(needed), may_answer, lacks_value, use_longest) {
+        match evaluate(&self.parts, usize::from(needed), may_answer, lacks_value, context.bugs()) {
             Verdict::Open => None,
             Verdict::Missed { able, missing } => {
                 let able = u8::try_from(able).unwrap_or(u8::MAX);
@@ -431,10 +432,8 @@ impl Listing {
 /// Returns the time against which a list checks expiry. Backups are built from lists, so a single wrong clock must not
 /// decide it.
 fn listing_time<S: Storage>(context: &Context<S>) -> WallTime {
-    match context.has_bug(PlantedBug::ListByOwnClock) {
-        true => context.wall_now(),
-        false => context.clocks.cautious(context.effects.now),
-    }
+    planted!(context.bugs(), ListByOwnClock, return context.wall_now());
+    context.clocks.cautious(context.effects.now)
 }
 
 /// Returns true if the local clock would expire a value on the page but has not been checked against other members yet.

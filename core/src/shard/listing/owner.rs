@@ -10,7 +10,7 @@ use crate::layout::LayoutId;
 use crate::limits;
 use crate::merkle::{Arcs, Sum, TreeNode};
 use crate::message::{ListAnswer, ListMessage, ListPart, Listed, Refusal, ShardMessage, Wanted};
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::ring::Span;
 use crate::storage::{PageLimit, Storage, StorageError};
 
@@ -53,7 +53,9 @@ fn answer<S: Storage>(
 ) -> Result<ListAnswer, Refusal> {
     context.check_layout(from, query.layout)?;
     context.check_reading(from, slice, query.under)?;
-    if !context.is_synced_under(slice, query.under) && !context.has_bug(PlantedBug::ListUnsynced) {
+    let is_synced = context.is_synced_under(slice, query.under);
+    planted!(context.bugs(), ListUnsynced, is_synced = true);
+    if !is_synced {
         return Err(Refusal::NotSynced);
     }
     let rows_left = query.wanted.rows_max.clamp(1, limits::STEP_ROWS_MAX);

@@ -11,6 +11,7 @@ use crate::layout::Rings;
 use crate::limits;
 use crate::merkle::Sum;
 use crate::message::Listed;
+use crate::planted::{Planted, planted};
 use crate::time::WallTime;
 
 /// A contiguous part of a slice with a single set of owners.
@@ -91,14 +92,14 @@ impl Part {
         })
     }
 
-    /// Returns the position at which the shortest response ends, or the longest one under a planted bug.
-    fn end(&self, is_longest: bool) -> Position {
+    /// Returns the position at which the shortest response ends.
+    fn end(&self, bugs: Planted) -> Position {
         let ends = self.answers.iter().map(|(_, listed)| match listed {
             Listed::Objects { upto, .. } => (*upto).min(self.last),
             Listed::Same => self.last,
         });
-        let end = if is_longest { ends.max() } else { ends.min() };
-        end.unwrap_or(self.last)
+        planted!(bugs, ListBehindShortest, return ends.max().unwrap_or(self.last));
+        ends.min().unwrap_or(self.last)
     }
 
     fn merge_into(&self, merged: &mut BTreeMap<(Position, Key), Object>, end: Position) {
@@ -130,11 +131,11 @@ pub(super) fn evaluate(
     needed: usize,
     may_answer: impl Fn(&Part, &NodeId) -> bool,
     lacks_value: impl Fn(&SiblingSet) -> bool,
-    use_longest: bool,
+    bugs: Planted,
 ) -> Verdict {
     let (mut objects, mut upto) = (BTreeMap::new(), None);
     for part in parts {
-        let (end, mut merged) = (part.end(use_longest), BTreeMap::new());
+        let (end, mut merged) = (part.end(bugs), BTreeMap::new());
         let mut needed = needed.min(part.owners.len());
         if part.answers.len() >= needed {
             part.merge_into(&mut merged, end);

@@ -21,7 +21,7 @@ use crate::change::{Change, Changed, Draft, Edit, Increment, NewVersion, Plan, R
 use crate::error::RequestError;
 use crate::id::RequestKey;
 use crate::limits;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::request::{Operation, Reply, Request, Success};
 use crate::shard::clocks;
 use crate::storage::Storage;
@@ -70,11 +70,12 @@ impl<S: Storage> Coordinator<'_, S> {
             return Err(RequestError::NotReady { reason }.into());
         }
         let mut batch = self.batch(seen)?;
-        if is_rewrite && !self.context.has_bug(PlantedBug::RepeatSealedChange) {
+        planted!(self.context.bugs(), RepeatSealedChange, is_rewrite = false);
+        if is_rewrite {
             self.rewrite(&mut batch)?;
         } else {
             self.remove_expired(&mut batch)?;
-            self.apply_all(&mut batch, is_rewrite)?;
+            self.apply_all(&mut batch)?;
         }
         self.store_batch(batch)
     }
@@ -82,7 +83,8 @@ impl<S: Storage> Coordinator<'_, S> {
     /// Returns true if the local store may hold versions that the synced owners have deleted and collected. A change must
     /// not build on them: a counter would carry their increments to a new dot, and an expiry time would delete the key.
     pub(super) fn may_hold_dead_versions(&self) -> bool {
-        !self.context.has_seen_all(self.at()) && !self.context.has_bug(PlantedBug::ChangeFromUnsyncedStore)
+        planted!(self.context.bugs(), ChangeFromUnsyncedStore, return false);
+        !self.context.has_seen_all(self.at())
     }
 
     fn batch(&mut self, seen: Option<&SiblingSet>) -> Result<Batch, RequestError> {
@@ -116,14 +118,15 @@ impl<S: Storage> Coordinator<'_, S> {
         Ok(())
     }
 
-    fn apply_all(&mut self, batch: &mut Batch, is_rewrite: bool) -> Result<(), MintError> {
+    fn apply_all(&mut self, batch: &mut Batch) -> Result<(), MintError> {
         let operation = &*self.operation;
         let requests = iter::once(&operation.request).chain(operation.combined.iter().map(|other| &other.request));
         let changes: Vec<_> = requests.filter_map(|one| Some((one.change()?.clone(), one.request_key()))).collect();
         let mut done: BTreeMap<RequestKey, Dot> = BTreeMap::new();
-        for (key, dot) in batch.draft.committed().requests().filter(|_| !is_rewrite) {
+        for (key, dot) in batch.draft.committed().requests() {
             done.entry(key).or_insert(dot);
         }
+        planted!(self.context.bugs(), RepeatSealedChange, done.retain(|_, _| operation.applied.is_empty()));
         let (mut applied, mut retried) = (Vec::with_capacity(changes.len()), Vec::new());
         let mut rendered = 0;
         for (change, key) in &changes {
@@ -209,9 +212,10 @@ impl<S: Storage> Coordinator<'_, S> {
         // A single node gets a new actor at each start, and no other store continues the runs of its former ones.
         let earlier =
             usable.last_run(|first| first.actor == dot.actor || self.context.decides_alone(self.at().slice()));
-        let run = match (usable.complete_run(fresh), earlier) {
+        let complete = usable.complete_run(fresh);
+        planted!(self.context.bugs(), ContinueRunAfterCrash, complete = complete.or(earlier));
+        let run = match (complete, earlier) {
             (Some(run), _) => run,
-            (None, Some(run)) if self.context.has_bug(PlantedBug::ContinueRunAfterCrash) => run,
             (None, Some(run)) if state.runs() >= limits::COUNTER_RUNS_GROWN && self.has_read_all_owners()? => run,
             _ if state.runs() >= limits::COUNTER_RUNS_MAX => return Err(RequestError::CounterFull.into()),
             _ => dot,
@@ -243,7 +247,7 @@ impl<S: Storage> Coordinator<'_, S> {
     }
 
     fn store_batch(&mut self, mut batch: Batch) -> Result<Minted, MintError> {
-        let (mut set, again) = (batch.commit()?.clone(), batch.minted.is_empty());
+        let (set, again) = (batch.commit()?.clone(), batch.minted.is_empty());
         if !again {
             self.operation.written =
                 batch.minted.iter().map(|(dot, ..)| *dot).filter(|dot| set.contains(*dot)).collect();
@@ -265,9 +269,15 @@ impl<S: Storage> Coordinator<'_, S> {
             self.held = Some(stored.map_err(RequestError::Storage)?);
             batch.minted.into_iter().for_each(|(dot, replaces, key)| self.note_minted(dot, replaces, key));
         }
-        if self.context.has_bug(PlantedBug::SendOnlyChangedParts) {
-            set.bury(|dot| !self.operation.written.contains(&dot));
-        }
+        planted!(
+            self.context.bugs(),
+            SendOnlyChangedParts,
+            set = {
+                let mut set = set;
+                set.bury(|dot| !self.operation.written.contains(&dot));
+                set
+            }
+        );
         Ok(Minted::Fresh(Box::new(Write { set, fresh, seen: VersionVector::new(), again })))
     }
 

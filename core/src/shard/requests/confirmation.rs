@@ -11,7 +11,7 @@ use super::operation::{Confirmation, Stage};
 use super::quorum::{Requirements, RoundKind};
 use crate::causality::{SiblingSet, Timeline};
 use crate::change::{Resolution, Rules};
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::storage::Storage;
 use crate::time::WallTime;
 
@@ -28,9 +28,13 @@ impl<S: Storage> Coordinator<'_, S> {
         let confirmed = match self.operation.confirmation {
             Confirmation::Complete(passed) => passed,
             _ if !has_scopes || context.decides_alone(slice) => now,
-            _ if context.has_bug(PlantedBug::ExpiredCounterIsNotReset) => now,
             _ => WallTime::default(),
         };
+        planted!(
+            context.bugs(),
+            ExpiredCounterIsNotReset,
+            confirmed = if matches!(self.operation.confirmation, Confirmation::Complete(_)) { confirmed } else { now }
+        );
         let confirmed = confirmed.max(context.horizon_of(slice, [set]));
         let resolution = Resolution::of(&self.picture.config.strategies, &self.operation.request.key);
         let now = if has_scopes { set.caught_up(now) } else { now };

@@ -28,7 +28,7 @@ use crate::id::{NodeId, RequestId};
 use crate::limits;
 use crate::message::ShardMessage;
 use crate::node::FromShard;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::request::{Operation, Reply, Request};
 use crate::shard::store::Context;
 use crate::sorted::SortedMap;
@@ -185,12 +185,15 @@ impl<S: Storage> Coordinator<'_, S> {
     /// Returns true if it is safe for two nodes to coordinate the request. Each would apply a change, whatever its
     /// idempotency key.
     fn is_idempotent(&self) -> bool {
+        planted!(self.context.bugs(), HedgeChange, {
+            if let Operation::Change { request_key, .. } = self.operation.request.operation {
+                return request_key.is_some();
+            }
+        });
         match self.operation.request.operation {
             Operation::Get => true,
             Operation::Write { request_key, .. } => request_key.is_some(),
-            Operation::Change { request_key, .. } => {
-                request_key.is_some() && self.context.has_bug(PlantedBug::HedgeChange)
-            }
+            Operation::Change { .. } => false,
         }
     }
 
@@ -230,9 +233,10 @@ impl SharedState {
                 Operation::Write { request_key: Some(_), .. } => Idempotence::Idempotent,
                 Operation::Write { request_key: None, .. } | Operation::Change { .. } => Idempotence::Write,
             },
-            again: hops == RETRANSMISSION && !context.has_bug(PlantedBug::RepeatForward),
+            again: hops == RETRANSMISSION,
             timeout: body.timeout.unwrap_or(limits::TIMEOUT_MAX).min(limits::TIMEOUT_MAX),
         };
+        planted!(context.bugs(), RepeatForward, arrival = Arrival { again: false, ..arrival });
         let reply = match self.forwarded.look_up(arrival, context.effects.now) {
             Lookup::New => return true,
             // Either the request is in flight and will be replied to, or the reply was evicted and the outcome is

@@ -18,7 +18,7 @@ use crate::event::{EventKind, OperationKind};
 use crate::hash::Slice;
 use crate::id::RequestKey;
 use crate::limits;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::request::Operation;
 use crate::shard::store::rows;
 use crate::storage::{Storage, StorageError};
@@ -184,7 +184,8 @@ impl<S: Storage> Coordinator<'_, S> {
         let leaves_expired =
             !replaces_all && rules.has_scopes && !set.is_plain_and_live(rules.now.max(rules.confirmed));
         let has_parts = set.has_parts() || context.is_some_and(|context| context.counter.is_some());
-        if !has_parts && !leaves_expired || self.context.has_bug(PlantedBug::DeletedCounterIsNotReset) {
+        planted!(self.context.bugs(), DeletedCounterIsNotReset, return Ok(Vec::new()));
+        if !has_parts && !leaves_expired {
             return Ok(Vec::new());
         }
         let is_put = self.operation.request.kind() == OperationKind::Put;

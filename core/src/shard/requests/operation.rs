@@ -12,6 +12,7 @@ use crate::config::Replication;
 use crate::error::{RequestError, StandIn};
 use crate::event::{EventId, OperationKind};
 use crate::id::{NodeId, RequestId, Token};
+use crate::planted::{Planted, planted};
 use crate::request::{Operation, Quorum, Request};
 use crate::sorted::SortedMap;
 use crate::time::{Time, WallTime};
@@ -212,11 +213,12 @@ impl Coordination {
     /// A version that this read misses survives as a sibling. Next to a new value that is harmless, so one owner is
     /// enough. But it would outlive a delete or a value with a TTL, so those need a read quorum of owners, as a `404`
     /// does. A change merges with what it misses, so it needs no more responses to read than to write.
-    pub(super) fn needs_to_write(&self, replication: Replication, planted: bool) -> Requirements {
+    pub(super) fn needs_to_write(&self, replication: Replication, bugs: Planted) -> Requirements {
         let votes = replication.r.get();
         let needs = Requirements { votes, primaries: 0, kind: RoundKind::ReadToWrite, sloppy: self.request.sloppy };
+        planted!(bugs, EmptyFallbackVotes, return needs);
         match &self.request.operation {
-            _ if self.context.is_some() || planted => needs,
+            _ if self.context.is_some() => needs,
             Operation::Write { value: Content::Value(_), .. } => Requirements { primaries: 1, ..needs },
             Operation::Change { change, .. } if !change.replace => {
                 let asked = self.request.quorum.map_or(votes, |_| self.needs(replication).votes);

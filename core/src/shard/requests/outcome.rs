@@ -19,7 +19,7 @@ use crate::hash::Position;
 use crate::id::NodeId;
 use crate::message::ShardMessage;
 use crate::node::Picture;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::request::Success;
 use crate::storage::{Storage, StorageError};
 
@@ -42,14 +42,15 @@ impl<S: Storage> Coordinator<'_, S> {
             Stage::Writing { write, .. } => Some(write.set.clone()),
             _ => None,
         };
-        let unmerged = self.context.has_bug(PlantedBug::AnswerWithoutMerging);
         let Some(round) = self.operation.round() else { return };
         let lingered = round.linger_until.take().is_some();
         round.replied = true;
-        let set = written.unwrap_or_else(|| {
-            let one = unmerged.then(|| round.set_of(round.voters().first()?)).flatten();
-            one.cloned().unwrap_or_else(|| round.merged())
-        });
+        planted!(
+            self.context.bugs(),
+            AnswerWithoutMerging,
+            written = written.or_else(|| round.set_of(round.voters().first()?).cloned())
+        );
+        let set = written.unwrap_or_else(|| round.merged());
         self.shared.answered.insert(self.operation.id);
         self.operation.deadline = until;
         if !lingered {

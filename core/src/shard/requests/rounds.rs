@@ -19,7 +19,7 @@ use crate::id::NodeId;
 use crate::layout::LayoutId;
 use crate::message::{Answer, Refusal, ShardMessage};
 use crate::node::FromShard;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::request::Operation;
 use crate::shard::load_queue::Waiter;
 use crate::shard::replica::{ReplicaWrite, RequestHeader};
@@ -44,7 +44,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let needs = match self.operation.request.operation {
             Operation::Get => self.operation.needs(replication),
             Operation::Write { .. } | Operation::Change { .. } => {
-                self.operation.needs_to_write(replication, self.context.has_bug(PlantedBug::EmptyFallbackVotes))
+                self.operation.needs_to_write(replication, self.context.bugs())
             }
         };
         self.begin_round(needs, Stage::Reading);
@@ -87,10 +87,12 @@ impl<S: Storage> Coordinator<'_, S> {
 
     pub(super) fn replicate(&mut self, write: Box<Write>) {
         self.operation.may_be_stored = true;
-        let mut needs = self.operation.needs(self.picture.config.replication);
-        if self.context.has_bug(PlantedBug::AcknowledgeEarly) {
-            needs.votes = needs.votes.saturating_sub(1).max(1);
-        }
+        let needs = self.operation.needs(self.picture.config.replication);
+        planted!(
+            self.context.bugs(),
+            AcknowledgeEarly,
+            needs = Requirements { votes: needs.votes.saturating_sub(1).max(1), ..needs }
+        );
         self.begin_round(needs, |round| Stage::Writing { round, write });
     }
 
@@ -342,8 +344,12 @@ impl<S: Storage> Coordinator<'_, S> {
         let cause = self.operation.cause;
         let Some(round) = self.operation.round() else { return };
         let vacancies = round.vacancies(view, now);
-        let is_planted = || self.context.has_bug(PlantedBug::NoFallbackWhileRebalancing);
-        if vacancies.is_empty() || is_planted() && !view.rings.is_settled(view.at.slice()) {
+        planted!(self.context.bugs(), NoFallbackWhileRebalancing, {
+            if !view.rings.is_settled(view.at.slice()) {
+                return;
+            }
+        });
+        if vacancies.is_empty() {
             return;
         }
         let is_write = round.is_write();

@@ -16,7 +16,7 @@ use crate::id::{Key, NodeId, RequestId};
 use crate::level::Level;
 use crate::limits;
 use crate::message::ShardMessage;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::request::{Operation, Reply, Request};
 use crate::shard::interface::Output;
 use crate::shard::store::Context;
@@ -143,8 +143,10 @@ impl SharedState {
 
 /// Checks that the cluster version supports the request.
 fn check_supported<S: Storage>(context: &Context<S>, origin: &Origin, request: &Request) -> Result<(), RequestError> {
-    let needed = match request.change() {
-        Some(_) if !context.has_bug(PlantedBug::ChangeBeforeUpgrade) => Level::CRDTS,
+    let change = request.change();
+    planted!(context.bugs(), ChangeBeforeUpgrade, change = None);
+    let needed = match change {
+        Some(_) => Level::CRDTS,
         _ if request.ttl().is_some() || request.deadline().is_some() => Level::DEADLINES,
         _ => return Ok(()),
     };

@@ -21,7 +21,7 @@ use crate::hash::{Slice, StableHasher};
 use crate::id::{Key, NodeId, RequestId, TraceId};
 use crate::message::{CollectionMessage, Envelope, Message, ShardMessage};
 use crate::node::{FromShard, NodeEvent, Picture, StartError};
-use crate::planted::{Planted, PlantedBug};
+use crate::planted::{Planted, planted};
 use crate::prefetch::Prefetcher;
 use crate::shard::clocks::Clocks;
 use crate::shard::flow::Flow;
@@ -151,7 +151,8 @@ impl<S: Storage> Context<S> {
         let picture = self.routing();
         let is_reachable = |node: &&NodeId| **node != picture.me && !picture.down.contains(*node);
         let reachable = picture.rings.layout().owners().filter(is_reachable).take(2).count();
-        self.clocks.is_unchecked(self.effects.now, reachable) && !self.has_bug(PlantedBug::TrustOwnClock)
+        planted!(self.bugs(), TrustOwnClock, return false);
+        self.clocks.is_unchecked(self.effects.now, reachable)
     }
 
     /// Returns true if the local clock has run for `collect_after` without a jump, and so may be used to destroy
@@ -216,16 +217,8 @@ impl<S: Storage> Context<S> {
         self.effects.event(|| EventKind::StorageFailed { reason: error.to_string() });
     }
 
-    /// Returns true if this planted bug is enabled.
-    pub(in crate::shard) fn has_bug(&self, bug: PlantedBug) -> bool {
-        self.start.config.has_bug(bug)
-    }
-
     pub(in crate::shard) const fn bugs(&self) -> Planted {
-        Planted(
-            #[cfg(feature = "planted")]
-            self.start.config.planted,
-        )
+        self.start.config.planted_bug()
     }
 
     /// Returns a request id that is unique within this node.

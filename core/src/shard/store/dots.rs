@@ -10,7 +10,7 @@ use crate::hash::{Position, Slice};
 use crate::id::{ActorId, Key};
 use crate::limits;
 use crate::node::FromShard;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::storage::{Batch, Storage, StorageError};
 
 impl<S: Storage> Context<S> {
@@ -33,7 +33,8 @@ impl<S: Storage> Context<S> {
         let issuer = self.issuers.get_mut(slice).expect("requests are routed to the shard of their slice");
         let known = set.context().get(issuer.actor()).max(replaces.get(issuer.actor()));
         let fresh = issuer.next(known.max(sealed))?.forgetting(self.incomplete.get(key).copied().unwrap_or(0));
-        let proposed = self.proposed.get(key).filter(|_| !self.has_bug(PlantedBug::CoverProposedDot));
+        planted!(self.bugs(), CoverProposedDot, return Ok(fresh));
+        let proposed = self.proposed.get(key);
         Ok(proposed.map_or(fresh, |context| fresh.skipping(context.get(fresh.dot().actor))))
     }
 
@@ -83,9 +84,8 @@ impl<S: Storage> Context<S> {
     /// key's history is incomplete. That happens if a proposal times out, the disk rejects the write, or the node no
     /// longer owns the key.
     pub(in crate::shard) fn notice_unstored(&mut self) {
-        let Some((key, _)) = self.unstored.take().filter(|_| !self.has_bug(PlantedBug::RememberRefused)) else {
-            return;
-        };
+        let Some((key, _)) = self.unstored.take() else { return };
+        planted!(self.bugs(), RememberRefused, return);
         let issued = self.issuers[Position::of(&key).slice()].issued();
         self.incomplete.insert(key, issued);
         if self.incomplete.len() > limits::UNSTORED_KEYS_MAX {
@@ -103,7 +103,9 @@ impl<S: Storage> Context<S> {
     /// Compares this store's dots in a peer's set with the local ones. If the peer has more, the store has forgotten
     /// some. Dots below the floor do not count, because the store drops those deliberately.
     pub(in crate::shard) fn observe(&mut self, slice: Slice, key: &Key, held: &SiblingSet, set: &SiblingSet) {
-        if self.unstored.as_ref().is_some_and(|(of, _)| of == key) && !self.has_bug(PlantedBug::ObserveOwnWrite) {
+        let is_unstored = self.unstored.as_ref().is_some_and(|(of, _)| of == key);
+        planted!(self.bugs(), ObserveOwnWrite, is_unstored = false);
+        if is_unstored {
             self.notice_unstored();
         }
         let Some(issuer) = self.issuers.get_mut(slice) else { return };
@@ -117,8 +119,9 @@ impl<S: Storage> Context<S> {
     /// Notifies the control plane if a set contains dots of this store that it has no record of issuing. That means the
     /// store is a stale copy of itself.
     pub(in crate::shard) fn report_forgotten_dots(&mut self, slice: Slice, set: &SiblingSet) {
-        let trusting = self.has_bug(PlantedBug::ReuseDot) || self.has_bug(PlantedBug::TrustOldCopy);
-        let Some(issuer) = self.issuers.get(slice).filter(|_| !trusting) else { return };
+        planted!(self.bugs(), ReuseDot, return);
+        planted!(self.bugs(), TrustOldCopy, return);
+        let Some(issuer) = self.issuers.get(slice) else { return };
         let actor = issuer.actor();
         if set.context().get(actor) > issuer.issued() {
             self.tell(FromShard::Forgotten { actor });

@@ -16,7 +16,7 @@ use crate::event::EventKind;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId};
 use crate::message::{Answer, Refusal};
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::shard::task::Task;
 use crate::storage::{Batch, Page, PageLimit, Seq, Space, Storage, StorageError};
 use crate::wire;
@@ -50,9 +50,7 @@ impl<S: Storage> Context<S> {
             self.effects.event(|| EventKind::HintRefused { key: key.clone(), target: target.clone() });
             return Err(Refusal::HintsFull);
         }
-        if self.has_bug(PlantedBug::ForgetHint) {
-            return Ok(Answer::Written);
-        }
+        planted!(self.bugs(), ForgetHint, return Ok(Answer::Written));
         if rows::merge(&mut hint.set, set).map_err(Refusal::Storage)? {
             self.forget_requests(&mut hint.set);
             let mut batch = Batch::default();

@@ -12,7 +12,7 @@ use crate::causality::{Dot, Floor, SiblingSet};
 use crate::hash::Slice;
 use crate::level::Level;
 use crate::message::CollectionMessage;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::shard::task::Task;
 use crate::storage::{Batch, Seq, Space, Storage};
 use crate::time::WallTime;
@@ -20,9 +20,9 @@ use crate::wire;
 
 impl<S: Storage> Context<S> {
     fn horizon_where(&self, slice: Slice, is_high_enough: impl Fn(&Floor) -> bool) -> WallTime {
-        let is_planted = self.has_bug(PlantedBug::HorizonExpiresNewWrites);
-        let latest = |horizons: &Horizons| horizons.latest(|floor| is_planted || is_high_enough(floor));
-        self.horizons.get(slice).map(latest).unwrap_or_default()
+        let Some(horizons) = self.horizons.get(slice) else { return WallTime::default() };
+        planted!(self.bugs(), HorizonExpiresNewWrites, return horizons.latest(|_| true));
+        horizons.latest(is_high_enough)
     }
 
     /// Returns the horizon for everything below a floor, or the epoch if none has been agreed.

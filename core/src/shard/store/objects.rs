@@ -1,6 +1,5 @@
 //! Reading objects and merging incoming sets into them. It never overwrites an object, and mints no dots.
 
-use alloc::borrow::Cow;
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -12,7 +11,7 @@ use crate::id::Key;
 use crate::level::Level;
 use crate::limits;
 use crate::node::FromShard;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::shard::task::Task;
 use crate::storage::{Batch, PageLimit, Space, Storage, StorageError};
 use crate::time::WallTime;
@@ -175,27 +174,27 @@ impl<S: Storage> Context<S> {
         let slice = Position::of(key).slice();
         let set = self.strip(Position::of(key), &before, set);
         // A write that was just minted here always has dots that the stored set lacks.
-        let is_own = self.unstored.as_ref().is_some_and(|(of, minted)| of == key && set.contains(*minted))
-            && !self.has_bug(PlantedBug::ObserveOwnWrite);
+        let is_own = self.unstored.as_ref().is_some_and(|(of, minted)| of == key && set.contains(*minted));
+        planted!(self.bugs(), ObserveOwnWrite, is_own = false);
         if !set.is_empty() && !is_own {
             self.observe(slice, key, &before, &set);
         }
         self.report_forgotten_dots(slice, &set);
-        let set = if self.has_bug(PlantedBug::ReviveEnded) {
-            let mut revived = set.into_owned();
-            revived.revive(self.wall_now());
-            Cow::Owned(revived)
-        } else {
-            set
-        };
+        planted!(
+            self.bugs(),
+            ReviveEnded,
+            set = {
+                let mut revived = set.into_owned();
+                revived.revive(self.wall_now());
+                alloc::borrow::Cow::Owned(revived)
+            }
+        );
         let mut merged = before.clone();
         // If the key was garbage-collected here, the context that other owners still have is not worth a row.
         if (before.is_empty() && set.is_empty()) || !rows::merge(&mut merged, &set)? {
             return Ok(before);
         }
-        if self.has_bug(PlantedBug::KeepNewest) {
-            merged = merged.collapsed();
-        }
+        planted!(self.bugs(), KeepNewest, merged = merged.collapsed());
         self.drop_deleted_duplicates(&mut merged);
         self.forget_requests(&mut merged);
         self.fold(key, &mut merged);
@@ -215,7 +214,8 @@ impl<S: Storage> Context<S> {
 
     /// Returns true if every node recognises a deleted write by the idempotency key in the delete's context.
     fn has_keys_in_contexts(&self) -> bool {
-        self.routing().rings.layout().level() >= Level::RECOVERY && !self.has_bug(PlantedBug::ContextWithoutKeys)
+        planted!(self.bugs(), ContextWithoutKeys, return false);
+        self.routing().rings.layout().level() >= Level::RECOVERY
     }
 
     /// Encodes the context for a client that has seen these versions of a set.
@@ -285,10 +285,10 @@ impl<S: Storage> Context<S> {
     /// Like [`Self::resolve`], without the context.
     pub(in crate::shard) fn resolve_values(&self, key: &Key, mut set: SiblingSet, now: WallTime) -> SiblingSet {
         self.drop_deleted_duplicates(&mut set);
-        if self.has_bug(PlantedBug::JudgeBeforeNewest) {
+        planted!(self.bugs(), JudgeBeforeNewest, {
             let expired: Vec<_> = set.live().filter(|(_, one)| one.value.is_over(now)).map(|(dot, _)| dot).collect();
             set.bury(|dot| expired.contains(&dot));
-        }
+        });
         set.resolved(now, self.routing().config.strategies.of(key) == Strategy::Lww)
     }
 

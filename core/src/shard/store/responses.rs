@@ -9,7 +9,7 @@ use crate::id::{Key, NodeId, RequestId};
 use crate::layout::LayoutId;
 use crate::message::{Answer, Refusal, ShardMessage};
 use crate::node::FromShard;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::ring::Span;
 use crate::shard::task::Task;
 use crate::storage::{Seq, Storage};
@@ -19,7 +19,9 @@ impl<S: Storage> Context<S> {
     /// collect votes under an older layout after this node has acknowledged the next one.
     pub(in crate::shard) fn check_layout(&mut self, from: &NodeId, named: LayoutId) -> Result<(), Refusal> {
         let rings = &self.routing().rings;
-        if rings.id == named || (self.has_bug(PlantedBug::FenceLate) && rings.knows(named)) {
+        let is_current = rings.id == named;
+        planted!(self.bugs(), FenceLate, is_current = is_current || rings.knows(named));
+        if is_current {
             return Ok(());
         }
         let own = rings.id.version;
@@ -30,7 +32,8 @@ impl<S: Storage> Context<S> {
     /// one.
     pub(in crate::shard) fn check_reading(&mut self, from: &NodeId, slice: Slice, under: u64) -> Result<(), Refusal> {
         let own = self.routing().rings.reads_under(slice);
-        if under >= own || self.has_bug(PlantedBug::FenceLate) {
+        planted!(self.bugs(), FenceLate, return Ok(()));
+        if under >= own {
             return Ok(());
         }
         self.refuse_layout(from, under, own)
@@ -71,7 +74,8 @@ impl<S: Storage> Context<S> {
     ) {
         let slice = Position::of(key).slice();
         let own = *to == self.start.node;
-        match shown.filter(|_| !self.has_bug(PlantedBug::VoteBeforeDurable)) {
+        planted!(self.bugs(), VoteBeforeDurable, shown = None);
+        match shown {
             Some(seq) => {
                 let then = if own {
                     Deferred::Answer { request, result }

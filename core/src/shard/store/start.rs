@@ -6,7 +6,7 @@ use super::rows::{self, bounds, issuer_of, marks_key, read_synced};
 use super::slice_tree::SliceTree;
 use crate::causality::Issuer;
 use crate::node::StartError;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::shard::interface::Start;
 use crate::storage::{PageLimit, Space, Storage, StorageError};
 use crate::time::Time;
@@ -26,9 +26,11 @@ impl Rows {
         let (marks, trees) = (BySlice::new(), BySlice::new());
         let mut rows = Self { issuers, synced, marks, trees, holds_data: false };
         for &slice in &start.slices {
-            let issuer = match storage.get(Space::Meta, rows::lease_key(slice).as_bytes())? {
-                Some(row) if !start.config.has_bug(PlantedBug::ReuseDot) => issuer_of(&row, start.actor)?,
-                _ => Issuer::new(start.actor),
+            let lease = storage.get(Space::Meta, rows::lease_key(slice).as_bytes())?;
+            planted!(start.config.planted_bug(), ReuseDot, lease = None);
+            let issuer = match lease {
+                Some(row) => issuer_of(&row, start.actor)?,
+                None => Issuer::new(start.actor),
             };
             rows.issuers.insert(slice, issuer);
             if let Some(whole) = read_synced(storage, slice, start.actor)? {

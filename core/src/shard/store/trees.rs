@@ -23,7 +23,7 @@ use crate::id::Key;
 use crate::limits;
 use crate::merkle::{Arcs, Sum, Tree, TreeNode};
 use crate::node::FromShard;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::prefetch::POLL_INTERVAL;
 use crate::ring::Span;
 use crate::shard::task::Task;
@@ -169,9 +169,11 @@ impl<S: Storage> Context<S> {
     /// Sums the objects in a range, excluding `key`. Returns `None` if they cannot be read in one page.
     fn sum_of_others(&self, key: &Key, from: &[u8], to: Option<&[u8]>) -> Result<Option<Sum>, StorageError> {
         let page = rows::scan(&self.storage, from, to, PAGE);
-        if self.has_bug(PlantedBug::KeepCorruptRow) && page.as_ref().is_ok_and(|page| page.damaged.contains(key)) {
-            return Err(StorageError::Corrupt("an object of the leaf".into()));
-        }
+        planted!(self.bugs(), KeepCorruptRow, {
+            if page.as_ref().is_ok_and(|page| page.damaged.contains(key)) {
+                return Err(StorageError::Corrupt("an object of the leaf".into()));
+            }
+        });
         let page = match page {
             Err(StorageError::Corrupt(_)) => return Ok(None),
             page => page?,

@@ -9,7 +9,7 @@ use super::job::Job;
 use crate::hash::Slice;
 use crate::id::Key;
 use crate::limits;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::prefetch::POLL_INTERVAL;
 use crate::shard::store::{Context, rows};
 use crate::shard::task::Task;
@@ -69,8 +69,8 @@ impl ExpiryScan {
 
 /// Returns the time by which a value must have expired to be dropped.
 fn long_ago<S: Storage>(context: &Context<S>) -> WallTime {
-    let trusted =
-        if context.has_bug(PlantedBug::ListDroppedValues) { context.wall_now() } else { context.trusted_time() };
+    let trusted = context.trusted_time();
+    planted!(context.bugs(), ListDroppedValues, trusted = context.wall_now());
     trusted.before(context.start.config.repair.collect_after * GRACE_FACTOR)
 }
 

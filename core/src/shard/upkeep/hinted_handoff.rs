@@ -20,7 +20,7 @@ use crate::layout::LayoutId;
 use crate::limits;
 use crate::message::{Answer, Refusal, ShardMessage};
 use crate::node::{FromShard, Picture};
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::prefetch::POLL_INTERVAL;
 use crate::ring::Ring;
 use crate::shard::load_queue::Waiter;
@@ -187,9 +187,11 @@ impl Delivery {
             }
             read => read?,
         };
-        if context.has_bug(PlantedBug::DropEndedHint) && hint.set.is_over(context.wall_now()) {
-            return context.forget_hint(place, row).map(|_| false);
-        }
+        planted!(context.bugs(), DropEndedHint, {
+            if hint.set.is_over(context.wall_now()) {
+                return context.forget_hint(place, row).map(|_| false);
+            }
+        });
         let at = Position::of(&key);
         let list = picture.rings.ring().preference_list(at);
         let is_home =

@@ -23,7 +23,7 @@ use crate::limits;
 use crate::merkle::Sum;
 use crate::message::{Answer, FLOW_CONTROL, Refusal, ShardMessage};
 use crate::node::FromShard;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::prefetch::POLL_INTERVAL;
 use crate::ring::{Ring, Span};
 use crate::shard::replica::RequestHeader;
@@ -176,13 +176,13 @@ impl Leftovers {
         let limit = PageLimit { rows: limits::STEP_WRITES_MAX, bytes: limits::PAGE_BYTES_MAX };
         let mut ranges = unowned_ranges(ring, slice, &picture.me).map(rows::places);
         let mut left = EMPTY_RANGES_MAX;
-        if context.has_bug(PlantedBug::ReadWholeSlice) {
+        planted!(context.bugs(), ReadWholeSlice, {
             let (first, end) = rows::bounds(slice);
             let mut from = first.to_vec();
             while let Some(next) = context.peek_page(&from, end.as_ref().map(|end| &end[..]), limit)?.next {
                 from = next;
             }
-        }
+        });
         while let Some((first, end)) = ranges.find(|(_, end)| end.as_ref().is_none_or(|end| from < &end[..])) {
             let from = from.max(&first);
             if left == 0 {
@@ -193,8 +193,8 @@ impl Leftovers {
             let mut objects = BTreeMap::new();
             for object in page.found {
                 let owners = ring.preference_list(object.at).primaries();
-                let count = if context.has_bug(PlantedBug::DropEarly) { 1 } else { owners.len() };
-                let owners: SortedSet<NodeId> = owners.iter().take(count).cloned().collect();
+                planted!(context.bugs(), DropEarly, owners = owners.get(..1).unwrap_or_default());
+                let owners: SortedSet<NodeId> = owners.iter().cloned().collect();
                 let sum = object.sum();
                 objects.insert((object.at, object.key), (sum, owners));
             }

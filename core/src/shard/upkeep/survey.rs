@@ -25,7 +25,7 @@ use crate::limits;
 use crate::merkle::{Arcs, Sum, TreeNode};
 use crate::message::{ArcDigest, CollectionMessage, Refusal, ShardMessage};
 use crate::node::Picture;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::ring::Span;
 use crate::shard::replica::RequestHeader;
 use crate::shard::store::{Context, rows};
@@ -242,9 +242,8 @@ fn compared_dots<S: Storage>(
     let is_gone = agreed.is_over(context.horizon_of(slice, [&agreed]));
     let hides_nothing =
         |(_, version): (Dot, &Version)| matches!(version.value, Content::Deleted | Content::Part(Part::Expiry(None)));
-    let may_go = bounded.is_over(context.wall_now())
-        && !bounded.live().all(hides_nothing)
-        && !context.has_bug(PlantedBug::CollectPartsEarly);
+    let may_go = bounded.is_over(context.wall_now()) && !bounded.live().all(hides_nothing);
+    planted!(context.bugs(), CollectPartsEarly, may_go = false);
     let has_expiry = bounded.live().any(|(_, version)| matches!(version.value, Content::Part(Part::Expiry(_))));
     let is_compared = |(dot, version): &(Dot, &Version)| match upto.covers(*dot) {
         _ if floor.covers(*dot) && (is_gone || version.value == Content::Deleted) => false,

@@ -18,7 +18,7 @@ use crate::hash::{Position, Slice};
 use crate::id::NodeId;
 use crate::limits;
 use crate::message::{CollectionMessage, ShardMessage};
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::prefetch::POLL_INTERVAL;
 use crate::shard::store::{Collectable, Context, rows};
 use crate::shard::task::Task;
@@ -78,9 +78,11 @@ impl Tombstones {
             return;
         }
         let Ok((upto, horizon)) = self.old_tombstones(context, slice, long_ago) else { return };
-        if context.has_bug(PlantedBug::CollectEarly) {
+        planted!(context.bugs(), CollectEarly, {
             context.adopt_floor(slice, &upto);
-        } else if !upto.is_empty() {
+            return;
+        });
+        if !upto.is_empty() {
             context.ask_for_floor(slice, upto, horizon);
         }
     }
@@ -130,7 +132,7 @@ impl Tombstones {
             return;
         }
         let floor = context.floor(slice);
-        let until = if context.has_bug(PlantedBug::SweepByOwnClock) { context.wall_now() } else { until };
+        planted!(context.bugs(), SweepByOwnClock, until = context.wall_now());
         let mut upto = floor.clone();
         let now = context.effects.now;
         let swept =
@@ -181,10 +183,8 @@ fn sweep_key<S: Storage>(
         Err(StorageError::Corrupt(_)) => return Ok(()),
         read => read?,
     };
-    let horizon = match context.has_bug(PlantedBug::SweepByOwnClock) {
-        true => context.wall_now(),
-        false => context.horizon_of(Position::of(key).slice(), [&set]),
-    };
+    let horizon = context.horizon_of(Position::of(key).slice(), [&set]);
+    planted!(context.bugs(), SweepByOwnClock, horizon = context.wall_now());
     if !set.is_over(horizon) {
         return expired_at.map_or(Ok(()), |at| context.unlist(key, &set, at));
     }

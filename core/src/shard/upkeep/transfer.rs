@@ -35,7 +35,7 @@ use crate::layout::LayoutId;
 use crate::limits;
 use crate::message::{FLOW_CONTROL, Refusal, ShardMessage, TransferPage};
 use crate::node::FromShard;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::prefetch::POLL_INTERVAL;
 use crate::shard::replica::RequestHeader;
 use crate::shard::store::marks::{Marks, SyncMark};
@@ -424,7 +424,8 @@ impl Pulls {
 
 /// Returns the actor of the store that is trusted to have everything it acknowledged: this one.
 fn counted_store<S: Storage>(context: &Context<S>) -> ActorId {
-    if context.has_bug(PlantedBug::DistrustOwnStore) { ActorId(0) } else { context.start.actor }
+    planted!(context.bugs(), DistrustOwnStore, return ActorId(0));
+    context.start.actor
 }
 
 impl Job for Pulls {

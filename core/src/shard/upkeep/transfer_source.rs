@@ -11,7 +11,7 @@ use crate::layout::LayoutId;
 use crate::limits;
 use crate::merkle::Sum;
 use crate::message::{Refusal, ShardMessage, TransferPage};
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::shard::replica::RequestHeader;
 use crate::storage::{PageLimit, Storage};
 
@@ -40,8 +40,8 @@ pub(super) fn serve_pull<S: Storage>(
     let RequestHeader { from, request, layout } = header;
     let result = context.check_layout(from, layout).and_then(|()| {
         let is_needed = is_needed_under(context, slice, wanted.under);
-        let gives =
-            wanted.bare || context.is_synced_under(slice, wanted.under) || context.has_bug(PlantedBug::ReadUnsynced);
+        let gives = wanted.bare || context.is_synced_under(slice, wanted.under);
+        planted!(context.bugs(), ReadUnsynced, gives = true);
         if is_needed && gives { page_for(context, from, slice, &wanted) } else { Err(Refusal::NotSynced) }
     });
     context.send_once_durable(from.clone(), slice, ShardMessage::Pulled { request, result });

@@ -6,7 +6,7 @@ use alloc::collections::VecDeque;
 use bytes::Bytes;
 
 use crate::level::Level;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::raft::Index;
 use crate::storage::{Storage, StorageError};
 use crate::strong::context::Context;
@@ -64,11 +64,8 @@ impl Maintenance {
         }
         let reached = (state.revision, state.dropped);
         let has_progressed = core::mem::replace(&mut self.reached, reached) != reached;
-        if has_progressed && !context.has_bug(PlantedBug::ExpiryWaitsInLine) {
-            self.propose(context, replica)
-        } else {
-            Ok(())
-        }
+        planted!(context.bugs(), ExpiryWaitsInLine, return Ok(()));
+        if has_progressed { self.propose(context, replica) } else { Ok(()) }
     }
 
     /// Drops the commands up to `applied` from `in_flight`. Returns true if there were any.
@@ -83,7 +80,8 @@ impl Maintenance {
     pub(super) fn may_open<S>(&mut self, context: &Context<S>, replica: &mut Replica, was_open: bool) -> bool {
         let Some(known) = context.group().filter(|known| known.id == replica.group()) else { return was_open };
         let is_forced = !known.is_open && known.heir_of.is_some();
-        if !is_forced || context.level() < Level::STRONG_BOUNDS || context.has_bug(PlantedBug::ForceReusesRevisions) {
+        planted!(context.bugs(), ForceReusesRevisions, return true);
+        if !is_forced || context.level() < Level::STRONG_BOUNDS {
             return true;
         }
         if self.advance.is_none() {
@@ -134,8 +132,9 @@ impl Maintenance {
         };
         let is_idle = self.in_flight.is_empty();
         let floor = map.next_floor(storage, clock_ms, history_ms)?;
-        let records_clock = has_deadlines && !context.has_bug(PlantedBug::IdleClockStops);
-        let ticks = (records_clock || map.is_sweeping()) && clock_ms >= map.progress.maintained_ms + TICK_MS;
+        let needs_clock = has_deadlines || map.is_sweeping();
+        planted!(context.bugs(), IdleClockStops, needs_clock = map.is_sweeping());
+        let ticks = needs_clock && clock_ms >= map.progress.maintained_ms + TICK_MS;
         let compacts = floor > map.state.floor || map.has_compaction_backlog(clock_ms);
         if batch.is_empty && !(is_idle && (ticks || compacts)) {
             return Ok(false);
@@ -148,7 +147,8 @@ impl Maintenance {
         let Some(entry) = replica.append(context, action) else { return Ok(false) };
         self.in_flight.push_back((entry.index, batch.before));
         replica.raft.replicate(now);
-        Ok(!batch.is_empty && !context.has_bug(PlantedBug::ExpiryWaitsInLine))
+        planted!(context.bugs(), ExpiryWaitsInLine, return Ok(false));
+        Ok(!batch.is_empty)
     }
 
     /// Returns whether any key may have a TTL.

@@ -9,7 +9,7 @@ use crate::id::{NodeId, SeatId};
 use crate::layout::Layout;
 use crate::level::Level;
 use crate::message::StrongMessage;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::raft::{Index, Payload, Raft, Seats};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::strong::context::Context;
@@ -145,8 +145,8 @@ impl Reconfiguration {
             return Some(seats.with_learner(SeatId(context.rng.u128()), node.clone()));
         }
         let members = self.members(context.now(), raft, layout, &wanted);
-        let follows_live = context.has_bug(PlantedBug::VotersFollowLiveNodes);
-        let target = if follows_live { wanted.len().div_ceil(2) * 2 - 1 } else { layout.voter_count() };
+        let target = layout.voter_count();
+        planted!(context.bugs(), VotersFollowLiveNodes, target = wanted.len().div_ceil(2) * 2 - 1);
         let voters = next_voters(&members, target, wanted.len());
         if seats.voters().map(|(id, _)| id).eq(voters.keys().copied()) {
             return None;
@@ -154,7 +154,8 @@ impl Reconfiguration {
         // A change that cannot be committed would stop all writes.
         let next = seats.towards(voters);
         let can_commit = next.settled().decides(|id| members.iter().any(|member| member.id == id && member.is_up));
-        can_commit.then(|| if context.has_bug(PlantedBug::ChangeAtOnce) { next.settled() } else { next })
+        planted!(context.bugs(), ChangeAtOnce, next = next.settled());
+        can_commit.then_some(next)
     }
 }
 
@@ -174,8 +175,8 @@ pub(in crate::strong) fn notify_if_removed<S>(
     id: SeatId,
 ) -> bool {
     let (group, raft) = (replica.group(), &replica.raft);
-    let is_hasty = context.has_bug(PlantedBug::RemoveBeforeCommit);
-    let committed = if is_hasty { raft.log().last().index } else { raft.commit_index() };
+    let committed = raft.commit_index();
+    planted!(context.bugs(), RemoveBeforeCommit, committed = raft.log().last().index);
     if !replica.leads() || raft.log().seats_from(committed).any(|seats| seats.node(id).is_some()) {
         return false;
     }

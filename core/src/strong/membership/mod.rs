@@ -22,7 +22,7 @@ use self::salvaged::{RETIRED, Salvaged};
 use crate::id::{ActorId, GroupId, SeatId};
 use crate::message::StrongCopy;
 use crate::node::FromShard;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::raft::Index;
 use crate::storage::{Batch, Space, Storage, StorageError};
 use crate::strong::context::Context;
@@ -125,7 +125,8 @@ impl Membership {
 
     /// Notifies the control plane that joining another cluster would lose strong keys or their revision.
     pub(super) fn report_data<S>(&mut self, context: &mut Context<S>) {
-        if self.has_reported_data || context.has_bug(PlantedBug::JoinDropsStrongKeys) {
+        planted!(context.bugs(), JoinDropsStrongKeys, return);
+        if self.has_reported_data {
             return;
         }
         if self.replica.as_ref().is_some_and(Replica::has_data) || self.unreadable.is_some() || self.retired.is_some() {
@@ -160,9 +161,7 @@ impl Membership {
         if self.unreadable.is_none() && self.retired.is_none() {
             self.cleanup.run(context, self.replica.as_ref())?;
         }
-        if let Some(replica) = self.replica_mut().filter(|_| context.has_bug(PlantedBug::CompactAlone)) {
-            replica.compact_alone();
-        }
+        planted!(context.bugs(), CompactAlone, self.replica_mut().into_iter().for_each(Replica::compact_alone));
         Ok(())
     }
 

@@ -7,7 +7,7 @@ use crate::id::{ActorId, GroupId, NodeId, SeatId};
 use crate::level::Level;
 use crate::message::StrongMessage;
 use crate::node::{FromShard, ToShard};
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::raft::{Index, Seats, Term};
 use crate::storage::{Batch, Space, Storage, StorageError};
 use crate::strong::context::Context;
@@ -115,10 +115,12 @@ impl Membership {
         group: GroupId,
         id: SeatId,
     ) -> Result<(), StorageError> {
-        if self.replica.is_none() && context.has_bug(PlantedBug::KeepSeatWithoutLog) {
-            let row = MemberRow { group, seat: Some(id), was_open: true, ..MemberRow::default() };
-            return self.join_group(context, row);
-        }
+        planted!(context.bugs(), KeepSeatWithoutLog, {
+            if self.replica.is_none() {
+                let row = MemberRow { group, seat: Some(id), was_open: true, ..MemberRow::default() };
+                return self.join_group(context, row);
+            }
+        });
         context.send(sender.clone(), StrongMessage::NoSeat { group, seat: id });
         Ok(())
     }

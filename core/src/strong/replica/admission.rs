@@ -12,7 +12,7 @@ use super::quota::{ENTRIES_MAX, Effect, transaction_of};
 use crate::id::SeatId;
 use crate::level::Level;
 use crate::limits;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::raft::Disk;
 use crate::storage::{FreeSpace, Space, Storage};
 use crate::strong::context::Context;
@@ -46,7 +46,7 @@ impl Replica {
     pub(in crate::strong) fn manage_space<S: Storage>(&mut self, context: &Context<S>) -> bool {
         let (now, free) = (context.now(), self.measure_space(context));
         self.drop_stale_snapshot(now, free);
-        self.quotas.limit_full_followers(now, &mut self.raft, context.has_bug(PlantedBug::FullDiskRejectsDeletes));
+        self.quotas.limit_full_followers(now, &mut self.raft, context.bugs());
         if self.is_elected() && self.quotas.should_step_down(now, self.raft.current_term(), free) {
             self.yield_to_free_disk(now);
         }
@@ -81,7 +81,8 @@ impl Replica {
         if !self.is_short_of_space(context) {
             return false;
         }
-        if Effect::of(transaction) == Effect::Adds || context.has_bug(PlantedBug::FullDiskRejectsDeletes) {
+        planted!(context.bugs(), FullDiskRejectsDeletes, return true);
+        if Effect::of(transaction) == Effect::Adds {
             return true;
         }
         match context.storage.free_space() {

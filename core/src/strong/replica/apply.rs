@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use super::Replica;
 use super::log_rows::LOG_BYTES_MAX;
 use crate::limits;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::raft::{Entry, Index, Point};
 use crate::storage::{Batch, Storage, StorageError};
 use crate::strong::context::Context;
@@ -54,7 +54,8 @@ impl Replica {
         if entries.is_empty() {
             return Ok(ApplyOutcome::Idle);
         }
-        let tracks_changes = !self.sending.is_empty() && !context.has_bug(PlantedBug::SnapshotWithoutNews);
+        let tracks_changes = !self.sending.is_empty();
+        planted!(context.bugs(), SnapshotWithoutNews, tracks_changes = false);
         self.map.is_only_replica = self.raft.is_leader() && self.raft.log().seats().is_single();
         let (results, changes) = match self.map.apply(&mut context.storage, &entries, tracks_changes) {
             Ok(applied) => applied,

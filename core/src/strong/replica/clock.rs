@@ -1,7 +1,7 @@
 //! The group's clock, against which TTLs are measured. Each command records it. Between commands, every replica
 //! extrapolates from the moment it applied the last one, so a new leader neither loses that time nor runs ahead.
 
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::raft::{Log, Raft, Term};
 use crate::strong::state_machine::{Command, Map, decode};
 use crate::time::Time;
@@ -36,14 +36,14 @@ impl Clock {
         let logged = *self.logged.get_or_insert_with(|| (last_reading(raft.log()).unwrap_or(applied_ms), now));
         let has_led = self.led == Some(term);
         let begins = leads && !has_led;
-        let forgets = begins && map.bugs.has(PlantedBug::IdleClockStops);
         // A leader that synced to its own commands would lose the time that each takes to commit.
-        if forgets || applied_ms != self.applied_ms && !has_led {
-            self.base = if applied_ms == logged.0 && !forgets { logged } else { (applied_ms, now) };
+        if applied_ms != self.applied_ms && !has_led {
+            self.base = if applied_ms == logged.0 { logged } else { (applied_ms, now) };
         }
         self.applied_ms = applied_ms;
         if begins {
             self.led = Some(term);
+            planted!(map.bugs, IdleClockStops, self.base = (applied_ms, now));
         }
         begins
     }

@@ -36,14 +36,13 @@ use self::repair::Health;
 use self::snapshot::{Pause, Receiving, Sending};
 use crate::id::{GroupId, NodeId, SeatId};
 use crate::message::StrongMessage;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::raft::{Entry, Index, Outgoing, Payload, Point, Raft, Saved, Start};
 use crate::sorted::SortedMap;
 use crate::storage::{Batch, Seq, Space, Storage, StorageError};
 use crate::strong::context::Context;
 use crate::strong::state_machine::{Action, Command, Map, decode, encode};
 use crate::time::Time;
-use crate::transaction::Revision;
 
 /// This store's replica in the Raft group.
 #[derive(Clone, Debug)]
@@ -126,8 +125,8 @@ impl Replica {
     /// Returns whether this member is the leader and has applied an entry of its term, so that it knows what is
     /// committed.
     pub(super) fn leads(&self) -> bool {
-        let skips_no_op = self.map.bugs.has(PlantedBug::ReadBeforeFirstEntry);
-        self.is_elected() && (skips_no_op || self.map.state.applied.term == self.raft.current_term())
+        planted!(self.map.bugs, ReadBeforeFirstEntry, return self.is_elected());
+        self.is_elected() && self.map.state.applied.term == self.raft.current_term()
     }
 
     /// Returns whether clients have written to this replica. After a crash, acknowledged writes may be in the log only.
@@ -231,9 +230,10 @@ impl Replica {
         self.health.intact_peers(&self.raft, now).next().is_some()
     }
 
-    /// Raises the compaction revision outside the log, which is [`PlantedBug::CompactAlone`].
+    /// Raises the compaction revision outside the log. Used only by a planted bug.
+    #[cfg(feature = "planted")]
     pub(super) fn compact_alone(&mut self) {
         let state = &mut self.map.state;
-        state.floor = state.floor.max(Revision(state.revision.0.saturating_sub(20)));
+        state.floor.0 = state.floor.0.max(state.revision.0.saturating_sub(20));
     }
 }

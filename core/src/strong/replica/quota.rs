@@ -3,6 +3,7 @@
 use core::time::Duration;
 
 use crate::id::SeatId;
+use crate::planted::{Planted, planted};
 use crate::raft::{Entry, Index, Log, Raft, Term};
 use crate::sorted::SortedMap;
 use crate::storage::FreeSpace;
@@ -93,10 +94,11 @@ pub(super) struct Quotas {
 
 impl Quotas {
     /// Sets the last entry that each full follower may be sent.
-    pub(super) fn limit_full_followers(&mut self, now: Time, raft: &mut Raft, is_unlimited: bool) {
+    pub(super) fn limit_full_followers(&mut self, now: Time, raft: &mut Raft, bugs: Planted) {
         let mut earlier = core::mem::take(&mut self.followers);
         self.followers = raft.full_followers().map(|id| (id, earlier.remove(&id).unwrap_or_default())).collect();
-        let is_unlimited = is_unlimited || raft.needs_full_follower(now);
+        let is_unlimited = raft.needs_full_follower(now);
+        planted!(bugs, FullDiskRejectsDeletes, is_unlimited = true);
         for (id, quota) in &mut self.followers {
             let upto = if is_unlimited && raft.log().seats().may_vote(*id) {
                 Index(u64::MAX)

@@ -19,7 +19,7 @@ use bytes::Bytes;
 use crate::id::{GroupId, SeatId};
 use crate::limits;
 use crate::message::SnapshotPage;
-use crate::planted::{Planted, PlantedBug};
+use crate::planted::{Planted, planted};
 use crate::storage::{Batch, Page, PageLimit, Space, Storage, StorageError};
 use crate::strong::state_machine::{Change, Generation, corrupt_row, successor, write_row};
 use crate::time::Time;
@@ -64,7 +64,7 @@ pub(super) struct Sending {
     pub(super) is_loading: bool,
     /// The time at which the receiver last stored a page, or the snapshot began.
     progressed_at: Time,
-    is_unbounded: bool,
+    bugs: Planted,
 }
 
 /// A snapshot that is being received.
@@ -102,8 +102,7 @@ fn scanned_bytes(key: &[u8], row: &[u8]) -> usize {
 
 impl Sending {
     pub(super) fn new(id: u64, now: Time, bugs: Planted) -> Self {
-        let is_unbounded = bugs.has(PlantedBug::UnboundedSnapshot);
-        Self { id, sent_at: now, progressed_at: now, is_unbounded, ..Self::default() }
+        Self { id, sent_at: now, progressed_at: now, bugs, ..Self::default() }
     }
 
     pub(super) const fn is(&self, id: u64) -> bool {
@@ -123,12 +122,14 @@ impl Sending {
     /// Returns the bytes by which writes are ahead of the snapshot, or `None` if throttling them would not help.
     pub(super) fn debt(&self, now: Time) -> Option<usize> {
         let progresses = now.since(self.progressed_at) < STALLED_AFTER && !self.has_overflowed;
-        (progresses && !self.is_unbounded).then_some(self.debt)
+        planted!(self.bugs, UnboundedSnapshot, return None);
+        progresses.then_some(self.debt)
     }
 
     /// Returns whether the snapshot cannot complete, or its receiver seems to be gone.
     pub(super) fn is_abandoned(&self, now: Time, is_in_contact: bool) -> bool {
-        self.has_overflowed || self.stalled_for(now) >= abandoned_after(is_in_contact) && !self.is_unbounded
+        planted!(self.bugs, UnboundedSnapshot, return self.has_overflowed);
+        self.has_overflowed || self.stalled_for(now) >= abandoned_after(is_in_contact)
     }
 
     pub(super) fn stalled_for(&self, now: Time) -> Duration {
@@ -161,7 +162,8 @@ impl Sending {
             }
         }
         self.debt = self.debt.min(limits::SNAPSHOT_BUFFER_BYTES_MAX);
-        if self.changed_bytes > limits::SNAPSHOT_BUFFER_BYTES_MAX && !self.is_unbounded {
+        planted!(self.bugs, UnboundedSnapshot, return);
+        if self.changed_bytes > limits::SNAPSHOT_BUFFER_BYTES_MAX {
             (self.changed, self.changed_bytes, self.has_overflowed) = (BTreeMap::new(), 0, true);
         }
     }
@@ -187,16 +189,20 @@ impl Sending {
     ) -> Result<SnapshotPage, StorageError> {
         self.sent_at = now;
         self.is_probed = self.page.is_some();
-        if let Some(page) = self.page.as_ref().filter(|_| self.is_unbounded) {
-            return Ok(page.clone());
-        }
-        if self.is_probed || self.number == 0 && !self.is_unbounded {
+        let sends_probe = self.is_probed || self.number == 0;
+        planted!(
+            self.bugs,
+            UnboundedSnapshot,
+            sends_probe = if let Some(page) = &self.page { return Ok(page.clone()) } else { false }
+        );
+        if sends_probe {
             let number = self.number.saturating_sub(1);
             let empty = SnapshotPage { group, seat, snapshot: self.id, number, rows: Vec::new(), is_last: false };
             self.page.get_or_insert_with(|| empty.clone());
             return Ok(empty);
         }
-        let most = if self.is_unbounded { usize::MAX } else { limits::SNAPSHOT_PAGE_BYTES_MAX };
+        let most = limits::SNAPSHOT_PAGE_BYTES_MAX;
+        planted!(self.bugs, UnboundedSnapshot, most = usize::MAX);
         let scanned = if self.changed_bytes < most { Some(self.scan(storage, generation, is_corrupt)?) } else { None };
         let (mut rows, mut bytes) = (Vec::new(), 0);
         while bytes < most

@@ -10,7 +10,7 @@ use super::snapshot::{Pause, Receiving, Sending, abandoned_after};
 use crate::id::{NodeId, SeatId};
 use crate::level::Level;
 use crate::message::{SnapshotPage, StrongMessage};
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::raft::Index;
 use crate::sorted::SortedSet;
 use crate::storage::{Batch, FreeSpace, Space, Storage, StorageError};
@@ -70,7 +70,9 @@ impl Replica {
             .retain(|id, sending| waiting.contains(id) && !sending.is_abandoned(now, self.raft.is_heard(now, *id)));
         self.pauses.retain(|id, _| waiting.contains(id));
         let is_due = |id: &SeatId| {
-            (self.raft.is_heard(now, *id) || bugs.has(PlantedBug::UnboundedSnapshot))
+            let is_in_contact = self.raft.is_heard(now, *id);
+            planted!(bugs, UnboundedSnapshot, is_in_contact = true);
+            is_in_contact
                 && !full.contains(id)
                 && self.pauses.get(id).is_none_or(|pause| now.since(pause.since) >= pause.duration)
                 && self.sending.get(id).is_none_or(|sending| sending.is_due(now))

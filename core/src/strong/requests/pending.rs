@@ -10,7 +10,7 @@ use super::idempotency_keys::IdempotencyKeys;
 use super::request::{Caller, Number, Request, State, Watch, WatchFormat};
 use crate::level::Level;
 use crate::limits;
-use crate::planted::{Planted, PlantedBug};
+use crate::planted::{Planted, planted};
 use crate::raft::{Index, Point, Term};
 use crate::storage::StorageError;
 use crate::strong::context::Context;
@@ -85,17 +85,17 @@ impl Pending {
     /// Returns whether there is no free slot for this kind of request. Watches have separate slots.
     pub(super) fn is_full(&self, query: &StrongQuery) -> bool {
         let taken = match query {
-            _ if self.bugs.has(PlantedBug::WatchersFillRequests) => self.by_number.len(),
             StrongQuery::Watch { .. } | StrongQuery::Events { .. } => self.watches.len(),
             _ => self.by_number.len() - self.watches.len(),
         };
+        planted!(self.bugs, WatchersFillRequests, taken = self.by_number.len());
         taken >= limits::REQUESTS_MAX
     }
 
     /// Returns whether this is a duplicate of a forwarded request that is still in flight.
     pub(super) fn is_duplicate(&self, caller: &Caller) -> bool {
-        let is_in_flight = caller.origin().is_some_and(|origin| self.forwarded.in_flight.contains(&origin));
-        is_in_flight && !self.bugs.has(PlantedBug::WatchersFillRequests)
+        planted!(self.bugs, WatchersFillRequests, return false);
+        caller.origin().is_some_and(|origin| self.forwarded.in_flight.contains(&origin))
     }
 
     /// Returns the error with which an earlier attempt of a forwarded write was rejected.
@@ -135,8 +135,8 @@ impl Pending {
     /// Registers a watch, and returns its timeout.
     fn add_watch(&mut self, now: Time, number: Number, format: WatchFormat, timeout: Duration) -> Duration {
         let timeout = timeout.min(WATCH_TIMEOUT_MAX);
-        let lingers = self.bugs.has(PlantedBug::WatchersFillRequests);
-        let idle_after = if lingers { timeout * 5 / 6 } else { WATCH_IDLE_AFTER.min(timeout / 3) };
+        let idle_after = WATCH_IDLE_AFTER.min(timeout / 3);
+        planted!(self.bugs, WatchersFillRequests, idle_after = timeout * 5 / 6);
         let (report_at, idle_at) = (now + WATCH_REPORT_AFTER, now + idle_after);
         self.watches.insert(number, Watch { format, report_at, idle_at, is_confirming: false });
         timeout
@@ -234,10 +234,10 @@ impl Pending {
             StrongError::Transaction(_) => !matches!(query, StrongQuery::Run { .. }),
             error => matches!(error, StrongError::Superseded | StrongError::Future { .. }),
         };
+        planted!(self.bugs, RejectAfterForwarding, return error);
+        planted!(self.bugs, RejectRetriedProgram, is_result = is_result || matches!(query, StrongQuery::Run { .. }));
         let unknown = StrongError::NoMajority { write: true };
-        let ignores_others = self.bugs.has(PlantedBug::RejectAfterForwarding)
-            || self.bugs.has(PlantedBug::RejectRetriedProgram) && matches!(query, StrongQuery::Run { .. });
-        if !query.writes() || is_result || error == unknown || ignores_others {
+        if !query.writes() || is_result || error == unknown {
             return error;
         }
         if has_others {
@@ -257,20 +257,20 @@ impl Pending {
         if let (Some(watch), StrongQuery::Watch { range, since }) = (self.watches.get(&number), &request.query) {
             // An idle watch gets a late response, and from earlier releases only at its timeout.
             timeout = timeout * 3 / 4;
-            if !self.bugs.has(PlantedBug::WatchersFillRequests) {
-                retry_at = retry_at + WATCH_IDLE_AFTER;
-            }
+            let delay = WATCH_IDLE_AFTER;
+            planted!(self.bugs, WatchersFillRequests, delay = Duration::ZERO);
+            retry_at = retry_at + delay;
             if let (WatchFormat::Events { values }, Some(since)) = (watch.format, *since)
                 && level >= Level::STRONG_BOUNDS
             {
                 query = StrongQuery::Events { range: range.clone(), since, values };
             }
         }
-        if let (true, StrongQuery::Run { name: Some(name), .. }) =
-            (self.bugs.has(PlantedBug::RepeatProgram), &mut query)
-        {
-            name.id.0 ^= u128::from(request.attempts) << 48;
-        }
+        planted!(self.bugs, RepeatProgram, {
+            if let StrongQuery::Run { name: Some(name), .. } = &mut query {
+                name.id.0 ^= u128::from(request.attempts) << 48;
+            }
+        });
         (request.state, request.attempts) = (State::Forwarded { retry_at }, request.attempts + 1);
         Some(StrongRequest { query, timeout: Some(timeout) })
     }

@@ -15,7 +15,7 @@ use super::key_queues::{Access, Holder, KeyQueues};
 use super::read_set::{KEY_COST_BYTES, ReadSet, Unread};
 use super::request::{Number, State};
 use crate::limits;
-use crate::planted::{Planted, PlantedBug};
+use crate::planted::{Planted, planted};
 use crate::raft::{Index, Term};
 use crate::storage::{Storage, StorageError};
 use crate::strong::context::Context;
@@ -59,23 +59,27 @@ impl Batch {
     /// Returns the conditions under which its effects are applied.
     fn guards(&self, bugs: Planted) -> Vec<Condition> {
         let guard = |(key, version): (&StrongKey, &Option<KeyVersion>)| {
-            let test = match *version {
-                Some(version) if bugs.has(PlantedBug::GuardIgnoresDeadline) => Test::Revision(version.revision),
-                Some(version) => Test::Version(version),
-                None => Test::Exists(false),
-            };
+            let test = version.map_or(Test::Exists(false), Test::Version);
+            planted!(
+                bugs,
+                GuardIgnoresDeadline,
+                test = version.map_or(test, |version| Test::Revision(version.revision))
+            );
             Condition { key: key.clone(), test }
         };
-        self.versions.iter().filter(|_| !bugs.has(PlantedBug::EffectsWithoutGuards)).map(guard).collect()
+        planted!(bugs, EffectsWithoutGuards, return Vec::new());
+        self.versions.iter().map(guard).collect()
     }
 }
 
 /// Returns the keys that a transaction must lock.
 fn written_keys(transaction: &Transaction, bugs: Planted) -> impl Iterator<Item = &StrongKey> {
-    let writes = move |op: &&Op| match op {
-        Op::Get(_) => false,
-        Op::Renew { .. } => !bugs.has(PlantedBug::GuardIgnoresDeadline),
-        Op::Put { .. } | Op::Add { .. } | Op::Delete(_) => true,
+    let writes = move |op: &&Op| {
+        planted!(bugs, GuardIgnoresDeadline, return !matches!(op, Op::Get(_) | Op::Renew { .. }));
+        match op {
+            Op::Get(_) => false,
+            Op::Put { .. } | Op::Add { .. } | Op::Renew { .. } | Op::Delete(_) => true,
+        }
     };
     transaction.ops().filter(writes).map(Op::key)
 }
@@ -118,8 +122,8 @@ impl Programs {
 
 /// Returns the keys that an action locks while it is unapplied.
 pub(super) fn keys_to_lock(action: &Action, bugs: Planted) -> Vec<StrongKey> {
-    let transaction = action.transaction().filter(|_| !bugs.has(PlantedBug::EvaluateBeforeWrites));
-    transaction.into_iter().flat_map(|transaction| written_keys(transaction, bugs)).cloned().collect()
+    planted!(bugs, EvaluateBeforeWrites, return Vec::new());
+    action.transaction().into_iter().flat_map(|transaction| written_keys(transaction, bugs)).cloned().collect()
 }
 
 impl Requests {
@@ -295,9 +299,13 @@ impl Requests {
     /// Ends a batch without an entry. Its first `count` requests fail, and the others are queued again.
     fn reject_batch<S>(&mut self, context: &mut Context<S>, batch: &Batch, count: usize, error: &StrongError) {
         self.programs.bytes -= batch.bytes();
-        if count == 0 || !context.has_bug(PlantedBug::RejectedProgramKeepsKeys) {
-            self.programs.queues.release(batch.versions.keys());
-        }
+        let locked = batch.versions.keys();
+        planted!(
+            context.bugs(),
+            RejectedProgramKeepsKeys,
+            locked = if count == 0 { locked } else { Default::default() }
+        );
+        self.programs.queues.release(locked);
         let (rejected, others) = batch.members.split_at(count);
         rejected.iter().for_each(|member| self.pending.finish(context, member.number, Err(error.clone())));
         others.iter().for_each(|member| self.pending.retry(member.number));

@@ -9,7 +9,7 @@ use core::time::Duration;
 use super::request::Number;
 use crate::id::{NodeId, RequestId};
 use crate::limits;
-use crate::planted::{Planted, PlantedBug};
+use crate::planted::{Planted, planted};
 use crate::raft::{Index, Raft};
 use crate::time::Time;
 
@@ -135,12 +135,16 @@ impl Reads {
 
     /// Drops requests that a change of leader has voided, and reads that have timed out.
     pub(super) fn cancel_stale(&mut self, now: Time, leads: bool, leader_changed: bool) {
-        let drops_slow = self.bugs.has(PlantedBug::ForgetSlowReadIndex);
         self.in_flight.retain_mut(|(kind, at, batch)| {
             let is_void = match kind {
                 ReadIndexRequest::Round(..) => !leads,
-                ReadIndexRequest::Leader(_) => leader_changed || drops_slow && now.since(*at) >= RETRY_AFTER,
+                ReadIndexRequest::Leader(_) => leader_changed,
             };
+            planted!(
+                self.bugs,
+                ForgetSlowReadIndex,
+                is_void = is_void || matches!(kind, ReadIndexRequest::Leader(_)) && now.since(*at) >= RETRY_AFTER
+            );
             if is_void {
                 // Other nodes retry with the next leader themselves.
                 self.new.own.append(&mut batch.own);

@@ -4,7 +4,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use crate::limits;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::storage::{Storage, StorageError};
 use crate::strong::state_machine::Map;
 use crate::transaction::{Item, KeyVersion, Program, Stored, StrongKey};
@@ -72,10 +72,13 @@ impl ReadSet {
             let key = &watched.key;
             let version =
                 read.get(key).map_or_else(|| self.versions[key], |stored| stored.as_ref().map(Stored::version));
-            let revisions = [version, watched.version].map(|version| version.map(|version| version.revision));
-            let ignores_deadline = map.bugs.has(PlantedBug::WatchIgnoresDeadline);
-            has_changed = revisions[0] != revisions[1]
-                || version != watched.version && !ignores_deadline
+            let differs = version != watched.version;
+            planted!(
+                map.bugs,
+                WatchIgnoresDeadline,
+                differs = version.map(|read| read.revision) != watched.version.map(|watched| watched.revision)
+            );
+            has_changed = differs
                 || version.is_none()
                     && map
                         .has_existed_since(storage, watched, &mut self.bytes)

@@ -8,7 +8,7 @@ use super::request::{Number, PAGE, State};
 use crate::id::{NodeId, RequestId};
 use crate::limits;
 use crate::message::StrongMessage;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::raft::Index;
 use crate::storage::{PageLimit, Storage, StorageError};
 use crate::strong::context::Context;
@@ -164,11 +164,12 @@ impl Requests {
                 let made_ms = made_ms()?;
                 let stored =
                     map.get(&context.storage, key, revision)?.filter(|stored| !map.is_expired(stored, made_ms));
-                let own_clock = context.now().as_ms();
-                let uses_own_clock = context.has_bug(PlantedBug::EndByOwnClock);
-                Found::Key(
-                    stored.filter(|stored| !uses_own_clock || stored.deadline_ms.is_none_or(|at| at > own_clock)),
-                )
+                planted!(
+                    context.bugs(),
+                    EndByOwnClock,
+                    stored = stored.filter(|stored| stored.deadline_ms.is_none_or(|at| at > context.now().as_ms()))
+                );
+                Found::Key(stored)
             }
             StrongQuery::List { range, limit, .. } => {
                 let (rows, made_ms) = ((*limit).clamp(1, PAGE.rows), made_ms()?);

@@ -11,11 +11,10 @@ use super::request::{Caller, Number, Request, State};
 use crate::id::RequestId;
 use crate::level::Level;
 use crate::message::StrongMessage;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::storage::{Storage, StorageError};
 use crate::strong::context::Context;
 use crate::strong::replica::Replica;
-use crate::strong::state_machine::Events;
 use crate::transaction::{
     Found, StrongAnswer, StrongError, StrongQuery, StrongReply, StrongRequest, Test, check_key_count,
 };
@@ -144,17 +143,20 @@ impl Requests {
     pub(in crate::strong) fn time_out<S>(
         &mut self,
         context: &mut Context<S>,
-        replica: Option<&Replica>,
+        _replica: Option<&Replica>,
         number: Number,
     ) {
         let Some(request) = self.pending.get(number) else { return };
-        let error = match (&request.state, &request.query) {
-            (State::Forwarded { .. }, &StrongQuery::Watch { since: Some(since), .. })
-                if context.has_bug(PlantedBug::WatchWithoutLeader) =>
+        planted!(context.bugs(), WatchWithoutLeader, {
+            if let (State::Forwarded { .. }, &StrongQuery::Watch { since: Some(since), .. }) =
+                (&request.state, &request.query)
             {
-                let clock_ms = replica.map_or(0, |replica| replica.clock_ms(context.now()));
-                return self.pending.finish_watch(context, number, clock_ms, Events::none(since));
+                let clock_ms = _replica.map_or(0, |replica| replica.clock_ms(context.now()));
+                let events = crate::strong::state_machine::Events::none(since);
+                return self.pending.finish_watch(context, number, clock_ms, events);
             }
+        });
+        let error = match (&request.state, &request.query) {
             (State::New, _) if let Some(closed) = NotReady::of(context.layout()) => closed.error(),
             (_, query) => StrongError::NoMajority { write: query.writes() },
         };

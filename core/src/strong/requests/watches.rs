@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 
 use super::Requests;
 use super::request::{Number, PAGE, Request, State, Watch, WatchFormat};
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::storage::{Storage, StorageError};
 use crate::strong::context::Context;
 use crate::strong::replica::Replica;
@@ -43,7 +43,8 @@ impl Requests {
             self.pending.watching().filter(|(_, since)| *since < last).map(|(number, _)| number).collect();
         let served = behind.partition_point(|number| *number <= self.watches.served_last);
         behind.rotate_left(served);
-        self.watches.has_backlog = behind.len() > PAGES_MAX && catches_up_eagerly(context);
+        self.watches.has_backlog = behind.len() > PAGES_MAX;
+        planted!(context.bugs(), WatchCatchesUpSlowly, self.watches.has_backlog = false);
         for number in behind.into_iter().take(PAGES_MAX) {
             self.watches.served_last = number;
             if let Err(error) = self.read_changes(context, replica, number) {
@@ -65,20 +66,29 @@ impl Requests {
             watching.into_iter().for_each(|(number, _)| self.pending.postpone(number));
             return Ok(());
         };
-        if catches_up_eagerly(context) {
-            self.advance_watches(context, replica)?;
-        }
+        planted!(context.bugs(), WatchCatchesUpSlowly, {
+            self.confirm_idle_watches(context, replica);
+            return Ok(());
+        });
+        self.advance_watches(context, replica)?;
+        self.confirm_idle_watches(context, replica);
+        Ok(())
+    }
+
+    /// Starts a read for each idle watch, to confirm that there is still a leader.
+    fn confirm_idle_watches<S>(&mut self, context: &mut Context<S>, _replica: &Replica) {
         let now = context.now();
         let is_idle =
             |(number, _): &(Number, Revision)| self.pending.watch(*number).is_some_and(|watch| now >= watch.idle_at);
-        for (number, since) in self.pending.watching().filter(is_idle).collect::<Vec<_>>() {
-            if context.has_bug(PlantedBug::WatchWithoutLeader) {
-                self.pending.finish_watch(context, number, replica.clock_ms(now), Events::none(since));
-            } else if self.pending.begin_confirming(number) {
+        for (number, _since) in self.pending.watching().filter(is_idle).collect::<Vec<_>>() {
+            planted!(context.bugs(), WatchWithoutLeader, {
+                self.pending.finish_watch(context, number, _replica.clock_ms(now), Events::none(_since));
+                continue;
+            });
+            if self.pending.begin_confirming(number) {
                 self.reads.add(number);
             }
         }
-        Ok(())
     }
 
     /// Checks for changes when a watch starts on this replica, or when the read that confirms its leader completes.
@@ -131,13 +141,10 @@ impl Requests {
         let reports = format != WatchFormat::Changes && (page.upto >= last || now >= report_at);
         if reports || !page.changes.is_empty() {
             self.pending.finish_watch(context, number, replica.clock_ms(now), page);
-        } else if page.upto < last && catches_up_eagerly(context) {
+        } else if page.upto < last {
+            planted!(context.bugs(), WatchCatchesUpSlowly, return Ok(()));
             self.watches.has_backlog = true;
         }
         Ok(())
     }
-}
-
-fn catches_up_eagerly<S>(context: &Context<S>) -> bool {
-    !context.has_bug(PlantedBug::WatchCatchesUpSlowly)
 }

@@ -8,7 +8,7 @@ use super::idempotency::Idempotent;
 use super::map::Map;
 use super::rows::rows;
 use super::write_buffer::WriteBuffer;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::storage::{Space, Storage, StorageError};
 use crate::transaction::{Done, Op, Outcome, Revision, Stored, Transaction, Watched};
 
@@ -68,9 +68,7 @@ impl Map {
         if !(self.state.floor..=self.state.revision).contains(at) {
             return Ok(true);
         }
-        if self.bugs.has(PlantedBug::WatchMissesDeletion) {
-            return Ok(false);
-        }
+        planted!(self.bugs, WatchMissesDeletion, return Ok(false));
         // The first row may be a value that had expired before the read, and was removed after it.
         let [from, to] = [at.next(), Revision(u64::MAX)].map(|until| self.generation.past(key, until));
         let past = storage.scan(Space::Strong, &from, Some(&to), rows(2))?.rows;

@@ -13,7 +13,7 @@ use super::revision::Touched;
 use super::rows::{Table, number, rows, successor, within_table};
 use super::write_buffer::{Before, WriteBuffer};
 use crate::limits;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::sorted::SortedMap;
 use crate::storage::{Space, Storage, StorageError};
 use crate::transaction::{Revision, Stored, StrongKey};
@@ -45,9 +45,8 @@ fn parse(row: &Bytes) -> Result<(u64, StrongKey), StorageError> {
 impl Map {
     /// Returns whether a key has expired at this time of the group's clock, although its row still exists.
     pub(in crate::strong) fn is_expired(&self, stored: &Stored, clock_ms: u64) -> bool {
-        self.is_bounded
-            && stored.deadline_ms.is_some_and(|deadline_ms| deadline_ms <= clock_ms)
-            && !self.bugs.has(PlantedBug::ExpiryWaitsInLine)
+        planted!(self.bugs, ExpiryWaitsInLine, return false);
+        self.is_bounded && stored.deadline_ms.is_some_and(|deadline_ms| deadline_ms <= clock_ms)
     }
 
     /// Returns whether a read at the last revision sees a stored key.
@@ -124,8 +123,8 @@ impl Map {
         from: &Bytes,
         clock_ms: u64,
     ) -> Result<ExpiryBatch, StorageError> {
-        let cursor = from.max(&self.progress.expiry_cursor);
-        let cursor: &[u8] = if self.bugs.has(PlantedBug::ScanExpiryFromStart) { &[] } else { cursor };
+        let cursor = &from.max(&self.progress.expiry_cursor)[..];
+        planted!(self.bugs, ScanExpiryFromStart, cursor = &[]);
         let mut batch = ExpiryBatch { before: position_after(clock_ms), is_empty: true };
         if *cursor >= *batch.before {
             return Ok(batch);

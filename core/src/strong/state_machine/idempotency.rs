@@ -11,7 +11,7 @@ use super::map::Map;
 use super::transaction::returned_bytes;
 use super::write_buffer::WriteBuffer;
 use crate::limits;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::storage::{Storage, StorageError};
 use crate::transaction::{Outcome, StrongKey, Transaction, TransactionError, TransactionName};
 
@@ -103,12 +103,12 @@ impl Map {
         let results_bytes = suffix.map_or(0, |suffix| suffix.results_bytes);
         let recorded = suffix.and_then(|suffix| suffix.fingerprint);
         let is_other = recorded.zip(fingerprint).is_some_and(|(recorded, given)| recorded != given);
-        let result = match last.filter(|last| last.number >= name.number && !self.bugs.has(PlantedBug::RetryTwice)) {
+        planted!(self.bugs, ReplayOtherRequest, is_other = false);
+        planted!(self.bugs, RetryTwice, last = None);
+        let result = match last.filter(|last| last.number >= name.number) {
             None => None,
             Some(last) if last.number > name.number => Some(Applied::Superseded),
-            Some(_) if is_other && !self.bugs.has(PlantedBug::ReplayOtherRequest) => {
-                Some(Applied::Outcome(Err(TransactionError::NameReused)))
-            }
+            Some(_) if is_other => Some(Applied::Outcome(Err(TransactionError::NameReused))),
             Some(_) if suffix.is_some_and(|suffix| suffix.is_forgotten) => Some(Applied::Forgotten),
             Some(_) if self.is_bounded && is_read => None,
             Some(IdempotencyRow { mut outcome, .. }) => {

@@ -6,7 +6,7 @@ use super::map::Map;
 use super::revision::Touched;
 use super::write_buffer::{Before, WriteBuffer};
 use crate::limits;
-use crate::planted::PlantedBug;
+use crate::planted::planted;
 use crate::sorted::SortedMap;
 use crate::storage::{Storage, StorageError};
 use crate::transaction::{
@@ -79,7 +79,8 @@ impl Map {
     }
 
     fn has_budget(&self) -> bool {
-        self.is_bounded && !self.bugs.has(PlantedBug::UnboundedTransaction)
+        planted!(self.bugs, UnboundedTransaction, return false);
+        self.is_bounded
     }
 
     /// Reads the keys of the conditions, then those of the selected branch. Also returns whether all conditions hold.

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use super::program::{KeyVersion, Program, Watched, check_bytes};
 use super::{Op, Stored, StrongError, StrongKey, TransactionError};
 use crate::limits;
-use crate::planted::{Planted, PlantedBug};
+use crate::planted::{Planted, planted};
 use crate::time::WallTime;
 use crate::value::Value;
 
@@ -199,7 +199,9 @@ impl Effects {
         let mut ops = Vec::with_capacity(self.changes.len());
         for (key, Change { item, was_deleted, was_put }) in &self.changes {
             // A key that was created and deleted must leave a trace, for the programs that watch it.
-            if item.is_none() && read.get(key) == Some(&None) && !bugs.has(PlantedBug::BatchHidesCreation) {
+            let is_transient = item.is_none() && read.get(key) == Some(&None);
+            planted!(bugs, BatchHidesCreation, is_transient = false);
+            if is_transient {
                 ops.push(Op::Put { key: key.clone(), value: Value::json("null"), ttl_ms: None });
             }
             if *was_deleted {

@@ -556,7 +556,7 @@ impl Host {
     /// With `blind_leaders`, makes the Raft member assume that it is still the leader.
     fn blind_leader(&mut self) {
         let strong = self.process.as_mut().and_then(|process| process.strong.as_mut());
-        strong.filter(|_| self.has_blind_leaders).into_iter().for_each(|strong| strong.trust_itself());
+        strong.filter(|_| self.has_blind_leaders).into_iter().for_each(|strong| strong.forge_quorum());
     }
 
     /// Makes the Raft member start an election immediately, as in a leadership transfer.
