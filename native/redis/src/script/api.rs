@@ -75,7 +75,6 @@ pub(super) fn install(redis: &Library<'_>) -> mlua::Result<()> {
     // As in Redis outside a debugging session.
     redis.add("debug", |_| Ok(()))?;
     redis.add("breakpoint", |_| Ok(false))?;
-    redis.add("acl_check_cmd", |call| call.unsupported("redis.acl_check_cmd is not available"))?;
     // The effects of a script are always replicated.
     redis.add("replicate_commands", |_| Ok(true))?;
     redis.add("set_repl", |call| {

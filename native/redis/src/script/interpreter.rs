@@ -190,7 +190,6 @@ fn install_internal(internal: &Library<'_>, is_modified: Rc<Cell<bool>>) -> mlua
     internal.add("lacks_library", |call| {
         call.unsupported("the libraries cmsgpack and struct are not available: use cjson or the string functions")
     })?;
-    internal.add("lacks_dump", |call| call.unsupported("string.dump is not available"))?;
     internal.add("on_error", |call| {
         call.context.error_position.set(native::position(call.lua, true));
         Ok(call.value(1).clone())

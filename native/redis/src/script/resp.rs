@@ -2,11 +2,11 @@
 
 use mlua::{Lua, Table, Value};
 
-use super::budget::Limit;
 use super::native::{Context, as_number, field};
+use crate::error::Error;
 use crate::reply::{Protocol, Reply, bulk, header};
 
-/// Most levels of tables in a script's result. A deeper table, as in a cycle, aborts the script.
+/// Most levels of tables in a script's result. A deeper table, as in a cycle, becomes an error.
 const DEPTH_MAX: usize = 128;
 
 /// Converts the response of a command, which `input` starts with, to a Lua value.
@@ -79,7 +79,7 @@ impl Encoder<'_> {
             }
             (Value::Boolean(true), _) => self.reply(&Reply::Integer(1)),
             (Value::Table(_), _) if depth == DEPTH_MAX => {
-                return Err(self.context.budget.exceed(Limit::Unsupported("the script's result is nested too deeply")));
+                self.reply(&Reply::Error(Error::fixed("ERR reached lua stack limit")));
             }
             (Value::Table(table), _) => self.table(table, depth + 1)?,
             _ => self.reply(&Reply::Nil),

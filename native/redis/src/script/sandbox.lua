@@ -16,7 +16,7 @@ for _, name in ipairs({
 }) do
   globals[name] = _G[name]
 end
-string.dump = internal.lacks_dump
+string.dump = nil
 
 -- Errors. Once a limit is exceeded, every call raises an error, so catching it does not help.
 

@@ -22,7 +22,7 @@ fn results_are_converted_for_each_protocol() {
         ("return {map = {k = {}}}", "*2 $1 k *0", "%1 $1 k *0"),
         ("return {set = {k = 1}}", "*1 $1 k", "~1 $1 k"),
         ("return setmetatable({}, {__index = error})", "*0", "*0"),
-        ("local t = {} t[1] = t return t", "-ERR …nested too deeply", "-ERR …nested too deeply"),
+        ("local t = {} t[1] = t return t", "*1 *1 …-ERR reached lua stack limit", "*1 …"),
     ];
     check(Resp2, &cases.map(|(script, expected, _)| (script, expected)));
     check(Resp3, &cases.map(|(script, _, expected)| (script, expected)));

@@ -10,7 +10,7 @@ fn the_host_is_out_of_reach() {
         check(Resp2, &scripts.each_ref().map(|script| (script.as_str(), "-ERR …nonexistent global variable")));
     }
     let cases = [
-        ("return ('').dump(function() end)", "-ERR string.dump is not available…"),
+        ("return {string.dump == nil, ('').dump == nil}", "*2 :1 :1"),
         ("\x1bLuaQ", "-ERR Error compiling script…binary"),
         ("return select(2, loadstring('\\27LuaQ'))", "$…binary"),
         ("local code = {'LuaQ', '\\27'} return select(2, load(function() return table.remove(code) end))", "$…binary"),
