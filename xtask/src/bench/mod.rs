@@ -1,13 +1,15 @@
 //! `cargo xtask bench`: runs `quorate bench` against three local release nodes and, in the same run, against a bare
 //! quorum. Every ratio therefore compares figures taken under the same conditions.
 //!
-//! There is no pass or fail: it prints a table and the machine's load average.
+//! There is no pass or fail: it prints a table and the machine's load average. `--publish` writes the results into the
+//! manual.
 
 #[cfg(unix)]
 pub(super) mod bare_quorum;
 mod load;
 mod parts;
 mod profile;
+mod publish;
 mod table;
 
 use std::path::{Path, PathBuf};
@@ -28,11 +30,16 @@ const TRAINING_LENGTH: &str = "3s";
 
 #[derive(Args)]
 pub(crate) struct Options {
+    /// Regenerate the tables of docs/performance.md and README.md from the plain release build; takes about ten minutes,
+    /// in 3 rounds of 2s by default, and needs etcd and Redis
+    #[arg(long, conflicts_with_all = ["parts", "nodes", "profile"])]
+    publish: bool,
     /// Duration of each measurement
-    #[arg(long = "for", default_value = "10s", value_name = "DURATION")]
+    #[arg(long = "for", default_value = "10s", default_value_if("publish", "true", "2s"), value_name = "DURATION")]
     length: String,
     /// Number of times that each comparison is measured; the table shows the medians
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=100))]
+    #[arg(default_value_if("publish", "true", "3"))]
     rounds: u32,
     /// A release binary to measure, for example an older one [default: build it from this repository]
     #[arg(long, value_name = "PATH")]
@@ -64,6 +71,8 @@ enum Part {
     Installed,
     /// Three nodes with one million and ten million keys each, and a replacement node; takes twenty minutes
     Scale,
+    /// Both storage engines with more data than their caches hold, with and without the page cache; takes minutes
+    Engines,
     /// Three nodes, then etcd and Redis, which must be installed
     Others,
     /// Strong keys on three nodes, then etcd, which must be installed
@@ -105,52 +114,30 @@ pub(crate) fn run(
     options: &Options,
     release: impl FnOnce(&mut Progress) -> Result<PathBuf>,
 ) -> Result<()> {
-    let binary = server::given_or(options.binary.as_ref(), || match options.plain {
+    let binary = server::given_or(options.binary.as_ref(), || match options.plain || options.publish {
         true => plain_build(workspace, progress),
         false => release(progress),
     })?;
-    let bare = match &options.bare {
-        Some(bare) => bare.clone(),
-        None if options.parts.iter().any(|part| matches!(part, Part::Speed | Part::Installed | Part::Sizes)) => {
-            server::release_example(workspace, progress, "bare_quorum")?
-        }
-        None => PathBuf::new(),
+    let runs_any = |parts: &[Part]| options.publish || parts.iter().any(|part| options.parts.contains(part));
+    let bare =
+        server::given_or(options.bare.as_ref(), || match runs_any(&[Part::Speed, Part::Installed, Part::Sizes]) {
+            true => server::release_example(workspace, progress, "bare_quorum"),
+            false => Ok(PathBuf::new()),
+        })?;
+    let other_client = match runs_any(&[Part::Others, Part::Strong, Part::Redis]) {
+        true => server::other_stores_client(workspace, progress)?,
+        false => PathBuf::new(),
     };
     let interrupted = interruption()?;
     // One directory per process, so that concurrent runs do not delete each other's data.
     let data = workspace.target().join(format!("bench-{}", std::process::id()));
     let before = usage::load_average()?;
     let mut run = Run::new(binary, bare, data, options, &interrupted);
-    let measured = options.parts.iter().try_for_each(|part| match part {
-        Part::Speed => run.speed(progress),
-        Part::Installed => run.installed(progress),
-        Part::Scale => run.scale(progress),
-        Part::Others => {
-            let program = server::other_stores_client(workspace, progress)?;
-            run.others(progress, &program)
-        }
-        Part::Strong => {
-            let program = server::other_stores_client(workspace, progress)?;
-            run.strong(progress, &program)
-        }
-        Part::Redis => {
-            let program = server::other_stores_client(workspace, progress)?;
-            run.redis(progress, &program)
-        }
-        Part::Leaders => run.leaders(progress),
-        Part::Newcomer => run.newcomer(progress),
-        Part::Memory => run.memory(progress),
-        Part::History => run.history(progress),
-        Part::Sizes => run.sizes(progress),
-        Part::Growth => run.growth(progress, &options.nodes),
-        Part::Batches => run.batches(progress),
-        Part::Values => run.values(progress),
-        Part::Ends => run.ends(progress),
-        Part::Loss => run.loss(progress),
-        Part::Watched => run.watched(progress),
-        Part::Health => run.health(progress),
-        Part::Million => run.million(progress),
-    });
+    let mut measure = |run: &mut Run<'_>, part| measure(run, progress, part, &other_client, &options.nodes);
+    let measured = match options.publish {
+        true => publish::run(workspace.root(), options, &mut run, measure),
+        false => options.parts.iter().try_for_each(|part| measure(&mut run, *part)),
+    };
     directory::remove(&run.data)?;
     // Print the results so far, even after a failure.
     if !run.rows.is_empty() {
@@ -160,6 +147,31 @@ pub(crate) fn run(
     let (after, cores) = (usage::load_average()?, std::thread::available_parallelism()?);
     println!("{} each; {cores} CPUs, load average {before} before and {after} after", options.length);
     measured
+}
+
+fn measure(run: &mut Run<'_>, progress: &mut Progress, part: Part, other_client: &Path, nodes: &[u16]) -> Result<()> {
+    match part {
+        Part::Speed => run.speed(progress),
+        Part::Installed => run.installed(progress),
+        Part::Scale => run.scale(progress),
+        Part::Engines => run.engines(progress),
+        Part::Others => run.others(progress, other_client),
+        Part::Strong => run.strong(progress, other_client),
+        Part::Redis => run.redis(progress, other_client),
+        Part::Leaders => run.leaders(progress),
+        Part::Newcomer => run.newcomer(progress),
+        Part::Memory => run.memory(progress),
+        Part::History => run.history(progress),
+        Part::Sizes => run.sizes(progress),
+        Part::Growth => run.growth(progress, nodes),
+        Part::Batches => run.batches(progress),
+        Part::Values => run.values(progress),
+        Part::Ends => run.ends(progress),
+        Part::Loss => run.loss(progress),
+        Part::Watched => run.watched(progress),
+        Part::Health => run.health(progress),
+        Part::Million => run.million(progress),
+    }
 }
 
 /// Builds the server with the settings of the bare quorum, and without the web UI.
@@ -176,6 +188,7 @@ pub(crate) fn train_pgo(workspace: &Workspace, progress: &mut Progress, binary: 
     directory::remove(&data)?;
     let length = TRAINING_LENGTH.into();
     let options = Options {
+        publish: false,
         length,
         rounds: 1,
         binary: None,

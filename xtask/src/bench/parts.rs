@@ -3,6 +3,7 @@
 mod batches;
 mod catch_up;
 mod counters;
+mod engines;
 mod expiry;
 mod growth;
 mod health;
@@ -49,6 +50,10 @@ const VALUE_BYTES: u32 = 100;
 const WRITES: &[&str] = &["--read-share=0"];
 const BLIND: &[&str] = &["--read-share=0", "--blind"];
 const READS: &[&str] = &["--read-share=1"];
+/// Loads on keys that exist already. Preloading would take longer than a short measurement.
+const OVERWRITES: &[&str] = &["--read-share=0", "--blind", "--no-preload"];
+const REREADS: &[&str] = &["--read-share=1", "--blind", "--no-preload"];
+const STEADY: &[&str] = &["--read-share=0.5", "--rate=1000", "--blind", "--no-preload"];
 const STRONG_WRITES: &[&str] = &["--read-share=0", "--strong", "--direct"];
 const STRONG_READS: &[&str] = &["--read-share=1", "--strong"];
 const OPEN: &[&str] = &["--read-share=0.5", "--rate=1000"];
@@ -60,13 +65,15 @@ const KILLED_AFTER_SECONDS: usize = 5;
 const LOSS_LENGTH: &str = "10s";
 
 pub(super) struct Run<'a> {
-    binary: PathBuf,
+    pub(super) binary: PathBuf,
     bare: PathBuf,
     pub(super) data: PathBuf,
     length: &'a str,
     /// The number of times that each workload is measured.
     rounds: u32,
     is_profiled: bool,
+    /// True if the parts measure only what the manual shows, which keeps `--publish` short.
+    is_brief: bool,
     interrupted: &'a Receiver<()>,
     pub(super) rows: Vec<Row>,
     /// Results that are printed below the table.
@@ -89,7 +96,7 @@ impl<'a> Run<'a> {
     ) -> Self {
         let Options { length, rounds, profile: is_profiled, .. } = options;
         let (rounds, is_profiled, rows, remarks) = (*rounds, *is_profiled, Vec::new(), Vec::new());
-        Self { binary, bare, data, length, rounds, is_profiled, interrupted, rows, remarks }
+        Self { binary, bare, data, length, rounds, is_profiled, is_brief: options.publish, interrupted, rows, remarks }
     }
 
     /// Kills one of three nodes under load. The client does not retry, and stops using an endpoint that fails.

@@ -52,6 +52,27 @@ impl Row {
         (!ratios.is_empty()).then(|| median(ratios))
     }
 
+    /// Formats the median throughput, p50 and p99 latency, and CPU time.
+    pub(super) fn cells(&self) -> [String; 4] {
+        let latency = |index: usize| format!("{:.1}", self.median(|figures| figures.latencies_us[index] as f64) / 1e3);
+        let (speed, cpu) = (self.median(|figures| figures.per_second), self.median(|figures| figures.cpu_us));
+        [grouped(speed), latency(0), latency(1), grouped(cpu)]
+    }
+
+    /// Formats the throughput, p99 latency and CPU time as multiples of the baseline's, if there is one.
+    pub(super) fn ratio_cells(&self) -> Option<[String; 3]> {
+        let ratio = |of: fn(&Figures) -> f64| self.ratio(of).map(|ratio| format!("{ratio:.2}×"));
+        Some([
+            ratio(|figures| figures.per_second)?,
+            ratio(|figures| figures.p99_us() as f64)?,
+            ratio(|figures| figures.cpu_us)?,
+        ])
+    }
+
+    pub(super) fn failed(&self) -> u64 {
+        self.rounds.iter().map(|figures| figures.failed).sum()
+    }
+
     fn text(&self) -> String {
         let latency =
             |index: usize| format!("{:.2} ms", self.median(|figures| figures.latencies_us[index] as f64) / 1e3);
@@ -63,12 +84,19 @@ impl Row {
             latency(0),
             latency(1),
             latency(2),
-            self.rounds.iter().map(|figures| figures.failed).sum::<u64>(),
+            self.failed(),
             format!("{:.0} us", self.median(|figures| figures.cpu_us)),
             ratio(|figures| figures.per_second),
             ratio(|figures| figures.cpu_us),
         )
     }
+}
+
+/// Rounds a number, and separates its thousands with commas.
+pub(super) fn grouped(number: f64) -> String {
+    let mut text = format!("{number:.0}");
+    (1..text.len()).rev().skip(2).step_by(3).for_each(|at| text.insert(at, ','));
+    text
 }
 
 /// Returns the median. For an even count, this is the mean of the two middle values.
@@ -100,6 +128,11 @@ mod tests {
             "writes": {"p50_us": 1_500, "p99_us": 9_000, "p99_9_us": 12_000},
         });
         Figures::of(&client, Duration::from_micros(cpu_us * 1_000)).expect("figures")
+    }
+
+    #[test]
+    fn thousands_are_separated() {
+        assert_eq!([7.0, 999.4, 999.6, 1_234_567.0].map(grouped), ["7", "999", "1,000", "1,234,567"]);
     }
 
     #[test]

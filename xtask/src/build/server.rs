@@ -7,7 +7,6 @@ use std::process::Command;
 
 use anyhow::{Context, Result};
 
-use crate::build::page::{self, Quality};
 use crate::support::progress::Progress;
 use crate::support::workspace::Workspace;
 use crate::support::{command, tools};
@@ -80,17 +79,12 @@ pub(crate) fn static_for_dev(workspace: &Workspace, progress: &mut Progress) -> 
     Ok(workspace.target().join(target).join("debug/quorate"))
 }
 
-/// Builds an example of the server's package with the release profile.
+/// Builds an example of the server's package with the release profile, and without the web UI.
 pub(crate) fn release_example(workspace: &Workspace, progress: &mut Progress, name: &str) -> Result<PathBuf> {
-    let mut page = Quality::Release.directory(workspace);
-    if !page.exists() {
-        // The package embeds the web UI, although the example does not use it.
-        page = page::build(workspace, progress, Quality::Release)?;
-    }
     progress.part(&format!("{name}, optimised"), |_| {
         let mut cargo = workspace.cargo();
         cargo.args(["build", "--release", "--package=quorate", "--example", name]);
-        command::run(cargo.env("QUORATE_PAGE_DIRECTORY", page))
+        command::run(cargo.arg("--no-default-features"))
     })?;
     Ok(workspace.target().join("release/examples").join(name))
 }

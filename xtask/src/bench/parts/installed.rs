@@ -2,17 +2,17 @@
 
 use anyhow::Result;
 
-use super::{BLIND, CONNECTIONS, FEW_CONNECTIONS, READS, Run, SIZE, VALUE_BYTES};
+use super::{BLIND, CONNECTIONS, FEW_CONNECTIONS, OVERWRITES, REREADS, Run, SIZE, STEADY, VALUE_BYTES};
 use crate::bench::bare_quorum::Bare;
 use crate::bench::load::Load;
 use crate::support::progress::Progress;
 
-/// The name, connections, value size and flags of each load.
+/// The name, connections, value size and flags of each load. The first preloads the keys.
 const LOADS: [(&str, u32, u32, &[&str]); 5] = [
-    ("writes", CONNECTIONS, VALUE_BYTES, BLIND),
-    ("writes, 8 connections", FEW_CONNECTIONS, VALUE_BYTES, BLIND),
-    ("reads", CONNECTIONS, VALUE_BYTES, READS),
-    ("1,000/s, half writes", CONNECTIONS, VALUE_BYTES, &["--read-share=0.5", "--rate=1000", "--blind"]),
+    ("eventual writes", CONNECTIONS, VALUE_BYTES, BLIND),
+    ("writes, 8 connections", FEW_CONNECTIONS, VALUE_BYTES, OVERWRITES),
+    ("eventual reads", CONNECTIONS, VALUE_BYTES, REREADS),
+    ("1,000/s, half writes", CONNECTIONS, VALUE_BYTES, STEADY),
     ("writes of 10 kB", CONNECTIONS, 10_000, BLIND),
 ];
 

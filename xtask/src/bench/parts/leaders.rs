@@ -15,6 +15,7 @@ use crate::support::progress::Progress;
 const NODES: u16 = 5;
 /// The number of failovers per signal.
 const TIMES: usize = 20;
+const BRIEF_TIMES: usize = 5;
 /// The time for which clients run before and after each signal.
 const PAUSE: Duration = Duration::from_secs(2);
 
@@ -46,31 +47,26 @@ fn longest(done: &[Done], ended: Instant) -> Duration {
     done.iter().filter(meets).map(|done| done.ended.duration_since(done.begun)).max().unwrap_or_default()
 }
 
-/// Formats the median, the second largest and the largest time, in milliseconds.
+/// Formats the median and the largest time, in milliseconds.
 fn shown(mut times: Vec<Duration>) -> String {
     times.sort_unstable();
     let at = |place: usize| times.get(place).copied().unwrap_or_default().as_secs_f64() * 1e3;
-    format!(
-        "median {:.0} ms, at most {:.0} in {} of {TIMES}, max {:.0}",
-        at(TIMES / 2),
-        at(TIMES - 2),
-        TIMES - 1,
-        at(TIMES - 1)
-    )
+    format!("median {:.0} ms, maximum {:.0} ms", at(times.len() / 2), at(times.len() - 1))
 }
 
 impl Run<'_> {
-    /// Kills the leader twenty times, and shuts it down gracefully twenty times.
+    /// Kills the leader repeatedly, and then shuts it down gracefully as often.
     pub(in crate::bench) fn leaders(&mut self, progress: &mut Progress) -> Result<()> {
         let plan = self.plan(NODES, "leaders", &[])?;
         let Nodes { mut cluster, addresses } = progress.part("five nodes", |_| self.start_plan(&plan))?;
         leader(&addresses)?;
+        let times = if self.is_brief { BRIEF_TIMES } else { TIMES };
         let mut increments = 0;
         for (what, signal) in [("killed", Signal::KILL), ("stopped", Signal::TERM)] {
             let clients = Clients::start(&addresses, what, None);
             let ended = progress.part(&format!("leaders {what}"), |_| {
                 let mut ended = Vec::new();
-                for _ in 0..TIMES {
+                for _ in 0..times {
                     thread::sleep(PAUSE);
                     let name = leader(&addresses)?;
                     ended.push(Instant::now());
@@ -86,8 +82,9 @@ impl Run<'_> {
             increments += done.len();
             let outages = ended.iter().map(|at| outage(&done, *at)).collect();
             let waits = ended.iter().map(|at| longest(&done, *at)).collect();
-            self.remarks.push(format!("leader {what}: time until strong writes resume: {}", shown(outages)));
-            self.remarks.push(format!("leader {what}: slowest strong write during failover: {}", shown(waits)));
+            let (outages, waits) = (shown(outages), shown(waits));
+            self.remarks
+                .push(format!("leader {what} {times} times: until writes resume, {outages}; slowest write, {waits}"));
         }
         let count = http::get_json(addresses[0], "/api/v1/strong/data/count", REQUEST_TIMEOUT)?;
         self.remarks

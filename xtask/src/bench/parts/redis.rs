@@ -23,7 +23,7 @@ use crate::support::progress::Progress;
 use crate::support::{command, usage};
 
 /// The requests of one run of `redis-benchmark`, which has no option for a duration.
-const REQUESTS: u32 = 200_000;
+const REQUESTS: u32 = 50_000;
 
 impl Run<'_> {
     /// Measures `SET`, `GET`, and `INCR` on one key.
@@ -37,43 +37,49 @@ impl Run<'_> {
             let port = [SocketAddr::from((Ipv4Addr::LOCALHOST, first_port + number - 1))];
             let http = Servers { addresses: &nodes.addresses[usize::from(number - 1)..][..1], ..run.nodes_of(&nodes) };
             let own = Servers { client: Client::Other(program, "quorate"), addresses: &port, ids: http.ids.clone() };
-            let mut lines = run.compare_redis(&own, &redis.servers(program, "redis"), &http)?;
-            let eventual = [SocketAddr::new(port[0].ip(), port[0].port() + SIZE)];
-            lines.extend(hot_counter(&Servers { addresses: &eventual, ..own })?);
+            let mut lines = run.compare_redis(&own, &redis.servers(program, "redis"))?;
+            if !run.is_brief {
+                lines.extend(run.compare_http(&own, &http)?);
+                lines.extend(hot_counter("strong", &own)?);
+                let eventual = [SocketAddr::new(port[0].ip(), port[0].port() + SIZE)];
+                lines.extend(hot_counter("eventual", &Servers { addresses: &eventual, ..own })?);
+            }
             Ok(lines)
         })?;
-        self.remarks.push(format!("r-b: {REQUESTS} requests by redis-benchmark, which cannot send WAIT"));
+        self.remarks.push(format!("Redis commands without `WAIT 1`: {REQUESTS} requests by `redis-benchmark`"));
         nodes.cluster.stop()
     }
 
-    fn compare_redis(&self, own: &Servers<'_>, redis: &Servers<'_>, http: &Servers<'_>) -> Result<Vec<Line>> {
-        let load = |servers, what, flags| self.measure_load(servers, what, CONNECTIONS, flags);
-        let (durable, redis_durable) = (load(own, "SET", &[])?, load(redis, "Redis: SET, WAIT 1", &[])?);
-        let (set, redis_set) = (benchmark(own, "set")?, benchmark(redis, "set")?);
-        let (get, redis_get) = (benchmark(own, "get")?, benchmark(redis, "get")?);
-        let incr = benchmark(own, "incr")?;
-        let (writes, reads) = (load(http, "HTTP: writes", STRONG_WRITES)?, load(http, "HTTP: reads", STRONG_READS)?);
-        let lines = [
-            ("SET, against Redis with WAIT 1", durable, Some(redis_durable)),
-            ("Redis: SET, WAIT 1", redis_durable, None),
-            ("r-b SET, against Redis without WAIT", set, Some(redis_set)),
-            ("Redis: r-b SET", redis_set, None),
-            ("r-b GET, against Redis", get, Some(redis_get)),
-            ("Redis: r-b GET", redis_get, None),
-            ("r-b INCR on one key, against our SET", incr, Some(set)),
-            ("r-b SET, against HTTP", set, Some(writes)),
-            ("HTTP: strong writes", writes, None),
-            ("r-b GET, against HTTP", get, Some(reads)),
-            ("HTTP: strong reads", reads, None),
-        ];
-        Ok(lines.into_iter().map(|(what, figures, baseline)| (what.to_owned(), figures, baseline)).collect())
+    fn compare_redis(&self, own: &Servers<'_>, redis: &Servers<'_>) -> Result<Vec<Line>> {
+        let mut lines =
+            self.measure_pairs(own, &[(("SET, against Redis with WAIT 1", &[]), ("Redis: SET, WAIT 1", &[]), redis)])?;
+        for (what, test) in [("SET, against Redis without WAIT", "set"), ("GET", "get")] {
+            let (ours, theirs) = (benchmark(own, test)?, benchmark(redis, test)?);
+            lines
+                .extend([(what.into(), ours, Some(theirs)), (format!("Redis: {}", test.to_uppercase()), theirs, None)]);
+        }
+        Ok(lines)
+    }
+
+    fn compare_http(&self, own: &Servers<'_>, http: &Servers<'_>) -> Result<Vec<Line>> {
+        let mut lines = Vec::new();
+        for (test, what, flags) in
+            [("set", "HTTP: strong writes", STRONG_WRITES), ("get", "HTTP: strong reads", STRONG_READS)]
+        {
+            let (port, http) = (benchmark(own, test)?, self.measure_load(http, what, CONNECTIONS, flags)?);
+            lines.extend([
+                (format!("{}, against HTTP", test.to_uppercase()), port, Some(http)),
+                (what.into(), http, None),
+            ]);
+        }
+        Ok(lines)
     }
 }
 
-/// Compares increments of one CRDT counter with plain writes of many keys, on the eventual port.
-fn hot_counter(eventual: &Servers<'_>) -> Result<[Line; 2]> {
-    let (incr, set) = (benchmark(eventual, "incr")?, benchmark(eventual, "set")?);
-    Ok([("r-b eventual INCR on one key".to_owned(), incr, Some(set)), ("r-b eventual SET".to_owned(), set, None)])
+/// Compares increments of one counter with plain writes of many keys.
+fn hot_counter(port: &str, servers: &Servers<'_>) -> Result<[Line; 2]> {
+    let (incr, set) = (benchmark(servers, "incr")?, benchmark(servers, "set")?);
+    Ok([(format!("{port} INCR on one key"), incr, Some(set)), (format!("{port} SET"), set, None)])
 }
 
 /// Runs one test of `redis-benchmark`, which fails at the first error response.

@@ -11,7 +11,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use quorate_local::{Signal, http};
 
-use super::{CONNECTIONS, KEYS, MANY_KEYS, Nodes, REQUEST_TIMEOUT, Run, SIZE, is_ready, mebibytes, wait_until};
+use super::{
+    CONNECTIONS, KEYS, MANY_KEYS, Nodes, OVERWRITES, REQUEST_TIMEOUT, REREADS, Run, SIZE, STEADY, is_ready, mebibytes,
+    wait_until,
+};
 use crate::bench::load::Load;
 use crate::bench::table::{Figures, Row};
 use crate::support::cluster::Plan;
@@ -26,11 +29,7 @@ const REPLACED: &str = "node-3";
 const RESTART_TIMEOUT: Duration = Duration::from_secs(120);
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3_600);
 
-const LOADS: [(&str, &[&str]); 2] = [
-    ("reads", &["--read-share=1", "--blind", "--no-preload"]),
-    ("writes", &["--read-share=0", "--blind", "--no-preload"]),
-];
-const STEADY: &[&str] = &["--read-share=0.5", "--rate=1000", "--blind", "--no-preload"];
+pub(super) const LOADS: [(&str, &[&str]); 2] = [("reads", REREADS), ("writes", OVERWRITES)];
 
 /// Returns a key and a session-like value of about 100 bytes, half of which are random digits.
 fn entry(number: u32) -> (String, String) {
@@ -41,6 +40,11 @@ fn entry(number: u32) -> (String, String) {
         format!("bench-{number}"),
         format!(r#"{{"user":{number},"token":"{token}","expires":{expires},"plan":"standard"}}"#),
     )
+}
+
+/// Returns the size of the first `count` keys and their values.
+pub(super) fn raw_bytes(count: u32) -> u64 {
+    (0..count).map(entry).map(|(key, value)| (key.len() + value.len()) as u64).sum()
 }
 
 /// Works on text, because this program is not optimised and JSON trees would be slower than the nodes.
@@ -62,7 +66,7 @@ fn write_batch(address: SocketAddr, keys: Range<u32>) -> Result<()> {
     (1..BATCH_ATTEMPTS).fold(send(), |result, _| result.or_else(|_| send()))
 }
 
-fn fill(addresses: &[SocketAddr], keys: Range<u32>) -> Result<()> {
+pub(super) fn fill(addresses: &[SocketAddr], keys: Range<u32>) -> Result<()> {
     let next = AtomicU32::new(keys.start);
     let write = |address: &SocketAddr| {
         let firsts = std::iter::repeat_with(|| next.fetch_add(BATCH_KEYS, Ordering::Relaxed));
@@ -92,12 +96,11 @@ impl Run<'_> {
                 };
                 LOADS.into_iter().map(compare).collect()
             })?;
-            let raw = (0..count).map(entry).map(|(key, value)| key.len() + value.len()).sum::<usize>();
             self.remarks.push(format!(
                 "{count} keys, per node: {} of memory; {} on disk for {} of keys and values",
                 mebibytes(usage::resident_bytes(&nodes.cluster.process_ids())? / u64::from(SIZE)),
                 mebibytes(files),
-                mebibytes(u64::try_from(raw)?)
+                mebibytes(raw_bytes(count))
             ));
         }
         small.cluster.stop()?;
@@ -106,7 +109,7 @@ impl Run<'_> {
         nodes.cluster.stop()
     }
 
-    fn on_keys(&self, nodes: &Nodes, what: &str, keys: u32, flags: &[&str]) -> Result<Figures> {
+    pub(super) fn on_keys(&self, nodes: &Nodes, what: &str, keys: u32, flags: &[&str]) -> Result<Figures> {
         let load = Load { keys, ..self.load(&nodes.addresses, CONNECTIONS, self.length, flags) };
         self.measure_profiled(&nodes.cluster.process_ids(), what, &load)
     }

@@ -4,19 +4,21 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 
-use super::{CONNECTIONS, OPEN, READS, Run, SIZE, WRITES};
+use super::{BLIND, CONNECTIONS, OVERWRITES, REREADS, Run, SIZE, STEADY, mebibytes};
 use crate::bench::bare_quorum::Bare;
 use crate::support::progress::Progress;
 use crate::support::usage;
 
 /// The cluster sizes to compare. The replication factor is always three.
 const SIZES: [u16; 3] = [SIZE, 5, 7];
+const BRIEF_SIZES: [u16; 2] = [SIZE, 7];
 /// Duration for which idle CPU usage is measured.
 const IDLE: Duration = Duration::from_secs(2);
 
 impl Run<'_> {
     pub(in crate::bench) fn sizes(&mut self, progress: &mut Progress) -> Result<()> {
-        for size in SIZES {
+        let sizes: &[u16] = if self.is_brief { &BRIEF_SIZES } else { &SIZES };
+        for &size in sizes {
             progress.part(&format!("{size} nodes"), |_| self.size(size))?;
         }
         Ok(())
@@ -26,10 +28,15 @@ impl Run<'_> {
         let nodes = self.start(size, &format!("size-{size}"), &[])?;
         let bare = Bare::start(&self.bare, size, Some(&self.data.join(format!("bare-{size}"))))?;
         let mut lines = Vec::new();
-        for _ in 0..self.rounds {
+        for round in 0..self.rounds {
             // The last workload is light enough that nodes handle each request alone at any cluster size, so batching
             // saves nothing.
-            for (load, flags) in [("durable writes", WRITES), ("reads", READS), ("1,000/s, half writes", OPEN)] {
+            let loads = [
+                ("writes", if round == 0 { BLIND } else { OVERWRITES }),
+                ("reads", REREADS),
+                ("1,000/s, half writes", STEADY),
+            ];
+            for &(load, flags) in if self.is_brief { &loads[..2] } else { &loads } {
                 let what = format!("{size} nodes: {load}");
                 let direct: Vec<&str> = flags.iter().copied().chain(["--direct"]).collect();
                 let own = self.measure_load(&self.nodes_of(&nodes), &what, CONNECTIONS, &direct)?;
@@ -42,7 +49,11 @@ impl Run<'_> {
         let (before, began) = (usage::cpu_time(&ids)?, Instant::now());
         std::thread::sleep(IDLE);
         let used = usage::cpu_time(&ids)?.saturating_sub(before).as_secs_f64() / began.elapsed().as_secs_f64();
-        self.remarks.push(format!("{size} idle nodes: {:.1} % of a CPU", used * 100.0));
+        let memory = mebibytes(usage::resident_bytes(&ids)? / u64::from(size));
+        self.remarks.push(format!(
+            "{size} nodes, idle afterwards: {:.1} % of a core in total, {memory} of memory each",
+            used * 100.0
+        ));
         nodes.cluster.stop()
     }
 }

@@ -17,11 +17,11 @@ impl Run<'_> {
         self.run_rounds(progress, |run| {
             let (own, etcd, led) = (run.nodes_of(&nodes), etcd.servers(program, "etcd"), etcd.etcd_leader(program)?);
             let pairs = [
-                (("strong writes, then etcd", STRONG_WRITES), ("etcd: writes", &[][..]), &led),
-                (("strong reads, then etcd", STRONG_READS), ("etcd: linearizable reads", OTHER_READS), &etcd),
+                (("strong writes", STRONG_WRITES), ("etcd: writes", &[][..]), &led),
+                (("strong reads", STRONG_READS), ("etcd: linearizable reads", OTHER_READS), &etcd),
                 (("strong writes, then eventual keys", STRONG_WRITES), ("eventual keys: durable writes", WRITES), &own),
             ];
-            run.measure_pairs(&own, &pairs)
+            run.measure_pairs(&own, if run.is_brief { &pairs[..2] } else { &pairs })
         })?;
         nodes.cluster.stop()
     }

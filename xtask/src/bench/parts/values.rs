@@ -6,13 +6,14 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 
-use super::{CONNECTIONS, KEYS, READS, Run, SIZE, VALUE_BYTES, WRITES};
+use super::{BLIND, CONNECTIONS, KEYS, OVERWRITES, REREADS, Run, SIZE, VALUE_BYTES};
 use crate::bench::load::Load;
 use crate::support::progress::Progress;
 
 /// Value sizes, from a counter to an image. Larger values use fewer keys, so that the total stays within
 /// `ALL_VALUES_BYTES`.
 const VALUE_SIZES: [u32; 5] = [VALUE_BYTES, 1_000, 10_000, 100_000, 1_000_000];
+const BRIEF_VALUE_SIZES: [u32; 2] = [100_000, 1_000_000];
 const ALL_VALUES_BYTES: u32 = 300_000_000;
 /// Connections for large values. With about as many connections as keys, most writes would conflict with another.
 const LARGE_VALUE_CONNECTIONS: u32 = 16;
@@ -25,30 +26,25 @@ const DISK_TEST_DURATION: Duration = Duration::from_secs(2);
 
 impl Run<'_> {
     pub(in crate::bench) fn values(&mut self, progress: &mut Progress) -> Result<()> {
-        progress.part("values of other sizes", |_| {
-            let nodes = self.start(SIZE, "values", &[])?;
-            let mut shares = Vec::new();
-            for value_bytes in VALUE_SIZES {
-                for (what, flags) in [("durable writes", WRITES), ("reads", READS)] {
-                    let connections = if value_bytes < LARGE_BYTES { CONNECTIONS } else { LARGE_VALUE_CONNECTIONS };
+        let nodes = self.start(SIZE, "values", &[])?;
+        let sizes: &[u32] = if self.is_brief { &BRIEF_VALUE_SIZES } else { &VALUE_SIZES };
+        for &value_bytes in sizes {
+            let size = format!("{} kB", f64::from(value_bytes) / 1e3);
+            progress.say(&format!("values of {size}"));
+            let connections = if value_bytes < LARGE_BYTES { CONNECTIONS } else { LARGE_VALUE_CONNECTIONS };
+            for round in 0..self.rounds {
+                for (what, flags) in [("writes", if round == 0 { BLIND } else { OVERWRITES }), ("reads", REREADS)] {
+                    let what = format!("{what} of {size}, {connections} connections");
                     let load = self.load(&nodes.addresses, connections, self.length, flags);
                     let load = Load { keys: KEYS.min(ALL_VALUES_BYTES / value_bytes), value_bytes, ..load };
-                    let outcome = load.run(&nodes.cluster.process_ids(), || Ok(()), |_| Ok(()))?;
-                    if flags == WRITES {
-                        let a_second = outcome.figures["operations_per_second"].as_f64().unwrap_or_default();
-                        shares.push(format!("{value_bytes}: {:.1}", a_second * f64::from(value_bytes) / 1e6));
-                    }
-                    self.add(&format!("{value_bytes} bytes: {what}"), &outcome)?;
+                    let figures = self.measure_profiled(&nodes.cluster.process_ids(), &what, &load)?;
+                    self.add_rows(vec![(what, figures, None)]);
                 }
             }
-            nodes.cluster.stop()?;
-            self.remarks.push(format!(
-                "write throughput in MB/s, by value size: {}; raw disk: {:.0}",
-                shares.join(", "),
-                self.disk_speed()? / 1e6
-            ));
-            Ok(())
-        })
+        }
+        nodes.cluster.stop()?;
+        self.remarks.push(format!("sequential writes to the disk alone: {:.0} MB/s", self.disk_speed()? / 1e6));
+        Ok(())
     }
 
     /// Returns the write throughput to a periodically synced file, in bytes per second.
