@@ -11,8 +11,8 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+use crate::cluster_version::ClusterVersion;
 use crate::id::{ClusterName, Key, Zone};
-use crate::level::Level;
 use crate::limits;
 use crate::planted::{Planted, PlantedBug};
 
@@ -442,7 +442,7 @@ pub struct Config {
     pub strong_keys: bool,
     /// The highest cluster version that this binary supports. Defaults to the newest; only the simulator emulates older
     /// releases.
-    pub speaks: Level,
+    pub speaks: ClusterVersion,
     /// A deliberately injected bug. Defaults to none.
     #[cfg(feature = "planted")]
     pub planted: Option<PlantedBug>,
@@ -490,7 +490,7 @@ impl Default for Config {
             evict_after: Some(Duration::from_secs(24 * 60 * 60)),
             raise_after: Some(Duration::from_secs(24 * 60 * 60)),
             strong_keys: true,
-            speaks: Level::NEWEST,
+            speaks: ClusterVersion::NEWEST,
             #[cfg(feature = "planted")]
             planted: None,
         }

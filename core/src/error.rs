@@ -5,28 +5,28 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+#[doc(hidden)]
+pub use crate::aliases::error::*;
 use crate::causality::CrdtType;
+use crate::cluster_version::ClusterVersion;
 use crate::id::NodeId;
-use crate::level::Level;
 use crate::limits;
 use crate::storage::StorageError;
 
 /// The nodes that responded to a request, and those that failed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(alias = "responses")]
-pub struct Answers {
+pub struct Responders {
     /// Nodes that responded successfully, in order of arrival: owners of the key, and fallback nodes.
     pub successful: Vec<NodeId>,
     /// Nodes that returned an error, and owners that are known to be dead.
     pub failed: Vec<NodeId>,
     /// The fallback nodes in `successful`, each with the owner that it replaced. Empty for a strict quorum.
-    pub stand_ins: Vec<StandIn>,
+    pub stand_ins: Vec<FallbackNode>,
 }
 
 /// A fallback node acting for an owner (sloppy quorum; DeCandia et al., "Dynamo", 2007, section 4.6).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(alias("fallback", "sloppy_quorum"))]
-pub struct StandIn {
+pub struct FallbackNode {
     /// The fallback node. It stores the write as a hint until it can hand it off to the owner.
     pub fallback: NodeId,
     /// The owner.
@@ -91,7 +91,7 @@ pub enum RequestError {
         /// The number of those that must come from owners.
         primaries: u8,
         /// The responses received.
-        answers: Answers,
+        answers: Responders,
         /// The nodes that were expected to respond.
         replicas: Vec<NodeId>,
     },
@@ -117,9 +117,9 @@ pub enum RequestError {
     #[error("the cluster's upgrade is not finished: this needs cluster version {needed}, but it is at {level}")]
     UpgradeUnfinished {
         /// The current cluster version.
-        level: Level,
+        level: ClusterVersion,
         /// The cluster version that supports the request.
-        needed: Level,
+        needed: ClusterVersion,
     },
     /// The node's clock skew is too large for it to set an expiry time. Nothing was changed.
     #[error("the clock of {node} is {off_ms} ms off those of the other members: correct it, or use another node")]
@@ -174,10 +174,10 @@ fn format_types(found: Option<CrdtType>, needed: Option<CrdtType>) -> String {
 }
 
 /// Formats the response count of a failed request.
-fn format_count(answers: &Answers) -> String {
-    match (answers.successful.len(), answers.stand_ins.len()) {
+fn format_count(responders: &Responders) -> String {
+    match (responders.successful.len(), responders.stand_ins.len()) {
         (all, 0) => alloc::format!("{all}"),
-        (all, stand_ins) => alloc::format!("{all} ({stand_ins} from fallback nodes)"),
+        (all, fallbacks) => alloc::format!("{all} ({fallbacks} from fallback nodes)"),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Constructors for unit tests, which panic on invalid input.
 
-use crate::causality::{DotSpan, VersionVector};
+use crate::causality::{DotRange, VersionVector};
 use crate::id::{ActorId, Key, NodeId};
 
 pub(crate) fn name(text: &str) -> NodeId {
@@ -12,10 +12,10 @@ pub(crate) fn key(text: &str) -> Key {
 }
 
 /// Builds a version vector from spans of actor, exclusive start and inclusive end.
-pub(crate) fn vector(spans: &[(u128, u64, u64)]) -> VersionVector {
+pub(crate) fn vector(ranges: &[(u128, u64, u64)]) -> VersionVector {
     let mut vector = VersionVector::new();
-    for &(actor, after, upto) in spans {
-        vector.cover(DotSpan { actor: ActorId(actor), after, upto });
+    for &(actor, after, upto) in ranges {
+        vector.cover(DotRange { actor: ActorId(actor), after, upto });
     }
     vector
 }

@@ -8,6 +8,8 @@ use core::hash::{Hash, Hasher};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use smol_str::SmolStr;
 
+#[doc(hidden)]
+pub use crate::aliases::id::*;
 use crate::digest;
 use crate::limits;
 
@@ -247,8 +249,7 @@ wide_id!(
 );
 wide_id!(
     /// The id of a Raft member. It belongs to one store and is never reassigned to another.
-    #[doc(alias = "raft_member")]
-    SeatId
+    RaftMemberId
 );
 wide_id!(
     /// The id of the Raft group that stores a cluster's strong keys. A cluster only ever has one.

@@ -19,9 +19,11 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
+mod aliases;
 pub mod broadcast;
 pub mod causality;
 pub mod change;
+pub mod cluster_version;
 pub mod config;
 mod digest;
 pub mod effects;
@@ -32,7 +34,6 @@ mod fixtures;
 pub mod hash;
 pub mod id;
 pub mod layout;
-pub mod level;
 pub mod limits;
 pub mod listing;
 pub mod membership;
@@ -59,10 +60,5 @@ pub mod value;
 pub mod view;
 mod wire;
 
-/// The names of [`broadcast`] in the first release.
 #[doc(hidden)]
-pub mod gossip {
-    pub use crate::broadcast::{
-        Broadcast as Gossip, BroadcastError as GossipError, BroadcastMessage as GossipMessage, *,
-    };
-}
+pub use self::aliases::{gossip, level};

@@ -2,6 +2,9 @@
 
 use core::time::Duration;
 
+#[doc(hidden)]
+pub use crate::aliases::limits::*;
+
 /// Longest node id, zone and cluster name, in bytes.
 pub const NODE_ID_BYTES_MAX: usize = 64;
 /// Longest address, in bytes: a DNS name and a port.
@@ -45,8 +48,6 @@ pub const COUNTER_RUNS_MAX: usize = ACTORS_MAX;
 pub const COUNTER_RUNS_WIRE_MAX: usize = 10_000;
 /// The number of runs from which a store that has restarted resumes an old run, if it can, instead of adding one.
 pub const COUNTER_RUNS_GROWN: usize = 16;
-#[doc(hidden)]
-pub use self::COUNTER_RUNS_GROWN as COUNTER_RUNS_ALONE_MAX;
 /// Most versions that combined changes to one key write.
 pub const COMBINED_VERSIONS_MAX: usize = 1_024;
 /// Most bytes of sets and maps that are built for the responses to combined changes. The rest share the final value.
@@ -68,14 +69,14 @@ pub const TTL_S_MAX: u64 = 315_360_000;
 /// The number of databases of a Redis port.
 pub const REDIS_DATABASES: u8 = 16;
 /// Members that a node compares its clock with at a time.
-pub const CLOCKS_ASKED: usize = 5;
+pub const CLOCKS_POLLED: usize = 5;
 /// Most horizons of a slice. There is more than one only after clocks were set back.
 pub const HORIZONS_MAX: usize = 4;
 /// Most spans of one actor in one sibling set. Each crash can add one; beyond the limit the actor closes its oldest
 /// gap.
-pub const SPANS_PER_ACTOR_MAX: usize = 64;
+pub const DOT_RANGES_PER_ACTOR_MAX: usize = 64;
 /// Span count of a sibling set above which its slice requests a higher GC watermark, so that the spans can be pruned.
-pub const SPANS_GROWN: usize = 16;
+pub const DOT_RANGES_GROWN: usize = 16;
 /// Most key prefixes with their own strategy.
 pub const STRATEGIES_MAX: usize = 64;
 /// Most tokens of one node, whatever its weight: about a hundred times the usual share.
@@ -102,8 +103,7 @@ pub const REQUESTS_MAX: usize = 4_096;
 pub const STRONG_FORWARDED_MAX: usize = 16_384;
 /// Most bytes of values that a shard holds for requests in flight, from clients and from replicas. At the limit, new
 /// requests are rejected as overloaded; reads already in flight may exceed it.
-#[doc(alias = "VALUE_BYTES_IN_FLIGHT_MAX")]
-pub const VALUE_BYTES_UNDER_WAY_MAX: u64 = 64 * 1_024 * 1_024;
+pub const VALUE_BYTES_IN_FLIGHT_MAX: u64 = 64 * 1_024 * 1_024;
 /// Most writes without a context that may queue on one key. Further writes are rejected as overloaded.
 pub const KEY_WAITERS_MAX: usize = 256;
 /// Like [`KEY_WAITERS_MAX`], for changes, which are combined.
@@ -111,8 +111,7 @@ pub const KEY_CHANGES_MAX: usize = 2_048;
 /// Most times that a request is forwarded before it is rejected. A stable cluster needs one hop.
 pub const HOPS_MAX: u8 = 3;
 /// Most fallback nodes that a request tries, in turn, for each unreachable owner.
-#[doc(alias = "FALLBACKS_PER_OWNER_MAX")]
-pub const STAND_INS_PER_OWNER_MAX: usize = 3;
+pub const FALLBACKS_PER_OWNER_MAX: usize = 3;
 /// Most hint handoffs in flight per shard.
 pub const HAND_OFFS_MAX: u32 = 64;
 /// Most bytes of hints in flight (a single hint may exceed it).
@@ -121,7 +120,7 @@ pub const HAND_OFF_BYTES_MAX: u32 = 1_024 * 1_024;
 pub(crate) const PUSHES_MAX: usize = 4_096;
 /// The size of a shard's pushes in flight at which it starts no further one.
 pub(crate) const PUSH_BYTES_MAX: u64 = 64 * 1_024 * 1_024;
-/// Most messages and requests that wait for a shard's disk. Their values take at most [`VALUE_BYTES_UNDER_WAY_MAX`].
+/// Most messages and requests that wait for a shard's disk. Their values take at most [`VALUE_BYTES_IN_FLIGHT_MAX`].
 pub const LOADING_MAX: usize = 4 * REQUESTS_MAX;
 /// Most inventories of [`PAGE_ROWS_MAX`] keys that a shard keeps until their pulls arrive.
 pub(crate) const INVENTORIES_MAX: usize = 32;
@@ -140,25 +139,23 @@ pub const PAGE_BYTES_MAX: u32 = 1_024 * 1_024;
 /// Most arcs of one slice in one message: far more than a slice has.
 pub const ARCS_MAX: usize = 65_536;
 /// Most deleted keys of a slice that one tombstone scan processes.
-pub const TOMBSTONES_PER_LOOK: u32 = 500;
+pub const TOMBSTONES_PER_SCAN: u32 = 500;
 /// Rows of a slice that an owner reads for one request before the GC watermark is raised. Each part of the slice is
 /// read whole.
 pub const SURVEY_ROWS: u32 = 1_024;
 /// Most rows that one step of background work reads, so that requests are delayed by only a few milliseconds on a slow
 /// disk.
 pub const STEP_ROWS_MAX: u32 = 256;
-#[doc(hidden)]
-pub use self::STEP_ROWS_MAX as COLLECTION_ROWS_MAX;
 /// Rows that one step of background work reads and then writes or removes.
 pub const STEP_WRITES_MAX: u32 = 100;
 /// Most anti-entropy exchanges in progress per shard, with at most one per peer.
-pub const EXCHANGES_MAX: usize = 8;
+pub const ANTI_ENTROPY_EXCHANGES_MAX: usize = 8;
 /// Most Merkle tree nodes, and most entry listings, in one anti-entropy request.
-pub const EXCHANGE_NODES_MAX: usize = 64;
+pub const ANTI_ENTROPY_NODES_MAX: usize = 64;
 /// Most leaf entries in one anti-entropy request, and most entries examined for its response.
-pub const EXCHANGE_ENTRIES_MAX: u32 = 1_024;
+pub const ANTI_ENTROPY_ENTRIES_MAX: u32 = 1_024;
 /// Most differing keys in one anti-entropy round. The search continues once these are repaired.
-pub const EXCHANGE_KEYS_MAX: usize = 1_024;
+pub const ANTI_ENTROPY_KEYS_MAX: usize = 1_024;
 /// Most rows summed at once for a leaf that an arc boundary splits. A larger leaf is listed instead.
 pub const CUT_LEAF_ROWS_MAX: u32 = 512;
 /// Most bytes of rows summed at once for such a leaf.
@@ -166,7 +163,7 @@ pub const CUT_LEAF_BYTES_MAX: u32 = 2 * 1_024 * 1_024;
 /// Most partial leaves per slice whose sums are cached.
 pub const CUT_LEAVES_MAX: usize = 4_096;
 /// Most corrupt objects that a shard repairs from their other owners at a time.
-pub const HEALS_MAX: usize = 64;
+pub const CORRUPTION_REPAIRS_MAX: usize = 64;
 /// Most key listings in flight per shard; further ones are rejected as overloaded. Each holds a page from every owner.
 pub const LISTINGS_MAX: usize = 16;
 /// Most parts of a slice, each with different owners, in one list request. The page ends after this many.
@@ -196,17 +193,15 @@ pub const STRONG_STEP_BYTES: usize = 2 * 1_024 * 1_024;
 /// Most bytes of large values that are recorded for retries of transactions.
 pub const STRONG_RESULTS_BYTES_MAX: u64 = 64 * 1_024 * 1_024;
 /// Most expired strong keys that one command removes.
-#[doc(alias = "STRONG_EXPIRED_MAX")]
-pub const STRONG_ENDED_MAX: u32 = 128;
+pub const STRONG_EXPIRED_MAX: u32 = 128;
 /// Bytes of values after which a command removes no further expired key.
-pub const STRONG_ENDED_BYTES_MAX: usize = 1_024 * 1_024;
+pub const STRONG_EXPIRED_BYTES_MAX: usize = 1_024 * 1_024;
 /// Most old revisions, and most old idempotency keys of transactions, that are removed at once.
 pub const STRONG_DROPPED_MAX: u32 = 128;
 /// Most idempotency keys of transactions that a voter caches, to find the old ones without reading from storage.
-pub const STRONG_NAMES_KNOWN_MAX: usize = 2_048;
+pub const STRONG_IDEMPOTENCY_CACHE_MAX: usize = 2_048;
 /// Changes to strong keys between two compactions. It is less than one compaction removes, so that a backlog shrinks.
-#[doc(alias = "STRONG_COMPACTION_INTERVAL")]
-pub const STRONG_TIDY_INTERVAL: u64 = 64;
+pub const STRONG_COMPACTION_INTERVAL: u64 = 64;
 /// Raft log entries that are kept for inspection even though every member has them.
 pub const STRONG_SHOWN_MAX: u64 = 10;
 /// Most changes that the history of the strong keys retains, regardless of their age.
@@ -236,25 +231,25 @@ pub const EVENTS_UNSENT_MAX: usize = 256;
 /// Events in one message.
 pub const EVENTS_PER_MESSAGE_MAX: usize = 64;
 /// Most bytes of events in one gossip message (a single event may exceed it).
-pub const EVENTS_TOLD_BYTES_MAX: usize = 8 * 1_024;
+pub const EVENTS_GOSSIP_BYTES_MAX: usize = 8 * 1_024;
 /// Most bytes of events in one anti-entropy message.
 pub const EVENTS_LATE_BYTES_MAX: usize = 64 * 1_024;
 /// Most bytes of events that one anti-entropy step sends. The next round picks up the rest.
 pub const EVENTS_COMPARED_BYTES_MAX: usize = 1_024 * 1_024;
 /// Most outgoing queries in flight per node. A receiver tracks the same number per sender.
-pub const QUESTIONS_MAX: usize = 16;
+pub const OUTGOING_QUERIES_MAX: usize = 16;
 /// Most incoming queries that a node tracks. At the limit, further ones are ignored.
-pub const QUESTIONS_ANSWERED_MAX: usize = 256;
+pub const INCOMING_QUERIES_MAX: usize = 256;
 /// Most members to which one query is sent at once.
-pub const QUESTIONS_SENT_AT_ONCE: usize = 64;
+pub const QUERIES_SENT_AT_ONCE: usize = 64;
 
-const _: () = assert!(STRONG_TIDY_INTERVAL < STRONG_DROPPED_MAX as u64);
+const _: () = assert!(STRONG_COMPACTION_INTERVAL < STRONG_DROPPED_MAX as u64);
 const _: () = assert!(EVENTS_UNSENT_MAX < EVENTS_REMEMBERED);
 const _: () = assert!(VALUE_BYTES_DEFAULT <= VALUE_BYTES_MAX);
-const _: () = assert!(EXCHANGE_NODES_MAX * 16 <= EXCHANGE_KEYS_MAX);
+const _: () = assert!(ANTI_ENTROPY_NODES_MAX * 16 <= ANTI_ENTROPY_KEYS_MAX);
 const _: () = assert!(LAYOUTS_ACTIVE_MAX <= LAYOUTS_MAX);
 const _: () = assert!(SIBLINGS_WARN < SIBLINGS_MAX);
-const _: () = assert!(SPANS_GROWN < SPANS_PER_ACTOR_MAX);
+const _: () = assert!(DOT_RANGES_GROWN < DOT_RANGES_PER_ACTOR_MAX);
 const _: () = assert!(REQUESTS_REMEMBERED_MAX < REQUESTS_WIRE_MAX);
 const _: () = assert!(SIBLINGS_MAX < SIBLINGS_WIRE_MAX);
 const _: () = assert!(3 * CRDT_RESTORE_FACTOR * CRDT_ENTRIES_MAX < SIBLINGS_WIRE_MAX);

@@ -1,6 +1,6 @@
 //! Peer-to-peer messages and their wire format (postcard). Decoding validates bounds and never trusts a peer.
 
-mod collection;
+mod tombstone_gc;
 
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -8,15 +8,15 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::collection::{ArcDigest, CollectionMessage, SealedStore};
-use crate::broadcast::{BroadcastMessage, QuestionId};
-use crate::causality::{Content, Dot, Floor, SiblingSet};
+pub use self::tombstone_gc::{ArcDigest, SealedStore, TombstoneGcMessage};
+use crate::broadcast::{BroadcastMessage, QueryId};
+use crate::causality::{Content, Dot, GcWatermark, SiblingSet};
 use crate::change::Changed;
 use crate::config::ClusterConfig;
 use crate::event::{EventId, MessageKind};
 use crate::hash::{Position, Slice};
 use crate::id::{ActorId, Address, ClusterId, Key, NodeId, RequestId, TraceId};
-use crate::layout::{Decision, LayoutId, News, NewsDigest, Verdict};
+use crate::layout::{LayoutGossip, LayoutGossipDigest, LayoutId, PaxosMessage, PaxosPayload};
 use crate::limits;
 use crate::membership::{Member, MembershipMessage};
 use crate::merkle::Sum;
@@ -24,29 +24,34 @@ use crate::request::{Operation, Reply, Request, Success};
 use crate::storage::StorageError;
 use crate::wire;
 
-mod exchange;
+mod anti_entropy;
 mod lane;
 mod listing;
 mod strong;
 
-pub use exchange::{Difference, Entry, ExchangeMessage, Finding, Listing, NodeDigests, Question};
+pub use anti_entropy::{
+    AntiEntropyMessage, AntiEntropyRequest, AntiEntropyResponse, Difference, Entry, Listing, NodeDigests,
+};
 pub use lane::Lane;
-pub use listing::{ListAnswer, ListMessage, ListPart, Listed, Wanted};
-pub use strong::{SnapshotPage, StrongCopy, StrongMessage};
+pub use listing::{ListFilter, ListMessage, ListPart, ListResponse, Listed};
+pub use strong::{SnapshotPage, StrongMessage, StrongReplicaState};
+
+#[doc(hidden)]
+pub use crate::aliases::message::*;
 
 /// The layout of a flow control message. No cluster has its version, so releases without flow control respond with
-/// [`Refusal::Layout`] and change nothing.
+/// [`Rejection::Layout`] and change nothing.
 ///
 /// | message | meaning | response |
 /// | --- | --- | --- |
-/// | `Leftovers` without entries | a probe | `Refusal::Layout`, behind all earlier responses |
+/// | `Leftovers` without entries | a probe | `Rejection::Layout`, behind all earlier responses |
 /// | `Leftovers` with entries | the inventory of the `Pull` with the same id | none |
 /// | `HandOff` without values | an offer of the object | `Accepted` to request it, `Written` if it is stored already |
 pub(crate) const FLOW_CONTROL: LayoutId = LayoutId { epoch: 0, version: 0, hash: 0 };
 
 /// The query id of a message whose payload polls a seed, or responds to that. Its envelope names no cluster, so earlier
 /// releases drop it.
-pub(crate) const SEED_POLL: QuestionId = QuestionId(u64::MAX);
+pub(crate) const SEED_POLL: QueryId = QueryId(u64::MAX);
 
 /// A message with the header fields that all messages share.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,7 +83,7 @@ pub enum NodeMessage {
     /// A request to join the cluster.
     Join(Box<JoinRequest>),
     /// The acceptance of a join request.
-    Welcome(Box<Welcome>),
+    Welcome(Box<JoinResponse>),
     /// The rejection of a join request.
     Refused {
         /// The human-readable reason.
@@ -92,11 +97,11 @@ pub enum NodeMessage {
     /// Failure detection and membership gossip.
     Membership(MembershipMessage),
     /// The sender's layout state.
-    Layout(News),
+    Layout(LayoutGossip),
     /// A digest of the sender's layout state. A receiver whose state differs responds with its own.
-    LayoutDigest(NewsDigest),
+    LayoutDigest(LayoutGossipDigest),
     /// Consensus on the next layout.
-    Decision(Decision),
+    Decision(PaxosMessage),
     /// The sender's store identity. The receiver checks whether it remembers a later one.
     Life {
         /// The actor under which the store issues dots.
@@ -115,7 +120,7 @@ pub enum NodeMessage {
         /// The nonce from the request.
         nonce: u64,
         /// The result of the check.
-        verdict: LifeVerdict,
+        verdict: IdentityVerdict,
     },
     /// Cluster-wide events and queries.
     Broadcast(BroadcastMessage),
@@ -123,7 +128,7 @@ pub enum NodeMessage {
 
 /// The result of checking a peer's store identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum LifeVerdict {
+pub enum IdentityVerdict {
     /// No later identity is known, and this one has been recorded durably.
     Confirmed,
     /// A later identity is known: the store is an old copy or a clone.
@@ -150,7 +155,7 @@ pub struct JoinRequest {
 
 /// The state that a new member needs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Welcome {
+pub struct JoinResponse {
     /// The cluster's identity.
     pub cluster: ClusterId,
     /// The secret that authenticates contexts.
@@ -158,7 +163,7 @@ pub struct Welcome {
     /// All members known to the sender.
     pub members: Vec<Member>,
     /// The layout state. The new member is added to the layout afterwards.
-    pub layout: News,
+    pub layout: LayoutGossip,
 }
 
 /// A message between the shards that hold one slice on different nodes.
@@ -193,7 +198,7 @@ pub enum ShardMessage {
         /// The id of the request.
         request: RequestId,
         /// The result.
-        result: Result<Answer, Refusal>,
+        result: Result<ReplicaResponse, Rejection>,
     },
     /// Read repair: a set for a stale replica to merge. There is no response.
     Repair {
@@ -267,7 +272,7 @@ pub enum ShardMessage {
         /// The id of the request.
         request: RequestId,
         /// The result.
-        result: Result<TransferPage, Refusal>,
+        result: Result<TransferPage, Rejection>,
     },
     /// A check that the receiver holds the same versions of objects that the sender no longer owns.
     Leftovers {
@@ -284,12 +289,12 @@ pub enum ShardMessage {
         /// The id of the request.
         request: RequestId,
         /// The result.
-        result: Result<Vec<Key>, Refusal>,
+        result: Result<Vec<Key>, Rejection>,
     },
     /// Tombstone garbage collection.
-    Collection(CollectionMessage),
+    Collection(TombstoneGcMessage),
     /// Anti-entropy.
-    Exchange(ExchangeMessage),
+    Exchange(AntiEntropyMessage),
     /// Key listing.
     List(ListMessage),
     /// The response to a [`Self::Forward`] with a successful change.
@@ -302,7 +307,7 @@ pub enum ShardMessage {
         changed: Changed,
     },
     /// A write without a context. An owner stores it only if it replaces everything that the owner holds, and otherwise
-    /// responds as to a read. Requires [`crate::level::Level::PROPOSALS`].
+    /// responds as to a read. Requires [`crate::cluster_version::Level::PROPOSALS`].
     Propose {
         /// The id of the round.
         request: RequestId,
@@ -316,7 +321,7 @@ pub enum ShardMessage {
         set: SiblingSet,
         /// The dot of the write.
         fresh: Dot,
-        /// True to request [`Answer::Accepted`] before the write is durable.
+        /// True to request [`ReplicaResponse::Accepted`] before the write is durable.
         early: bool,
     },
 }
@@ -329,7 +334,7 @@ pub struct TransferPage {
     /// The cursor for the next page, or `None` at the end.
     pub next: Option<(Position, Key)>,
     /// The sender's GC watermark. A version below it that is not live in this page is superseded.
-    pub floor: Floor,
+    pub floor: GcWatermark,
     /// Set if the sender omitted objects that it currently cannot read, so that the transfer is incomplete.
     pub damaged: bool,
     /// Set if the sender holds everything that it owns. Otherwise a missing key is unknown rather than absent.
@@ -338,8 +343,7 @@ pub struct TransferPage {
 
 /// A replica's response to a successful request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(alias = "response")]
-pub enum Answer {
+pub enum ReplicaResponse {
     /// The replica's durable state of the key.
     Holds {
         /// The whole set; empty if it holds nothing.
@@ -355,8 +359,7 @@ pub enum Answer {
 
 /// The reason why a replica rejected a request. It changed nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(alias = "rejection")]
-pub enum Refusal {
+pub enum Rejection {
     /// The replica has another layout, or reads under a newer one. The two nodes then exchange their layouts.
     Layout,
     /// The enclosed set, which the replica holds, already supersedes the fresh dot. The coordinator must mint another.
@@ -455,7 +458,7 @@ impl Message {
             Self::Shard(_, message) => match message {
                 ShardMessage::Read { .. } => MessageKind::Read,
                 ShardMessage::Write { .. } | ShardMessage::Propose { .. } => MessageKind::Write,
-                ShardMessage::Answer { result: Ok(Answer::Holds { .. }), .. } => MessageKind::ReadAnswer,
+                ShardMessage::Answer { result: Ok(ReplicaResponse::Holds { .. }), .. } => MessageKind::ReadAnswer,
                 ShardMessage::Answer { .. } => MessageKind::WriteAnswer,
                 ShardMessage::Repair { .. } => MessageKind::Repair,
                 ShardMessage::Hint { .. } => MessageKind::Hint,
@@ -468,11 +471,11 @@ impl Message {
                     MessageKind::Probe
                 }
                 ShardMessage::Leftovers { layout: FLOW_CONTROL, .. } => MessageKind::Transfer,
-                ShardMessage::LeftoversAnswer { result: Err(Refusal::Layout), .. } => MessageKind::ProbeAnswer,
+                ShardMessage::LeftoversAnswer { result: Err(Rejection::Layout), .. } => MessageKind::ProbeAnswer,
                 ShardMessage::Leftovers { .. } | ShardMessage::LeftoversAnswer { .. } => MessageKind::HandOff,
                 ShardMessage::Collection(_) => MessageKind::Collection,
-                ShardMessage::Exchange(ExchangeMessage::Ask { .. }) => MessageKind::Exchange,
-                ShardMessage::Exchange(ExchangeMessage::Answer { .. }) => MessageKind::ExchangeAnswer,
+                ShardMessage::Exchange(AntiEntropyMessage::Ask { .. }) => MessageKind::Exchange,
+                ShardMessage::Exchange(AntiEntropyMessage::Answer { .. }) => MessageKind::ExchangeAnswer,
                 ShardMessage::List(ListMessage::Ask { .. }) => MessageKind::Read,
                 ShardMessage::List(ListMessage::Answer { .. }) => MessageKind::ReadAnswer,
             },
@@ -539,16 +542,19 @@ impl NodeMessage {
             Self::Refused { .. } | Self::Invite { .. } | Self::LayoutDigest(_) => Ok(()),
             // Membership and broadcast validate their own messages, because that requires the sender.
             Self::Membership(_) | Self::Broadcast(_) => Ok(()),
-            Self::Layout(news) => news.validate().map_err(|error| text(&error)),
+            Self::Layout(gossip) => gossip.validate().map_err(|error| text(&error)),
             Self::Decision(decision) => match &decision.verdict {
-                Verdict::Accept { layout } | Verdict::Promise { accepted: Some((_, layout)) } => {
+                PaxosPayload::Accept { layout } | PaxosPayload::Promise { accepted: Some((_, layout)) } => {
                     layout.validate().map_err(|error| text(&error))
                 }
-                Verdict::Prepare | Verdict::Promise { accepted: None } | Verdict::Accepted | Verdict::Outbid => Ok(()),
+                PaxosPayload::Prepare
+                | PaxosPayload::Promise { accepted: None }
+                | PaxosPayload::Accepted
+                | PaxosPayload::Outbid => Ok(()),
             },
             Self::Life { boot, tick, .. } => check_counter(*boot).and_then(|()| check_counter(*tick)),
-            Self::LifeAnswer { verdict: LifeVerdict::Stale { boot }, .. } => check_counter(*boot),
-            Self::LifeAnswer { verdict: LifeVerdict::Confirmed, .. } => Ok(()),
+            Self::LifeAnswer { verdict: IdentityVerdict::Stale { boot }, .. } => check_counter(*boot),
+            Self::LifeAnswer { verdict: IdentityVerdict::Confirmed, .. } => Ok(()),
         }
     }
 }

@@ -4,17 +4,18 @@
 
 use alloc::vec::Vec;
 
+#[doc(hidden)]
+pub use crate::aliases::outage::*;
 use crate::config::Replication;
 use crate::hash::{Position, Slice};
 use crate::id::NodeId;
 use crate::layout::Rings;
-use crate::ring::Span;
+use crate::ring::PositionRange;
 use crate::sorted::SortedSet;
 
 /// The availability of a key, best first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[doc(alias = "availability")]
-pub enum Service {
+pub enum Availability {
     /// Live owners meet the quorum.
     Owners,
     /// The quorum needs fallback nodes. Writes succeed, unless the client disallows fallbacks, or sends a delete or a
@@ -24,20 +25,20 @@ pub enum Service {
     Nobody,
 }
 
-impl Service {
+impl Availability {
     /// All variants, best first.
     pub const ALL: [Self; 3] = [Self::Owners, Self::Fallbacks, Self::Nobody];
 }
 
 /// A ring range whose keys all have the same availability.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Stretch {
+pub struct AvailabilityRange {
     /// Its positions, all within one slice.
-    pub span: Span,
+    pub span: PositionRange,
     /// The availability for reads.
-    pub reads: Service,
+    pub reads: Availability,
     /// The availability for writes without a context, which read before they write.
-    pub writes: Service,
+    pub writes: Availability,
     /// The first live owner. Only this node counts the keys, so that none is counted twice.
     pub counted_by: Option<NodeId>,
 }
@@ -45,20 +46,20 @@ pub struct Stretch {
 /// The availability of the whole ring, in position order. Empty while all owners are up and no rebalancing is in
 /// progress.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Outage(Vec<Stretch>);
+pub struct Outage(Vec<AvailabilityRange>);
 
-/// Amounts by availability, each array in the order of [`Service::ALL`].
+/// Amounts by availability, each array in the order of [`Availability::ALL`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ByService {
+pub struct ByAvailability {
     /// Amounts by read availability.
     pub reads: [u128; 3],
     /// Amounts by write availability.
     pub writes: [u128; 3],
 }
 
-impl ByService {
+impl ByAvailability {
     /// Adds an amount with the given read and write availability.
-    pub const fn add(&mut self, (reads, writes): (Service, Service), amount: u128) {
+    pub const fn add(&mut self, (reads, writes): (Availability, Availability), amount: u128) {
         self.reads[reads as usize] += amount;
         self.writes[writes as usize] += amount;
     }
@@ -88,11 +89,11 @@ impl Outage {
             return Self::default();
         }
         let classifier = Classifier { rings, replication, live, is_down: &is_down };
-        let mut stretches: Vec<Stretch> = Vec::new();
+        let mut stretches: Vec<AvailabilityRange> = Vec::new();
         for slice in Slice::all() {
             let mut first = slice.first();
             for last in rings.cuts(slice) {
-                let stretch = classifier.stretch(Span { first, last });
+                let stretch = classifier.stretch(PositionRange { first, last });
                 match stretches.last_mut().filter(|before| before.continues(&stretch)) {
                     Some(before) => before.span.last = last,
                     None => stretches.push(stretch),
@@ -105,19 +106,19 @@ impl Outage {
 
     /// Returns all ranges, in position order.
     #[must_use]
-    pub fn stretches(&self) -> &[Stretch] {
+    pub fn stretches(&self) -> &[AvailabilityRange] {
         &self.0
     }
 
     /// Returns the range that contains a position, or `None` if there is no outage.
     #[must_use]
-    pub fn at(&self, at: Position) -> Option<&Stretch> {
+    pub fn at(&self, at: Position) -> Option<&AvailabilityRange> {
         self.0.get(self.0.partition_point(|stretch| stretch.span.last < at))
     }
 
     /// Returns the ranges of a slice.
     #[must_use]
-    pub fn of_slice(&self, slice: Slice) -> &[Stretch] {
+    pub fn of_slice(&self, slice: Slice) -> &[AvailabilityRange] {
         let begin = self.0.partition_point(|stretch| stretch.span.last < slice.first());
         let end = self.0.partition_point(|stretch| stretch.span.first <= slice.last());
         &self.0[begin..end]
@@ -125,8 +126,8 @@ impl Outage {
 
     /// Returns the number of ring positions by availability.
     #[must_use]
-    pub fn ring(&self) -> ByService {
-        let mut ring = ByService::default();
+    pub fn ring(&self) -> ByAvailability {
+        let mut ring = ByAvailability::default();
         for stretch in &self.0 {
             ring.add(stretch.service(), u128::from(stretch.span.last.0 - stretch.span.first.0) + 1);
         }
@@ -138,7 +139,7 @@ impl Outage {
     pub fn affected(&self) -> Vec<Affected> {
         let mut affected: Vec<Affected> = Vec::new();
         for stretch in self.0.iter().filter(|stretch| stretch.service() != SERVED) {
-            let Span { first, last } = stretch.span;
+            let PositionRange { first, last } = stretch.span;
             let is_next = |before: &&mut Affected| {
                 before.span.last.next() == first && (before.reads, before.writes) == stretch.service()
             };
@@ -154,23 +155,23 @@ impl Outage {
 }
 
 /// The availability of a key whose owners are up.
-const SERVED: (Service, Service) = (Service::Owners, Service::Owners);
+const SERVED: (Availability, Availability) = (Availability::Owners, Availability::Owners);
 
 /// A ring range that is affected by an outage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Affected {
     /// Its positions.
-    pub span: Span,
+    pub span: PositionRange,
     /// The availability for reads.
-    pub reads: Service,
+    pub reads: Availability,
     /// The availability for writes.
-    pub writes: Service,
+    pub writes: Availability,
 }
 
-impl Stretch {
+impl AvailabilityRange {
     /// Returns the availability for reads and for writes.
     #[must_use]
-    pub const fn service(&self) -> (Service, Service) {
+    pub const fn service(&self) -> (Availability, Availability) {
         (self.reads, self.writes)
     }
 
@@ -191,13 +192,13 @@ struct Classifier<'a, F> {
 
 impl<F: Fn(&NodeId) -> bool> Classifier<'_, F> {
     /// Classifies a range of a slice that has the same owners throughout.
-    fn stretch(&self, span: Span) -> Stretch {
-        let at = span.last;
+    fn stretch(&self, range: PositionRange) -> AvailabilityRange {
+        let at = range.last;
         let rings = self.rings;
         // Only an owner of the newest layout coordinates a request.
         let coordinators = rings.ring().preference_list(at).primaries();
         let counted_by = coordinators.iter().find(|owner| !(self.is_down)(owner)).cloned();
-        let (mut reads, mut writes) = (Service::Nobody, Service::Nobody);
+        let (mut reads, mut writes) = (Availability::Nobody, Availability::Nobody);
         if counted_by.is_some() {
             let Replication { r, w, .. } = self.replication;
             let under = rings.writing(at.slice()).iter().map(|active| active.ring.preference_list(at).primaries());
@@ -207,20 +208,20 @@ impl<F: Fn(&NodeId) -> bool> Classifier<'_, F> {
             reads = self.quorum(read, r.get(), |_| fallbacks);
             // Owners under the other layouts can act as fallback nodes too.
             let written = under.map(|owners| self.quorum(owners, w.get(), |own| fallbacks + live.len() - own));
-            writes = if read.iter().all(self.is_down) { Service::Nobody } else { written.fold(reads, Ord::max) };
+            writes = if read.iter().all(self.is_down) { Availability::Nobody } else { written.fold(reads, Ord::max) };
         }
-        Stretch { span, reads, writes, counted_by }
+        AvailabilityRange { span: range, reads, writes, counted_by }
     }
 
     /// Classifies a quorum of `votes` among `owners`. `fallbacks` returns the number of available fallback nodes, given
     /// the number of these owners that are up.
-    fn quorum(&self, owners: &[NodeId], votes: u8, fallbacks: impl Fn(usize) -> usize) -> Service {
+    fn quorum(&self, owners: &[NodeId], votes: u8, fallbacks: impl Fn(usize) -> usize) -> Availability {
         let votes = usize::from(votes).min(owners.len());
         let up = owners.iter().filter(|owner| !(self.is_down)(owner)).count();
         match votes.saturating_sub(up) {
-            0 => Service::Owners,
-            missing if missing <= fallbacks(up) => Service::Fallbacks,
-            _ => Service::Nobody,
+            0 => Availability::Owners,
+            missing if missing <= fallbacks(up) => Availability::Fallbacks,
+            _ => Availability::Nobody,
         }
     }
 }

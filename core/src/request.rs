@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::causality::{Content, CrdtType, SiblingSet};
 use crate::change::{Change, Changed, Expiry};
-use crate::error::{Answers, RequestError};
+use crate::error::{RequestError, Responders};
 use crate::event::OperationKind;
 use crate::id::{ActorId, Key, NodeId, RequestKey, TraceId};
 use crate::limits;
@@ -146,10 +146,9 @@ impl Request {
 
     /// Returns the expiry time of the written value, once it has been set.
     #[must_use]
-    #[doc(alias = "expiry")]
-    pub const fn deadline(&self) -> Option<WallTime> {
+    pub const fn expires_at(&self) -> Option<WallTime> {
         match &self.operation {
-            Operation::Write { value, .. } => value.deadline(),
+            Operation::Write { value, .. } => value.expires_at(),
             Operation::Change { change: Change { expiry: Expiry::At(at), .. }, .. } => Some(*at),
             Operation::Get | Operation::Change { .. } => None,
         }
@@ -229,7 +228,7 @@ pub struct Success {
     /// The owners, in preference list order.
     pub replicas: Vec<NodeId>,
     /// The nodes that had responded when this response was built.
-    pub answers: Answers,
+    pub answers: Responders,
     /// The layout version under which the request ran.
     pub layout_version: u64,
     /// The node of each actor in the set, where known.
@@ -263,7 +262,7 @@ mod tests {
             assert_eq!(request.validate(3, 100).is_ok(), expected_ms.is_some(), "{ttl_s:?}, {ttl_ms:?}");
             if let Some(expected_ms) = expected_ms {
                 request.set_expiry(WallTime(7));
-                assert_eq!((request.deadline(), request.ttl()), (Some(WallTime(7 + expected_ms)), None));
+                assert_eq!((request.expires_at(), request.ttl()), (Some(WallTime(7 + expected_ms)), None));
             }
         }
         let delete = Request { ttl_ms: Some(1), ..Request::write(key, None, None) };

@@ -11,6 +11,8 @@ use core::ops::Bound;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+#[doc(hidden)]
+pub use crate::aliases::storage::*;
 use crate::hash::StableHasher;
 
 /// The sequence number of a batch in its store. If a batch is durable, so are all earlier ones.
@@ -55,8 +57,7 @@ pub struct Change {
 
 /// The class of disk space that a batch needs. As the disk fills up, the store rejects the greater classes first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(alias = "SpaceClass")]
-pub enum Room {
+pub enum SpaceClass {
     /// Almost none: the batch removes rows, or saves a state machine's own state.
     #[default]
     None,
@@ -71,9 +72,9 @@ pub enum Room {
 pub enum FreeSpace {
     /// Enough only for votes and the like.
     Exhausted,
-    /// Too little for [`Room::Tombstones`], but enough for the next entries of the Raft log.
+    /// Too little for [`SpaceClass::Tombstones`], but enough for the next entries of the Raft log.
     Low,
-    /// Too little for [`Room::Values`].
+    /// Too little for [`SpaceClass::Values`].
     Reserve,
     /// Enough for everything.
     Ample,
@@ -98,7 +99,7 @@ pub struct Batch {
     #[doc(alias = "must_sync")]
     pub is_promise: bool,
     /// The class of disk space that the batch needs.
-    pub room: Room,
+    pub room: SpaceClass,
     /// The change in the number of object rows; negative if there are fewer.
     pub more_objects: i64,
 }
@@ -108,7 +109,7 @@ impl Batch {
     pub fn put(&mut self, space: Space, key: impl Into<Bytes>, row: impl Into<Bytes>) {
         self.is_promise |= space == Space::Meta;
         if matches!(space, Space::Objects | Space::Hints) {
-            self.room = Room::Values;
+            self.room = SpaceClass::Values;
         }
         self.set(space, key, Some(row.into()));
     }
@@ -121,7 +122,7 @@ impl Batch {
 
     /// Sets the row of an object that has only tombstones.
     pub fn put_tombstone(&mut self, key: impl Into<Bytes>, row: impl Into<Bytes>) {
-        self.room = self.room.max(Room::Tombstones);
+        self.room = self.room.max(SpaceClass::Tombstones);
         self.set(Space::Objects, key, Some(row.into()));
     }
 
@@ -395,8 +396,7 @@ impl MemoryStore {
     }
 
     /// Corrupts a row as a failing device would: without a batch, a sequence number or an undo record.
-    #[doc(alias = "corrupt")]
-    pub fn damage(&mut self, space: Space, key: &[u8], row: Bytes) {
+    pub fn corrupt(&mut self, space: Space, key: &[u8], row: Bytes) {
         if let Some(stored) = self.spaces[usize::from(space.number())].get_mut(key) {
             self.bytes = self.bytes + row.len() - stored.len();
             *stored = row;

@@ -24,14 +24,16 @@ pub use self::raft_activity::{
     BallotView, CampaignView, ElectionTimerView, OverwrittenView, RaftActivityView, RaftMessageContent,
     RaftMessageView, VoteDecision,
 };
-pub use self::strong::{ContentView, EntryView, SeatRole, SeatView, StepView, StrongView, WaitView};
+pub use self::strong::{ContentView, EntryView, RaftMemberView, RaftRole, StepView, StrongView, WaitView};
 pub use self::version::{PartKind, VersionView};
+#[doc(hidden)]
+pub use crate::aliases::view::*;
 use crate::causality::{CrdtType, SiblingSet, VersionVector};
 use crate::event::{EventId, LossReason, MessageKind, OperationKind};
 use crate::hash::Position;
 use crate::id::{ActorId, Address, Key, NodeId, Zone};
 use crate::layout::Rings;
-use crate::membership::{Known, State};
+use crate::membership::{MemberEntry, State};
 use crate::time::{Time, WallTime};
 use crate::value::Value;
 
@@ -54,9 +56,9 @@ pub struct ClusterView {
     /// Links with a fault.
     pub links: Vec<LinkView>,
     /// Hosts with a fault, whether or not their process is running.
-    pub machines: Vec<MachineView>,
+    pub machines: Vec<HostView>,
     /// The rebalancing in progress, if any.
-    pub handover: Option<HandoverView>,
+    pub handover: Option<RebalancingView>,
     /// Bytes that nodes have exchanged for anti-entropy, repair and transfers.
     pub repair_bytes: u64,
     /// Client operations that are in flight or completed recently, oldest first.
@@ -129,7 +131,7 @@ pub struct MemberView {
 impl MemberView {
     /// Builds the view of a member record.
     #[must_use]
-    pub fn of(known: &Known) -> Self {
+    pub fn of(known: &MemberEntry) -> Self {
         Self {
             node: known.member.node.clone(),
             state: known.member.state,
@@ -230,8 +232,7 @@ pub struct LinkView {
 
 /// A host with a fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(alias = "HostView")]
-pub struct MachineView {
+pub struct HostView {
     /// The node that runs on it.
     pub node: NodeId,
     /// Set if the process is paused.
@@ -244,8 +245,7 @@ pub struct MachineView {
 
 /// The progress of a rebalancing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(alias = "rebalancing")]
-pub struct HandoverView {
+pub struct RebalancingView {
     /// The target layout version.
     pub layout_version: u64,
     /// The number of fully rebalanced slices, out of 64.
@@ -373,16 +373,16 @@ pub struct TreePairView {
 
 /// A store's expired values that await garbage collection.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CollectionView {
+pub struct TombstoneGcView {
     /// Keys whose values have all expired, as of the last count.
     pub ended_keys: u64,
     /// The bytes of those values that still occupy space.
     pub ended_bytes: u64,
     /// The node that blocks garbage collection, if this node leads a stalled agreement.
-    pub held_up: Option<HeldUpView>,
+    pub held_up: Option<GcBlockerView>,
 }
 
-impl CollectionView {
+impl TombstoneGcView {
     /// Combines two views. Of two blocking nodes, keeps the one that has been blocking for longer.
     #[must_use]
     pub fn with(self, other: Self) -> Self {
@@ -397,7 +397,7 @@ impl CollectionView {
 
 /// A node that blocks garbage collection: it is down, is unresponsive, or its clock is far behind.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HeldUpView {
+pub struct GcBlockerView {
     /// The time since which nothing has been collected.
     pub since: WallTime,
     /// The node.
@@ -444,7 +444,7 @@ pub struct OperationView {
     /// The reason why a read found nothing.
     pub absence: Option<AbsenceView>,
     /// The expiry time of the values written or read; `None` if any of them never expires.
-    pub deadline: Option<DeadlineView>,
+    pub deadline: Option<ExpiryView>,
     /// The coordinator, if known.
     pub coordinator: Option<NodeId>,
     /// The replicas' responses, in the order in which they were counted.
@@ -554,8 +554,7 @@ pub enum AbsenceView {
 
 /// An expiry time, and the clock reading against which it was checked for a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(alias = "ExpiryView")]
-pub struct DeadlineView {
+pub struct ExpiryView {
     /// The expiry time, in milliseconds since the Unix epoch.
     pub deadline_ms: u64,
     /// The coordinator's wall-clock time.

@@ -58,7 +58,7 @@ pub(crate) fn append(value: &impl Serialize, bytes: &mut Vec<u8>) {
 #[cfg(any(test, feature = "sim"))]
 mod gauge;
 #[cfg(any(test, feature = "sim"))]
-pub(crate) use self::gauge::level_of;
+pub(crate) use self::gauge::required_version;
 
 #[cfg(test)]
 pub(crate) mod tests;

@@ -6,6 +6,7 @@
 // These macros panic on a closed pipe: use `console`.
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
+mod aliases;
 pub mod cli;
 mod epoch;
 pub mod server;
@@ -25,12 +26,5 @@ pub mod client {
 #[cfg(fuzzing)]
 #[doc(hidden)]
 pub use self::server::untrusted;
-// The paths of release 0.1.0.
 #[doc(hidden)]
-pub use self::{
-    cli::{bench, demo, load, sim as simulate},
-    server::observability::{logging, metrics},
-    server::process::{reload, signals},
-    server::security::{tls, tokens},
-    server::{config, http, limits, operations, page, peer, runtime, serve, storage},
-};
+pub use crate::aliases::root::*;

@@ -34,7 +34,7 @@ impl Bench {
     #[must_use]
     pub fn things(&self) -> f64 {
         // Exact up to 2^53, which the fastest run would take weeks to reach.
-        self.0.things() as f64
+        self.0.steps() as f64
     }
 }
 
@@ -67,6 +67,6 @@ impl Gossip {
     #[must_use]
     pub fn happenings(&self) -> f64 {
         // Exact up to 2^53, which the fastest run would take weeks to reach.
-        self.0.happenings() as f64
+        self.0.event_count() as f64
     }
 }

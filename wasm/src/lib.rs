@@ -214,7 +214,7 @@ impl Cluster {
         let recorded = recorded.ok_or_else(|| JsError::new("not an exported run: import takes what export gave"))?;
         let last = recorded.schedule.steps.last().map_or(Time::ZERO, |step| step.at);
         let moment = recorded.moment.unwrap_or(last);
-        if !recorded.schedule.is_playable() || moment > Time::ZERO + Schedule::SPAN_MAX {
+        if !recorded.schedule.is_playable() || moment > Time::ZERO + Schedule::DURATION_MAX {
             return Err(JsError::new("a run must have at most 64 nodes and 24 hours, with its steps in time order"));
         }
         let mut cluster = Self::of(recorded.schedule.setting);
@@ -259,7 +259,7 @@ impl Cluster {
         let RequestOptions { client, r, w, strict, informed, ttl_s } = request;
         let is_write = matches!(operation, ClientOperation::Put { .. } | ClientOperation::Change { .. });
         let ttl_s = options::ttl(ttl_s, is_write).map_err(invalid)?;
-        self.apply(sim::Asking { r, w, strict, informed, ttl_s }.request(client, node, operation));
+        self.apply(sim::ConsistencyOptions { r, w, strict, informed, ttl_s }.request(client, node, operation));
         let operations = self.world.view().operations;
         let newest = operations.last().ok_or_else(|| JsError::new("the operation was not started"))?;
         // Operation IDs count up from one, and no run reaches 2^32.

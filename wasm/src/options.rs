@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use quorate_core::config::{Placement, Replication};
 use quorate_core::limits::TTL_S_MAX;
-use quorate_core::sim::{DiskFate, Network, Setting};
-use quorate_core::transaction::{KeyRange, Moment, Revision, StrongQuery};
+use quorate_core::sim::{CrashEffect, Network, Setting};
+use quorate_core::transaction::{KeyRange, ReadConsistency, Revision, StrongQuery};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
 
@@ -260,7 +260,7 @@ impl StrongListOptions {
 #[serde(default)]
 pub(crate) struct CrashOptions {
     /// The effect on the node's disk.
-    pub(crate) disk: DiskFate,
+    pub(crate) disk: CrashEffect,
 }
 
 impl Options for CrashOptions {
@@ -313,11 +313,11 @@ pub(crate) fn revision(name: &str, given: f64) -> Result<Revision, String> {
 }
 
 /// Returns the point in time at which strong keys are read.
-pub(crate) fn moment(at: Option<f64>, stale: bool) -> Result<Moment, String> {
+pub(crate) fn moment(at: Option<f64>, stale: bool) -> Result<ReadConsistency, String> {
     match (at, stale) {
-        (None, false) => Ok(Moment::Now),
-        (None, true) => Ok(Moment::Stale),
-        (Some(at), false) => revision("at", at).map(Moment::At),
+        (None, false) => Ok(ReadConsistency::Now),
+        (None, true) => Ok(ReadConsistency::Stale),
+        (Some(at), false) => revision("at", at).map(ReadConsistency::At),
         (Some(_), true) => Err("at and stale cannot be combined: pass only one".into()),
     }
 }

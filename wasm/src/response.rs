@@ -6,7 +6,8 @@ use quorate_core::causality::{CrdtType, SiblingSet};
 use quorate_core::id::Key;
 use quorate_core::sim::{Action, Response, StrongOperation};
 use quorate_core::transaction::{
-    Changed, Done, Found, KeyPage, Op, Outcome, Revision, Stored, StrongAnswer, StrongKey, StrongQuery, Transaction,
+    Changed, KeyPage, Op, OpResult, Outcome, ResponsePayload, Revision, Stored, StrongKey, StrongQuery, StrongResponse,
+    Transaction,
 };
 use quorate_core::value::Value;
 use quorate_core::view::value_text;
@@ -58,9 +59,9 @@ impl Cluster {
             (Some(Response::Strong(Err(error))), _) => Ok(failure(error.code(), &error.to_string(), [])),
             (Some(Response::Listing(Ok(keys))), Action::ListPrefix { values, .. }) => listing(keys, *values),
             (
-                Some(Response::Strong(Ok(answer))),
+                Some(Response::Strong(Ok(response))),
                 Action::Strong { operation: StrongOperation::Query { query, .. }, .. },
-            ) => strong(method, query, answer),
+            ) => strong(method, query, response),
             _ => Err(unknown_request()),
         }
     }
@@ -132,25 +133,27 @@ fn listing(keys: &[(Key, SiblingSet)], with_values: bool) -> Result<JsValue, JsE
     Ok(object([("keys", array(keys.iter().map(entry))?)]))
 }
 
-fn strong(method: Method, query: &StrongQuery, answer: &StrongAnswer) -> Result<JsValue, JsError> {
-    let (revision, clock_ms) = (("revision", plain(&answer.revision)?), answer.clock_ms);
-    match (query, &answer.found) {
-        (StrongQuery::Get { key, .. }, Found::Key(Some(stored))) => entry(key, stored, clock_ms),
-        (StrongQuery::Get { key, .. }, Found::Key(None)) => {
+fn strong(method: Method, query: &StrongQuery, response: &StrongResponse) -> Result<JsValue, JsError> {
+    let (revision, clock_ms) = (("revision", plain(&response.revision)?), response.clock_ms);
+    match (query, &response.found) {
+        (StrongQuery::Get { key, .. }, ResponsePayload::Key(Some(stored))) => entry(key, stored, clock_ms),
+        (StrongQuery::Get { key, .. }, ResponsePayload::Key(None)) => {
             Ok(failure("not_found", &format!("strong key {:?} not found", key.text()), [revision]))
         }
-        (StrongQuery::Transact { transaction, .. }, Found::Outcome(outcome)) if method == Method::StrongTransaction => {
+        (StrongQuery::Transact { transaction, .. }, ResponsePayload::Outcome(outcome))
+            if method == Method::StrongTransaction =>
+        {
             transaction_outcome(transaction, outcome, clock_ms)
         }
-        (StrongQuery::Transact { transaction, .. }, Found::Outcome(outcome)) => {
+        (StrongQuery::Transact { transaction, .. }, ResponsePayload::Outcome(outcome)) => {
             write_outcome(transaction, outcome, clock_ms)
         }
-        (_, Found::Keys(KeyPage { keys, next })) => {
+        (_, ResponsePayload::Keys(KeyPage { keys, next })) => {
             let keys = array(keys.iter().map(|(key, stored)| entry(key, stored, clock_ms)))?;
             let next = plain(&next.as_deref().map(String::from_utf8_lossy))?;
             Ok(object([revision, ("keys", keys), ("next", next)]))
         }
-        (_, Found::Events { changes, expired }) => {
+        (_, ResponsePayload::Events { changes, expired }) => {
             Ok(object([revision, ("events", array(changes.iter().map(|changed| event(changed, expired, clock_ms)))?)]))
         }
         _ => Err(unknown_request()),
@@ -158,13 +161,13 @@ fn strong(method: Method, query: &StrongQuery, answer: &StrongAnswer) -> Result<
 }
 
 fn transaction_outcome(transaction: &Transaction, outcome: &Outcome, clock_ms: u64) -> Result<JsValue, JsError> {
-    let result = |(step, done): (&Op, &Done)| match done {
-        Done::Found(stored) => found(step.key(), stored.as_ref(), clock_ms),
-        Done::Put(created) => Ok(object([("created_revision", plain(created)?)])),
-        Done::Deleted(deleted) => Ok(object([("deleted", plain(deleted)?)])),
-        Done::Sum(sum) => Ok(object([("sum", plain(sum)?)])),
-        Done::Renewed(renewed) => Ok(object([("renewed", plain(renewed)?)])),
-        Done::Reply(_) => Err(unknown_request()),
+    let result = |(step, done): (&Op, &OpResult)| match done {
+        OpResult::Found(stored) => found(step.key(), stored.as_ref(), clock_ms),
+        OpResult::Put(created) => Ok(object([("created_revision", plain(created)?)])),
+        OpResult::Deleted(deleted) => Ok(object([("deleted", plain(deleted)?)])),
+        OpResult::Sum(sum) => Ok(object([("sum", plain(sum)?)])),
+        OpResult::Renewed(renewed) => Ok(object([("renewed", plain(renewed)?)])),
+        OpResult::Reply(_) => Err(unknown_request()),
     };
     let steps = if outcome.succeeded { &transaction.then } else { &transaction.otherwise };
     let results = array(steps.iter().zip(&outcome.results).map(result))?;
@@ -176,9 +179,9 @@ fn write_outcome(transaction: &Transaction, outcome: &Outcome, clock_ms: u64) ->
     let key = transaction.then.first().ok_or_else(unknown_request)?.key();
     let revision = ("revision", plain(&outcome.revision)?);
     match &outcome.results[..] {
-        [Done::Put(created)] => Ok(object([name(key), revision, ("created_revision", plain(created)?)])),
-        [Done::Deleted(deleted)] => Ok(object([name(key), revision, ("deleted", plain(deleted)?)])),
-        [Done::Found(stored)] => {
+        [OpResult::Put(created)] => Ok(object([name(key), revision, ("created_revision", plain(created)?)])),
+        [OpResult::Deleted(deleted)] => Ok(object([name(key), revision, ("deleted", plain(deleted)?)])),
+        [OpResult::Found(stored)] => {
             let message = format!("if_revision does not match {:?}: \"found\" holds its current state", key.text());
             Ok(failure("precondition_failed", &message, [("found", found(key, stored.as_ref(), clock_ms)?), revision]))
         }

@@ -1,7 +1,7 @@
 //! The methods of [`Cluster`] for strong keys. Each request returns a handle for [`Cluster::wait`].
 
 use quorate_core::sim::{Action, StrongOperation};
-use quorate_core::strong::SeatStatus;
+use quorate_core::strong::RaftMemberStatus;
 use quorate_core::transaction::{KeyRange, Op, StrongQuery};
 use wasm_bindgen::prelude::*;
 
@@ -124,7 +124,9 @@ impl Cluster {
             return Ok(JsValue::NULL);
         };
         let has_replica = status.seat.is_some();
-        let member = |seat: &SeatStatus| Ok(object([("node_id", plain(&seat.node)?), ("votes", seat.votes.into())]));
+        let member = |raft_member: &RaftMemberStatus| {
+            Ok(object([("node_id", plain(&raft_member.node)?), ("votes", raft_member.votes.into())]))
+        };
         Ok(object([
             ("node_id", plain(&node)?),
             ("open", status.is_open.into()),

@@ -1,6 +1,6 @@
 //! Builds transactions from JavaScript values, which have the form of the HTTP API's request body.
 
-use quorate_core::transaction::{Condition, Op, Revision, StrongKey, StrongQuery, Test, Transaction};
+use quorate_core::transaction::{Compare, Condition, Op, Revision, StrongKey, StrongQuery, Transaction};
 use quorate_core::value::Value;
 use serde::Deserialize;
 use serde_wasm_bindgen::preserve;
@@ -105,8 +105,8 @@ fn each<B: Options, T>(name: &str, list: &JsValue, parse: fn(B) -> Result<T, JsE
 fn condition(ConditionBody { key, revision, exists, value }: ConditionBody) -> Result<Condition, JsError> {
     let (key, test) = match (key, revision, exists, !value.is_undefined()) {
         (Some(key), Some(revision), None, false) => (key, has_revision("revision", revision)?),
-        (Some(key), None, Some(exists), false) => (key, Test::Exists(exists)),
-        (Some(key), None, None, true) => (key, Test::Value(json(&value)?)),
+        (Some(key), None, Some(exists), false) => (key, Compare::Exists(exists)),
+        (Some(key), None, None, true) => (key, Compare::Value(json(&value)?)),
         _ => return Err(invalid("a condition needs a key and exactly one of revision, value and exists")),
     };
     Ok(Condition { key: strong_key(&key)?, test })
@@ -133,10 +133,10 @@ fn step(body: StepBody) -> Result<Op, JsError> {
 }
 
 /// Returns the test for a revision; 0 means that the key does not exist.
-fn has_revision(name: &str, given: f64) -> Result<Test, JsError> {
+fn has_revision(name: &str, given: f64) -> Result<Compare, JsError> {
     Ok(match options::revision(name, given).map_err(invalid)? {
-        Revision(0) => Test::Exists(false),
-        revision => Test::Revision(revision),
+        Revision(0) => Compare::Exists(false),
+        revision => Compare::Revision(revision),
     })
 }
 

@@ -9,8 +9,8 @@ use quorate_core::membership::State;
 use quorate_core::sim::player::{Frame, Playback, Update};
 use quorate_core::time::Time;
 use quorate_core::view::{
-    ClusterView, Endpoint, HandoverView, KeyView, LinkView, MachineView, MemberView, MessageView, NodeView,
-    OperationView, OutcomeView, ProcessState, ReplicaView, RingView, TokenView, VersionView, VoteView,
+    ClusterView, Endpoint, HostView, KeyView, LinkView, MemberView, MessageView, NodeView, OperationView, OutcomeView,
+    ProcessState, RebalancingView, ReplicaView, RingView, TokenView, VersionView, VoteView,
 };
 
 use crate::model::Model;
@@ -110,8 +110,8 @@ impl Fixture {
     }
 
     /// Injects a host fault.
-    pub(crate) fn with_host_fault(mut self, name: &str, spoil: impl Fn(&mut MachineView)) -> Self {
-        let mut machine = MachineView { node: node(name), paused: false, slow_by: Duration::ZERO, clock_ahead_ms: 0 };
+    pub(crate) fn with_host_fault(mut self, name: &str, spoil: impl Fn(&mut HostView)) -> Self {
+        let mut machine = HostView { node: node(name), paused: false, slow_by: Duration::ZERO, clock_ahead_ms: 0 };
         spoil(&mut machine);
         self.view.machines.push(machine);
         self
@@ -120,7 +120,7 @@ impl Fixture {
     /// Starts a rebalancing in which the new owner has synced `slices` slices.
     pub(crate) fn handing_over(mut self, name: &str, slices: u32) -> Self {
         let synced = BTreeMap::from([(node(name), slices)]);
-        self.view.handover = Some(HandoverView { layout_version: 2, passed: 0, synced });
+        self.view.handover = Some(RebalancingView { layout_version: 2, passed: 0, synced });
         self
     }
 

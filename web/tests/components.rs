@@ -11,13 +11,13 @@ use std::time::Duration;
 use js_sys::{Function, Promise};
 use quorate_core::id::{Key, NodeId};
 use quorate_core::sim::player::{Command, Player, Speed};
-use quorate_core::sim::{Action, Asking, ClientOperation, RequestOptions, Setting};
+use quorate_core::sim::{Action, ClientOperation, ConsistencyOptions, RequestOptions, Setting};
 use quorate_core::view::{MemberView, NodeView, TokenView};
 use quorate_web::components::inspector::{Inspector, Props as InspectorProps};
 use quorate_web::components::stage::StagePane;
 use quorate_web::model::{Model, Selection, Snapshot, StageView};
 use quorate_web::playground::msg::Msg;
-use quorate_web::playground::panels::controls::request_options::AskingPanel;
+use quorate_web::playground::panels::controls::request_options::ConsistencyPanel;
 use quorate_web::playground::panels::controls::workload::WorkloadPanel;
 use quorate_web::playground::panels::dialogs::settings::{Props as SettingProps, SettingForm};
 use quorate_web::playground::panels::header::{Header, Props as HeaderProps};
@@ -81,7 +81,7 @@ impl Mounted<Msg> {
     where
         C: BaseComponent<Properties = PanelProps>,
     {
-        Self::new::<C>(|tell| PanelProps { snapshot: snapshot(model), tell })
+        Self::new::<C>(|dispatch| PanelProps { snapshot: snapshot(model), tell: dispatch })
     }
 }
 
@@ -95,8 +95,8 @@ impl<M: 'static> Mounted<M> {
         document.body().expect("a body").append_child(&root).expect("it is attached");
         let emitted = Rc::new(RefCell::new(Vec::new()));
         let sink = emitted.clone();
-        let tell = Callback::from(move |msg| sink.borrow_mut().push(msg));
-        yew::Renderer::<C>::with_root_and_props(root.clone(), props(tell)).render();
+        let dispatch = Callback::from(move |msg| sink.borrow_mut().push(msg));
+        yew::Renderer::<C>::with_root_and_props(root.clone(), props(dispatch)).render();
         Self { root, emitted }
     }
 
@@ -144,7 +144,11 @@ async fn next_turn() {
 
 #[wasm_bindgen_test]
 async fn the_header_shows_the_seed_and_verdicts_and_offers_sharing() {
-    let header = Mounted::new::<Header>(|tell| HeaderProps { snapshot: snapshot(model()), tell, children: html! {} });
+    let header = Mounted::new::<Header>(|dispatch| HeaderProps {
+        snapshot: snapshot(model()),
+        tell: dispatch,
+        children: html! {},
+    });
     header.find(".chip", "seed 1").await;
     header.find(".chip.verdict.ok", "no write lost").await;
     header.find("button", "Share").await.click();
@@ -153,7 +157,8 @@ async fn the_header_shows_the_seed_and_verdicts_and_offers_sharing() {
 
 #[wasm_bindgen_test]
 async fn the_inspector_lists_the_guarantees_and_selects_keys() {
-    let inspector = Mounted::new::<Inspector>(|tell| InspectorProps { snapshot: snapshot(model()), tell });
+    let inspector =
+        Mounted::new::<Inspector>(|dispatch| InspectorProps { snapshot: snapshot(model()), tell: dispatch });
     for guarantee in ["no write lost", "read your writes", "monotonic reads", "linearizable", "convergence"] {
         inspector.find(".findings li", guarantee).await;
     }
@@ -185,10 +190,10 @@ async fn a_thousand_nodes_are_laid_out_in_every_view() {
     let clock = gloo::utils::window().performance().expect("a page has a clock");
     let now = model.playback.now;
     let looks: [(&str, Look<'_>); 4] = [
-        ("ring", &|model| ring::picture(model, Size::new(size.0, size.1), now).list.marks.len()),
+        ("ring", &|model| ring::canvas_content(model, Size::new(size.0, size.1), now).list.marks.len()),
         ("gossip", &|model| (gossip::DRAWING.draw)(model, Size::new(size.0, size.1), now).list.marks.len()),
         ("versions", &|model| (versions::DRAWING.draw)(model, Size::new(size.0, size.1), now).list.marks.len()),
-        ("lanes", &|model| spacetime::picture(model, &spacetime::lanes(model, size, now)).list.marks.len()),
+        ("lanes", &|model| spacetime::canvas_content(model, &spacetime::lanes(model, size, now)).list.marks.len()),
     ];
     for (view, look) in looks {
         for _ in 0..LOOKS {
@@ -204,15 +209,23 @@ async fn a_thousand_nodes_are_laid_out_in_every_view() {
     let mut model = model;
     model.stage = StageView::Gossip;
     let snapshot = snapshot(model);
-    let pane =
-        Mounted::new::<StagePane>(|tell| StageProps { snapshot, tell, theme: 0, reduced_motion: true, failure: None });
+    let pane = Mounted::new::<StagePane>(|dispatch| StageProps {
+        snapshot,
+        tell: dispatch,
+        theme: 0,
+        reduced_motion: true,
+        failure: None,
+    });
     pane.find(".sheet-words li", "all the others as alive").await;
 }
 
 #[wasm_bindgen_test]
 async fn the_form_starts_a_run_or_changes_the_current_one() {
-    let form =
-        Mounted::new::<SettingForm>(|tell| SettingProps { setting: Setting::sandbox(), has_before: false, tell });
+    let form = Mounted::new::<SettingForm>(|dispatch| SettingProps {
+        setting: Setting::sandbox(),
+        has_before: false,
+        tell: dispatch,
+    });
     form.fill("Read quorum R", "9").await;
     form.find(".error", "quorums must be 1 to the replication factor").await;
     form.fill("Read quorum R", "1").await;
@@ -225,10 +238,10 @@ async fn the_form_starts_a_run_or_changes_the_current_one() {
 
 #[wasm_bindgen_test]
 async fn request_options_can_be_changed() {
-    let panel = Mounted::panel::<AskingPanel>(model());
+    let panel = Mounted::panel::<ConsistencyPanel>(model());
     panel.find("[role=status]", "R + W > N (2 + 2 > 3)").await;
     panel.find("label", "strict quorum: owners only").await.click();
-    assert!(matches!(panel.emitted().await, Msg::Asking(Asking { strict: true, r: None, .. })));
+    assert!(matches!(panel.emitted().await, Msg::ConsistencyOptions(ConsistencyOptions { strict: true, r: None, .. })));
 }
 
 #[wasm_bindgen_test]

@@ -66,10 +66,10 @@ pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Opti
     let outcome = tools::ensure_wasm_target(progress)
         .and_then(|()| build_page(workspace, options.tested))
         .and_then(|page| watch(&mut cluster, page, &plan, progress, &interrupted));
-    progress.say("stopping …");
+    progress.log("stopping …");
     let stopped = cluster.stop();
     outcome.and(stopped)?;
-    progress.say(&format!("stopped; the data stays in {}", plan.data.display()));
+    progress.log(&format!("stopped; the data stays in {}", plan.data.display()));
     Ok(())
 }
 
@@ -109,7 +109,7 @@ fn watch(
         }
         for ended in cluster.take_exited()? {
             progress
-                .say(&format!("{} exited ({}). Restart it with:\n\n  {}\n", ended.name, ended.status, ended.restart));
+                .log(&format!("{} exited ({}). Restart it with:\n\n  {}\n", ended.name, ended.status, ended.restart));
         }
         if cluster.running() == 0 {
             bail!("all nodes have exited");

@@ -63,7 +63,7 @@ pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Opti
     let files = files(&binary)?;
     if let Some(directory) = &options.root {
         root::write(directory, &files)?;
-        progress.say(&format!("wrote the image's files to {}", directory.display()));
+        progress.log(&format!("wrote the image's files to {}", directory.display()));
         return Ok(());
     }
     let version = server::version(&binary)?;
@@ -74,7 +74,7 @@ pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Opti
     let layer = root::layer(&files)?;
     archive::write(&file, &format!("quorate:{version}"), &layer, |layers| config(&version, layers))?;
     let size = fs::metadata(&file)?.len();
-    progress.say(&format!("the image quorate:{version}: {}, {:.1} MB", file.display(), size as f64 / 1e6));
+    progress.log(&format!("the image quorate:{version}: {}, {:.1} MB", file.display(), size as f64 / 1e6));
     ensure!(options.trial || size <= IMAGE_BYTES_MAX, "the image is larger than {} MB", IMAGE_BYTES_MAX / 1_000_000);
     Ok(())
 }

@@ -76,7 +76,7 @@ fn build_and_pack(workspace: &Workspace, progress: &mut Progress) -> Result<Opti
 fn pack(workspace: &Workspace, progress: &mut Progress, binary: &Path) {
     progress.check("archive", |progress| {
         let archive = archive(workspace, binary)?;
-        progress.say(&format!("the archive: {}", archive.display()));
+        progress.log(&format!("the archive: {}", archive.display()));
         Ok(Outcome::Passed)
     });
     progress.check("package", |progress| {
@@ -86,7 +86,7 @@ fn pack(workspace: &Workspace, progress: &mut Progress, binary: &Path) {
         let directory = directory(workspace);
         let package = debian::package(workspace, binary, &server::version(binary)?, &licences(workspace)?, &directory)?;
         write_sum(&package)?;
-        progress.say(&format!("the package: {}", package.display()));
+        progress.log(&format!("the package: {}", package.display()));
         Ok(Outcome::Passed)
     });
 }

@@ -62,7 +62,7 @@ pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Opti
             built_from = current;
             match page::build(workspace, progress, quality) {
                 Ok(_) => site.reload(),
-                Err(error) => progress.say(&format!("{error:#}; still serving the last build")),
+                Err(error) => progress.log(&format!("{error:#}; still serving the last build")),
             }
         }
     }

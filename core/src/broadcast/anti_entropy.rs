@@ -3,7 +3,7 @@
 
 use alloc::vec::Vec;
 
-use super::event::{Log, Stamp, Summary, UserEvent};
+use super::event::{EventTimestamp, Log, Summary, UserEvent};
 use super::message::BroadcastMessage;
 use super::{Broadcast, Effects};
 use crate::id::NodeId;
@@ -18,26 +18,27 @@ impl Broadcast {
     pub(super) fn on_summary(&mut self, from: &NodeId, clock: u64, summary: Summary, out: &mut Effects) {
         self.log.observe(clock);
         if summary != self.log.summary() {
-            let message = BroadcastMessage::Have { clock: self.log.clock(), stamps: self.log.stamps() };
+            let message = BroadcastMessage::Have { clock: self.log.clock(), stamps: self.log.timestamps() };
             out.sends.push((from.clone(), message));
         }
     }
 
-    pub(super) fn on_have(&mut self, from: &NodeId, clock: u64, theirs: Vec<Stamp>, out: &mut Effects) {
+    pub(super) fn on_have(&mut self, from: &NodeId, clock: u64, theirs: Vec<EventTimestamp>, out: &mut Effects) {
         self.log.observe(clock);
         let (begin, count) = (theirs.first(), theirs.len());
         let is_lacking = |event: &&UserEvent| {
             theirs.binary_search(&event.stamp).is_err() && Log::is_remembered(begin, count, &event.stamp)
         };
         send_late(from, self.log.events().filter(is_lacking), out);
-        let stamps: Vec<Stamp> = theirs.into_iter().filter(|stamp| self.log.lacks(stamp)).collect();
-        if !stamps.is_empty() {
-            out.sends.push((from.clone(), BroadcastMessage::Want { stamps }));
+        let timestamps: Vec<EventTimestamp> =
+            theirs.into_iter().filter(|timestamp| self.log.lacks(timestamp)).collect();
+        if !timestamps.is_empty() {
+            out.sends.push((from.clone(), BroadcastMessage::Want { stamps: timestamps }));
         }
     }
 
-    pub(super) fn on_want(&self, from: &NodeId, stamps: &[Stamp], out: &mut Effects) {
-        send_late(from, stamps.iter().filter_map(|stamp| self.log.get(stamp)), out);
+    pub(super) fn on_want(&self, from: &NodeId, timestamps: &[EventTimestamp], out: &mut Effects) {
+        send_late(from, timestamps.iter().filter_map(|timestamp| self.log.get(timestamp)), out);
     }
 }
 

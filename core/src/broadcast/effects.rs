@@ -6,7 +6,7 @@ use core::time::Duration;
 use bytes::Bytes;
 
 use super::event::UserEvent;
-use super::message::{Answers, BroadcastMessage, QuestionId};
+use super::message::{BroadcastMessage, QueryId, QueryResult};
 use crate::id::{EventName, NodeId};
 
 /// The outputs of a call. The caller drains them before the next call, or reuses the value to collect several calls.
@@ -15,13 +15,12 @@ pub struct Effects {
     /// Messages to send, in order. The network may drop, duplicate and reorder them.
     pub sends: Vec<(NodeId, BroadcastMessage)>,
     /// Notifications for the application, in order.
-    pub heard: Vec<Heard>,
+    pub heard: Vec<Notification>,
 }
 
 /// A notification for the application.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(alias = "notification")]
-pub enum Heard {
+pub enum Notification {
     /// An event, possibly this node's own. Each event is delivered at most once per process.
     Event {
         /// The event.
@@ -30,12 +29,12 @@ pub enum Heard {
         /// partition.
         is_late: bool,
     },
-    /// An incoming query, possibly from this node. Reply with [`super::Broadcast::answer`]; replying is optional.
+    /// An incoming query, possibly from this node. Reply with [`super::Broadcast::respond`]; replying is optional.
     Question {
         /// The sender.
         from: NodeId,
         /// The query id.
-        id: QuestionId,
+        id: QueryId,
         /// The query name.
         name: EventName,
         /// The payload.
@@ -44,5 +43,5 @@ pub enum Heard {
         timeout: Duration,
     },
     /// The result of a query that this node sent.
-    Answers(Answers),
+    Answers(QueryResult),
 }

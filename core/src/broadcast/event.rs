@@ -19,8 +19,7 @@ pub(super) const CLOCK_MAX: u64 = 1 << 62;
 /// The Lamport timestamp and identity of an event. An event fired after another was received has a greater stamp.
 /// Otherwise the order is arbitrary, but the same on every node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[doc(alias = "timestamp")]
-pub struct Stamp {
+pub struct EventTimestamp {
     /// The origin's Lamport clock (Lamport, "Time, Clocks, and the Ordering of Events in a Distributed System", 1978).
     pub time: u64,
     /// The node that fired the event.
@@ -33,14 +32,14 @@ pub struct Stamp {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UserEvent {
     /// The timestamp and identity.
-    pub stamp: Stamp,
+    pub stamp: EventTimestamp,
     /// The event name.
     pub name: EventName,
     /// The opaque payload, at most [`limits::EVENT_BYTES_MAX`].
     pub payload: Bytes,
 }
 
-impl Stamp {
+impl EventTimestamp {
     /// Returns an upper bound on the encoded size, in bytes.
     pub(super) fn wire_bytes(&self) -> usize {
         const NUMBERS: usize = 24;
@@ -77,9 +76,9 @@ struct Entry {
 #[derive(Clone, Debug)]
 pub(super) struct Log {
     clock: u64,
-    entries: SortedMap<Stamp, Entry>,
+    entries: SortedMap<EventTimestamp, Entry>,
     /// The greatest evicted stamp.
-    floor: Option<Stamp>,
+    evicted_upto: Option<EventTimestamp>,
 }
 
 /// A digest of an event log. Equal logs have equal summaries; different logs almost certainly do not.
@@ -94,7 +93,7 @@ pub struct Summary {
 impl Log {
     /// Creates an empty log whose clock starts at `clock`.
     pub(super) fn new(clock: u64) -> Self {
-        Self { clock: clock.min(CLOCK_MAX), entries: SortedMap::new(), floor: None }
+        Self { clock: clock.min(CLOCK_MAX), entries: SortedMap::new(), evicted_upto: None }
     }
 
     pub(super) const fn clock(&self) -> u64 {
@@ -123,23 +122,24 @@ impl Log {
         }
         self.entries.insert(event.stamp.clone(), Entry { event, sends_left });
         if self.entries.len() > limits::EVENTS_REMEMBERED {
-            self.floor = self.entries.pop_first().map(|(stamp, _)| stamp);
+            self.evicted_upto = self.entries.pop_first().map(|(timestamp, _)| timestamp);
         }
         true
     }
 
     /// Returns `true` if an event with this stamp would be new.
-    pub(super) fn lacks(&self, stamp: &Stamp) -> bool {
-        self.floor.as_ref().is_none_or(|floor| floor < stamp) && !self.entries.contains_key(stamp)
+    pub(super) fn lacks(&self, timestamp: &EventTimestamp) -> bool {
+        self.evicted_upto.as_ref().is_none_or(|evicted_upto| evicted_upto < timestamp)
+            && !self.entries.contains_key(timestamp)
     }
 
-    /// Returns `true` if a peer whose log starts at `begin` and holds `count` events would retain `stamp`.
-    pub(super) fn is_remembered(begin: Option<&Stamp>, count: usize, stamp: &Stamp) -> bool {
-        count < limits::EVENTS_REMEMBERED || begin.is_none_or(|begin| begin < stamp)
+    /// Returns `true` if a peer whose log starts at `begin` and holds `count` events would retain `timestamp`.
+    pub(super) fn is_remembered(begin: Option<&EventTimestamp>, count: usize, timestamp: &EventTimestamp) -> bool {
+        count < limits::EVENTS_REMEMBERED || begin.is_none_or(|begin| begin < timestamp)
     }
 
-    pub(super) fn get(&self, stamp: &Stamp) -> Option<&UserEvent> {
-        self.entries.get(stamp).map(|entry| &entry.event)
+    pub(super) fn get(&self, timestamp: &EventTimestamp) -> Option<&UserEvent> {
+        self.entries.get(timestamp).map(|entry| &entry.event)
     }
 
     /// Returns all events, ordered by stamp.
@@ -147,12 +147,12 @@ impl Log {
         self.entries.values().map(|entry| &entry.event)
     }
 
-    pub(super) fn stamps(&self) -> Vec<Stamp> {
+    pub(super) fn timestamps(&self) -> Vec<EventTimestamp> {
         self.entries.keys().cloned().collect()
     }
 
     pub(super) fn summary(&self) -> Summary {
-        let sum = self.entries.keys().fold(0_u64, |sum, stamp| sum.wrapping_add(stamp.hash()));
+        let sum = self.entries.keys().fold(0_u64, |sum, timestamp| sum.wrapping_add(timestamp.hash()));
         Summary { count: u16::try_from(self.entries.len()).expect("the log is bounded"), sum }
     }
 
@@ -168,7 +168,8 @@ impl Log {
 
     /// Counts the events from `origin` that have transmissions left.
     pub(super) fn unsent_of(&self, origin: &NodeId) -> usize {
-        let waiting = self.entries.iter().filter(|(stamp, entry)| entry.sends_left > 0 && stamp.origin == *origin);
+        let waiting =
+            self.entries.iter().filter(|(timestamp, entry)| entry.sends_left > 0 && timestamp.origin == *origin);
         waiting.count()
     }
 
@@ -180,7 +181,7 @@ impl Log {
         let (mut taken, mut bytes) = (Vec::new(), 0);
         for entry in waiting.into_iter().take(limits::EVENTS_PER_MESSAGE_MAX) {
             bytes += entry.event.wire_bytes();
-            if bytes > limits::EVENTS_TOLD_BYTES_MAX && !taken.is_empty() {
+            if bytes > limits::EVENTS_GOSSIP_BYTES_MAX && !taken.is_empty() {
                 break;
             }
             entry.sends_left -= 1;

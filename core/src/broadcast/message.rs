@@ -6,21 +6,19 @@ use core::time::Duration;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::event::{CLOCK_MAX, Stamp, Summary, UserEvent};
+use super::event::{CLOCK_MAX, EventTimestamp, Summary, UserEvent};
 use crate::id::{EventName, NodeId};
 use crate::limits;
 
 /// The id of a query, chosen at random by its sender.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[doc(alias = "QueryId")]
-pub struct QuestionId(pub u64);
+pub struct QueryId(pub u64);
 
 /// A query, as sent to one member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(alias = "query")]
-pub struct Question {
+pub struct Query {
     /// The query id.
-    pub id: QuestionId,
+    pub id: QueryId,
     /// The query name.
     pub name: EventName,
     /// The payload, at most [`limits::EVENT_BYTES_MAX`].
@@ -78,19 +76,19 @@ pub enum BroadcastMessage {
         /// The sender's clock.
         clock: u64,
         /// At most [`limits::EVENTS_REMEMBERED`] stamps, in ascending order.
-        stamps: Vec<Stamp>,
+        stamps: Vec<EventTimestamp>,
     },
     /// Step 3: the stamps that the sender lacks.
     Want {
         /// At most [`limits::EVENTS_REMEMBERED`] stamps, in ascending order.
-        stamps: Vec<Stamp>,
+        stamps: Vec<EventTimestamp>,
     },
     /// A query. It is retried until a reply arrives.
-    Question(Question),
+    Question(Query),
     /// The reply to a query.
     Reply {
         /// The query id.
-        id: QuestionId,
+        id: QueryId,
         /// The reply.
         reply: Reply,
     },
@@ -133,14 +131,14 @@ impl BroadcastMessage {
                 events.iter().try_for_each(|event| check_payload(&event.payload))
             }
             Self::Summary { clock, .. } => check_clock(*clock),
-            Self::Have { clock, stamps } => {
+            Self::Have { clock, stamps: timestamps } => {
                 check_clock(*clock)?;
-                check_stamps(stamps)
+                check_timestamps(timestamps)
             }
-            Self::Want { stamps } => check_stamps(stamps),
-            Self::Question(question) => {
-                check_timeout(question.timeout_ms)?;
-                check_payload(&question.payload)
+            Self::Want { stamps: timestamps } => check_timestamps(timestamps),
+            Self::Question(query) => {
+                check_timeout(query.timeout_ms)?;
+                check_payload(&query.payload)
             }
             Self::Reply { reply: Reply::Answer(bytes), .. } => check_payload(bytes),
             Self::Reply { .. } => Ok(()),
@@ -165,23 +163,22 @@ const fn check_clock(clock: u64) -> Result<(), BroadcastError> {
     if clock > CLOCK_MAX { Err(BroadcastError::Stamps) } else { Ok(()) }
 }
 
-fn check_stamps(stamps: &[Stamp]) -> Result<(), BroadcastError> {
-    at_most("stamps", stamps.len(), limits::EVENTS_REMEMBERED)?;
-    check_ascending(stamps.iter())
+fn check_timestamps(timestamps: &[EventTimestamp]) -> Result<(), BroadcastError> {
+    at_most("stamps", timestamps.len(), limits::EVENTS_REMEMBERED)?;
+    check_ascending(timestamps.iter())
 }
 
-fn check_ascending<'a>(stamps: impl Iterator<Item = &'a Stamp> + Clone) -> Result<(), BroadcastError> {
-    let is_good =
-        stamps.clone().is_sorted_by(|one, other| one < other) && stamps.into_iter().all(|s| s.time <= CLOCK_MAX);
+fn check_ascending<'a>(timestamps: impl Iterator<Item = &'a EventTimestamp> + Clone) -> Result<(), BroadcastError> {
+    let is_good = timestamps.clone().is_sorted_by(|one, other| one < other)
+        && timestamps.into_iter().all(|s| s.time <= CLOCK_MAX);
     if is_good { Ok(()) } else { Err(BroadcastError::Stamps) }
 }
 
 /// The result of a completed query.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(alias = "QueryResult")]
-pub struct Answers {
+pub struct QueryResult {
     /// The query id.
-    pub id: QuestionId,
+    pub id: QueryId,
     /// The replies, in order of arrival.
     pub replies: Vec<(NodeId, Reply)>,
     /// The recipients that did not reply.

@@ -28,10 +28,10 @@ use core::time::Duration;
 
 use bytes::Bytes;
 
-pub use effects::{Effects, Heard};
-pub use event::{Stamp, Summary, UserEvent};
-pub use message::{Answers, BroadcastError, BroadcastMessage, Health, Question, QuestionId, Reply};
-pub use outgoing_queries::{Asked, Audience};
+pub use effects::{Effects, Notification};
+pub use event::{EventTimestamp, Summary, UserEvent};
+pub use message::{BroadcastError, BroadcastMessage, Health, Query, QueryId, QueryResult, Reply};
+pub use outgoing_queries::{Audience, QueryRequest};
 
 use crate::config::Timing;
 use crate::id::{EventName, NodeId};
@@ -42,6 +42,9 @@ use crate::time::Time;
 use event::Log;
 use incoming_queries::{IncomingQueries, Step};
 use outgoing_queries::{OutgoingQueries, Pace};
+
+#[doc(hidden)]
+pub use crate::aliases::broadcast::*;
 
 /// The name prefix that is reserved for built-in events and queries.
 pub const RESERVED: &str = "quorate.";
@@ -86,8 +89,8 @@ pub struct Broadcast {
     timing: Timing,
     rng: Rng,
     log: Log,
-    asking: OutgoingQueries,
-    answering: IncomingQueries,
+    outgoing_queries: OutgoingQueries,
+    incoming_queries: IncomingQueries,
     is_ready: bool,
     /// The dead members that [`HEALTH`] omits, because they were removed.
     pub(crate) removed: u64,
@@ -110,8 +113,8 @@ impl Broadcast {
             timing,
             rng,
             log: Log::new(clock),
-            asking: OutgoingQueries::default(),
-            answering: IncomingQueries::default(),
+            outgoing_queries: OutgoingQueries::default(),
+            incoming_queries: IncomingQueries::default(),
             is_ready: false,
             removed: 0,
             is_started: false,
@@ -150,10 +153,10 @@ impl Broadcast {
                 }
             }
             BroadcastMessage::Summary { clock, summary } => self.on_summary(from, clock, summary, out),
-            BroadcastMessage::Have { clock, stamps } => self.on_have(from, clock, stamps, out),
-            BroadcastMessage::Want { stamps } => self.on_want(from, &stamps, out),
-            BroadcastMessage::Question(question) => self.on_question(now, from, question, members, out),
-            BroadcastMessage::Reply { id, reply } => self.asking.on_reply(now, from, id, reply),
+            BroadcastMessage::Have { clock, stamps: timestamps } => self.on_have(from, clock, timestamps, out),
+            BroadcastMessage::Want { stamps: timestamps } => self.on_want(from, &timestamps, out),
+            BroadcastMessage::Question(query) => self.on_query(now, from, query, members, out),
+            BroadcastMessage::Reply { id, reply } => self.outgoing_queries.on_reply(now, from, id, reply),
         }
         self.settle(now, members, out);
         Ok(())
@@ -171,7 +174,7 @@ impl Broadcast {
     #[must_use]
     pub fn next_wake(&self) -> Time {
         let round = Some(self.next_round).filter(|_| self.log.has_pending_sends());
-        [round, self.asking.next_wake()].into_iter().flatten().fold(self.next_compare, Time::min)
+        [round, self.outgoing_queries.next_wake()].into_iter().flatten().fold(self.next_compare, Time::min)
     }
 
     /// Broadcasts a user event.
@@ -185,7 +188,7 @@ impl Broadcast {
         payload: Bytes,
         members: &Membership,
         out: &mut Effects,
-    ) -> Result<Stamp, RefusedError> {
+    ) -> Result<EventTimestamp, RefusedError> {
         if name.as_str().starts_with(RESERVED) {
             return Err(RefusedError::Reserved { name });
         }
@@ -206,42 +209,41 @@ impl Broadcast {
         payload: Bytes,
         members: &Membership,
         out: &mut Effects,
-    ) -> Result<Stamp, RefusedError> {
+    ) -> Result<EventTimestamp, RefusedError> {
         assert!(name.as_str().starts_with(RESERVED), "{name:?} lacks the reserved prefix");
         self.publish(now, name, payload, members, out)
     }
 
-    /// Sends a query. The result is delivered as [`Heard::Answers`] once every recipient has replied or been declared
+    /// Sends a query. The result is delivered as [`Notification::Answers`] once every recipient has replied or been declared
     /// dead, or at the timeout.
     ///
     /// # Errors
     /// Returns [`RefusedError`] if the query is rejected. Nothing is sent.
-    #[doc(alias = "query")]
-    pub fn ask(
+    pub fn send_query(
         &mut self,
         now: Time,
-        asked: Asked,
+        request: QueryRequest,
         members: &Membership,
         out: &mut Effects,
-    ) -> Result<QuestionId, RefusedError> {
-        let Asked { name, payload, timeout, to } = asked;
+    ) -> Result<QueryId, RefusedError> {
+        let QueryRequest { name, payload, timeout, to } = request;
         if name.as_str().starts_with(RESERVED) && name.as_str() != HEALTH {
             return Err(RefusedError::Reserved { name });
         }
         let timeout_ms = u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX);
         message::check_timeout(timeout_ms)?;
         message::check_payload(&payload)?;
-        if self.asking.is_full() {
-            return Err(RefusedError::Busy { what: "queries", max: limits::QUESTIONS_MAX });
+        if self.outgoing_queries.is_full() {
+            return Err(RefusedError::Busy { what: "queries", max: limits::OUTGOING_QUERIES_MAX });
         }
-        let id = QuestionId(self.rng.u64());
-        let question = Question { id, name, payload, timeout_ms };
+        let id = QueryId(self.rng.u64());
+        let query = Query { id, name, payload, timeout_ms };
         let (who, missing) = to.resolve(members);
-        let is_asked = who.contains(&self.me);
-        self.asking.begin(now, question.clone(), &self.me, who, missing);
-        if is_asked {
+        let is_target = who.contains(&self.me);
+        self.outgoing_queries.begin(now, query.clone(), &self.me, who, missing);
+        if is_target {
             let me = self.me.clone();
-            self.on_question(now, &me, question, members, out);
+            self.on_query(now, &me, query, members, out);
         }
         self.settle(now, members, out);
         Ok(id)
@@ -251,17 +253,16 @@ impl Broadcast {
     ///
     /// # Errors
     /// Returns [`BroadcastError::TooMany`] if the payload is too long. Nothing is sent.
-    #[doc(alias = "respond")]
-    pub fn answer(
+    pub fn respond(
         &mut self,
         now: Time,
-        asker: &NodeId,
-        id: QuestionId,
+        sender: &NodeId,
+        id: QueryId,
         payload: Bytes,
         out: &mut Effects,
     ) -> Result<(), BroadcastError> {
         message::check_payload(&payload)?;
-        self.reply(now, asker, id, Reply::Answer(payload), out);
+        self.reply(now, sender, id, Reply::Answer(payload), out);
         Ok(())
     }
 
@@ -277,21 +278,21 @@ impl Broadcast {
         payload: Bytes,
         members: &Membership,
         out: &mut Effects,
-    ) -> Result<Stamp, RefusedError> {
+    ) -> Result<EventTimestamp, RefusedError> {
         message::check_payload(&payload)?;
         if self.log.unsent_of(&self.me) >= limits::EVENTS_UNSENT_MAX {
             return Err(RefusedError::Busy { what: "events", max: limits::EVENTS_UNSENT_MAX });
         }
-        let stamp = Stamp { time: self.log.tick(), origin: self.me.clone(), id: self.rng.u64() };
+        let timestamp = EventTimestamp { time: self.log.tick(), origin: self.me.clone(), id: self.rng.u64() };
         let sends = self.sends(members);
-        self.deliver_event(UserEvent { stamp: stamp.clone(), name, payload }, sends, false, out);
+        self.deliver_event(UserEvent { stamp: timestamp.clone(), name, payload }, sends, false, out);
         self.settle(now, members, out);
-        Ok(stamp)
+        Ok(timestamp)
     }
 
     fn deliver_event(&mut self, event: UserEvent, sends: u32, is_late: bool, out: &mut Effects) {
         if self.log.add(event.clone(), sends) {
-            out.heard.push(Heard::Event { event, is_late });
+            out.heard.push(Notification::Event { event, is_late });
         }
     }
 
@@ -316,7 +317,7 @@ impl Broadcast {
             }
         }
         let pace = Pace { retry_interval: self.timing.probe_timeout, batch_interval: self.timing.gossip_interval };
-        self.asking.advance(now, pace, members, out);
+        self.outgoing_queries.advance(now, pace, members, out);
     }
 
     fn compare(&mut self, now: Time, members: &Membership, out: &mut Effects) {
@@ -329,36 +330,36 @@ impl Broadcast {
         receivers.into_iter().for_each(|receiver| self.send_summary(receiver, out));
     }
 
-    fn on_question(&mut self, now: Time, from: &NodeId, question: Question, members: &Membership, out: &mut Effects) {
-        match self.answering.on_question(now, from, &question) {
+    fn on_query(&mut self, now: Time, from: &NodeId, query: Query, members: &Membership, out: &mut Effects) {
+        match self.incoming_queries.on_query(now, from, &query) {
             Step::Wait => {}
-            Step::Cached(reply) => self.send_reply(now, from, question.id, reply, out),
-            Step::Deliver if question.name.as_str() == HEALTH => {
+            Step::Cached(reply) => self.send_reply(now, from, query.id, reply, out),
+            Step::Deliver if query.name.as_str() == HEALTH => {
                 let health = Reply::Health(self.health(members));
-                self.reply(now, from, question.id, health, out);
+                self.reply(now, from, query.id, health, out);
             }
-            Step::Deliver if question.name.as_str().starts_with(RESERVED) => {
-                self.reply(now, from, question.id, Reply::Unknown, out);
+            Step::Deliver if query.name.as_str().starts_with(RESERVED) => {
+                self.reply(now, from, query.id, Reply::Unknown, out);
             }
             Step::Deliver => {
-                let Question { id, name, payload, timeout_ms } = question;
+                let Query { id, name, payload, timeout_ms } = query;
                 let timeout = Duration::from_millis(timeout_ms.into());
-                out.heard.push(Heard::Question { from: from.clone(), id, name, payload, timeout });
+                out.heard.push(Notification::Question { from: from.clone(), id, name, payload, timeout });
             }
         }
     }
 
-    fn reply(&mut self, now: Time, asker: &NodeId, id: QuestionId, reply: Reply, out: &mut Effects) {
-        if self.answering.record_reply(now, asker, id, &reply) {
-            self.send_reply(now, asker, id, reply, out);
+    fn reply(&mut self, now: Time, sender: &NodeId, id: QueryId, reply: Reply, out: &mut Effects) {
+        if self.incoming_queries.record_reply(now, sender, id, &reply) {
+            self.send_reply(now, sender, id, reply, out);
         }
     }
 
-    fn send_reply(&mut self, now: Time, asker: &NodeId, id: QuestionId, reply: Reply, out: &mut Effects) {
-        if *asker == self.me {
-            self.asking.on_reply(now, asker, id, reply);
+    fn send_reply(&mut self, now: Time, sender: &NodeId, id: QueryId, reply: Reply, out: &mut Effects) {
+        if *sender == self.me {
+            self.outgoing_queries.on_reply(now, sender, id, reply);
         } else {
-            out.sends.push((asker.clone(), BroadcastMessage::Reply { id, reply }));
+            out.sends.push((sender.clone(), BroadcastMessage::Reply { id, reply }));
         }
     }
 

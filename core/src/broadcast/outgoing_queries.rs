@@ -7,11 +7,11 @@ use core::time::Duration;
 
 use bytes::Bytes;
 
-use super::effects::{Effects, Heard};
-use super::message::{Answers, BroadcastMessage, Question, QuestionId, Reply};
+use super::effects::{Effects, Notification};
+use super::message::{BroadcastMessage, Query, QueryId, QueryResult, Reply};
 use crate::id::{EventName, NodeId};
 use crate::limits;
-use crate::membership::{Known, Membership, State};
+use crate::membership::{MemberEntry, Membership, State};
 use crate::sorted::SortedMap;
 use crate::time::Time;
 
@@ -28,8 +28,7 @@ pub enum Audience {
 
 /// A query and its recipients.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(alias = "query")]
-pub struct Asked {
+pub struct QueryRequest {
     /// The query name.
     pub name: EventName,
     /// The payload, at most [`limits::EVENT_BYTES_MAX`].
@@ -43,12 +42,13 @@ pub struct Asked {
 impl Audience {
     /// Returns the members to query, and the named nodes that are not present.
     pub(super) fn resolve(&self, members: &Membership) -> (Vec<NodeId>, Vec<NodeId>) {
-        let present = |known: &&Known| known.member.state.is_present();
-        let named = |known: &Known| known.member.node.clone();
+        let present = |known: &&MemberEntry| known.member.state.is_present();
+        let named = |known: &MemberEntry| known.member.node.clone();
         match self {
             Self::All => (members.members().filter(present).map(named).collect(), Vec::new()),
             Self::Tags(tags) => {
-                let has = |known: &&Known| tags.iter().all(|(name, value)| known.member.tags.get(name) == Some(value));
+                let has =
+                    |known: &&MemberEntry| tags.iter().all(|(name, value)| known.member.tags.get(name) == Some(value));
                 (members.members().filter(present).filter(has).map(named).collect(), Vec::new())
             }
             Self::Nodes(nodes) => {
@@ -64,43 +64,43 @@ impl Audience {
 /// A query in flight.
 #[derive(Clone, Debug)]
 struct PendingQuery {
-    question: Question,
+    query: Query,
     until: Time,
     /// The members that have not replied, each with its next retry time.
-    unanswered: SortedMap<NodeId, Time>,
+    pending: SortedMap<NodeId, Time>,
     missing: Vec<NodeId>,
     replies: Vec<(NodeId, Reply)>,
     /// The next wake-up time.
     next: Time,
 }
 
-/// All queries in flight, at most [`limits::QUESTIONS_MAX`].
+/// All queries in flight, at most [`limits::OUTGOING_QUERIES_MAX`].
 #[derive(Clone, Debug, Default)]
 pub(super) struct OutgoingQueries {
-    by_id: SortedMap<QuestionId, PendingQuery>,
+    by_id: SortedMap<QueryId, PendingQuery>,
 }
 
 impl OutgoingQueries {
     pub(super) fn is_full(&self) -> bool {
-        self.by_id.len() >= limits::QUESTIONS_MAX
+        self.by_id.len() >= limits::OUTGOING_QUERIES_MAX
     }
 
     /// Starts a query. If this node is a recipient, its reply is awaited but no message is sent to it.
-    pub(super) fn begin(&mut self, now: Time, question: Question, me: &NodeId, who: Vec<NodeId>, missing: Vec<NodeId>) {
-        let until = now + Duration::from_millis(question.timeout_ms.into());
+    pub(super) fn begin(&mut self, now: Time, query: Query, me: &NodeId, who: Vec<NodeId>, missing: Vec<NodeId>) {
+        let until = now + Duration::from_millis(query.timeout_ms.into());
         let first = |node: &NodeId| if node == me { until } else { now };
-        let unanswered = who.into_iter().map(|node| (node.clone(), first(&node))).collect();
-        let waiting = PendingQuery { until, unanswered, missing, replies: Vec::new(), next: now, question };
-        self.by_id.insert(waiting.question.id, waiting);
+        let pending = who.into_iter().map(|node| (node.clone(), first(&node))).collect();
+        let waiting = PendingQuery { until, pending, missing, replies: Vec::new(), next: now, query };
+        self.by_id.insert(waiting.query.id, waiting);
     }
 
     /// Records a reply. Ignores late, duplicate and unsolicited replies.
-    pub(super) fn on_reply(&mut self, now: Time, from: &NodeId, id: QuestionId, reply: Reply) {
+    pub(super) fn on_reply(&mut self, now: Time, from: &NodeId, id: QueryId, reply: Reply) {
         if let Some(waiting) = self.by_id.get_mut(&id)
-            && waiting.unanswered.remove(from).is_some()
+            && waiting.pending.remove(from).is_some()
         {
             waiting.replies.push((from.clone(), reply));
-            if waiting.unanswered.is_empty() {
+            if waiting.pending.is_empty() {
                 waiting.next = now;
             }
         }
@@ -115,10 +115,10 @@ impl OutgoingQueries {
         for waiting in self.by_id.values_mut().filter(|waiting| waiting.next <= now && now < waiting.until) {
             waiting.advance(now, pace, members, out);
         }
-        let is_over = |waiting: &PendingQuery| waiting.unanswered.is_empty() || now >= waiting.until;
+        let is_over = |waiting: &PendingQuery| waiting.pending.is_empty() || now >= waiting.until;
         for (id, waiting) in self.by_id.extract_if(|_, waiting| is_over(waiting)) {
-            let missing = waiting.missing.into_iter().chain(waiting.unanswered.into_keys()).collect();
-            out.heard.push(Heard::Answers(Answers { id, replies: waiting.replies, missing }));
+            let missing = waiting.missing.into_iter().chain(waiting.pending.into_keys()).collect();
+            out.heard.push(Notification::Answers(QueryResult { id, replies: waiting.replies, missing }));
         }
     }
 }
@@ -135,15 +135,15 @@ pub(super) struct Pace {
 impl PendingQuery {
     fn advance(&mut self, now: Time, pace: Pace, members: &Membership, out: &mut Effects) {
         let is_gone = |node: &NodeId| members.member(node).is_none_or(|known| known.member.state > State::Suspect);
-        self.missing.extend(self.unanswered.extract_if(|node, _| is_gone(node)).map(|(node, _)| node));
-        let mut due: Vec<_> = self.unanswered.iter_mut().filter(|(_, at)| **at <= now).collect();
+        self.missing.extend(self.pending.extract_if(|node, _| is_gone(node)).map(|(node, _)| node));
+        let mut due: Vec<_> = self.pending.iter_mut().filter(|(_, at)| **at <= now).collect();
         due.sort_by_key(|(_, at)| **at);
-        let is_last_batch = due.len() <= limits::QUESTIONS_SENT_AT_ONCE;
-        for (node, at) in due.into_iter().take(limits::QUESTIONS_SENT_AT_ONCE) {
+        let is_last_batch = due.len() <= limits::QUERIES_SENT_AT_ONCE;
+        for (node, at) in due.into_iter().take(limits::QUERIES_SENT_AT_ONCE) {
             *at = now + pace.retry_interval;
-            out.sends.push((node.clone(), BroadcastMessage::Question(self.question.clone())));
+            out.sends.push((node.clone(), BroadcastMessage::Question(self.query.clone())));
         }
-        let next_retry = self.unanswered.values().min().copied().unwrap_or(now);
+        let next_retry = self.pending.values().min().copied().unwrap_or(now);
         self.next = self.until.min(if is_last_batch { next_retry } else { now + pace.batch_interval });
     }
 }

@@ -66,8 +66,7 @@ impl Content {
 
     /// Returns the expiry time, if there is one.
     #[must_use]
-    #[doc(alias = "expiry")]
-    pub const fn deadline(&self) -> Option<WallTime> {
+    pub const fn expires_at(&self) -> Option<WallTime> {
         match self {
             Self::Until(_, deadline) | Self::Ended(deadline) => Some(*deadline),
             Self::Part(Part::Expiry(deadline)) => *deadline,
@@ -77,9 +76,8 @@ impl Content {
 
     /// Returns `true` if this is a tombstone or has expired by `at`.
     #[must_use]
-    #[doc(alias = "is_expired")]
-    pub fn is_over(&self, at: WallTime) -> bool {
-        *self == Self::Deleted || self.deadline().is_some_and(|deadline| deadline <= at)
+    pub fn is_expired(&self, at: WallTime) -> bool {
+        *self == Self::Deleted || self.expires_at().is_some_and(|deadline| deadline <= at)
     }
 
     /// Drops the value if it has expired by `at`. Returns `true` if a value was dropped.
@@ -110,7 +108,7 @@ impl Ord for Content {
             Self::Until(..) | Self::Ended(_) => 2,
             Self::Part(_) => 3,
         };
-        let key = |content| (place(content), content.deadline(), content.value(), content.part());
+        let key = |content| (place(content), content.expires_at(), content.value(), content.part());
         key(self).cmp(&key(other))
     }
 }

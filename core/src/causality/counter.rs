@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Dot, FreshDot, Stamp};
+use super::{Dot, FreshDot, Timestamp};
 use crate::limits;
 use crate::time::WallTime;
 
@@ -41,7 +41,7 @@ struct Run {
 pub(crate) struct Latest {
     /// The creation time of its generation, which all increments since the reset share.
     pub(crate) created: WallTime,
-    pub(crate) stamp: Stamp,
+    pub(crate) timestamp: Timestamp,
 }
 
 impl Run {
@@ -115,8 +115,8 @@ impl Counter {
     }
 
     /// Yields the name, the generation's creation time and the latest timestamp of each run that is not reset.
-    pub(crate) fn generations(&self) -> impl Iterator<Item = (Dot, WallTime, Option<Stamp>)> {
-        self.0.iter().filter_map(|run| Some((run.first, run.created()?, run.latest.map(|latest| latest.stamp))))
+    pub(crate) fn generations(&self) -> impl Iterator<Item = (Dot, WallTime, Option<Timestamp>)> {
+        self.0.iter().filter_map(|run| Some((run.first, run.created()?, run.latest.map(|latest| latest.timestamp))))
     }
 
     pub(super) fn latest(&self) -> impl Iterator<Item = Option<Latest>> {

@@ -4,7 +4,7 @@
 use alloc::vec::Vec;
 
 use super::token::RUNS_MAX;
-use super::{Content, Counter, Dot, DotSpan, Life, Part, SiblingSet, Timeline, Version, VersionVector};
+use super::{Content, Counter, Dot, DotRange, GenerationState, Part, SiblingSet, Timeline, Version, VersionVector};
 use crate::limits;
 
 impl SiblingSet {
@@ -13,14 +13,17 @@ impl SiblingSet {
     pub(crate) fn coverage(
         &self,
         timeline: &Timeline,
-        is_shown: impl Fn(&Life) -> bool,
+        is_shown: impl Fn(&GenerationState) -> bool,
         may_carry_reset: bool,
     ) -> (VersionVector, Option<Counter>) {
         let if_any = |counter: Counter| Some(counter).filter(|counter| counter.runs() > 0);
-        let (mut hidden, counter) = (timeline.lives().filter(|life| !is_shown(life)), &timeline.counter);
+        let (mut hidden, counter) =
+            (timeline.generation_states().filter(|generation_state| !is_shown(generation_state)), &timeline.counter);
         if !self.has_parts() {
             let mut covered = self.known.clone();
-            for (dot, version) in hidden.filter_map(|life| Some((life.newest.1, self.live.get(life.newest.1)?))) {
+            for (dot, version) in hidden.filter_map(|generation_state| {
+                Some((generation_state.newest.1, self.live.get(generation_state.newest.1)?))
+            }) {
                 self.earlier_dots(version).chain([dot]).for_each(|dot| _ = covered.remove(dot));
             }
             return (covered, None);
@@ -30,7 +33,7 @@ impl SiblingSet {
             return (self.known.clone(), if_any(counter.clone()));
         }
         // The history stays out: a replica would lose a counter or a TTL whose successor it does not have yet.
-        let runs = timeline.runs(|life| life.is_some_and(&is_shown));
+        let runs = timeline.runs(|generation_state| generation_state.is_some_and(&is_shown));
         let is_covered = |dot: Dot, version: &Version| match version.value {
             Content::Deleted => true,
             Content::Part(Part::Counter(_)) => runs.runs() > RUNS_MAX,
@@ -43,17 +46,19 @@ impl SiblingSet {
     fn cover(&self, is_selected: impl Fn(Dot, &Version) -> bool) -> VersionVector {
         let dots: Vec<Option<Dot>> =
             self.live().map(|(dot, version)| is_selected(dot, version).then_some(dot)).collect();
-        let are_many = dots.iter().flatten().count() > limits::SPANS_GROWN;
+        let are_many = dots.iter().flatten().count() > limits::DOT_RANGES_GROWN;
         let (mut covered, mut last) = (VersionVector::new(), None::<Dot>);
         for dot in dots {
             let before = core::mem::replace(&mut last, dot);
             let Some(dot) = dot else { continue };
             let spans_both = |before: &Dot| {
-                self.known.spans_of(dot.actor).any(|span| span.after < before.counter && dot.counter <= span.upto)
+                self.known.ranges_of(dot.actor).any(|range| range.after < before.counter && dot.counter <= range.upto)
             };
             let before = before.filter(|before| are_many && before.actor == dot.actor && spans_both(before));
-            covered
-                .cover(DotSpan { after: before.map_or(dot.counter - 1, |before| before.counter), ..DotSpan::of(dot) });
+            covered.cover(DotRange {
+                after: before.map_or(dot.counter - 1, |before| before.counter),
+                ..DotRange::of(dot)
+            });
         }
         covered
     }

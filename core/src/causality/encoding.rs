@@ -5,8 +5,8 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::by_dot::ByDot;
-use super::request_name::{Remembered, RequestName};
-use super::{Content, Counter, Dot, Latest, Malformed, Part, Scope, SiblingSet, Stamp, Version, VersionVector};
+use super::idempotency_key::{IdempotencyKey, Remembered};
+use super::{Content, Counter, Dot, Latest, Malformed, Part, Scope, SiblingSet, Timestamp, Version, VersionVector};
 use crate::limits;
 use crate::time::WallTime;
 use crate::value::Value;
@@ -14,9 +14,9 @@ use crate::value::Value;
 /// A [`Version`] with its scope. Without one, the two are encoded alike.
 #[derive(Serialize, Deserialize)]
 pub(super) struct StoredVersion<V = Value, P = Part, S = Scope, C = Counter> {
-    stamp: Stamp,
+    timestamp: Timestamp,
     value: StoredContent<V, P, S, C>,
-    request: Option<RequestName>,
+    request: Option<IdempotencyKey>,
 }
 
 /// The variants of [`Content`], followed by those that a released enum cannot gain.
@@ -26,7 +26,7 @@ enum StoredContent<V, P, S, C> {
     Deleted,
     Value(V),
     Until(V, WallTime),
-    Ended(WallTime),
+    Expired(WallTime),
     Part(P),
     /// A part, or else a tombstone.
     Scoped(S, Option<P>),
@@ -38,7 +38,7 @@ impl<'a> StoredVersion<&'a Value, &'a Part, &'a Scope, &'a Counter> {
         let value = match (&version.value, scope) {
             (Content::Value(value), _) => StoredContent::Value(value),
             (Content::Until(value, at), _) => StoredContent::Until(value, *at),
-            (Content::Ended(at), _) => StoredContent::Ended(*at),
+            (Content::Ended(at), _) => StoredContent::Expired(*at),
             (Content::Part(Part::Counter(counter)), _) if counter.latest().any(|latest| latest.is_some()) => {
                 StoredContent::Runs(counter, counter.latest().collect())
             }
@@ -46,7 +46,7 @@ impl<'a> StoredVersion<&'a Value, &'a Part, &'a Scope, &'a Counter> {
             (Content::Deleted, None) => StoredContent::Deleted,
             (Content::Part(part), None) => StoredContent::Part(part),
         };
-        Self { stamp: version.stamp, value, request: version.request }
+        Self { timestamp: version.stamp, value, request: version.request }
     }
 }
 
@@ -56,12 +56,12 @@ impl StoredVersion {
             StoredContent::Deleted => (Content::Deleted, None),
             StoredContent::Value(value) => (Content::Value(value), None),
             StoredContent::Until(value, at) => (Content::Until(value, at), None),
-            StoredContent::Ended(at) => (Content::Ended(at), None),
+            StoredContent::Expired(at) => (Content::Ended(at), None),
             StoredContent::Part(part) => (Content::Part(part), None),
             StoredContent::Scoped(scope, part) => (part.map_or(Content::Deleted, Content::Part), Some(scope)),
             StoredContent::Runs(counter, latest) => (Content::Part(Part::Counter(counter.with_latest(latest))), None),
         };
-        (Version { stamp: self.stamp, value, request: self.request }, scope)
+        (Version { stamp: self.timestamp, value, request: self.request }, scope)
     }
 }
 
@@ -78,12 +78,13 @@ struct Live<'a>(&'a SiblingSet);
 
 impl Serialize for Live<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut spans = self.0.known.iter().zip(0_u32..).peekable();
+        let mut ranges = self.0.known.iter().zip(0_u32..).peekable();
         serializer.collect_seq(self.0.live.iter().map(|(dot, version)| {
             // Both are sorted, so the span is the previous dot's or a later one.
-            while spans.next_if(|(span, _)| (span.actor, span.upto) < (dot.actor, dot.counter)).is_some() {}
-            let (span, index) = spans.peek().filter(|(span, _)| span.actor == dot.actor).expect("a live dot is known");
-            (*index, dot.counter - span.after, StoredVersion::of(version, self.0.scope(dot)))
+            while ranges.next_if(|(range, _)| (range.actor, range.upto) < (dot.actor, dot.counter)).is_some() {}
+            let (range, index) =
+                ranges.peek().filter(|(range, _)| range.actor == dot.actor).expect("a live dot is known");
+            (*index, dot.counter - range.after, StoredVersion::of(version, self.0.scope(dot)))
         }))
     }
 }
@@ -114,11 +115,11 @@ impl TryFrom<Wire> for SiblingSet {
         let (mut live, mut scopes) = (ByDot::with_capacity(wire.live.len()), ByDot::new());
         for (index, offset, stored) in wire.live {
             let (version, scope) = stored.split();
-            let span = usize::try_from(index).ok().and_then(|index| wire.known.iter().nth(index));
-            let Some(span) = span.filter(|span| 0 < offset && offset <= span.upto - span.after) else {
+            let range = usize::try_from(index).ok().and_then(|index| wire.known.iter().nth(index));
+            let Some(range) = range.filter(|range| 0 < offset && offset <= range.upto - range.after) else {
                 return Err(Malformed::UnknownDot { span: index, offset });
             };
-            let dot = Dot { actor: span.actor, counter: span.after + offset };
+            let dot = Dot { actor: range.actor, counter: range.after + offset };
             if live.keys().next_back().is_some_and(|last| last >= dot) {
                 return Err(Malformed::DotOrder { dot });
             }
@@ -160,18 +161,19 @@ impl From<Version> for StoredVersion {
 impl SiblingSet {
     /// Returns a set with every kind of content and both states of a superseded version.
     pub(crate) fn example() -> Self {
-        use super::request_name::Fate;
-        use super::{CrdtType, DotSpan, Generation, TtlScope};
+        use super::idempotency_key::VersionState;
+        use super::{CrdtType, DotRange, Generation, TtlScope};
         use crate::id::{ActorId, RequestKey};
 
         let mut known = VersionVector::new();
-        known.cover(DotSpan { actor: ActorId(1), after: 0, upto: 10 });
-        let name = |counter| RequestName::new(RequestKey(u128::from(counter)), &VersionVector::new());
-        let stamp = Stamp { wall_ms: 1, logical: 1 };
-        let version = |counter, value| (0, counter, Version { stamp, value, request: Some(name(counter)) }.into());
+        known.cover(DotRange { actor: ActorId(1), after: 0, upto: 10 });
+        let name = |counter| IdempotencyKey::new(RequestKey(u128::from(counter)), &VersionVector::new());
+        let timestamp = Timestamp { wall_ms: 1, logical: 1 };
+        let version =
+            |counter, value| (0, counter, Version { stamp: timestamp, value, request: Some(name(counter)) }.into());
         let (value, deadline) = (Value::json("1"), WallTime(1));
         let (mut counter, dot) = (Counter::default(), |counter| Dot { actor: ActorId(1), counter });
-        counter.add(dot(1), dot(1), -1, Some(Latest { created: deadline, stamp }));
+        counter.add(dot(1), dot(1), -1, Some(Latest { created: deadline, timestamp }));
         let contents = [
             Content::Value(value.clone()),
             Content::Deleted,
@@ -183,13 +185,13 @@ impl SiblingSet {
             Content::Part(Part::Expiry(Some(deadline))),
         ];
         let live = (3..).zip(contents).map(|(counter, value)| version(counter, value)).collect();
-        let past = [(1, Fate::Superseded), (2, Fate::Overwritten)]
-            .map(|(counter, fate)| (dot(counter), Remembered { name: name(counter), fate, noticed_ms: 1 }));
+        let past = [(1, VersionState::Superseded), (2, VersionState::Overwritten)]
+            .map(|(counter, state)| (dot(counter), Remembered { name: name(counter), state, noticed_ms: 1 }));
         let mut set = Self::try_from(Wire { known, live, past: Vec::from(past) }).expect("a valid set");
         let expired = [CrdtType::Counter, CrdtType::Set, CrdtType::Map].map(|kind| Generation::Crdt(kind, deadline));
         let ttl = TtlScope { live: [Generation::Value(dot(3))].into(), expired: expired.into(), since: Some(deadline) };
         for (counter, scope) in
-            [(4, Scope::Tombstone(stamp)), (8, Scope::Entry(deadline)), (10, Scope::Ttl(ttl.into()))]
+            [(4, Scope::Tombstone(timestamp)), (8, Scope::Entry(deadline)), (10, Scope::Ttl(ttl.into()))]
         {
             set.set_scope(dot(counter), Some(scope));
         }

@@ -1,11 +1,11 @@
 //! Pruning of causal history (folding). A key's version vector would otherwise grow with every crash and every new
-//! actor. History below a [`Floor`] can be pruned, because the owners held the same versions below it when they agreed
+//! actor. History below a [`GcWatermark`] can be pruned, because the owners held the same versions below it when they agreed
 //! on it. Folding never drops a version, and never forgets a dot that may still be live at another owner: one that was
 //! live at the agreement and was superseded later.
 
 use alloc::vec::Vec;
 
-use super::{Floor, SiblingSet, VersionVector};
+use super::{GcWatermark, SiblingSet, VersionVector};
 use crate::id::ActorId;
 use crate::limits;
 
@@ -13,14 +13,14 @@ impl SiblingSet {
     /// Returns `true` if the set has so many spans that it should be pruned soon.
     #[must_use]
     pub fn is_long(&self) -> bool {
-        self.known.len() > limits::SPANS_GROWN
+        self.known.len() > limits::DOT_RANGES_GROWN
     }
 
     /// Returns `true` if there may be something to fold: the set is long, or an actor has two spans.
     #[must_use]
     pub fn has_grown(&self) -> bool {
         let mut last = None;
-        self.is_long() || self.known.iter().any(|span| last.replace(span.actor) == Some(span.actor))
+        self.is_long() || self.known.iter().any(|range| last.replace(range.actor) == Some(range.actor))
     }
 
     /// Prunes the history below the floor by closing gaps. Once the floor covers the whole history, also removes
@@ -30,13 +30,13 @@ impl SiblingSet {
     /// that actor to close: its store may not have received the floor yet, and would mistake the closed gap for writes
     /// that it has lost. Only a long set closes them regardless.
     #[doc(alias = "prune")]
-    pub fn fold(&mut self, floor: &Floor, me: ActorId, issues: impl Fn(ActorId) -> bool) {
+    pub fn fold(&mut self, watermark: &GcWatermark, me: ActorId, issues: impl Fn(ActorId) -> bool) {
         let is_long = self.is_long();
         let closes = |actor| is_long || actor == me || !issues(actor);
-        self.known.close_gaps(|span| span.after <= floor.get(span.actor) && closes(span.actor));
-        if floor.covers_all(&self.known) {
-            let retired = self.ended(issues);
-            self.forget(&retired, floor);
+        self.known.close_gaps(|range| range.after <= watermark.get(range.actor) && closes(range.actor));
+        if watermark.covers_all(&self.known) {
+            let retired = self.retired_actors(issues);
+            self.forget(&retired, watermark);
         }
         self.assert_consistent();
     }
@@ -45,43 +45,42 @@ impl SiblingSet {
     /// idempotency key here. Their versions may still be live at another owner until a floor covers this set's current
     /// history.
     #[must_use]
-    #[doc(alias = "retired_actors")]
-    pub fn ended(&self, issues: impl Fn(ActorId) -> bool) -> Vec<ActorId> {
+    pub fn retired_actors(&self, issues: impl Fn(ActorId) -> bool) -> Vec<ActorId> {
         let is_referenced = |actor| self.live.keys().chain(self.past.keys()).any(|dot| dot.actor == actor);
-        let mut ended: Vec<ActorId> = self.known.iter().map(|span| span.actor).collect();
-        ended.dedup();
-        ended.retain(|actor| !issues(*actor) && !is_referenced(*actor));
-        ended
+        let mut retired: Vec<ActorId> = self.known.iter().map(|range| range.actor).collect();
+        retired.dedup();
+        retired.retain(|actor| !issues(*actor) && !is_referenced(*actor));
+        retired
     }
 
     /// Removes the history of `actors` below the floor, except for actors with a live version or a remembered
     /// idempotency key here. History above the floor is kept, because those versions may still be live at another
     /// owner.
-    pub fn forget(&mut self, actors: &[ActorId], floor: &Floor) {
+    pub fn forget(&mut self, actors: &[ActorId], watermark: &GcWatermark) {
         let Self { known, live, past, .. } = self;
         let is_referenced = |actor| live.keys().chain(past.keys()).any(|dot| dot.actor == actor);
-        forget_below(known, floor, |actor| !actors.contains(&actor) || is_referenced(actor));
+        forget_below(known, watermark, |actor| !actors.contains(&actor) || is_referenced(actor));
         self.assert_consistent();
     }
 
     /// Prunes a writer's context for this key: removes, below the floor, the actors that the set has forgotten.
-    pub fn fold_context(&self, context: &mut VersionVector, floor: &Floor, issues: impl Fn(ActorId) -> bool) {
-        forget_below(context, floor, |actor| issues(actor) || self.known.get(actor) > 0);
+    pub fn fold_context(&self, context: &mut VersionVector, watermark: &GcWatermark, issues: impl Fn(ActorId) -> bool) {
+        forget_below(context, watermark, |actor| issues(actor) || self.known.get(actor) > 0);
     }
 
     /// Returns `true` if `other`, which has the same live versions, has all the history that matters. It may lack
     /// history below the floor for retired actors.
     #[must_use]
-    pub fn is_known_by(&self, other: &Self, floor: &Floor, issues: impl Fn(ActorId) -> bool) -> bool {
+    pub fn is_known_by(&self, other: &Self, watermark: &GcWatermark, issues: impl Fn(ActorId) -> bool) -> bool {
         let mut needed = self.known.clone();
-        forget_below(&mut needed, floor, |actor| issues(actor) || self.live.keys().any(|dot| dot.actor == actor));
+        forget_below(&mut needed, watermark, |actor| issues(actor) || self.live.keys().any(|dot| dot.actor == actor));
         other.known.descends(&needed)
     }
 }
 
-/// Removes the spans below `floor`, except for the actors for which `keeps` holds.
-fn forget_below(vector: &mut VersionVector, floor: &Floor, keeps: impl Fn(ActorId) -> bool) {
-    vector.retain(|span| span.upto > floor.get(span.actor) || keeps(span.actor));
+/// Removes the spans below `watermark`, except for the actors for which `keeps` holds.
+fn forget_below(vector: &mut VersionVector, watermark: &GcWatermark, keeps: impl Fn(ActorId) -> bool) {
+    vector.retain(|range| range.upto > watermark.get(range.actor) || keeps(range.actor));
 }
 
 #[cfg(test)]
@@ -90,15 +89,15 @@ mod tests {
 
     use proptest::prelude::*;
 
-    use super::super::{Content, Dot, Issuer, Stamp, Version, VersionVector};
+    use super::super::{Content, Dot, Issuer, Timestamp, Version, VersionVector};
     use super::*;
     use crate::fixtures::vector;
 
     const ACTORS: [ActorId; 3] = [ActorId(1), ActorId(2), ActorId(3)];
 
-    fn floor(upto: &[(u128, u64)]) -> Floor {
+    fn watermark(upto: &[(u128, u64)]) -> GcWatermark {
         let upto: Vec<_> = upto.iter().map(|&(actor, upto)| (ActorId(actor), upto)).collect();
-        Floor::try_from(upto).expect("in order")
+        GcWatermark::try_from(upto).expect("in order")
     }
 
     /// Builds a set with this history and one live version, under a dot of actor 1.
@@ -107,13 +106,13 @@ mod tests {
         issuer.extended(live);
         let mut set = SiblingSet::new();
         let fresh = issuer.next(live - 1).expect("leased");
-        let version = Version { stamp: Stamp::default(), value: Content::Deleted, request: None };
+        let version = Version { stamp: Timestamp::default(), value: Content::Deleted, request: None };
         set.update(&vector(known), fresh, version).expect("a fresh dot");
         set
     }
 
     #[test]
-    fn only_history_below_the_floor_is_folded() {
+    fn only_history_below_the_watermark_is_folded() {
         for (reason, known, below, expected) in [
             ("gaps close below it", &[(1, 0, 1), (1, 2, 3), (1, 4, 5)][..], &[(1, 9)][..], &[(1, 0, 10)][..]),
             (
@@ -139,7 +138,7 @@ mod tests {
             ("without a floor everything stays", &[(3, 0, 4), (3, 5, 6)], &[], &[(1, 9, 10), (3, 0, 4), (3, 5, 6)]),
         ] {
             let mut set = set(known, 10);
-            set.fold(&floor(below), ActorId(1), |actor| actor == ActorId(2));
+            set.fold(&watermark(below), ActorId(1), |actor| actor == ActorId(2));
             assert_eq!(*set.context(), vector(expected), "{reason}");
             assert!(set.contains(Dot { actor: ActorId(1), counter: 10 }), "{reason}");
         }
@@ -148,9 +147,9 @@ mod tests {
     #[test]
     fn a_long_set_closes_the_gaps_of_all_actors() {
         let gaps: Vec<_> =
-            (0..u64::try_from(limits::SPANS_GROWN).expect("few")).map(|n| (2, 2 * n, 2 * n + 1)).collect();
+            (0..u64::try_from(limits::DOT_RANGES_GROWN).expect("few")).map(|n| (2, 2 * n, 2 * n + 1)).collect();
         let mut set = set(&gaps, 10);
-        set.fold(&floor(&[(2, 100)]), ActorId(1), |_| true);
+        set.fold(&watermark(&[(2, 100)]), ActorId(1), |_| true);
         assert_eq!(*set.context(), vector(&[(1, 9, 10), (2, 0, gaps.last().expect("one").2)]));
     }
 
@@ -159,46 +158,46 @@ mod tests {
         let mut held = set(&[(4, 0, 4)], 10);
         let mut issuer = Issuer::new(ActorId(1));
         issuer.extended(20);
-        let version = Version { stamp: Stamp::default(), value: Content::Deleted, request: None };
+        let version = Version { stamp: Timestamp::default(), value: Content::Deleted, request: None };
         held.update(&VersionVector::new(), issuer.next(11).expect("leased"), version).expect("a fresh dot");
         let mut context = vector(&[(1, 0, 10), (1, 12, 13), (2, 0, 1), (3, 0, 4), (4, 0, 4)]);
-        let below = floor(&[(1, 20), (2, 20), (3, 20), (4, 20)]);
+        let below = watermark(&[(1, 20), (2, 20), (3, 20), (4, 20)]);
         held.fold_context(&mut context, &below, |actor| actor == ActorId(2));
         assert_eq!(context, vector(&[(1, 0, 10), (1, 12, 13), (2, 0, 1), (4, 0, 4)]));
     }
 
     #[test]
-    fn a_retired_actor_is_forgotten_only_below_the_floor() {
+    fn a_retired_actor_is_forgotten_only_below_the_watermark() {
         let mut known = set(&[(3, 0, 4), (3, 5, 6)], 10);
-        let ended = known.ended(|_| false);
-        assert_eq!(ended, [ActorId(3)], "actor 1 has a version");
-        known.forget(&ended, &floor(&[(3, 4)]));
+        let retired = known.retired_actors(|_| false);
+        assert_eq!(retired, [ActorId(3)], "actor 1 has a version");
+        known.forget(&retired, &watermark(&[(3, 4)]));
         assert_eq!(*known.context(), vector(&[(1, 9, 10), (3, 5, 6)]));
     }
 
     proptest! {
         /// Folding neither adds nor removes dots above the floor, and adds no span.
         #[test]
-        fn folding_touches_nothing_above_the_floor(
+        fn folding_touches_nothing_above_the_watermark(
             known in prop::collection::vec((1_u128..=3, 0_u64..12, 1_u64..4), 0..8),
             below in prop::collection::btree_map(1_u128..=3, 1_u64..14, 0..=3),
             issuing in 1_u128..=3,
         ) {
             let known: Vec<_> = known.into_iter().map(|(actor, after, count)| (actor, after, after + count)).collect();
             let before = set(&known, 20);
-            let floor = floor(&below.into_iter().collect::<Vec<_>>());
+            let watermark = watermark(&below.into_iter().collect::<Vec<_>>());
             let mut folded = before.clone();
-            folded.fold(&floor, ActorId(1), |actor| actor == ActorId(issuing));
+            folded.fold(&watermark, ActorId(1), |actor| actor == ActorId(issuing));
             prop_assert!(folded.context().len() <= before.context().len());
             prop_assert_eq!(folded.live().collect::<Vec<_>>(), before.live().collect::<Vec<_>>());
             for actor in ACTORS {
-                for counter in floor.get(actor) + 1..=20 {
+                for counter in watermark.get(actor) + 1..=20 {
                     let dot = Dot { actor, counter };
                     prop_assert_eq!(folded.context().covers(dot), before.context().covers(dot), "{:?}", dot);
                 }
             }
             let again = vec![folded.clone()];
-            folded.fold(&floor, ActorId(1), |actor| actor == ActorId(issuing));
+            folded.fold(&watermark, ActorId(1), |actor| actor == ActorId(issuing));
             prop_assert_eq!(vec![folded], again);
         }
     }

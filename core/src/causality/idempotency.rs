@@ -1,7 +1,7 @@
 //! Deduplication of retried writes by idempotency key. Deduplication never makes a version live, and hides a version
 //! from readers only if another version replaces it.
 //!
-//! A write's *name* ([`RequestName`]) is its idempotency key plus a digest of the context that it replaced. Two dots
+//! A write's *name* ([`IdempotencyKey`]) is its idempotency key plus a digest of the context that it replaced. Two dots
 //! with the same name are one write, accepted by two coordinators with the same context. A live version carries its
 //! name. For a superseded version, the set remembers name and dot for a while, and whether a writer is known to have
 //! seen that very version, in which case it is *overwritten*. Each dot of a key is thus in one of four states: unknown,
@@ -32,7 +32,7 @@ use core::cmp::Reverse;
 use core::time::Duration;
 
 use super::by_dot::ByDot;
-use super::request_name::{Fate, Remembered, RequestName};
+use super::idempotency_key::{IdempotencyKey, Remembered, VersionState};
 use super::{Content, Dot, SiblingSet, Version, VersionVector};
 use crate::id::RequestKey;
 use crate::limits;
@@ -93,16 +93,16 @@ impl SiblingSet {
     /// Returns every dot that has a name, with the record that it has or would get if it were superseded now.
     fn named(&self) -> impl Iterator<Item = (Dot, Remembered)> {
         let named = |(dot, version): (Dot, &Version)| {
-            version.request.map(|name| (dot, Remembered { name, fate: Fate::Superseded, noticed_ms: 0 }))
+            version.request.map(|name| (dot, Remembered { name, state: VersionState::Superseded, noticed_ms: 0 }))
         };
         self.live.iter().filter_map(named).chain(self.past.iter().map(|(dot, remembered)| (dot, *remembered)))
     }
 
     /// Returns the state of a dot, or `None` if it is unknown or live.
-    fn fate(&self, dot: Dot) -> Option<Fate> {
+    fn state(&self, dot: Dot) -> Option<VersionState> {
         match self.past.get(dot) {
-            Some(remembered) => Some(remembered.fate),
-            None if self.is_covered(dot) => Some(Fate::Superseded),
+            Some(remembered) => Some(remembered.state),
+            None if self.is_covered(dot) => Some(VersionState::Superseded),
             None => None,
         }
     }
@@ -111,10 +111,10 @@ impl SiblingSet {
     pub(super) fn merged_past(&self, other: &Self) -> ByDot<Remembered> {
         let mut past = ByDot::new();
         for (dot, named) in self.named().chain(other.named()) {
-            let Some(fate) = self.fate(dot).max(other.fate(dot)) else { continue };
+            let Some(state) = self.state(dot).max(other.state(dot)) else { continue };
             let Remembered { name, noticed_ms, .. } = past.get(dot).copied().unwrap_or(named);
             let (name, noticed_ms) = (name.max(named.name), noticed_ms.max(named.noticed_ms));
-            past.insert(dot, Remembered { name, fate, noticed_ms });
+            past.insert(dot, Remembered { name, state, noticed_ms });
         }
         past
     }
@@ -124,17 +124,17 @@ impl SiblingSet {
     pub(super) fn remember_overwritten(&mut self, context: &VersionVector, own: Option<RequestKey>) {
         let covered: Vec<_> = self.named().filter(|(dot, _)| context.covers(*dot)).collect();
         for (dot, remembered) in covered {
-            let fate = if Some(remembered.name.key) == own { remembered.fate } else { Fate::Overwritten };
-            self.past.insert(dot, Remembered { fate, ..remembered });
+            let state = if Some(remembered.name.key) == own { remembered.state } else { VersionState::Overwritten };
+            self.past.insert(dot, Remembered { state, ..remembered });
         }
     }
 
     /// Remembers the names from a writer's context for versions that this set never held. Call it after
     /// [`Self::update`], with the same `replaces`.
-    pub(crate) fn remember_replaced(&mut self, replaces: &VersionVector, names: Vec<(Dot, RequestName)>) {
+    pub(crate) fn remember_replaced(&mut self, replaces: &VersionVector, names: Vec<(Dot, IdempotencyKey)>) {
         let before = self.past.len();
         for (dot, name) in names.into_iter().filter(|(dot, _)| replaces.covers(*dot)) {
-            self.past.insert(dot, Remembered { name, fate: Fate::Overwritten, noticed_ms: 0 });
+            self.past.insert(dot, Remembered { name, state: VersionState::Overwritten, noticed_ms: 0 });
         }
         if self.past.len() > before {
             self.settle_duplicates();
@@ -144,7 +144,7 @@ impl SiblingSet {
 
     /// Returns the names to put in a context: those of the covered live versions first, then the most recently
     /// superseded.
-    pub(super) fn latest_requests(&self, seen: &VersionVector) -> impl Iterator<Item = (Dot, RequestName)> {
+    pub(super) fn latest_requests(&self, seen: &VersionVector) -> impl Iterator<Item = (Dot, IdempotencyKey)> {
         let mut named: Vec<_> = self.named().filter(|(dot, _)| seen.covers(*dot)).collect();
         let order = |(dot, named): &(Dot, Remembered)| {
             Reverse((self.contains(*dot), named.noticed_ms == 0, named.noticed_ms, *dot))
@@ -159,7 +159,7 @@ impl SiblingSet {
     /// them.
     pub(super) fn earlier_dots(&self, version: &Version) -> impl Iterator<Item = Dot> {
         let key = version.request.map(|name| name.key);
-        let is_same = move |named: &Remembered| Some(named.name.key) == key && named.fate == Fate::Superseded;
+        let is_same = move |named: &Remembered| Some(named.name.key) == key && named.state == VersionState::Superseded;
         self.past.iter().filter(move |(_, named)| is_same(named)).map(|(dot, _)| dot)
     }
 
@@ -177,7 +177,7 @@ impl SiblingSet {
         let mut keys = values.map(|version| version.request.map(|name| name.key));
         let Some(key) = keys.next().flatten().filter(|key| keys.all(|other| other == Some(*key))) else { return false };
         drop(keys);
-        if !self.past.values().any(|named| named.name.key == key && named.fate == Fate::Overwritten) {
+        if !self.past.values().any(|named| named.name.key == key && named.state == VersionState::Overwritten) {
             return false;
         }
         let is_duplicate = |dot: &Dot| self.live.get(*dot).is_some_and(|version| !is_deletion(version));
@@ -194,12 +194,12 @@ impl SiblingSet {
         if self.named().nth(1).is_none() {
             return;
         }
-        let mut names: BTreeMap<RequestName, Duplicates> = BTreeMap::new();
+        let mut names: BTreeMap<IdempotencyKey, Duplicates> = BTreeMap::new();
         for (dot, named) in self.named() {
             let first = Duplicates { greatest: dot, overwritten: false, count: 0 };
             let duplicates = names.entry(named.name).or_insert(first);
             duplicates.greatest = duplicates.greatest.max(dot);
-            duplicates.overwritten |= named.fate == Fate::Overwritten;
+            duplicates.overwritten |= named.state == VersionState::Overwritten;
             duplicates.count += 1;
         }
         names.retain(|_, duplicates| duplicates.count > 1);
@@ -210,8 +210,8 @@ impl SiblingSet {
             .named()
             .filter_map(|(dot, named)| {
                 let duplicates = names.get(&named.name)?;
-                let fate = if duplicates.overwritten { Fate::Overwritten } else { named.fate };
-                (duplicates.overwritten || dot < duplicates.greatest).then_some((dot, Remembered { fate, ..named }))
+                let state = if duplicates.overwritten { VersionState::Overwritten } else { named.state };
+                (duplicates.overwritten || dot < duplicates.greatest).then_some((dot, Remembered { state, ..named }))
             })
             .collect();
         for (dot, remembered) in moved {
@@ -227,7 +227,7 @@ mod tests {
     use alloc::string::String;
     use alloc::vec;
 
-    use super::super::{Issuer, Stamp};
+    use super::super::{Issuer, Timestamp};
     use super::*;
     use crate::id::ActorId;
     use crate::value::Value;
@@ -251,8 +251,8 @@ mod tests {
         fn write(&mut self, context: &VersionVector, value: Option<&str>, request: Option<RequestKey>) -> Dot {
             let fresh = self.issuer.next(0).expect("leased");
             let value = value.map(|text| Value::json(String::from(text)));
-            let request = request.map(|key| RequestName::new(key, context));
-            let version = Version { stamp: Stamp::default(), value: value.into(), request };
+            let request = request.map(|key| IdempotencyKey::new(key, context));
+            let version = Version { stamp: Timestamp::default(), value: value.into(), request };
             self.set.update(context, fresh, version).expect("a fresh dot");
             fresh.dot()
         }

@@ -121,14 +121,14 @@ impl Issuer {
         self.leased
     }
 
-    /// Issues the next dot above `floor`, the greatest counter of this actor that the key's set and context already
+    /// Issues the next dot above `watermark`, the greatest counter of this actor that the key's set and context already
     /// cover ([`VersionVector::get`]).
     ///
     /// # Errors
     /// Returns [`IssueError::LeaseNeeded`] if the dot would be outside the lease, and [`IssueError::Exhausted`] if no
     /// counter is left.
-    pub fn next(&mut self, floor: u64) -> Result<FreshDot, IssueError> {
-        let counter = self.issued.max(floor).saturating_add(1);
+    pub fn next(&mut self, watermark: u64) -> Result<FreshDot, IssueError> {
+        let counter = self.issued.max(watermark).saturating_add(1);
         if counter > limits::COUNTER_MAX {
             return Err(IssueError::Exhausted);
         }
@@ -167,10 +167,10 @@ impl Issuer {
     /// dots of this actor that the store lacks, the store has lost data: from then on, no key's local history is
     /// trusted to be complete until its next write. Returns `true` in that case.
     ///
-    /// Dots up to `floor` are ignored, because they are pruned on purpose. So are those too old to make a history
+    /// Dots up to `watermark` are ignored, because they are pruned on purpose. So are those too old to make a history
     /// trusted.
-    pub fn observe(&mut self, known: &VersionVector, incoming: &VersionVector, floor: u64) -> bool {
-        let ignored = floor.max(self.remembered_after.saturating_sub(1));
+    pub fn observe(&mut self, known: &VersionVector, incoming: &VersionVector, watermark: u64) -> bool {
+        let ignored = watermark.max(self.remembered_after.saturating_sub(1));
         let forgotten = !known.descends_above(self.actor, ignored, incoming);
         if forgotten {
             self.forgot();
@@ -196,8 +196,8 @@ mod tests {
     const A: ActorId = ActorId(1);
     const BLOCK: u64 = limits::DOT_LEASE;
 
-    fn counter(issuer: &mut Issuer, floor: u64) -> Result<u64, IssueError> {
-        issuer.next(floor).map(|fresh| fresh.dot().counter)
+    fn counter(issuer: &mut Issuer, watermark: u64) -> Result<u64, IssueError> {
+        issuer.next(watermark).map(|fresh| fresh.dot().counter)
     }
 
     fn covering(after: u64, upto: u64) -> VersionVector {
@@ -237,13 +237,13 @@ mod tests {
     }
 
     #[test]
-    fn counters_skip_past_the_floor_until_they_are_exhausted() {
+    fn counters_skip_past_the_watermark_until_they_are_exhausted() {
         let mut issuer = Issuer::new(A);
         assert_eq!(counter(&mut issuer, 70_000), Err(IssueError::LeaseNeeded { upto: 70_000 + BLOCK }));
         issuer.extended(70_000 + BLOCK);
         assert_eq!(counter(&mut issuer, 70_000), Ok(70_001));
-        for floor in [limits::COUNTER_MAX, u64::MAX] {
-            assert_eq!(counter(&mut issuer, floor), Err(IssueError::Exhausted));
+        for watermark in [limits::COUNTER_MAX, u64::MAX] {
+            assert_eq!(counter(&mut issuer, watermark), Err(IssueError::Exhausted));
         }
         issuer.extended(limits::COUNTER_MAX);
         assert_eq!(counter(&mut issuer, limits::COUNTER_MAX - 1), Ok(limits::COUNTER_MAX));

@@ -7,7 +7,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use super::counter::Counter;
-use super::{Content, CrdtType, Dot, Generation, Part, Scope, SiblingSet, Stamp, Version};
+use super::{Content, CrdtType, Dot, Generation, Part, Scope, SiblingSet, Timestamp, Version};
 use crate::limits;
 use crate::time::WallTime;
 
@@ -39,17 +39,17 @@ impl Lifetime {
 
 /// The life of one generation.
 #[derive(Clone, Debug)]
-pub(crate) struct Life {
+pub(crate) struct GenerationState {
     pub(crate) generation: Generation,
     pub(crate) created: WallTime,
     pub(crate) lifetime: Lifetime,
     /// Its newest version.
-    pub(crate) newest: (Stamp, Dot),
+    pub(crate) newest: (Timestamp, Dot),
     /// The timestamps and versions of the TTLs that apply to it. The last one decides.
-    pub(crate) ttls: Vec<(Stamp, Dot)>,
+    pub(crate) ttls: Vec<(Timestamp, Dot)>,
 }
 
-impl Life {
+impl GenerationState {
     pub(crate) fn is_live(&self, at: WallTime) -> bool {
         !self.lifetime.has_expired(at)
     }
@@ -59,7 +59,7 @@ impl Life {
         for ttl in ttls {
             if ttl.applies_to(self) {
                 self.lifetime = Lifetime::of(ttl.expiry);
-                self.ttls.push((ttl.stamp, ttl.dot));
+                self.ttls.push((ttl.timestamp, ttl.dot));
             }
         }
     }
@@ -68,7 +68,7 @@ impl Life {
 /// A TTL change, or the TTL of a plain value as it concerns a counter. See [`super::TtlScope`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Ttl<'a> {
-    stamp: Stamp,
+    timestamp: Timestamp,
     expiry: Option<WallTime>,
     is_change: bool,
     dot: Dot,
@@ -84,30 +84,32 @@ impl<'a> Ttl<'a> {
             Some(Scope::Ttl(scope)) => (scope.since, &scope.live[..], &scope.expired[..]),
             _ => (Some(WallTime::default()), &[][..], &[][..]),
         };
-        Some(Self { stamp: version.stamp, expiry, is_change: true, dot, since, live, expired })
+        Some(Self { timestamp: version.stamp, expiry, is_change: true, dot, since, live, expired })
     }
 
-    fn of_value(value: &Life, changes: &[Self]) -> Self {
-        let change = changes.iter().find(|change| value.ttls.last() == Some(&(change.stamp, change.dot)));
-        let (stamp, expired) = change.map_or((value.newest.0, &[][..]), |change| (change.stamp, change.expired));
+    fn of_value(value: &GenerationState, changes: &[Self]) -> Self {
+        let change = changes.iter().find(|change| value.ttls.last() == Some(&(change.timestamp, change.dot)));
+        let (timestamp, expired) =
+            change.map_or((value.newest.0, &[][..]), |change| (change.timestamp, change.expired));
         let (expiry, dot, since) = (value.lifetime.expiry(), value.newest.1, Some(value.created));
-        Self { stamp, expiry, is_change: false, dot, since, live: &[], expired }
+        Self { timestamp, expiry, is_change: false, dot, since, live: &[], expired }
     }
 
-    fn applies_to(&self, life: &Life) -> bool {
-        let began_in_time = match life.generation {
-            Generation::Value(_) => life.newest.0 < self.stamp,
+    fn applies_to(&self, generation_state: &GenerationState) -> bool {
+        let began_in_time = match generation_state.generation {
+            Generation::Value(_) => generation_state.newest.0 < self.timestamp,
             Generation::Crdt(_, created) => created.0 == 0 || self.expiry.is_none_or(|at| created < at),
         };
-        let overlaps = began_in_time && self.since.is_some_and(|since| life.is_live(since));
-        self.live.contains(&life.generation) || overlaps && !self.expired.contains(&life.generation)
+        let overlaps = began_in_time && self.since.is_some_and(|since| generation_state.is_live(since));
+        self.live.contains(&generation_state.generation)
+            || overlaps && !self.expired.contains(&generation_state.generation)
     }
 }
 
 /// The generations of a set.
 #[derive(Debug, Default)]
 pub(crate) struct Timeline {
-    lives: BTreeMap<Generation, Life>,
+    generation_states: BTreeMap<Generation, GenerationState>,
     /// The merged state of the counter.
     pub(crate) counter: Counter,
     /// The expiry time of the newest TTL change.
@@ -119,29 +121,39 @@ impl Timeline {
         let (mut timeline, counter) = (Self::default(), set.counter());
         for (dot, version) in set.live() {
             if let Some(generation) = set.generation(dot, version) {
-                timeline.add(generation, (version.stamp, dot), version.value.deadline());
+                timeline.add(generation, (version.stamp, dot), version.value.expires_at());
             }
         }
         let states = set.live().filter(|(_, version)| matches!(version.value, Content::Part(Part::Counter(_))));
         if let Some((newest, dot)) = states.map(|(dot, version)| (version.stamp, dot)).max() {
-            for (_, created, stamp) in counter.generations() {
-                timeline.add(Generation::Crdt(CrdtType::Counter, created), (stamp.unwrap_or(newest), dot), None);
+            for (_, created, timestamp) in counter.generations() {
+                timeline.add(Generation::Crdt(CrdtType::Counter, created), (timestamp.unwrap_or(newest), dot), None);
             }
         }
         let mut ttls: Vec<_> = set.live().filter_map(|(dot, one)| Ttl::of_change(dot, one, set.scope(dot))).collect();
         ttls.sort_unstable();
         let newest_expiry = ttls.last().and_then(|ttl| ttl.expiry);
-        let is_counter = |life: &&mut Life| life.generation.crdt_type() == Some(CrdtType::Counter);
-        timeline.lives.values_mut().filter(|life| !is_counter(life)).for_each(|life| life.apply(&ttls));
+        let is_counter = |generation_state: &&mut GenerationState| {
+            generation_state.generation.crdt_type() == Some(CrdtType::Counter)
+        };
+        timeline
+            .generation_states
+            .values_mut()
+            .filter(|generation_state| !is_counter(generation_state))
+            .for_each(|generation_state| generation_state.apply(&ttls));
         // A counter may count from a plain value, so it expires with it.
         let of_values: Vec<_> = timeline.of_type(None).map(|value| Ttl::of_value(value, &ttls)).collect();
         ttls.extend(of_values);
         ttls.sort_unstable();
-        timeline.lives.values_mut().filter(is_counter).for_each(|life| life.apply(&ttls));
+        timeline
+            .generation_states
+            .values_mut()
+            .filter(is_counter)
+            .for_each(|generation_state| generation_state.apply(&ttls));
         Self { counter, newest_expiry, ..timeline }
     }
 
-    fn add(&mut self, generation: Generation, version: (Stamp, Dot), expiry: Option<WallTime>) {
+    fn add(&mut self, generation: Generation, version: (Timestamp, Dot), expiry: Option<WallTime>) {
         let created = match generation {
             Generation::Crdt(_, created) => created,
             // Its timestamp may come from a faster clock than its expiry time.
@@ -149,32 +161,38 @@ impl Timeline {
                 WallTime(version.0.wall_ms.min(expiry.map_or(u64::MAX, |at| at.0.saturating_sub(1))))
             }
         };
-        let new = || Life { generation, created, lifetime: Lifetime::of(expiry), newest: version, ttls: Vec::new() };
-        let life = self.lives.entry(generation).or_insert_with(new);
-        life.newest = life.newest.max(version);
+        let new = || GenerationState {
+            generation,
+            created,
+            lifetime: Lifetime::of(expiry),
+            newest: version,
+            ttls: Vec::new(),
+        };
+        let generation_state = self.generation_states.entry(generation).or_insert_with(new);
+        generation_state.newest = generation_state.newest.max(version);
     }
 
-    pub(crate) fn lives(&self) -> impl Iterator<Item = &Life> + Clone {
-        self.lives.values()
+    pub(crate) fn generation_states(&self) -> impl Iterator<Item = &GenerationState> + Clone {
+        self.generation_states.values()
     }
 
     /// Yields the generations of one type of CRDT, or the plain values.
-    pub(crate) fn of_type(&self, kind: Option<CrdtType>) -> impl Iterator<Item = &Life> + Clone {
-        self.lives().filter(move |life| life.generation.crdt_type() == kind)
+    pub(crate) fn of_type(&self, kind: Option<CrdtType>) -> impl Iterator<Item = &GenerationState> + Clone {
+        self.generation_states().filter(move |generation_state| generation_state.generation.crdt_type() == kind)
     }
 
-    pub(crate) fn get(&self, generation: Generation) -> Option<&Life> {
-        self.lives.get(&generation)
+    pub(crate) fn get(&self, generation: Generation) -> Option<&GenerationState> {
+        self.generation_states.get(&generation)
     }
 
     /// Returns the selected runs of the counter. A run that is reset belongs to no generation.
-    pub(crate) fn runs(&self, is_selected: impl Fn(Option<&Life>) -> bool) -> Counter {
-        let life = |created| self.get(Generation::Crdt(CrdtType::Counter, created));
-        self.counter.select(|created| is_selected(created.and_then(life)))
+    pub(crate) fn runs(&self, is_selected: impl Fn(Option<&GenerationState>) -> bool) -> Counter {
+        let generation_state = |created| self.get(Generation::Crdt(CrdtType::Counter, created));
+        self.counter.select(|created| is_selected(created.and_then(generation_state)))
     }
 
     pub(super) fn lifetime(&self, set: &SiblingSet, dot: Dot, version: &Version) -> Lifetime {
-        let of = |generation| self.get(generation).map(|life| life.lifetime);
+        let of = |generation| self.get(generation).map(|generation_state| generation_state.lifetime);
         let lifetime = match &version.value {
             Content::Part(Part::Counter(state)) => {
                 let runs = self.counter.generations().filter(|(first, ..)| state.has_run(*first));
@@ -227,18 +245,24 @@ impl SiblingSet {
 
     /// Returns `true` if it has only tombstones and plain values that are live at `at`, as most keys do.
     pub(crate) fn is_plain_and_live(&self, at: WallTime) -> bool {
-        self.live.values().all(|one| one.value.part().is_none() && one.value.deadline().is_none_or(|end| end > at))
+        self.live.values().all(|one| one.value.part().is_none() && one.value.expires_at().is_none_or(|end| end > at))
     }
 
     /// Returns `now`, or the creation time of a generation if its writer's clock was slightly ahead. What that writer has
     /// found expired must not count as live beside its successor.
     pub(crate) fn caught_up(&self, now: WallTime) -> WallTime {
-        let is_credible =
-            |life: &&Life| life.created <= now.after(limits::CLOCK_DRIFT_MAX) && life.is_live(life.created);
+        let is_credible = |generation_state: &&GenerationState| {
+            generation_state.created <= now.after(limits::CLOCK_DRIFT_MAX)
+                && generation_state.is_live(generation_state.created)
+        };
         if self.len() < 2 {
             return now;
         }
-        Timeline::of(self).lives().filter(is_credible).map(|life| life.created).fold(now, WallTime::max)
+        Timeline::of(self)
+            .generation_states()
+            .filter(is_credible)
+            .map(|generation_state| generation_state.created)
+            .fold(now, WallTime::max)
     }
 
     /// Returns the live versions with their lifetimes.
@@ -247,7 +271,7 @@ impl SiblingSet {
         self.live().map(move |(dot, version)| match (&timeline, &version.value) {
             (Some(timeline), _) => (dot, version, timeline.lifetime(self, dot, version)),
             (None, Content::Deleted) => (dot, version, Lifetime::Over),
-            (None, content) => (dot, version, Lifetime::of(content.deadline())),
+            (None, content) => (dot, version, Lifetime::of(content.expires_at())),
         })
     }
 
@@ -263,22 +287,19 @@ impl SiblingSet {
 
     /// Returns `true` if the key was written and every live version is a tombstone or has expired by `at`.
     #[must_use]
-    #[doc(alias = "is_expired")]
-    pub fn is_over(&self, at: WallTime) -> bool {
+    pub fn is_expired(&self, at: WallTime) -> bool {
         self.lifetime().is_some_and(|lifetime| lifetime <= Lifetime::Until(at))
     }
 
     /// Returns the latest expiry time of the live versions, or `None` if none expires or a value has no expiry time.
     #[must_use]
-    #[doc(alias = "expires_at")]
-    pub fn ends_at(&self) -> Option<WallTime> {
+    pub fn expires_at(&self) -> Option<WallTime> {
         self.lifetime()?.expiry()
     }
 
     /// Drops the values that have expired by `at`; their versions stay live. Returns `true` if there were any. A set with
     /// parts is left alone, since they may extend a value's TTL or count from it.
-    #[doc(alias = "expire")]
-    pub fn end(&mut self, at: WallTime) -> bool {
+    pub fn expire(&mut self, at: WallTime) -> bool {
         let mut changed = false;
         if !self.has_parts() {
             self.live.retain(|_, version| {

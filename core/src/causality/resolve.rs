@@ -7,8 +7,8 @@ use alloc::vec::Vec;
 use core::fmt::Write;
 
 use super::by_dot::ByDot;
-use super::lifetime::{Life, Lifetime, Timeline};
-use super::{Content, CrdtType, Dot, Generation, Part, Scope, SiblingSet, Stamp, Version};
+use super::lifetime::{GenerationState, Lifetime, Timeline};
+use super::{Content, CrdtType, Dot, Generation, Part, Scope, SiblingSet, Timestamp, Version};
 use crate::time::WallTime;
 use crate::value::Value;
 
@@ -22,7 +22,7 @@ impl SiblingSet {
         if last_writer_wins {
             set = set.collapsed();
         }
-        set.end(at);
+        set.expire(at);
         set
     }
 
@@ -39,7 +39,7 @@ impl SiblingSet {
     }
 
     /// Returns the timestamp up to which tombstones hide plain values from [`Self::newest_value`].
-    fn deleted_upto(&self) -> Option<Stamp> {
+    fn deleted_upto(&self) -> Option<Timestamp> {
         self.scopes
             .values()
             .filter_map(|scope| if let Scope::Tombstone(upto) = scope { Some(*upto) } else { None })
@@ -50,7 +50,7 @@ impl SiblingSet {
     fn base(&self, timeline: &Timeline, at: WallTime, last_writer_wins: bool) -> Option<(Dot, &Version)> {
         let deleted = self.deleted_upto();
         let is_candidate = |(dot, version): &(Dot, &Version)| {
-            timeline.get(Generation::Value(*dot)).is_some_and(|life| life.is_live(at))
+            timeline.get(Generation::Value(*dot)).is_some_and(|generation_state| generation_state.is_live(at))
                 && Some(version.stamp) > deleted
                 && version.value.value().is_none_or(|value| value.integer().is_some())
         };
@@ -63,14 +63,14 @@ impl SiblingSet {
     /// Returns `true` if a generation contributes to the resolved value with this dot and type.
     pub(crate) fn is_part_of(
         &self,
-        life: &Life,
+        generation_state: &GenerationState,
         (dot, kind): (Dot, Option<CrdtType>),
         timeline: &Timeline,
         (at, last_writer_wins): (WallTime, bool),
     ) -> bool {
         let is_integer = |version: &Version| version.value.value().and_then(Value::integer).is_some();
-        match life.generation {
-            Generation::Crdt(own, _) => Some(own) == kind && life.is_live(at),
+        match generation_state.generation {
+            Generation::Crdt(own, _) => Some(own) == kind && generation_state.is_live(at),
             Generation::Value(own) if kind == Some(CrdtType::Counter) => self
                 .base(timeline, at, last_writer_wins)
                 .is_some_and(|(base, version)| base == own && is_integer(version)),
@@ -85,19 +85,26 @@ impl SiblingSet {
         let mut live: ByDot<Version> =
             plain.map(|(dot, version)| (dot, with_lifetime(version, timeline.lifetime(self, dot, version)))).collect();
         for kind in [CrdtType::Counter, CrdtType::Set, CrdtType::Map] {
-            let (shown, expired): (Vec<&Life>, _) = timeline.of_type(Some(kind)).partition(|life| life.is_live(at));
-            let lives =
-                if shown.is_empty() { &expired } else { &shown }.iter().map(|life| (life.newest, life.lifetime));
-            let Some(((stamp, dot), lifetime)) = lives.reduce(|one, next| (one.0.max(next.0), one.1.max(next.1)))
+            let (shown, expired): (Vec<&GenerationState>, _) =
+                timeline.of_type(Some(kind)).partition(|generation_state| generation_state.is_live(at));
+            let generation_states = if shown.is_empty() { &expired } else { &shown }
+                .iter()
+                .map(|generation_state| (generation_state.newest, generation_state.lifetime));
+            let Some(((timestamp, dot), lifetime)) =
+                generation_states.reduce(|one, next| (one.0.max(next.0), one.1.max(next.1)))
             else {
                 continue;
             };
             let version = if kind == CrdtType::Counter {
                 let base = self.base(&timeline, at, last_writer_wins).filter(|_| !shown.is_empty());
-                let sum = timeline.runs(|life| life.is_some_and(|life| life.is_live(at))).sum();
-                merged_counter((sum, stamp, lifetime), base.map(|(dot, _)| dot), &mut live)
+                let sum = timeline
+                    .runs(|generation_state| {
+                        generation_state.is_some_and(|generation_state| generation_state.is_live(at))
+                    })
+                    .sum();
+                merged_counter((sum, timestamp, lifetime), base.map(|(dot, _)| dot), &mut live)
             } else {
-                merged_version(kind, self.collection_json(kind, &shown), stamp, lifetime)
+                merged_version(kind, self.collection_json(kind, &shown), timestamp, lifetime)
             };
             live.retain(|dot, other| other.value != Content::Deleted || self.scope(dot).is_some() && !last_writer_wins);
             live.insert(dot, version);
@@ -109,11 +116,14 @@ impl SiblingSet {
     }
 
     /// Returns these generations of a set or map. Of the concurrent values of a field, the newest is shown.
-    fn collection_json(&self, kind: CrdtType, shown: &[&Life]) -> String {
-        let mut entries: BTreeMap<&str, (Stamp, &Part)> = BTreeMap::new();
+    fn collection_json(&self, kind: CrdtType, shown: &[&GenerationState]) -> String {
+        let mut entries: BTreeMap<&str, (Timestamp, &Part)> = BTreeMap::new();
         for (dot, version) in self.live() {
             let generation = self.generation(dot, version);
-            let part = version.value.part().filter(|_| shown.iter().any(|life| Some(life.generation) == generation));
+            let part = version
+                .value
+                .part()
+                .filter(|_| shown.iter().any(|generation_state| Some(generation_state.generation) == generation));
             let Some((part, (_, name))) = part.zip(part.and_then(Part::entry)) else { continue };
             let entry = entries.entry(name).or_insert((version.stamp, part));
             *entry = (version.stamp, part).max(*entry);
@@ -134,23 +144,23 @@ impl SiblingSet {
 
 /// Returns the increments as one version, and removes from `plain` the number that they count from.
 fn merged_counter(
-    (mut sum, mut stamp, mut lifetime): (i128, Stamp, Lifetime),
+    (mut sum, mut timestamp, mut lifetime): (i128, Timestamp, Lifetime),
     base: Option<Dot>,
     plain: &mut ByDot<Version>,
 ) -> Version {
     if let Some(base) = base.and_then(|dot| plain.get(dot)).cloned() {
         if let Content::Ended(_) = base.value {
-            return Version { stamp, value: base.value, request: None };
+            return Version { stamp: timestamp, value: base.value, request: None };
         }
         if let Some(number) = base.value.value().and_then(Value::integer) {
-            (stamp, sum) = (stamp.max(base.stamp), sum.saturating_add(number.into()));
-            lifetime = lifetime.max(Lifetime::of(base.value.deadline()));
+            (timestamp, sum) = (timestamp.max(base.stamp), sum.saturating_add(number.into()));
+            lifetime = lifetime.max(Lifetime::of(base.value.expires_at()));
             plain.retain(|_, other| other.value.value() != base.value.value() || other.stamp > base.stamp);
         }
     }
     // Concurrent increments may exceed the range that each of them checked.
     let number = sum.clamp(i64::MIN.into(), i64::MAX.into());
-    merged_version(CrdtType::Counter, number.to_string(), stamp, lifetime)
+    merged_version(CrdtType::Counter, number.to_string(), timestamp, lifetime)
 }
 
 fn with_lifetime(version: &Version, lifetime: Lifetime) -> Version {
@@ -158,9 +168,9 @@ fn with_lifetime(version: &Version, lifetime: Lifetime) -> Version {
     Version { value: timed.unwrap_or_else(|| version.value.clone()), ..*version }
 }
 
-fn merged_version(kind: CrdtType, json: String, stamp: Stamp, lifetime: Lifetime) -> Version {
+fn merged_version(kind: CrdtType, json: String, timestamp: Timestamp, lifetime: Lifetime) -> Version {
     let value = Value { content_type: kind.content_type(), bytes: json.into() };
-    Version { stamp, value: Content::new(value, lifetime.expiry()), request: None }
+    Version { stamp: timestamp, value: Content::new(value, lifetime.expiry()), request: None }
 }
 
 fn push_json_string(json: &mut String, text: &str) {

@@ -1,12 +1,12 @@
 //! What a writer records beside a version, so that all replicas agree on what a TTL applies to. Versions from before
-//! [`crate::level::Level::GENERATIONS`] have no scope, and their CRDTs count as created at the epoch.
+//! [`crate::cluster_version::Level::GENERATIONS`] have no scope, and their CRDTs count as created at the epoch.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use super::{CrdtType, Dot, Stamp};
+use super::{CrdtType, Dot, Timestamp};
 use crate::time::WallTime;
 
 /// Data that expires as a whole.
@@ -34,7 +34,7 @@ pub(crate) enum Scope {
     Entry(WallTime),
     Ttl(Box<TtlScope>),
     /// A tombstone has deleted a value with this timestamp, which was hiding older siblings from the Redis port.
-    Tombstone(Stamp),
+    Tombstone(Timestamp),
 }
 
 /// The generations to which a TTL applies.

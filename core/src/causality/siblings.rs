@@ -15,8 +15,8 @@ use sha2::{Digest, Sha256};
 
 use super::by_dot::ByDot;
 use super::content::Content;
-use super::request_name::{Remembered, RequestName};
-use super::{Dot, DotSpan, FreshDot, Scope, Stamp, VersionVector};
+use super::idempotency_key::{IdempotencyKey, Remembered};
+use super::{Dot, DotRange, FreshDot, Scope, Timestamp, VersionVector};
 use crate::limits;
 use crate::time::WallTime;
 use crate::value::Value;
@@ -25,11 +25,11 @@ use crate::value::Value;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Version {
     /// The timestamp of the write.
-    pub stamp: Stamp,
+    pub stamp: Timestamp,
     /// The value or tombstone.
     pub value: Content,
     /// The idempotency key, by which a retry is recognised.
-    pub request: Option<RequestName>,
+    pub request: Option<IdempotencyKey>,
 }
 
 impl Version {
@@ -167,7 +167,7 @@ impl SiblingSet {
         if self.known.len() + other.known.len() > limits::ACTORS_MAX {
             let mut known = self.known.clone();
             known.merge(&other.known);
-            check_spans(&known)?;
+            check_ranges(&known)?;
         }
         let adopted = other.live.keys().filter(|dot| !self.known.covers(*dot)).count();
         let kept = self.live.keys().filter(|dot| !other.is_covered(*dot)).count();
@@ -230,7 +230,7 @@ impl SiblingSet {
             let dot = fresh.dot();
             if let Some(last) = last.replace(dot) {
                 assert!(dot.actor == last.actor && dot.counter > last.counter, "{dot:?} does not follow {last:?}");
-                self.known.cover(DotSpan { actor: dot.actor, after: last.counter, upto: dot.counter });
+                self.known.cover(DotRange { actor: dot.actor, after: last.counter, upto: dot.counter });
                 self.live.insert(dot, version);
             } else {
                 self.insert(&VersionVector::new(), fresh, version)?;
@@ -238,7 +238,7 @@ impl SiblingSet {
             self.set_scope(dot, scope);
         }
         self.remember_overwritten(replaced, None);
-        self.bury(|dot| replaced.covers(dot));
+        self.supersede(|dot| replaced.covers(dot));
         self.settle_duplicates();
         Ok(())
     }
@@ -251,16 +251,16 @@ impl SiblingSet {
         }
         let mut known = self.known.clone();
         known.merge(context);
-        known.cover(DotSpan { actor: dot.actor, after: self.nothing_issued_after(fresh, context), upto: dot.counter });
+        known.cover(DotRange { actor: dot.actor, after: self.nothing_issued_after(fresh, context), upto: dot.counter });
         // Keep version vectors bounded: assume that a write lost this many crashes ago has been repaired.
-        while known.spans_of(dot.actor).count() > limits::SPANS_PER_ACTOR_MAX {
+        while known.ranges_of(dot.actor).count() > limits::DOT_RANGES_PER_ACTOR_MAX {
             known.close_oldest_gap(dot.actor);
         }
-        check_spans(&known)?;
+        check_ranges(&known)?;
 
         self.known = known;
         self.remember_overwritten(context, version.request.map(|name| name.key));
-        self.bury(|live| context.covers(live));
+        self.supersede(|live| context.covers(live));
         self.live.insert(dot, version);
         self.settle_duplicates();
         self.assert_consistent();
@@ -280,8 +280,7 @@ impl SiblingSet {
 
     /// Supersedes the live versions for which `is_dead` holds. For versions below a floor, which are known to be
     /// superseded although no set has their successor. Returns `true` if the set changed.
-    #[doc(alias = "supersede")]
-    pub fn bury(&mut self, is_dead: impl Fn(Dot) -> bool) -> bool {
+    pub fn supersede(&mut self, is_dead: impl Fn(Dot) -> bool) -> bool {
         let before = self.live.len();
         self.live.retain(|dot, _| !is_dead(dot));
         self.drop_superseded_scopes();
@@ -370,7 +369,7 @@ impl SiblingSet {
             return values;
         }
         values.sort_unstable_by_key(|&(dot, version)| Reverse((version.stamp, &version.value, dot)));
-        let expires_at = |version: &Version| version.value.deadline().unwrap_or(WallTime(u64::MAX));
+        let expires_at = |version: &Version| version.value.expires_at().unwrap_or(WallTime(u64::MAX));
         let mut longest: BTreeMap<&Value, WallTime> = BTreeMap::new();
         for (_, version) in &values {
             let longest = version.value.value().map(|value| longest.entry(value).or_default());
@@ -455,7 +454,7 @@ impl SiblingSet {
     }
 }
 
-fn check_spans(known: &VersionVector) -> Result<(), SetLimit> {
+fn check_ranges(known: &VersionVector) -> Result<(), SetLimit> {
     if known.len() > limits::ACTORS_MAX { Err(SetLimit::Spans { found: known.len() }) } else { Ok(()) }
 }
 
@@ -469,7 +468,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::causality::request_name::Fate;
+    use crate::causality::idempotency_key::VersionState;
     use crate::id::{ActorId, RequestKey};
 
     const A: ActorId = ActorId(1);
@@ -477,14 +476,14 @@ mod tests {
 
     fn version(wall_ms: u64, value: Option<&str>) -> Version {
         let value = value.map(|text| Value::json(alloc::string::String::from(text)));
-        Version { stamp: Stamp { wall_ms, logical: 0 }, value: value.into(), request: None }
+        Version { stamp: Timestamp { wall_ms, logical: 0 }, value: value.into(), request: None }
     }
 
     /// Builds a set directly from its spans and live versions.
     fn set(known: &[(ActorId, u64, u64)], live: Vec<(Dot, Version)>) -> SiblingSet {
         let mut vector = VersionVector::new();
         for &(actor, after, upto) in known {
-            vector.cover(DotSpan { actor, after, upto });
+            vector.cover(DotRange { actor, after, upto });
         }
         let live = live.into_iter().filter(|(dot, _)| vector.covers(*dot)).collect();
         SiblingSet { known: vector, live, ..SiblingSet::new() }
@@ -495,9 +494,9 @@ mod tests {
     }
 
     /// Gives each dot a fixed name. Some dots have none, and some share one.
-    fn name_of(dot: Dot) -> Option<RequestName> {
+    fn name_of(dot: Dot) -> Option<IdempotencyKey> {
         let number = u128::from(dot.counter % 4);
-        (number > 0).then(|| RequestName::new(RequestKey(number), &VersionVector::new()))
+        (number > 0).then(|| IdempotencyKey::new(RequestKey(number), &VersionVector::new()))
     }
 
     fn any_content() -> impl Strategy<Value = Content> {
@@ -512,21 +511,22 @@ mod tests {
     /// Generates arbitrary sets, including unreachable ones and different versions under one dot.
     fn any_set() -> impl Strategy<Value = SiblingSet> {
         let actor = || prop::sample::select(vec![A, B]);
-        let spans = prop::collection::vec((actor(), 0_u64..8, 1_u64..4), 0..5);
+        let ranges = prop::collection::vec((actor(), 0_u64..8, 1_u64..4), 0..5);
         let live = prop::collection::vec((actor(), 1_u64..10, 0_u64..3, any_content()), 0..8);
         let past = prop::collection::vec((actor(), 1_u64..10, any::<bool>(), 0_u64..3), 0..6);
-        (spans, live, past).prop_map(|(spans, live, past)| {
-            let spans: Vec<_> = spans.into_iter().map(|(actor, after, count)| (actor, after, after + count)).collect();
+        (ranges, live, past).prop_map(|(ranges, live, past)| {
+            let ranges: Vec<_> =
+                ranges.into_iter().map(|(actor, after, count)| (actor, after, after + count)).collect();
             let live = live.into_iter().map(|(actor, counter, wall, value)| {
                 let dot = dot(actor, counter);
                 (dot, Version { value, request: name_of(dot), ..version(wall, None) })
             });
-            let mut set = set(&spans, live.collect());
+            let mut set = set(&ranges, live.collect());
             for (actor, counter, overwritten, noticed_ms) in past {
                 let dot = dot(actor, counter);
                 if let Some(name) = name_of(dot).filter(|_| set.is_covered(dot)) {
-                    let fate = if overwritten { Fate::Overwritten } else { Fate::Superseded };
-                    set.past.insert(dot, Remembered { name, fate, noticed_ms });
+                    let state = if overwritten { VersionState::Overwritten } else { VersionState::Superseded };
+                    set.past.insert(dot, Remembered { name, state, noticed_ms });
                 }
             }
             set.settle_duplicates();
@@ -572,8 +572,8 @@ mod tests {
         #[test]
         fn each_value_is_visible_until_its_last_expiry(set in any_set(), now in 0_u64..5) {
             let mut left = set.clone();
-            left.end(WallTime(now));
-            let stays = |version: &Version| version.value.deadline().map_or(u64::MAX, |deadline| deadline.0);
+            left.expire(WallTime(now));
+            let stays = |version: &Version| version.value.expires_at().map_or(u64::MAX, |deadline| deadline.0);
             let mut expected = Vec::new();
             for text in ["a", "b"] {
                 let has_it = |version: &&Version| version.value.value() == Some(&Value::json(text));
@@ -588,13 +588,13 @@ mod tests {
             let mut found: Vec<_> =
                 shown.iter().map(|(_, version)| (stays(version), version.stamp, text(version))).collect();
             found.sort_unstable();
-            prop_assert!(found.iter().map(|(at, stamp, text)| (*at, *stamp, &text[..])).eq(expected));
+            prop_assert!(found.iter().map(|(at, timestamp, text)| (*at, *timestamp, &text[..])).eq(expected));
         }
 
         #[test]
         fn expiry_keeps_the_digest_and_a_merge_restores_the_values(set in any_set(), now in 0_u64..5) {
             let mut left = set.clone();
-            let changed = left.end(WallTime(now));
+            let changed = left.expire(WallTime(now));
             prop_assert_eq!(left.digest(), set.digest());
             prop_assert_eq!(changed, left != set);
             prop_assert_eq!(merged(&left, &set), set);
@@ -633,7 +633,7 @@ mod tests {
     fn malformed_sets_are_rejected() {
         let known = set(&[(A, 4, 6), (B, 0, 1)], Vec::new()).known;
         let live = |dots: &[(u32, u64)]| {
-            let live = dots.iter().map(|&(span, offset)| (span, offset, version(1, None).into())).collect();
+            let live = dots.iter().map(|&(range, offset)| (range, offset, version(1, None).into())).collect();
             SiblingSet::try_from(Wire { known: known.clone(), live, past: Vec::new() })
         };
         assert_eq!(
@@ -656,8 +656,8 @@ mod tests {
     fn decoded_idempotency_keys_must_be_superseded_sorted_and_bounded() {
         let known = set(&[(A, 0, 20_000)], Vec::new()).known;
         let past = |dots: &[u64]| {
-            let name = RequestName::new(RequestKey(1), &VersionVector::new());
-            let remembered = Remembered { name, fate: Fate::Superseded, noticed_ms: 0 };
+            let name = IdempotencyKey::new(RequestKey(1), &VersionVector::new());
+            let remembered = Remembered { name, state: VersionState::Superseded, noticed_ms: 0 };
             let past = dots.iter().map(|counter| (dot(A, *counter), remembered)).collect();
             SiblingSet::try_from(Wire { known: known.clone(), live: vec![(0, 3, version(1, None).into())], past })
         };
@@ -674,7 +674,7 @@ mod tests {
     #[test]
     fn decoded_sets_are_bounded() {
         let mut known = VersionVector::new();
-        known.cover(DotSpan { actor: A, after: 0, upto: 40_000 });
+        known.cover(DotRange { actor: A, after: 0, upto: 40_000 });
         let live = |count| (1..=count).map(|offset| (0, offset, version(1, None).into())).collect();
         assert!(SiblingSet::try_from(Wire { known: known.clone(), live: live(30_000), past: Vec::new() }).is_ok());
         let many = SiblingSet::try_from(Wire { known: known.clone(), live: live(30_001), past: Vec::new() });
@@ -689,8 +689,8 @@ mod tests {
     #[test]
     fn a_merge_never_exceeds_the_decoding_limits() {
         let of = |actors: core::ops::Range<u128>| {
-            let spans: Vec<_> = actors.map(|actor| (ActorId(actor), 0, 1)).collect();
-            set(&spans, vec![(dot(spans[0].0, 1), version(1, None))])
+            let ranges: Vec<_> = actors.map(|actor| (ActorId(actor), 0, 1)).collect();
+            set(&ranges, vec![(dot(ranges[0].0, 1), version(1, None))])
         };
         let mut half = of(0..500);
         assert_eq!(half.merge(&of(500..1_000)), Ok(true));
@@ -728,7 +728,7 @@ mod tests {
         let live = vec![(dot(A, 2), version(10, Some("1"))), (dot(A, 3), version(20, Some("2")))];
         let set = set(&[(A, 0, 3), (B, 0, 4)], live);
         let seen = set.context_of(dot(A, 2));
-        let expected = [(A, 0, 2), (B, 0, 4)].map(|(actor, after, upto)| DotSpan { actor, after, upto });
+        let expected = [(A, 0, 2), (B, 0, 4)].map(|(actor, after, upto)| DotRange { actor, after, upto });
         assert_eq!(seen.iter().collect::<Vec<_>>(), expected);
         assert_eq!(set.context_of(dot(B, 1)).get(A), 1, "the context of a superseded dot covers neither sibling");
     }

@@ -16,7 +16,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 
-use super::{Counter, Dot, RequestName, SiblingSet, VersionVector};
+use super::{Counter, Dot, IdempotencyKey, SiblingSet, VersionVector};
 use crate::id::{Key, RequestKey};
 use crate::limits;
 use crate::time::WallTime;
@@ -36,10 +36,10 @@ const REQUEST_BYTES_MAX: usize = 2 + 9 + 19 + 10;
 /// Length of the truncated MAC, in bytes.
 const MAC_BYTES: usize = 16;
 /// Maximum encoded size of a span: an actor and two varints below 2^63.
-const SPAN_BYTES_MAX: usize = 16 + 9 + 9;
+const RANGE_BYTES_MAX: usize = 16 + 9 + 9;
 /// Maximum size of a token before base64 encoding. The span count takes two bytes.
 const TOKEN_BYTES_MAX: usize =
-    1 + 2 + limits::ACTORS_MAX * SPAN_BYTES_MAX + 1 + limits::CONTEXT_REQUESTS_MAX * REQUEST_BYTES_MAX + MAC_BYTES;
+    1 + 2 + limits::ACTORS_MAX * RANGE_BYTES_MAX + 1 + limits::CONTEXT_REQUESTS_MAX * REQUEST_BYTES_MAX + MAC_BYTES;
 /// Maximum length of a token's text, in bytes.
 pub const CONTEXT_TEXT_BYTES_MAX: usize = TOKEN_BYTES_MAX.div_ceil(3) * 4;
 
@@ -107,7 +107,7 @@ pub(crate) struct ClientContext {
     /// The versions that the client has seen.
     pub(crate) versions: VersionVector,
     /// The idempotency keys of the latest ones.
-    requests: Vec<(Dot, RequestName)>,
+    requests: Vec<(Dot, IdempotencyKey)>,
     /// The counter that the client has read. It has no runs if they did not fit, and is then valid only while the
     /// counter is unchanged.
     pub(crate) counter: Option<Counter>,
@@ -116,7 +116,7 @@ pub(crate) struct ClientContext {
 }
 
 /// An idempotency key in a token: the index of a span of its dot's actor, the dot's counter, and the name.
-type WireRequest = (u16, u64, RequestName);
+type WireRequest = (u16, u64, IdempotencyKey);
 
 impl ClientContext {
     /// Encodes like [`encode`], adding the idempotency keys of the latest versions of `set` that the context covers.
@@ -128,9 +128,9 @@ impl ClientContext {
         counter: Option<Counter>,
         expired_at: Option<WallTime>,
     ) -> String {
-        let to_wire = |(dot, name): (Dot, RequestName)| {
-            let span = versions.iter().position(|span| span.actor == dot.actor)?;
-            Some((u16::try_from(span).ok()?, dot.counter, name))
+        let to_wire = |(dot, name): (Dot, IdempotencyKey)| {
+            let range = versions.iter().position(|range| range.actor == dot.actor)?;
+            Some((u16::try_from(range).ok()?, dot.counter, name))
         };
         let requests: Vec<WireRequest> = set.latest_requests(versions).filter_map(to_wire).collect();
         let fits = |counter: &Counter| counter.runs() <= RUNS_MAX && versions.len() <= limits::ACTORS_MAX / 2;
@@ -158,8 +158,8 @@ impl ClientContext {
     }
 
     /// Returns the idempotency keys of the versions unknown to `set`, excluding the writer's own key.
-    pub(crate) fn requests_unknown_to(&self, set: &SiblingSet, own: Option<RequestKey>) -> Vec<(Dot, RequestName)> {
-        let is_unknown = |(dot, name): &(Dot, RequestName)| !set.context().covers(*dot) && Some(name.key) != own;
+    pub(crate) fn requests_unknown_to(&self, set: &SiblingSet, own: Option<RequestKey>) -> Vec<(Dot, IdempotencyKey)> {
+        let is_unknown = |(dot, name): &(Dot, IdempotencyKey)| !set.context().covers(*dot) && Some(name.key) != own;
         self.requests.iter().copied().filter(is_unknown).collect()
     }
 }
@@ -187,8 +187,7 @@ pub fn decode(secret: &ContextSecret, key: &Key, text: &str) -> Result<VersionVe
 /// # Errors
 /// Returns [`ContextError`] if the text is malformed, but never [`ContextError::Forged`].
 #[cfg(feature = "sim")]
-#[doc(alias = "decode_unverified")]
-pub fn unproven(text: &str) -> Result<VersionVector, ContextError> {
+pub fn decode_unverified(text: &str) -> Result<VersionVector, ContextError> {
     content(split(&open(text)?)?.0).map(|context| context.versions)
 }
 
@@ -224,8 +223,8 @@ fn content(sealed: &[u8]) -> Result<ClientContext, ContextError> {
             FORMAT_WITH_EXPIRY => postcard::take_from_bytes(rest).ok()?,
             _ => ((None, None), rest),
         };
-        let from_wire = |(span, counter, name): WireRequest| {
-            Some((Dot { actor: versions.iter().nth(usize::from(span))?.actor, counter }, name))
+        let from_wire = |(range, counter, name): WireRequest| {
+            Some((Dot { actor: versions.iter().nth(usize::from(range))?.actor, counter }, name))
         };
         let requests = requests.into_iter().map(from_wire).collect::<Option<_>>()?;
         rest.is_empty().then_some(ClientContext { versions, requests, counter, expired_at })
@@ -248,7 +247,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::causality::{Dot, DotSpan};
+    use crate::causality::{Dot, DotRange};
     use crate::fixtures::key;
     use crate::id::ActorId;
 
@@ -256,17 +255,17 @@ mod tests {
         ContextSecret::new([7; 32])
     }
 
-    fn context(spans: &[(u128, u64, u64)]) -> VersionVector {
+    fn context(ranges: &[(u128, u64, u64)]) -> VersionVector {
         let mut context = VersionVector::new();
-        for &(actor, after, count) in spans {
-            context.cover(DotSpan { actor: ActorId(actor), after, upto: after + count });
+        for &(actor, after, count) in ranges {
+            context.cover(DotRange { actor: ActorId(actor), after, upto: after + count });
         }
         context
     }
 
     fn contexts() -> impl Strategy<Value = VersionVector> {
-        let span = (any::<u128>(), 0..limits::COUNTER_MAX - 9, 1_u64..9);
-        prop::collection::vec(span, 0..6).prop_map(|spans| context(&spans))
+        let range = (any::<u128>(), 0..limits::COUNTER_MAX - 9, 1_u64..9);
+        prop::collection::vec(range, 0..6).prop_map(|ranges| context(&ranges))
     }
 
     /// Builds a token with a valid MAC over arbitrary content.
@@ -310,8 +309,8 @@ mod tests {
 
     #[test]
     fn the_largest_context_fits() {
-        let spans: Vec<_> = (0..1_000).map(|actor| (u128::MAX - actor, limits::COUNTER_MAX / 2, 1 << 61)).collect();
-        let largest = context(&spans);
+        let ranges: Vec<_> = (0..1_000).map(|actor| (u128::MAX - actor, limits::COUNTER_MAX / 2, 1 << 61)).collect();
+        let largest = context(&ranges);
         let text = encode(&secret(), &key("k"), &largest);
         assert!(text.len() <= CONTEXT_TEXT_BYTES_MAX, "{} bytes", text.len());
         assert_eq!(decode(&secret(), &key("k"), &text), Ok(largest));
@@ -328,7 +327,7 @@ mod tests {
             let text = encode(&secret(), &key(&name), &context);
             prop_assert_eq!(decode(&secret(), &key(&name), &text), Ok(context.clone()));
             #[cfg(feature = "sim")]
-            prop_assert_eq!(unproven(&text), Ok(context));
+            prop_assert_eq!(decode_unverified(&text), Ok(context));
         }
 
         #[test]
@@ -364,7 +363,7 @@ mod tests {
             // Content with a valid MAC is still validated, since a faulty node may have produced it.
             let content: Vec<u8> = core::iter::once(FORMAT).chain(bytes).collect();
             if let Ok(context) = decode(&secret(), &k, &sealed(&k, &content)) {
-                prop_assert!(context.iter().all(|span| span.after < span.upto && span.upto <= limits::COUNTER_MAX));
+                prop_assert!(context.iter().all(|range| range.after < range.upto && range.upto <= limits::COUNTER_MAX));
             }
         }
     }

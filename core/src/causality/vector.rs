@@ -12,8 +12,7 @@ use crate::limits;
 
 /// A contiguous range of one actor's dots: the counters in `(after, upto]`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[doc(alias = "range")]
-pub struct DotSpan {
+pub struct DotRange {
     /// The actor that issued the dots.
     pub actor: ActorId,
     /// The exclusive lower bound, less than `upto`.
@@ -22,7 +21,7 @@ pub struct DotSpan {
     pub upto: u64,
 }
 
-impl DotSpan {
+impl DotRange {
     /// Returns the span of a single dot.
     ///
     /// # Panics
@@ -34,7 +33,7 @@ impl DotSpan {
     }
 }
 
-impl fmt::Debug for DotSpan {
+impl fmt::Debug for DotRange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.after {
             0 => write!(f, "{:?}:{}", self.actor, self.upto),
@@ -48,50 +47,50 @@ impl fmt::Debug for DotSpan {
 /// The representation is canonical: an actor's spans neither overlap nor touch, so equal sets compare equal. Vectors
 /// are partially ordered by set inclusion.
 #[derive(Clone, Default, PartialEq, Eq, Hash, Deserialize)]
-#[serde(try_from = "Vec<WireSpan>")]
+#[serde(try_from = "Vec<WireRange>")]
 pub struct VersionVector {
     /// Sorted by actor and counter. A key has few spans, so a sorted vector suffices and needs one allocation.
-    spans: Vec<DotSpan>,
+    ranges: Vec<DotRange>,
 }
 
 /// The wire format of a span: actor, `after`, number of dots.
-type WireSpan = (ActorId, u64, u64);
+type WireRange = (ActorId, u64, u64);
 
 impl VersionVector {
     /// Creates an empty vector.
     #[must_use]
     pub const fn new() -> Self {
-        Self { spans: Vec::new() }
+        Self { ranges: Vec::new() }
     }
 
     /// Returns `true` if the vector covers no dot.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.spans.is_empty()
+        self.ranges.is_empty()
     }
 
     /// Returns the number of spans: one per actor, plus those left by crashes.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.spans.len()
+        self.ranges.len()
     }
 
     /// Returns the greatest covered counter of the actor, or 0 if there is none.
     #[must_use]
     pub fn get(&self, actor: ActorId) -> u64 {
-        self.spans_of(actor).next_back().map_or(0, |span| span.upto)
+        self.ranges_of(actor).next_back().map_or(0, |range| range.upto)
     }
 
     /// Returns `true` if the vector covers the dot.
     #[must_use]
     pub fn covers(&self, dot: Dot) -> bool {
-        dot.counter > 0 && self.covers_span(DotSpan::of(dot))
+        dot.counter > 0 && self.covers_range(DotRange::of(dot))
     }
 
     /// Returns `true` if the vector covers every dot of `other`.
     #[must_use]
     pub fn descends(&self, other: &Self) -> bool {
-        other.iter().all(|span| self.covers_span(span))
+        other.iter().all(|range| self.covers_range(range))
     }
 
     /// Returns `true` if the vector covers every dot of `actor` in `other`.
@@ -103,8 +102,8 @@ impl VersionVector {
     /// Checks [`Self::descends_for`] only for the dots above `counter`.
     #[must_use]
     pub fn descends_above(&self, actor: ActorId, counter: u64, other: &Self) -> bool {
-        let mut above = other.spans_of(actor).filter(|span| span.upto > counter);
-        above.all(|span| self.covers_span(DotSpan { after: span.after.max(counter), ..span }))
+        let mut above = other.ranges_of(actor).filter(|range| range.upto > counter);
+        above.all(|range| self.covers_range(DotRange { after: range.after.max(counter), ..range }))
     }
 
     /// Adds a dot. Returns `true` if it is new.
@@ -112,111 +111,111 @@ impl VersionVector {
     /// # Panics
     /// Panics if the dot's counter is 0 or above [`limits::COUNTER_MAX`].
     pub fn insert(&mut self, dot: Dot) -> bool {
-        self.cover(DotSpan::of(dot))
+        self.cover(DotRange::of(dot))
     }
 
     /// Adds all dots of a span. Returns `true` if any is new.
     ///
     /// # Panics
     /// Panics if the span is empty or extends above [`limits::COUNTER_MAX`].
-    pub fn cover(&mut self, span: DotSpan) -> bool {
-        assert!(span.after < span.upto && span.upto <= limits::COUNTER_MAX, "{span:?} is not a span");
+    pub fn cover(&mut self, range: DotRange) -> bool {
+        assert!(range.after < range.upto && range.upto <= limits::COUNTER_MAX, "{range:?} is not a span");
         // Coalesce with the spans that it overlaps or touches.
-        let first = self.spans.partition_point(|left| (left.actor, left.upto) < (span.actor, span.after));
+        let first = self.ranges.partition_point(|left| (left.actor, left.upto) < (range.actor, range.after));
         let touched =
-            self.spans[first..].iter().take_while(|right| (right.actor, right.after) <= (span.actor, span.upto));
+            self.ranges[first..].iter().take_while(|right| (right.actor, right.after) <= (range.actor, range.upto));
         let last = first + touched.count();
-        let Some(one) = self.spans[first..last].first().copied() else {
-            self.spans.insert(first, span);
+        let Some(one) = self.ranges[first..last].first().copied() else {
+            self.ranges.insert(first, range);
             return true;
         };
-        if one.after <= span.after && span.upto <= one.upto {
+        if one.after <= range.after && range.upto <= one.upto {
             return false;
         }
-        let upto = self.spans[last - 1].upto.max(span.upto);
-        self.spans[first] = DotSpan { actor: span.actor, after: one.after.min(span.after), upto };
-        self.spans.drain(first + 1..last);
+        let upto = self.ranges[last - 1].upto.max(range.upto);
+        self.ranges[first] = DotRange { actor: range.actor, after: one.after.min(range.after), upto };
+        self.ranges.drain(first + 1..last);
         true
     }
 
     /// Removes a dot. Returns `true` if it was covered.
     pub(crate) fn remove(&mut self, dot: Dot) -> bool {
         let Some(index) = self
-            .spans
+            .ranges
             .iter()
-            .position(|span| span.actor == dot.actor && span.after < dot.counter && dot.counter <= span.upto)
+            .position(|range| range.actor == dot.actor && range.after < dot.counter && dot.counter <= range.upto)
         else {
             return false;
         };
-        let span = self.spans[index];
-        let below = DotSpan { upto: dot.counter - 1, ..span };
-        let above = DotSpan { after: dot.counter, ..span };
+        let range = self.ranges[index];
+        let below = DotRange { upto: dot.counter - 1, ..range };
+        let above = DotRange { after: dot.counter, ..range };
         let left = [below, above].into_iter().filter(|part| part.after < part.upto);
-        self.spans.splice(index..=index, left);
+        self.ranges.splice(index..=index, left);
         true
     }
 
     /// Adds all dots of `other`. Returns `true` if any is new.
     pub fn merge(&mut self, other: &Self) -> bool {
-        other.iter().filter(|span| self.cover(*span)).count() > 0
+        other.iter().filter(|range| self.cover(*range)).count() > 0
     }
 
     /// Returns the spans, sorted by actor and counter.
-    pub fn iter(&self) -> impl DoubleEndedIterator<Item = DotSpan> {
-        self.spans.iter().copied()
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = DotRange> {
+        self.ranges.iter().copied()
     }
 
     /// Returns the spans of one actor, in order.
-    pub fn spans_of(&self, actor: ActorId) -> impl DoubleEndedIterator<Item = DotSpan> {
-        let first = self.spans.partition_point(|span| span.actor < actor);
-        let count = self.spans[first..].partition_point(|span| span.actor == actor);
-        self.spans[first..first + count].iter().copied()
+    pub fn ranges_of(&self, actor: ActorId) -> impl DoubleEndedIterator<Item = DotRange> {
+        let first = self.ranges.partition_point(|range| range.actor < actor);
+        let count = self.ranges[first..].partition_point(|range| range.actor == actor);
+        self.ranges[first..first + count].iter().copied()
     }
 
     /// Removes the actor's dots above `upto`. Returns `true` if there were any.
     pub(super) fn truncate(&mut self, actor: ActorId, upto: u64) -> bool {
         let before = self.get(actor);
-        self.spans.retain(|span| span.actor != actor || span.after < upto);
-        for span in self.spans.iter_mut().filter(|span| span.actor == actor) {
-            span.upto = span.upto.min(upto);
+        self.ranges.retain(|range| range.actor != actor || range.after < upto);
+        for range in self.ranges.iter_mut().filter(|range| range.actor == actor) {
+            range.upto = range.upto.min(upto);
         }
         before > upto
     }
 
     /// Fills the gap between the actor's first two spans.
     pub(super) fn close_oldest_gap(&mut self, actor: ActorId) {
-        let mut spans = self.spans_of(actor);
-        if let (Some(first), Some(second)) = (spans.next(), spans.next()) {
-            drop(spans);
-            self.cover(DotSpan { actor, after: first.upto, upto: second.after });
+        let mut ranges = self.ranges_of(actor);
+        if let (Some(first), Some(second)) = (ranges.next(), ranges.next()) {
+            drop(ranges);
+            self.cover(DotRange { actor, after: first.upto, upto: second.after });
         }
     }
 
     /// Joins each span for which `closes` holds to the same actor's previous span.
-    pub(super) fn close_gaps(&mut self, closes: impl Fn(DotSpan) -> bool) {
-        let mut closed: Vec<DotSpan> = Vec::new();
-        for span in self.iter() {
-            match closed.last_mut().filter(|last| last.actor == span.actor && closes(span)) {
-                Some(last) => last.upto = span.upto,
-                None => closed.push(span),
+    pub(super) fn close_gaps(&mut self, closes: impl Fn(DotRange) -> bool) {
+        let mut closed: Vec<DotRange> = Vec::new();
+        for range in self.iter() {
+            match closed.last_mut().filter(|last| last.actor == range.actor && closes(range)) {
+                Some(last) => last.upto = range.upto,
+                None => closed.push(range),
             }
         }
-        self.spans = closed;
+        self.ranges = closed;
     }
 
     /// Keeps only the spans for which `keeps` holds.
-    pub(super) fn retain(&mut self, keeps: impl FnMut(&DotSpan) -> bool) {
-        self.spans.retain(keeps);
+    pub(super) fn retain(&mut self, keeps: impl FnMut(&DotRange) -> bool) {
+        self.ranges.retain(keeps);
     }
 
-    fn covers_span(&self, span: DotSpan) -> bool {
-        self.span_from(span.actor, span.after).is_some_and(|left| left.upto >= span.upto)
+    fn covers_range(&self, range: DotRange) -> bool {
+        self.range_from(range.actor, range.after).is_some_and(|left| left.upto >= range.upto)
     }
 
     /// Returns the actor's last span that starts at or before `after`.
-    fn span_from(&self, actor: ActorId, after: u64) -> Option<DotSpan> {
-        let end = self.spans.partition_point(|span| (span.actor, span.after) <= (actor, after));
-        self.spans[..end].last().copied().filter(|span| span.actor == actor)
+    fn range_from(&self, actor: ActorId, after: u64) -> Option<DotRange> {
+        let end = self.ranges.partition_point(|range| (range.actor, range.after) <= (actor, after));
+        self.ranges[..end].last().copied().filter(|range| range.actor == actor)
     }
 }
 
@@ -239,19 +238,20 @@ impl fmt::Debug for VersionVector {
 
 impl Serialize for VersionVector {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_seq(self.iter().map(|span| -> WireSpan { (span.actor, span.after, span.upto - span.after) }))
+        serializer
+            .collect_seq(self.iter().map(|range| -> WireRange { (range.actor, range.after, range.upto - range.after) }))
     }
 }
 
-impl TryFrom<Vec<WireSpan>> for VersionVector {
+impl TryFrom<Vec<WireRange>> for VersionVector {
     type Error = Malformed;
 
-    fn try_from(wire: Vec<WireSpan>) -> Result<Self, Malformed> {
+    fn try_from(wire: Vec<WireRange>) -> Result<Self, Malformed> {
         if wire.len() > limits::ACTORS_MAX {
             return Err(Malformed::SpanCount { found: wire.len() });
         }
         let mut last = None;
-        let check = |(actor, after, count): WireSpan| {
+        let check = |(actor, after, count): WireRange| {
             let upto = after.checked_add(count).filter(|&upto| after < upto && upto <= limits::COUNTER_MAX);
             let Some(upto) = upto else {
                 return Err(Malformed::Span { actor, after, count });
@@ -259,10 +259,10 @@ impl TryFrom<Vec<WireSpan>> for VersionVector {
             if last.replace((actor, upto)).is_some_and(|last| last >= (actor, after)) {
                 return Err(Malformed::SpanOrder { actor, after });
             }
-            Ok(DotSpan { actor, after, upto })
+            Ok(DotRange { actor, after, upto })
         };
         // Collects in place, because both forms of a span have the same size.
-        Ok(Self { spans: wire.into_iter().map(check).collect::<Result<_, _>>()? })
+        Ok(Self { ranges: wire.into_iter().map(check).collect::<Result<_, _>>()? })
     }
 }
 
@@ -287,8 +287,8 @@ mod tests {
         all_dots().filter(|dot| vector.covers(*dot)).collect()
     }
 
-    fn span() -> impl Strategy<Value = DotSpan> {
-        (prop::sample::select(vec![A, B]), 0_u64..20, 1_u64..6).prop_map(|(actor, after, count)| DotSpan {
+    fn range() -> impl Strategy<Value = DotRange> {
+        (prop::sample::select(vec![A, B]), 0_u64..20, 1_u64..6).prop_map(|(actor, after, count)| DotRange {
             actor,
             after,
             upto: (after + count).min(20),
@@ -296,10 +296,10 @@ mod tests {
     }
 
     fn vector() -> impl Strategy<Value = VersionVector> {
-        prop::collection::vec(span(), 0..8).prop_map(|spans| {
+        prop::collection::vec(range(), 0..8).prop_map(|ranges| {
             let mut vector = VersionVector::new();
-            for span in spans {
-                vector.cover(span);
+            for range in ranges {
+                vector.cover(range);
             }
             vector
         })
@@ -307,13 +307,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_vector_is_a_set_of_dots(spans in prop::collection::vec(span(), 0..12)) {
+        fn a_vector_is_a_set_of_dots(ranges in prop::collection::vec(range(), 0..12)) {
             let mut vector = VersionVector::new();
             let mut expected = BTreeSet::new();
-            for span in spans {
+            for range in ranges {
                 let before = expected.len();
-                expected.extend((span.after + 1..=span.upto).map(|counter| Dot { actor: span.actor, counter }));
-                prop_assert_eq!(vector.cover(span), expected.len() > before);
+                expected.extend((range.after + 1..=range.upto).map(|counter| Dot { actor: range.actor, counter }));
+                prop_assert_eq!(vector.cover(range), expected.len() > before);
                 prop_assert_eq!(dots(&vector), expected.clone());
             }
             for actor in [A, B] {
@@ -366,7 +366,7 @@ mod tests {
         fn arbitrary_bytes_decode_only_to_canonical_vectors(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
             if let Ok(vector) = postcard::from_bytes::<VersionVector>(&bytes) {
                 let mut again = VersionVector::new();
-                vector.iter().for_each(|span| { again.cover(span); });
+                vector.iter().for_each(|range| { again.cover(range); });
                 prop_assert_eq!(again, vector);
             }
         }
@@ -393,7 +393,7 @@ mod tests {
     }
 
     #[test]
-    fn a_decoded_vector_has_a_bounded_number_of_spans() {
+    fn a_decoded_vector_has_a_bounded_number_of_ranges() {
         let wire = |count: u128| (0..count).map(|actor| (ActorId(actor), 0, 1)).collect::<Vec<_>>();
         assert!(VersionVector::try_from(wire(1_000)).is_ok());
         assert_eq!(VersionVector::try_from(wire(1_001)), Err(Malformed::SpanCount { found: 1_001 }));

@@ -7,7 +7,8 @@ use core::mem;
 
 use super::Text;
 use crate::causality::{
-    Content, CrdtType, Dot, FreshDot, Generation, Part, Scope, SiblingSet, Stamp, UpdateError, Version, VersionVector,
+    Content, CrdtType, Dot, FreshDot, Generation, Part, Scope, SiblingSet, Timestamp, UpdateError, Version,
+    VersionVector,
 };
 use crate::time::WallTime;
 
@@ -17,12 +18,12 @@ pub(crate) struct NewVersion {
     pub(crate) content: Content,
     pub(crate) scope: Option<Scope>,
     /// The timestamp of the original, if it is a copy.
-    pub(crate) stamp: Option<Stamp>,
+    pub(crate) timestamp: Option<Timestamp>,
 }
 
 impl From<Content> for NewVersion {
     fn from(content: Content) -> Self {
-        Self { content, scope: None, stamp: None }
+        Self { content, scope: None, timestamp: None }
     }
 }
 
@@ -49,8 +50,8 @@ pub(crate) struct Draft {
     added: Vec<(FreshDot, Version, Option<Scope>)>,
     replaced: VersionVector,
     /// The members and fields of each generation, oldest first.
-    entries: BTreeMap<Generation, BTreeMap<(Stamp, Dot), Version>>,
-    places: BTreeMap<Dot, (Generation, Stamp)>,
+    entries: BTreeMap<Generation, BTreeMap<(Timestamp, Dot), Version>>,
+    places: BTreeMap<Dot, (Generation, Timestamp)>,
     names: BTreeMap<Text, Vec<Entry>>,
     /// All other versions.
     others: BTreeMap<Dot, (Version, Option<Scope>)>,
@@ -86,7 +87,8 @@ impl Draft {
         self.replaced.insert(dot);
         self.others.remove(&dot);
         let place = self.places.remove(&dot);
-        let version = place.and_then(|(generation, stamp)| self.entries.get_mut(&generation)?.remove(&(stamp, dot)));
+        let version =
+            place.and_then(|(generation, timestamp)| self.entries.get_mut(&generation)?.remove(&(timestamp, dot)));
         if let Some((_, name)) = version.as_ref().and_then(entry_of) {
             self.update_name(name, |entries| entries.retain(|entry| entry.dot != dot));
         }

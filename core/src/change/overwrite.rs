@@ -33,7 +33,9 @@ impl Overwrite {
         }
         // Without a record of the deleted increments, a concurrent state would bring them back.
         let mut reset = self.increments;
-        reset.join(&timeline.runs(|life| life.is_none_or(|life| expired.contains(&life.generation))));
+        reset.join(&timeline.runs(|generation_state| {
+            generation_state.is_none_or(|generation_state| expired.contains(&generation_state.generation))
+        }));
         set.counters().filter(|(_, state)| state.is_reset()).for_each(|(_, state)| reset.join(state));
         reset.reset();
         let mut counter = timeline.counter.clone();
@@ -49,7 +51,7 @@ impl Overwrite {
         for dot in ttl_dots(set) {
             _ = if needed.contains(&dot) { replaces.remove(dot) } else { self.cleans_up && replaces.insert(dot) };
         }
-        set.bury(|dot| expired_entries.contains(&dot));
+        set.supersede(|dot| expired_entries.contains(&dot));
         parts.extend(resets.then(|| Content::Part(Part::Counter(reset)).into()));
         parts
     }
@@ -69,5 +71,5 @@ pub(crate) fn tombstone_scope(set: &SiblingSet, replaces: &VersionVector, parts:
         }
     }
     let counters = timeline.of_type(Some(CrdtType::Counter)).filter(|_| left.is_reset());
-    replaced.chain(counters.map(|life| Scope::Tombstone(life.newest.0))).max()
+    replaced.chain(counters.map(|generation_state| Scope::Tombstone(generation_state.newest.0))).max()
 }

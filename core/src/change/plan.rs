@@ -9,7 +9,8 @@ use super::draft::{Draft, NewVersion, largest};
 use super::removal::ttl_dots;
 use super::{Change, Edit, Expiry, Resolution, Rules, check_size};
 use crate::causality::{
-    Content, Counter, CrdtType, Dot, Generation, Life, Part, Scope, SiblingSet, Stamp, Timeline, TtlScope,
+    Content, Counter, CrdtType, Dot, Generation, GenerationState, Part, Scope, SiblingSet, Timeline, Timestamp,
+    TtlScope,
 };
 use crate::error::RequestError;
 use crate::limits;
@@ -27,7 +28,7 @@ pub(crate) struct Plan {
     /// The other versions that it writes.
     pub(crate) versions: Vec<NewVersion>,
     /// A timestamp that they must exceed, although its writer's clock may have been far ahead.
-    pub(crate) after: Stamp,
+    pub(crate) after: Timestamp,
     /// See [`super::Changed::count`].
     pub(crate) count: u32,
 }
@@ -49,7 +50,8 @@ impl Plan {
         if set.lacks_value(rules.now) {
             let dropped = set.live().filter(|(_, version)| matches!(version.value, Content::Ended(_)));
             expired.extend(dropped.map(|(dot, _)| Generation::Value(dot)));
-            expired.extend(timeline.of_type(Some(CrdtType::Counter)).map(|life| life.generation));
+            expired
+                .extend(timeline.of_type(Some(CrdtType::Counter)).map(|generation_state| generation_state.generation));
         }
         if expired.is_empty() {
             return None;
@@ -65,7 +67,10 @@ impl Plan {
     pub(crate) fn of(change: &Change, draft: &mut Draft, rules: &Rules) -> Result<Option<Self>, RequestError> {
         let mut planner = Planner::new(draft, rules);
         if change.replace {
-            (planner.shown, planner.removed) = (None, planner.timeline.lives().map(|life| life.generation).collect());
+            (planner.shown, planner.removed) = (
+                None,
+                planner.timeline.generation_states().map(|generation_state| generation_state.generation).collect(),
+            );
         }
         let exists = match &change.edit {
             Edit::Keep => planner.shown.is_some(),
@@ -89,7 +94,7 @@ impl Plan {
         );
         let expiry = expiry.filter(|_| exists);
         if change.edit == Edit::Keep {
-            let had_ttl = planner.live().any(|life| life.lifetime.expiry().is_some());
+            let had_ttl = planner.live().any(|generation_state| generation_state.lifetime.expiry().is_some());
             planner.plan.count = u32::from(expiry.is_some_and(|at| at.is_some() || had_ttl));
         }
         if planner.target.is_none() && planner.plan.replaced.is_empty() && expiry.is_none() && !change.replace {
@@ -105,7 +110,7 @@ impl Plan {
 /// The value to which a change applies.
 struct Shown {
     dot: Dot,
-    stamp: Stamp,
+    timestamp: Timestamp,
     kind: Option<CrdtType>,
     value: Value,
     _expiry: Option<WallTime>,
@@ -134,30 +139,41 @@ impl<'a> Planner<'a> {
             let value = version.value.value()?.clone();
             // An earlier release may have stored a plain value under the content type of a CRDT.
             let kind = CrdtType::of(&value.content_type).filter(|_| timeline.get(Generation::Value(dot)).is_none());
-            Some(Shown { dot, stamp: version.stamp, kind, value, _expiry: version.value.deadline() })
+            Some(Shown { dot, timestamp: version.stamp, kind, value, _expiry: version.value.expires_at() })
         });
         // The values that the newest one hides must not reappear after the change.
-        let is_shown = |life: &Life| {
+        let is_shown = |generation_state: &GenerationState| {
             shown.as_ref().is_some_and(|shown| {
-                outline.is_part_of(life, (shown.dot, shown.kind), &timeline, (rules.now, last_writer_wins))
+                outline.is_part_of(generation_state, (shown.dot, shown.kind), &timeline, (rules.now, last_writer_wins))
             })
         };
-        let hidden = timeline.lives().filter(|life| !has_siblings && life.is_live(rules.now) && !is_shown(life));
-        let removed = hidden.map(|life| life.generation).collect();
-        let after = timeline.lives().filter(|life| !life.is_live(rules.now)).map(|life| life.newest.0).max();
+        let hidden = timeline.generation_states().filter(|generation_state| {
+            !has_siblings && generation_state.is_live(rules.now) && !is_shown(generation_state)
+        });
+        let removed = hidden.map(|generation_state| generation_state.generation).collect();
+        let after = timeline
+            .generation_states()
+            .filter(|generation_state| !generation_state.is_live(rules.now))
+            .map(|generation_state| generation_state.newest.0)
+            .max();
         let plan = Plan { after: after.unwrap_or_default(), ..Plan::default() };
         Self { draft, rules, outline, timeline, shown, target: None, removed, plan }
     }
 
     /// Yields the generations that are live and stay.
-    fn live(&self) -> impl Iterator<Item = &Life> {
-        self.timeline.lives().filter(|life| life.is_live(self.rules.now) && !self.removed.contains(&life.generation))
+    fn live(&self) -> impl Iterator<Item = &GenerationState> {
+        self.timeline.generation_states().filter(|generation_state| {
+            generation_state.is_live(self.rules.now) && !self.removed.contains(&generation_state.generation)
+        })
     }
 
     /// Chooses the generation to add to: the one that lives longest, or else a new one. Returns its creation time.
     fn choose_target(&mut self, kind: CrdtType) -> WallTime {
-        let of_kind = self.live().filter(|life| life.generation.crdt_type() == Some(kind));
-        let longest = of_kind.map(|life| (life.lifetime, life.created)).max().map(|(_, created)| created);
+        let of_kind = self.live().filter(|generation_state| generation_state.generation.crdt_type() == Some(kind));
+        let longest = of_kind
+            .map(|generation_state| (generation_state.lifetime, generation_state.created))
+            .max()
+            .map(|(_, created)| created);
         let is_unused = |created: &WallTime| self.timeline.get(Generation::Crdt(kind, *created)).is_none();
         let created = longest.or_else(|| (self.rules.now.0..u64::MAX).map(WallTime).find(is_unused));
         let created = created.filter(|_| self.rules.has_scopes).unwrap_or_default();
@@ -173,7 +189,9 @@ impl<'a> Planner<'a> {
         // A replacement counts from a plain value, so that a concurrent retry does not double it.
         self.plan.versions.extend(is_replacement.then(|| Content::Value(Value::json(amount.to_string())).into()));
         // Expired runs stay under their old dots, so that they are garbage-collected together with their TTL.
-        let state = self.timeline.runs(|life| life.is_none_or(|life| life.is_live(self.rules.now)));
+        let state = self.timeline.runs(|generation_state| {
+            generation_state.is_none_or(|generation_state| generation_state.is_live(self.rules.now))
+        });
         let (amount, created) = (if is_replacement { 0 } else { amount }, self.choose_target(CrdtType::Counter));
         (self.plan.increment, self.plan.count) = (Some(Increment { state, amount, created }), 1);
         Ok(())
@@ -183,7 +201,8 @@ impl<'a> Planner<'a> {
     fn edit_entries(&mut self, Change { edit, replace, .. }: &Change) -> Result<bool, RequestError> {
         let kind = collection_type(edit, self.shown.as_ref().map(|shown| shown.kind))?;
         let is_edited = |generation: &Generation| generation.crdt_type() == kind;
-        let live: Vec<Generation> = self.live().map(|life| life.generation).filter(is_edited).collect();
+        let live: Vec<Generation> =
+            self.live().map(|generation_state| generation_state.generation).filter(is_edited).collect();
         let ((mut names, mut bytes), mut replaced) = (self.draft.size(&live), BTreeMap::<Generation, usize>::new());
         let removed = edit.removed().into_iter().flatten().map(|name| (name, None));
         for (name, after) in edit.written().map(|(name, bytes)| (name, Some(bytes))).chain(removed) {
@@ -225,7 +244,7 @@ impl<'a> Planner<'a> {
             Edit::Keep | Edit::Add(_) | Edit::Remove(_) => Vec::new(),
         };
         let scope = self.rules.has_scopes.then_some(Scope::Entry(created));
-        let version = |part| NewVersion { content: Content::Part(part), scope: scope.clone(), stamp: None };
+        let version = |part| NewVersion { content: Content::Part(part), scope: scope.clone(), timestamp: None };
         self.plan.versions.extend(parts.into_iter().map(version));
     }
 
@@ -237,15 +256,23 @@ impl<'a> Planner<'a> {
             }
         });
         let target = self.target.map(|(kind, created)| (Generation::Crdt(kind, created), created));
-        let live: BTreeMap<_, _> = self.live().map(|life| (life.generation, life.created)).chain(target).collect();
-        let expired = self.timeline.lives().filter(|life| !life.is_live(self.rules.now)).map(|life| life.generation);
+        let live: BTreeMap<_, _> = self
+            .live()
+            .map(|generation_state| (generation_state.generation, generation_state.created))
+            .chain(target)
+            .collect();
+        let expired = self
+            .timeline
+            .generation_states()
+            .filter(|generation_state| !generation_state.is_live(self.rules.now))
+            .map(|generation_state| generation_state.generation);
         let scope = TtlScope {
             since: live.values().min().copied(),
             live: live.into_keys().collect(),
             expired: expired.collect(),
         };
         let scope = self.rules.has_scopes.then(|| Scope::Ttl(Box::new(scope)));
-        self.plan.versions.push(NewVersion { content: Content::Part(Part::Expiry(expiry)), scope, stamp: None });
+        self.plan.versions.push(NewVersion { content: Content::Part(Part::Expiry(expiry)), scope, timestamp: None });
         self.plan.after = self.outline.live().map(|(_, version)| version.stamp).max().unwrap_or_default();
     }
 
@@ -263,12 +290,12 @@ impl<'a> Planner<'a> {
             self.plan.increment.is_some() && self.plan.versions.iter().all(|one| one.content.is_ttl());
         let hidden_upto = match &self.shown {
             _ if self.rules.resolution != Resolution::Newest || !self.rules.has_scopes => None,
-            Some(shown) => is_removal.then_some(shown.stamp),
+            Some(shown) => is_removal.then_some(shown.timestamp),
             // A new counter must not count from a value that the expired one has hidden.
             None => self
                 .timeline
                 .of_type(None)
-                .filter_map(|life| life.newest.0.previous())
+                .filter_map(|generation_state| generation_state.newest.0.previous())
                 .max()
                 .filter(|_| counts_from_zero),
         };
@@ -276,7 +303,7 @@ impl<'a> Planner<'a> {
             let earlier = scoped.iter().filter_map(|dot| self.outline.scope(*dot).cloned());
             let scope = hidden_upto.map(|upto| earlier.fold(Scope::Tombstone(upto), Scope::max));
             self.plan.replaced.extend(scoped);
-            self.plan.versions.push(NewVersion { content: Content::Deleted, scope, stamp: None });
+            self.plan.versions.push(NewVersion { content: Content::Deleted, scope, timestamp: None });
         }
     }
 
@@ -284,13 +311,15 @@ impl<'a> Planner<'a> {
     fn remove(&mut self, sets_ttl: bool) {
         let Self { draft, rules, outline, timeline, removed, plan, .. } = self;
         plan.replaced.extend(removed.iter().flat_map(|generation| draft.dots_of(*generation)));
-        let keeps_ttl = |life: &Life| !sets_ttl || !life.is_live(rules.now);
+        let keeps_ttl = |generation_state: &GenerationState| !sets_ttl || !generation_state.is_live(rules.now);
         let (needed, copies) = rules.needed_ttls(timeline, keeps_ttl, |generation| removed.contains(&generation));
         plan.replaced.extend(ttl_dots(outline).filter(|dot| !needed.contains(dot)));
         plan.versions.extend(copies);
 
         // Without a record of the deleted increments, a concurrent state would bring them back.
-        let mut state = timeline.runs(|life| life.is_none_or(|life| removed.contains(&life.generation)));
+        let mut state = timeline.runs(|generation_state| {
+            generation_state.is_none_or(|generation_state| removed.contains(&generation_state.generation))
+        });
         let deletes = !state.is_reset();
         state.reset();
         match &mut plan.increment {

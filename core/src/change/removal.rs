@@ -6,7 +6,9 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use super::NewVersion;
-use crate::causality::{Content, Dot, Generation, Life, Lifetime, Part, Scope, SiblingSet, Timeline, TtlScope};
+use crate::causality::{
+    Content, Dot, Generation, GenerationState, Lifetime, Part, Scope, SiblingSet, Timeline, TtlScope,
+};
 use crate::config::{Strategies, Strategy};
 use crate::id::Key;
 use crate::limits;
@@ -59,12 +61,19 @@ impl Rules {
     /// because an owner that has been unreachable since cannot have seen, and extended, the later ones. So does
     /// the latest, which an owner that has only just become unreachable may have extended.
     pub(super) fn removable(&self, set: &SiblingSet, timeline: &Timeline) -> BTreeSet<Generation> {
-        let is_unconfirmed = |life: &&Life| !life.is_live(self.now) && life.is_live(self.confirmed);
-        let mut sizes: BTreeMap<Lifetime, (usize, usize)> =
-            timeline.lives().filter(is_unconfirmed).map(|life| (life.lifetime, (0, 0))).collect();
+        let is_unconfirmed = |generation_state: &&GenerationState| {
+            !generation_state.is_live(self.now) && generation_state.is_live(self.confirmed)
+        };
+        let mut sizes: BTreeMap<Lifetime, (usize, usize)> = timeline
+            .generation_states()
+            .filter(is_unconfirmed)
+            .map(|generation_state| (generation_state.lifetime, (0, 0)))
+            .collect();
         for (dot, version) in set.live() {
-            let life = set.generation(dot, version).and_then(|generation| timeline.get(generation));
-            if let Some((versions, bytes)) = life.and_then(|life| sizes.get_mut(&life.lifetime)) {
+            let generation_state = set.generation(dot, version).and_then(|generation| timeline.get(generation));
+            if let Some((versions, bytes)) =
+                generation_state.and_then(|generation_state| sizes.get_mut(&generation_state.lifetime))
+            {
                 (*versions, *bytes) = (*versions + 1, *bytes + version.value.bytes());
             }
         }
@@ -74,10 +83,14 @@ impl Rules {
             let is_large = versions > limits::CRDT_ENTRIES_MAX || bytes > limits::UNCONFIRMED_BYTES_MAX;
             (is_large || index >= limits::UNCONFIRMED_EXPIRIES_MAX).then_some(lifetime)
         });
-        let is_excess =
-            |life: &&Life| is_unconfirmed(life) && excess.is_some_and(|from| (from..latest).contains(&life.lifetime));
-        let removable = timeline.lives().filter(|life| !life.is_live(self.confirmed) || is_excess(life));
-        removable.map(|life| life.generation).collect()
+        let is_excess = |generation_state: &&GenerationState| {
+            is_unconfirmed(generation_state)
+                && excess.is_some_and(|from| (from..latest).contains(&generation_state.lifetime))
+        };
+        let removable = timeline
+            .generation_states()
+            .filter(|generation_state| !generation_state.is_live(self.confirmed) || is_excess(generation_state));
+        removable.map(|generation_state| generation_state.generation).collect()
     }
 
     /// Returns the TTLs that must stay, so that the generations for which `keeps_ttl` holds expire as before. A counter
@@ -85,19 +98,30 @@ impl Rules {
     pub(super) fn needed_ttls(
         &self,
         timeline: &Timeline,
-        keeps_ttl: impl Fn(&Life) -> bool,
+        keeps_ttl: impl Fn(&GenerationState) -> bool,
         is_removed: impl Fn(Generation) -> bool,
     ) -> (BTreeSet<Dot>, Vec<NewVersion>) {
         let (mut needed, mut copies) = (BTreeSet::new(), Vec::new());
-        for life in timeline.lives().filter(|life| keeps_ttl(life) && !is_removed(life.generation)) {
-            let Some(&(stamp, _)) = life.ttls.last() else { continue };
+        for generation_state in timeline
+            .generation_states()
+            .filter(|generation_state| keeps_ttl(generation_state) && !is_removed(generation_state.generation))
+        {
+            let Some(&(timestamp, _)) = generation_state.ttls.last() else { continue };
             // An overridden TTL of expired data may still be running, and must not apply to the next generation.
-            let ttls = if life.is_live(self.now) { &life.ttls[..] } else { &life.ttls[life.ttls.len() - 1..] };
+            let ttls = if generation_state.is_live(self.now) {
+                &generation_state.ttls[..]
+            } else {
+                &generation_state.ttls[generation_state.ttls.len() - 1..]
+            };
             needed.extend(ttls.iter().map(|(_, dot)| *dot));
             if self.has_scopes && ttls.iter().any(|(_, dot)| is_removed(Generation::Value(*dot))) {
-                let scope = TtlScope { live: Vec::from([life.generation]), ..TtlScope::default() };
-                let content = Content::Part(Part::Expiry(life.lifetime.expiry()));
-                copies.push(NewVersion { content, scope: Some(Scope::Ttl(Box::new(scope))), stamp: Some(stamp) });
+                let scope = TtlScope { live: Vec::from([generation_state.generation]), ..TtlScope::default() };
+                let content = Content::Part(Part::Expiry(generation_state.lifetime.expiry()));
+                copies.push(NewVersion {
+                    content,
+                    scope: Some(Scope::Ttl(Box::new(scope))),
+                    timestamp: Some(timestamp),
+                });
             }
         }
         (needed, copies)

@@ -7,10 +7,10 @@ use core::num::NonZeroU16;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Exclusion, Farewell, Group, Layout, Role};
+use super::{Exclusion, ExclusionReason, Group, Layout, Role};
+use crate::cluster_version::ClusterVersion;
 use crate::config::{ClusterConfig, ConfigError, Strategies, Strategy};
 use crate::id::{ActorId, NodeId, Zone};
-use crate::level::Level;
 use crate::limits;
 use crate::ring::Place;
 
@@ -30,7 +30,7 @@ pub enum Change {
         /// The node.
         node: NodeId,
         /// The reason.
-        why: Farewell,
+        why: ExclusionReason,
     },
     /// Gives an owner's place, and thus exactly its ranges, to another node. The new node gives up any ranges of its
     /// own.
@@ -61,16 +61,16 @@ pub enum Change {
     /// Raises the cluster version. All nodes support it, and older releases are rejected from now on.
     Raise {
         /// The new cluster version.
-        level: Level,
+        level: ClusterVersion,
     },
-    /// Sets the conflict resolution strategy for a key prefix. Needs [`Level::LAYOUT_TERMS`].
+    /// Sets the conflict resolution strategy for a key prefix. Needs [`ClusterVersion::LAYOUT_TERMS`].
     Strategy {
         /// The key prefix.
         prefix: String,
         /// The strategy.
         strategy: Strategy,
     },
-    /// Names the Raft group for the strong keys, or opens the named one. Needs [`Level::STRONG_KEYS`].
+    /// Names the Raft group for the strong keys, or opens the named one. Needs [`ClusterVersion::STRONG_KEYS`].
     Group(Group),
 }
 
@@ -144,7 +144,7 @@ pub enum ChangeError {
     )]
     NotUpgraded {
         /// The requested cluster version.
-        level: Level,
+        level: ClusterVersion,
         /// The nodes that are not known to support it.
         nodes: Vec<NodeId>,
     },
@@ -155,9 +155,9 @@ pub enum ChangeError {
     )]
     Unfinished {
         /// The lowest cluster version that supports the change.
-        needed: Level,
+        needed: ClusterVersion,
         /// The current cluster version.
-        level: Level,
+        level: ClusterVersion,
     },
     /// The resulting strategies are invalid.
     #[error(transparent)]
@@ -208,7 +208,7 @@ impl Layout {
         let mut next = self.clone();
         for (node, role) in &self.roles {
             if !earlier.roles.contains_key(node) {
-                next.excluded.insert(node.clone(), Exclusion { store: role.store, why: Farewell::Removed });
+                next.excluded.insert(node.clone(), Exclusion { store: role.store, why: ExclusionReason::Removed });
             }
         }
         // Keep a store that has since replaced a lost one, even if it was excluded afterwards.
@@ -272,7 +272,7 @@ impl Layout {
                     return Err(ChangeError::Nothing);
                 }
                 let role = self.roles.remove(old).ok_or_else(|| ChangeError::NotAnOwner(old.clone()))?;
-                self.excluded.insert(old.clone(), Exclusion { store: role.store, why: Farewell::Removed });
+                self.excluded.insert(old.clone(), Exclusion { store: role.store, why: ExclusionReason::Removed });
                 self.excluded.remove(new);
                 self.roles.insert(new.clone(), Role { store: *store, ..role });
             }
@@ -285,7 +285,7 @@ impl Layout {
                 let role = self.roles.get_mut(node).ok_or_else(|| ChangeError::NotAnOwner(node.clone()))?;
                 role.store = *store;
             }
-            Change::Raise { level } => self.terms.raise(*level),
+            Change::Raise { level: cluster_version } => self.terms.raise(*cluster_version),
             Change::Group(group) => return self.set_group(group),
             Change::Strategy { prefix, strategy } => return self.set_strategy(prefix, *strategy, cluster),
         }
@@ -297,7 +297,11 @@ impl Layout {
             return Err(ChangeError::Nothing);
         }
         let is_set = self.terms.set_group(group.clone());
-        if is_set { Ok(()) } else { Err(ChangeError::Unfinished { needed: Level::STRONG_KEYS, level: self.level() }) }
+        if is_set {
+            Ok(())
+        } else {
+            Err(ChangeError::Unfinished { needed: ClusterVersion::STRONG_KEYS, level: self.cluster_version() })
+        }
     }
 
     fn set_strategy(&mut self, prefix: &str, strategy: Strategy, cluster: &ClusterConfig) -> Result<(), ChangeError> {
@@ -306,7 +310,7 @@ impl Layout {
         if self.terms.set_strategies(strategies) {
             Ok(())
         } else {
-            Err(ChangeError::Unfinished { needed: Level::LAYOUT_TERMS, level: self.level() })
+            Err(ChangeError::Unfinished { needed: ClusterVersion::LAYOUT_TERMS, level: self.cluster_version() })
         }
     }
 

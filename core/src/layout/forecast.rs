@@ -4,7 +4,7 @@
 use alloc::vec::Vec;
 
 use super::rings::cuts;
-use super::{Active, Change, Farewell, History, Layout, Remedy, Rings, bit};
+use super::{Active, Change, ExclusionReason, History, Layout, Remedy, Rings, bit};
 use crate::config::{ClusterConfig, Replication};
 use crate::hash::{Position, Slice};
 use crate::id::NodeId;
@@ -13,7 +13,7 @@ use crate::sorted::SortedSet;
 
 /// A snapshot of the layout's history and of the owners that are absent.
 #[derive(Clone, Debug)]
-pub struct Outlook {
+pub struct LayoutSnapshot {
     pub(crate) history: History,
     pub(crate) cluster: ClusterConfig,
     /// Owners of any active layout that are dead or unresponsive.
@@ -22,7 +22,7 @@ pub struct Outlook {
     pub(crate) left: SortedSet<NodeId>,
 }
 
-impl Outlook {
+impl LayoutSnapshot {
     /// Returns the owners of any active layout that are down.
     pub fn down(&self) -> impl Iterator<Item = &NodeId> {
         self.down.iter()
@@ -67,7 +67,7 @@ impl Outlook {
         let layout = self.history.layout();
         let owners: Vec<NodeId> = self.down().filter(|node| layout.is_owner(node)).cloned().collect();
         let removals: Vec<Change> =
-            owners.iter().map(|node| Change::Remove { node: node.clone(), why: Farewell::Removed }).collect();
+            owners.iter().map(|node| Change::Remove { node: node.clone(), why: ExclusionReason::Removed }).collect();
         let can_decide = self.has_majority() && self.history.active().count() < limits::LAYOUTS_ACTIVE_MAX;
         if can_decide && layout.with(&removals, &self.cluster).is_ok_and(|next| self.blockers_of(&next).is_empty()) {
             Remedy::Remove(owners)
@@ -99,7 +99,7 @@ impl Outlook {
         for slice in Slice::all() {
             let layouts = rings.writing(slice).iter().map(|active| &**active).chain([target]);
             for at in cuts(layouts, slice) {
-                let range = Range { outlook: self, rings: &rings, target, at };
+                let range = Range { layout_snapshot: self, rings: &rings, target, at };
                 let needed = range.needed_for_pulls().chain(range.needed_for_reads()).chain(range.needed_for_fences());
                 blockers.extend(needed.filter(|node| self.down.contains(*node)).cloned());
             }
@@ -112,7 +112,7 @@ impl Outlook {
 /// method returns the owners involved if too few of them are up, and none otherwise.
 #[derive(Clone, Copy)]
 struct Range<'a> {
-    outlook: &'a Outlook,
+    layout_snapshot: &'a LayoutSnapshot,
     rings: &'a Rings,
     target: &'a Active,
     /// Its last position.
@@ -121,7 +121,7 @@ struct Range<'a> {
 
 impl<'a> Range<'a> {
     const fn replication(self) -> Replication {
-        self.outlook.cluster.replication
+        self.layout_snapshot.cluster.replication
     }
 
     fn owners(self, layout: &'a Active) -> &'a [NodeId] {
@@ -129,7 +129,7 @@ impl<'a> Range<'a> {
     }
 
     fn is_synced(self, node: &NodeId) -> bool {
-        self.outlook.history.reported(node, |tracker| tracker.synced) & bit(self.at.slice()) != 0
+        self.layout_snapshot.history.reported(node, |tracker| tracker.synced) & bit(self.at.slice()) != 0
     }
 
     /// Returns `true` if the target is the newest layout rather than a planned one.
@@ -139,12 +139,13 @@ impl<'a> Range<'a> {
 
     /// Returns `true` if the node is down and the target has removed it.
     fn is_lost(self, node: &NodeId) -> bool {
-        self.outlook.down.contains(node) && !self.target.layout.is_owner(node)
+        self.layout_snapshot.down.contains(node) && !self.target.layout.is_owner(node)
     }
 
     /// Each owner under the target pulls from enough of the owners that serve reads.
     fn needed_for_pulls(self) -> impl Iterator<Item = &'a NodeId> {
-        let pulls = |node: &&NodeId| self.outlook.is_up(node) && !(self.is_in_progress() && self.is_synced(node));
+        let pulls =
+            |node: &&NodeId| self.layout_snapshot.is_up(node) && !(self.is_in_progress() && self.is_synced(node));
         let is_blocked = self.owners(self.target).iter().filter(pulls).any(|node| !self.can_pull(node));
         self.owners(self.rings.reading(self.at.slice())).iter().filter(move |_| is_blocked)
     }
@@ -153,8 +154,9 @@ impl<'a> Range<'a> {
         let reading = self.rings.reading(self.at.slice());
         let owners = self.owners(reading);
         let has_same_store = reading.layout.last_store(node) == self.target.layout.last_store(node);
-        let holds = owners.contains(node) && has_same_store && !self.outlook.is_still_pulling(node, self.at.slice());
-        let others = || owners.iter().filter(|other| *other != node && !self.outlook.left.contains(*other));
+        let holds =
+            owners.contains(node) && has_same_store && !self.layout_snapshot.is_still_pulling(node, self.at.slice());
+        let others = || owners.iter().filter(|other| *other != node && !self.layout_snapshot.left.contains(*other));
         let sources = Sources {
             owners: owners.len(),
             others: others().count(),
@@ -165,14 +167,15 @@ impl<'a> Range<'a> {
             true => sources.needed_beside_own(self.replication()),
             false => sources.needed(self.replication()),
         };
-        others().filter(|other| self.outlook.is_up(other)).count() >= needed
+        others().filter(|other| self.layout_snapshot.is_up(other)).count() >= needed
     }
 
     /// Reads move to the target once a quorum of its owners is synced.
     fn needed_for_reads(self) -> impl Iterator<Item = &'a NodeId> {
         let (owners, Replication { r, w, .. }) = (self.owners(self.target), self.replication());
-        let syncs =
-            |node: &&NodeId| !self.outlook.down.contains(*node) || self.is_in_progress() && self.is_synced(node);
+        let syncs = |node: &&NodeId| {
+            !self.layout_snapshot.down.contains(*node) || self.is_in_progress() && self.is_synced(node)
+        };
         let has_moved = self.rings.reading(self.at.slice()).id == self.target.id;
         let is_blocked =
             !has_moved && owners.iter().filter(syncs).count() < usize::from(r.max(w).get()).min(owners.len());
@@ -182,8 +185,9 @@ impl<'a> Range<'a> {
     /// Writes leave an older layout once no read under it can reach a quorum.
     fn needed_for_fences(self) -> impl Iterator<Item = &'a NodeId> {
         let may_serve = move |node: &&NodeId| {
-            let has_moved = self.outlook.history.reported(node, |tracker| tracker.moved) & bit(self.at.slice()) != 0;
-            self.outlook.down.contains(*node) && !self.is_lost(node) && !(self.is_in_progress() && has_moved)
+            let has_moved =
+                self.layout_snapshot.history.reported(node, |tracker| tracker.moved) & bit(self.at.slice()) != 0;
+            self.layout_snapshot.down.contains(*node) && !self.is_lost(node) && !(self.is_in_progress() && has_moved)
         };
         let r = usize::from(self.replication().r.get());
         let older = self.rings.writing(self.at.slice()).iter().filter(move |older| older.id != self.target.id);

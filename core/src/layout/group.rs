@@ -51,8 +51,7 @@ impl Layout {
 
     /// Returns the preferred Raft voters: three owners, or five if there are that many, spread over as many zones as
     /// possible. Ties go to nodes that are already members.
-    #[doc(alias = "preferred_voters")]
-    pub fn preferred_seats(
+    pub fn preferred_voters(
         &self,
         is_usable: impl Fn(&NodeId) -> bool,
         is_member: impl Fn(&NodeId) -> bool,
@@ -80,9 +79,9 @@ mod tests {
     use core::num::NonZeroU16;
 
     use super::*;
+    use crate::cluster_version::ClusterVersion;
     use crate::config::ClusterConfig;
     use crate::layout::Change;
-    use crate::level::Level;
 
     fn layout(owners: &[(&str, &str)]) -> Layout {
         let role = |(node, zone): &(&str, &str)| {
@@ -93,7 +92,7 @@ mod tests {
         let (first, own) = role(&owners[0]);
         let changes: Vec<Change> =
             owners[1..].iter().map(role).map(|(node, role)| Change::Admit { node, role }).collect();
-        let layout = Layout::founded_by(first, own, &cluster, Level::NEWEST);
+        let layout = Layout::bootstrapped_by(first, own, &cluster, ClusterVersion::NEWEST);
         if changes.is_empty() { layout } else { layout.with(&changes, &cluster).expect("good changes") }
     }
 
@@ -101,11 +100,11 @@ mod tests {
     fn an_open_group_is_replaced_only_by_its_successor() {
         let owners = layout(&[("a", "x"), ("b", "x")]);
         let first: SortedMap<NodeId, ActorId> = owners.roles().map(|(node, role)| (node.clone(), role.store)).collect();
-        let group = |id, is_open, heir_of: Option<u128>| Group {
+        let group = |id, is_open, predecessor_of: Option<u128>| Group {
             id: GroupId(id),
             first: first.clone(),
             is_open,
-            heir_of: heir_of.map(GroupId),
+            heir_of: predecessor_of.map(GroupId),
         };
         let (named, open, unknown) = (group(1, false, None), group(1, true, None), Group::default());
         for (known, next, may) in [
@@ -136,7 +135,7 @@ mod tests {
             (&six, "f", "d", "d e a b c"),
         ] {
             let is_in = |names: &'static str| move |node: &NodeId| names.split(' ').any(|name| name == node.as_str());
-            let voters = layout(owners).preferred_seats(|node| !is_in(down)(node), is_in(members));
+            let voters = layout(owners).preferred_voters(|node| !is_in(down)(node), is_in(members));
             let names: Vec<&str> = voters.iter().map(NodeId::as_str).collect();
             assert_eq!(names.join(" "), expected, "{owners:?} without {down:?}, members at {members:?}");
         }

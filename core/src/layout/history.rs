@@ -39,7 +39,7 @@ pub struct Tracker {
 
 /// The layout state that nodes gossip to each other.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct News {
+pub struct LayoutGossip {
     /// The active layouts, oldest first.
     pub chain: Vec<Layout>,
     /// The owners' progress reports.
@@ -49,9 +49,9 @@ pub struct News {
     pub points: Vec<(u8, u8)>,
 }
 
-/// A digest of [`News`]. Equal digests imply equal news.
+/// A digest of [`LayoutGossip`]. Equal digests imply equal news.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NewsDigest {
+pub struct LayoutGossipDigest {
     /// The newest layout.
     pub newest: LayoutId,
     /// A hash of the whole state.
@@ -91,9 +91,9 @@ pub struct History {
     trackers: SortedMap<NodeId, Tracker>,
 }
 
-/// The result of merging [`News`].
+/// The result of merging [`LayoutGossip`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Learned {
+pub struct MergeOutcome {
     /// Set if the newest layout changed.
     pub newer: bool,
     /// Set if anything changed.
@@ -111,10 +111,10 @@ impl History {
 
     /// Creates the history of a new node from a peer's news.
     #[must_use]
-    pub fn from_news(news: &News, cluster: &ClusterConfig) -> Self {
+    pub fn from_gossip(gossip: &LayoutGossip, cluster: &ClusterConfig) -> Self {
         let mut history = Self::begin(Layout::default(), cluster);
-        history.replace(news, cluster);
-        history.learn_trackers(news);
+        history.replace(gossip, cluster);
+        history.learn_trackers(gossip);
         history
     }
 
@@ -208,25 +208,25 @@ impl History {
 
     /// Returns the state to gossip.
     #[must_use]
-    pub fn news(&self) -> News {
-        News {
+    pub fn gossip(&self) -> LayoutGossip {
+        LayoutGossip {
             chain: self.active().cloned().collect(),
             trackers: self.gossiped_trackers().map(|(node, tracker)| (node.clone(), *tracker)).collect(),
             points: self.gossiped_points().collect(),
         }
     }
 
-    /// Returns `true` if `news` equals the state that this history gossips.
+    /// Returns `true` if `gossip` equals the state that this history gossips.
     #[must_use]
-    pub fn tells(&self, news: &News) -> bool {
-        self.active().eq(&news.chain)
-            && self.gossiped_trackers().eq(news.trackers.iter())
-            && self.gossiped_points().eq(news.points.iter().copied())
+    pub fn equals_gossip(&self, gossip: &LayoutGossip) -> bool {
+        self.active().eq(&gossip.chain)
+            && self.gossiped_trackers().eq(gossip.trackers.iter())
+            && self.gossiped_points().eq(gossip.points.iter().copied())
     }
 
     /// Returns the digest of the gossiped state.
     #[must_use]
-    pub fn digest(&self) -> NewsDigest {
+    pub fn digest(&self) -> LayoutGossipDigest {
         let mut hasher = StableHasher::new();
         self.needed().iter().for_each(|active| hasher.u64(active.id.hash));
         for (node, tracker) in self.gossiped_trackers() {
@@ -234,7 +234,7 @@ impl History {
             hasher.u64(tracker.turn);
         }
         self.reading.iter().chain(&self.writing).for_each(|version| hasher.u64(*version));
-        NewsDigest { newest: self.newest().id, hash: hasher.finish() }
+        LayoutGossipDigest { newest: self.newest().id, hash: hasher.finish() }
     }
 
     fn gossiped_points(&self) -> impl Iterator<Item = (u8, u8)> {
@@ -270,12 +270,12 @@ impl History {
 
     /// Returns a version for which this node and a peer have different contents, if any.
     #[must_use]
-    pub fn disagreement(&self, news: &News) -> Option<u64> {
+    pub fn disagreement(&self, gossip: &LayoutGossip) -> Option<u64> {
         let differs = |theirs: &LayoutId| {
             let same = |ours: &LayoutId| (ours.epoch, ours.version) == (theirs.epoch, theirs.version);
             self.chain.iter().map(|active| &active.id).any(|ours| same(ours) && ours.hash != theirs.hash)
         };
-        news.chain.iter().map(|layout| self.id_of(layout)).find(|theirs| differs(theirs)).map(|theirs| theirs.version)
+        gossip.chain.iter().map(|layout| self.id_of(layout)).find(|theirs| differs(theirs)).map(|theirs| theirs.version)
     }
 
     /// Returns the id of a layout, using the cached one if the layout is known.
@@ -285,49 +285,49 @@ impl History {
     }
 
     /// Merges a peer's news.
-    pub fn learn(&mut self, news: &News, cluster: &ClusterConfig) -> Learned {
+    pub fn learn(&mut self, gossip: &LayoutGossip, cluster: &ClusterConfig) -> MergeOutcome {
         let before = (self.newest().id, self.reading, self.writing);
-        if let (Some(first), Some(last)) = (news.chain.first(), news.chain.last()) {
+        if let (Some(first), Some(last)) = (gossip.chain.first(), gossip.chain.last()) {
             let (newest, last) = (self.newest().id, self.id_of(last));
             let is_later = last > newest;
             // The peer's chain connects if it starts right after our newest layout or contains it.
             let connects = first.version() == newest.version + 1
-                || news.chain.iter().any(|layout| layout.version() == newest.version && self.id_of(layout) == newest);
+                || gossip.chain.iter().any(|layout| layout.version() == newest.version && self.id_of(layout) == newest);
             if is_later && connects {
-                for layout in news.chain.iter().filter(|layout| layout.version() > newest.version) {
+                for layout in gossip.chain.iter().filter(|layout| layout.version() > newest.version) {
                     self.follow(layout.clone(), cluster);
                 }
             } else if is_later {
-                self.replace(news, cluster);
+                self.replace(gossip, cluster);
             }
             if self.chain.iter().any(|active| active.id == last) {
                 // Adopt the slice progress that the peer has observed.
-                for (index, &(read, written)) in news.points.iter().enumerate() {
+                for (index, &(read, written)) in gossip.points.iter().enumerate() {
                     let [read, written] = [read, written].map(|at| first.version() + u64::from(at));
                     self.reading[index] = self.reading[index].max(read);
                     self.writing[index] = self.writing[index].max(written);
                 }
             }
         }
-        let trackers_changed = self.learn_trackers(news);
+        let trackers_changed = self.learn_trackers(gossip);
         let newer = self.newest().id != before.0;
-        Learned { newer, changed: trackers_changed || (self.newest().id, self.reading, self.writing) != before }
+        MergeOutcome { newer, changed: trackers_changed || (self.newest().id, self.reading, self.writing) != before }
     }
 
-    fn replace(&mut self, news: &News, cluster: &ClusterConfig) {
-        self.chain = news.chain.iter().map(|layout| Active::new(layout.clone(), cluster)).collect();
+    fn replace(&mut self, gossip: &LayoutGossip, cluster: &ClusterConfig) {
+        self.chain = gossip.chain.iter().map(|layout| Active::new(layout.clone(), cluster)).collect();
         let first = self.chain.first().map_or(0, |active| active.id.version);
         self.reading = [first; COUNT];
         self.writing = [first; COUNT];
     }
 
     /// Merges the trackers. Returns `true` if any owner has a newer report.
-    fn learn_trackers(&mut self, news: &News) -> bool {
+    fn learn_trackers(&mut self, gossip: &LayoutGossip) -> bool {
         let oldest = self.oldest();
         let needed = &self.chain[self.chain.partition_point(|active| active.id.version < oldest)..];
         self.trackers.retain(|node, _| is_owner_under(needed, node));
         let mut is_new = false;
-        for (node, theirs) in news.trackers.iter().filter(|(node, _)| is_owner_under(needed, node)) {
+        for (node, theirs) in gossip.trackers.iter().filter(|(node, _)| is_owner_under(needed, node)) {
             let known = self.trackers.entry(node.clone()).or_default();
             is_new |= theirs > known;
             *known = (*known).max(*theirs);
@@ -478,7 +478,7 @@ fn is_chain(chain: &[Layout]) -> bool {
     follows && (1..=limits::LAYOUTS_MAX).contains(&chain.len())
 }
 
-impl News {
+impl LayoutGossip {
     /// Validates news received from a peer.
     pub fn validate(&self) -> Result<(), MalformedLayout> {
         if !is_chain(&self.chain) {

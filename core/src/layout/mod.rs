@@ -35,18 +35,20 @@ use core::num::NonZeroU16;
 use serde::{Deserialize, Serialize};
 
 pub use self::change::{Change, ChangeError, Remedy};
-pub use self::forecast::Outlook;
+pub use self::forecast::LayoutSnapshot;
 pub(crate) use self::forecast::Sources;
 pub use self::group::Group;
-pub use self::history::{History, HistoryRow, Learned, News, NewsDigest, Progress, Tracker, bit};
-pub use self::paxos::{Acceptor, Ballot, Decision, Proposal, Step, Verdict};
+pub use self::history::{History, HistoryRow, LayoutGossip, LayoutGossipDigest, MergeOutcome, Progress, Tracker, bit};
+pub use self::paxos::{Acceptor, Ballot, PaxosMessage, PaxosPayload, Proposal, Step};
 pub use self::plan::{Move, Plan};
 pub use self::rings::{Active, Rings};
 use self::terms::Terms;
+#[doc(hidden)]
+pub use crate::aliases::layout::*;
+use crate::cluster_version::ClusterVersion;
 use crate::config::{ClusterConfig, Placement, Strategies};
 use crate::hash::StableHasher;
 use crate::id::{ActorId, GroupId, NodeId, Zone};
-use crate::level::Level;
 use crate::limits;
 use crate::ring::{Assignment, Owner, Place, Ring};
 use crate::sorted::SortedMap;
@@ -72,14 +74,13 @@ pub struct Exclusion {
     /// The store.
     pub store: ActorId,
     /// The reason.
-    pub why: Farewell,
+    pub why: ExclusionReason,
 }
 
 /// The reason why a node was excluded from the layout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[doc(alias = "ExclusionReason")]
-pub enum Farewell {
+pub enum ExclusionReason {
     /// It was removed on request.
     Removed,
     /// It was dead for too long. It may rejoin automatically.
@@ -150,13 +151,12 @@ impl Role {
 }
 
 impl Layout {
-    /// Creates the layout of a new cluster, bootstrapped by a release that supports cluster version `level`.
+    /// Creates the layout of a new cluster, bootstrapped by a release that supports cluster version `cluster_version`.
     #[must_use]
-    #[doc(alias = "bootstrap")]
-    pub fn founded_by(node: NodeId, role: Role, cluster: &ClusterConfig, level: Level) -> Self {
+    pub fn bootstrapped_by(node: NodeId, role: Role, cluster: &ClusterConfig, cluster_version: ClusterVersion) -> Self {
         let roles = core::iter::once((node, role)).collect();
         let mut layout = Self { version: 1, roles, ..Self::default() };
-        layout.terms.raise(level);
+        layout.terms.raise(cluster_version);
         layout.assign(cluster, None);
         layout
     }
@@ -216,7 +216,7 @@ impl Layout {
         for (node, Exclusion { store, why }) in &self.excluded {
             hasher.bytes(node.as_str().as_bytes());
             hasher.bytes(&store.0.to_be_bytes());
-            hasher.u64(u64::from(*why == Farewell::Evicted));
+            hasher.u64(u64::from(*why == ExclusionReason::Evicted));
         }
         match &self.terms {
             Terms::Tokens => {}
@@ -254,8 +254,8 @@ impl Layout {
 
     /// Returns the cluster version, which all nodes support.
     #[must_use]
-    pub const fn level(&self) -> Level {
-        self.terms.level()
+    pub const fn cluster_version(&self) -> ClusterVersion {
+        self.terms.cluster_version()
     }
 
     /// Returns the cluster's strategies, or `None` while those of the startup configuration apply.

@@ -22,19 +22,18 @@ pub struct Ballot {
 
 /// A Paxos message about the successor of the layout `base`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(alias = "paxos")]
-pub struct Decision {
+pub struct PaxosMessage {
     /// The layout whose successor is being decided.
     pub base: LayoutId,
     /// The ballot. In a rejection, this is the greater ballot that was promised.
     pub ballot: Ballot,
     /// The message type and content.
-    pub verdict: Verdict,
+    pub verdict: PaxosPayload,
 }
 
 /// The type and content of a Paxos message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Verdict {
+pub enum PaxosPayload {
     /// Phase 1a: requests a promise to accept no lower ballot.
     Prepare,
     /// Phase 1b: the promise, with the last accepted proposal.
@@ -64,27 +63,27 @@ pub struct Acceptor {
 impl Acceptor {
     /// Handles a proposer's message and returns the response, which may be sent only once this acceptor is durable.
     /// Returns `None` for other messages. The caller ensures that `base` is the newest layout.
-    pub fn answer(&mut self, Decision { base, ballot, verdict }: Decision) -> Option<Decision> {
+    pub fn respond(&mut self, PaxosMessage { base, ballot, verdict }: PaxosMessage) -> Option<PaxosMessage> {
         if self.base != base {
             *self = Self { base, promised: None, accepted: None };
         }
         let outbid = self.promised.as_ref().filter(|promised| **promised > ballot).cloned();
-        if let (Some(promised), Verdict::Prepare | Verdict::Accept { .. }) = (outbid, &verdict) {
-            return Some(Decision { base, ballot: promised, verdict: Verdict::Outbid });
+        if let (Some(promised), PaxosPayload::Prepare | PaxosPayload::Accept { .. }) = (outbid, &verdict) {
+            return Some(PaxosMessage { base, ballot: promised, verdict: PaxosPayload::Outbid });
         }
         let verdict = match verdict {
-            Verdict::Prepare => {
+            PaxosPayload::Prepare => {
                 self.promised = Some(ballot.clone());
-                Verdict::Promise { accepted: self.accepted.clone() }
+                PaxosPayload::Promise { accepted: self.accepted.clone() }
             }
-            Verdict::Accept { layout } => {
+            PaxosPayload::Accept { layout } => {
                 self.promised = Some(ballot.clone());
                 self.accepted = Some((ballot.clone(), layout));
-                Verdict::Accepted
+                PaxosPayload::Accepted
             }
-            Verdict::Promise { .. } | Verdict::Accepted | Verdict::Outbid => return None,
+            PaxosPayload::Promise { .. } | PaxosPayload::Accepted | PaxosPayload::Outbid => return None,
         };
-        Some(Decision { base, ballot, verdict })
+        Some(PaxosMessage { base, ballot, verdict })
     }
 
     /// Returns the last accepted layout, regardless of its base.
@@ -157,30 +156,33 @@ impl Proposal {
 
     /// Returns the request for the current phase.
     #[must_use]
-    pub fn question(&self) -> Decision {
-        let verdict =
-            if self.is_accepting { Verdict::Accept { layout: self.layout.clone() } } else { Verdict::Prepare };
-        Decision { base: self.base, ballot: self.ballot.clone(), verdict }
+    pub fn request(&self) -> PaxosMessage {
+        let verdict = if self.is_accepting {
+            PaxosPayload::Accept { layout: self.layout.clone() }
+        } else {
+            PaxosPayload::Prepare
+        };
+        PaxosMessage { base: self.base, ballot: self.ballot.clone(), verdict }
     }
 
     /// Returns the voters that have not responded in the current phase.
-    pub fn silent(&self) -> impl Iterator<Item = &NodeId> {
+    pub fn pending_acceptors(&self) -> impl Iterator<Item = &NodeId> {
         self.voters.iter().filter(|voter| !self.votes.contains(*voter))
     }
 
     /// Handles a voter's response.
-    pub fn take(&mut self, from: &NodeId, answer: Decision) -> Step {
-        if answer.base != self.base || !self.voters.contains(from) {
+    pub fn on_response(&mut self, from: &NodeId, response: PaxosMessage) -> Step {
+        if response.base != self.base || !self.voters.contains(from) {
             return Step::Wait;
         }
-        if answer.verdict == Verdict::Outbid && answer.ballot > self.ballot {
-            return Step::Outbid(answer.ballot.round);
+        if response.verdict == PaxosPayload::Outbid && response.ballot > self.ballot {
+            return Step::Outbid(response.ballot.round);
         }
-        if answer.ballot != self.ballot {
+        if response.ballot != self.ballot {
             return Step::Wait;
         }
-        match answer.verdict {
-            Verdict::Promise { accepted } if !self.is_accepting => {
+        match response.verdict {
+            PaxosPayload::Promise { accepted } if !self.is_accepting => {
                 if let Some((ballot, layout)) = accepted
                     && self.accepted_under.as_ref().is_none_or(|known| *known < ballot)
                 {
@@ -194,7 +196,7 @@ impl Proposal {
                     return Step::AskToAccept;
                 }
             }
-            Verdict::Accepted if self.is_accepting => {
+            PaxosPayload::Accepted if self.is_accepting => {
                 self.votes.insert(from.clone());
                 if self.has_majority() {
                     return Step::Decided(self.layout.clone());

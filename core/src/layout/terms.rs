@@ -6,8 +6,8 @@ use alloc::boxed::Box;
 use serde::{Deserialize, Serialize};
 
 use super::Group;
+use crate::cluster_version::ClusterVersion;
 use crate::config::Strategies;
-use crate::level::Level;
 use crate::ring::Assignment;
 
 /// The part of a layout that does not concern individual owners.
@@ -18,16 +18,16 @@ pub(super) enum Terms {
     Tokens,
     /// The owners of each partition. They depend on the previous layout's assignment.
     Partitions(Assignment),
-    /// All terms, from [`Level::LAYOUT_TERMS`] on.
+    /// All terms, from [`ClusterVersion::LAYOUT_TERMS`] on.
     Full(Full),
-    /// All terms plus the Raft group for strong keys, from [`Level::STRONG_KEYS`] on.
+    /// All terms plus the Raft group for strong keys, from [`ClusterVersion::STRONG_KEYS`] on.
     Grouped(Full, Box<Group>),
 }
 
-/// The terms that a layout has from [`Level::LAYOUT_TERMS`] on.
+/// The terms that a layout has from [`ClusterVersion::LAYOUT_TERMS`] on.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Full {
-    level: Level,
+    cluster_version: ClusterVersion,
     assignment: Option<Assignment>,
     /// The cluster's strategies, which override the startup configuration.
     strategies: Option<Strategies>,
@@ -48,10 +48,10 @@ impl Terms {
         }
     }
 
-    pub(super) const fn level(&self) -> Level {
+    pub(super) const fn cluster_version(&self) -> ClusterVersion {
         match self.full() {
-            Some(full) => full.level,
-            None => Level::FIRST,
+            Some(full) => full.cluster_version,
+            None => ClusterVersion::FIRST,
         }
     }
 
@@ -83,13 +83,15 @@ impl Terms {
     }
 
     /// Raises the cluster version; never lowers it.
-    pub(super) fn raise(&mut self, level: Level) {
-        if level <= self.level() {
+    pub(super) fn raise(&mut self, cluster_version: ClusterVersion) {
+        if cluster_version <= self.cluster_version() {
             return;
         }
         match self.full_mut() {
-            Some(full) => full.level = level,
-            None => *self = Self::Full(Full { level, assignment: self.assignment().cloned(), strategies: None }),
+            Some(full) => full.cluster_version = cluster_version,
+            None => {
+                *self = Self::Full(Full { cluster_version, assignment: self.assignment().cloned(), strategies: None })
+            }
         }
     }
 
@@ -102,14 +104,16 @@ impl Terms {
 
     /// Names or opens the Raft group. Returns `false`, and changes nothing, if the cluster version does not support it.
     pub(super) fn set_group(&mut self, group: Group) -> bool {
-        let Some(full) = self.full().filter(|full| full.level >= Level::STRONG_KEYS) else { return false };
+        let Some(full) = self.full().filter(|full| full.cluster_version >= ClusterVersion::STRONG_KEYS) else {
+            return false;
+        };
         *self = Self::Grouped(full.clone(), Box::new(group));
         true
     }
 
     /// Returns `true` if the cluster version supports these terms.
     pub(super) fn is_valid(&self) -> bool {
-        let needed = if self.group().is_some() { Level::STRONG_KEYS } else { Level::LAYOUT_TERMS };
-        self.full().is_none_or(|full| full.level >= needed)
+        let needed = if self.group().is_some() { ClusterVersion::STRONG_KEYS } else { ClusterVersion::LAYOUT_TERMS };
+        self.full().is_none_or(|full| full.cluster_version >= needed)
     }
 }

@@ -25,11 +25,11 @@ fn admit(index: u64) -> Change {
 }
 
 fn remove(index: u64) -> Change {
-    Change::Remove { node: node(index), why: Farewell::Removed }
+    Change::Remove { node: node(index), why: ExclusionReason::Removed }
 }
 
 fn layout_of(count: u64) -> Layout {
-    let initial = Layout::founded_by(node(0), role(0), &cluster(), Level::NEWEST);
+    let initial = Layout::bootstrapped_by(node(0), role(0), &cluster(), ClusterVersion::NEWEST);
     let others: Vec<Change> = (1..count).map(admit).collect();
     if others.is_empty() { initial } else { initial.with(&others, &cluster()).expect("new owners") }
 }
@@ -110,13 +110,13 @@ fn decide(acceptors: u64, proposers: u64, seed: u64) -> Vec<Layout> {
         Proposal::new(&base, layout, Ballot { round, node: node(proposer) })
     };
     let mut proposals: Vec<Proposal> = (0..proposers).map(|proposer| begin(proposer, 1)).collect();
-    let mut in_flight: Vec<(NodeId, usize, Decision, bool)> = Vec::new();
+    let mut in_flight: Vec<(NodeId, usize, PaxosMessage, bool)> = Vec::new();
     let mut decided = Vec::new();
     for _ in 0..4_000 {
         let proposer = usize::try_from(rng.below(proposers)).expect("few");
         if rng.chance(200_000) {
-            let question = proposals[proposer].question();
-            in_flight.extend(base.owners().map(|voter| (voter.clone(), proposer, question.clone(), true)));
+            let request = proposals[proposer].request();
+            in_flight.extend(base.owners().map(|voter| (voter.clone(), proposer, request.clone(), true)));
         }
         if rng.chance(2_000) {
             let highest = proposals.iter().map(Proposal::round).max().unwrap_or(0) + rng.below(2);
@@ -134,10 +134,10 @@ fn decide(acceptors: u64, proposers: u64, seed: u64) -> Vec<Layout> {
             continue;
         }
         if is_request {
-            if let Some(answer) = voters.get_mut(&voter).expect("a voter").answer(message) {
-                in_flight.push((voter, to, answer, false));
+            if let Some(response) = voters.get_mut(&voter).expect("a voter").respond(message) {
+                in_flight.push((voter, to, response, false));
             }
-        } else if let Step::Decided(layout) = proposals[to].take(&voter, message) {
+        } else if let Step::Decided(layout) = proposals[to].on_response(&voter, message) {
             decided.push(layout);
         }
     }
@@ -249,8 +249,8 @@ fn slice_progress_is_adopted_even_without_the_trackers() {
         report(&mut ahead, index, u64::MAX, if index < 2 { 7 } else { 0 });
     }
     let mut behind = changing();
-    let news = News { trackers: SortedMap::new(), ..ahead.news() };
-    assert!(behind.learn(&news, &cluster()).changed);
+    let gossip = LayoutGossip { trackers: SortedMap::new(), ..ahead.gossip() };
+    assert!(behind.learn(&gossip, &cluster()).changed);
     assert_eq!((behind.progress().read, behind.progress().passed), (64, 3));
 }
 
@@ -262,7 +262,7 @@ fn a_node_that_missed_versions_drops_the_layout_it_was_synced_under() {
         let next = chain.last().expect("there is one").with(&[admit(index)], &cluster()).expect("a new owner");
         chain.push(next);
     }
-    let recent = News { chain: chain[3..].to_vec(), points: [(0, 0); 64].to_vec(), ..News::default() };
+    let recent = LayoutGossip { chain: chain[3..].to_vec(), points: [(0, 0); 64].to_vec(), ..LayoutGossip::default() };
     assert!(long_away.learn(&recent, &cluster()).newer);
     assert!(!long_away.rings().knows(chain[0].id()));
 
@@ -273,22 +273,22 @@ fn a_node_that_missed_versions_drops_the_layout_it_was_synced_under() {
 
 proptest! {
     #[test]
-    fn histories_converge_regardless_of_the_order_of_news(
+    fn histories_converge_regardless_of_the_order_of_gossip(
         reports in prop::collection::vec((0_u64..4, any::<u64>(), any::<u64>()), 0..20), seed in any::<u64>(),
     ) {
         let mut owners: Vec<History> = (0..4).map(|_| changing()).collect();
-        let mut news = Vec::new();
+        let mut gossip = Vec::new();
         for (index, synced, moved) in reports {
             let owner = &mut owners[usize::try_from(index).expect("few")];
             report(owner, index, synced, moved);
-            news.push(owner.news());
+            gossip.push(owner.gossip());
         }
         let (mut one, mut other) = (changing(), changing());
-        let mut shuffled = news.clone();
+        let mut shuffled = gossip.clone();
         Rng::labelled(seed, "order").shuffle(&mut shuffled);
-        for (history, order) in [(&mut one, &news), (&mut other, &shuffled)] {
-            for news in order {
-                history.learn(news, &cluster());
+        for (history, order) in [(&mut one, &gossip), (&mut other, &shuffled)] {
+            for gossip in order {
+                history.learn(gossip, &cluster());
             }
             history.advance(cluster().replication, |_| false, |_, _| false);
         }

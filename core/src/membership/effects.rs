@@ -33,7 +33,7 @@ pub struct Change {
     /// The node that first detected the change, as far as is known.
     pub by: NodeId,
     /// The cause of the change.
-    pub why: Why,
+    pub why: ChangeCause,
 }
 
 /// The kinds of membership change. Any of them may also bring a new address, zone, weight or tags.
@@ -57,8 +57,7 @@ pub enum ChangeKind {
 
 /// The cause of a membership change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(alias = "cause")]
-pub enum Why {
+pub enum ChangeCause {
     /// Neither the direct probe nor the indirect probes were acknowledged.
     ProbeTimeout {
         /// The number of helpers asked for an indirect probe.

@@ -171,8 +171,7 @@ pub struct Version {
 
 /// An entry of the member list: the gossiped record plus this node's local observations.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(alias = "MemberEntry")]
-pub struct Known {
+pub struct MemberEntry {
     /// The record, as it is gossiped.
     pub member: Arc<Member>,
     /// The source of the state: the member itself if it is alive, stopped or has left, otherwise the accuser.
@@ -185,12 +184,12 @@ pub struct Known {
     pub heartbeats: u64,
 }
 
-impl Known {
+impl MemberEntry {
     pub(super) const fn new(member: Arc<Member>, by: NodeId, since: Time) -> Self {
         Self { member, by, since, last_seen: None, heartbeats: 0 }
     }
 
-    pub(super) fn note_heard(&mut self, now: Time) {
+    pub(super) fn record_contact(&mut self, now: Time) {
         self.last_seen = Some(now);
         self.heartbeats = self.heartbeats.saturating_add(1);
     }

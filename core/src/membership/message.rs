@@ -5,11 +5,11 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use super::member::{INCARNATION_MAX, Known, Member, MemberError, State, Version};
+use super::member::{INCARNATION_MAX, Member, MemberEntry, MemberError, State, Version};
 use crate::id::NodeId;
 
 /// The maximum number of updates piggybacked on one message, not counting the one about its receiver.
-pub const PIGGYBACK_CLAIMS_MAX: usize = 16;
+pub const PIGGYBACK_UPDATES_MAX: usize = 16;
 /// The maximum size of the updates piggybacked on one message. The first update is always included.
 pub const PIGGYBACK_BYTES_MAX: usize = 8 * 1_024;
 /// The maximum number of members in one push/pull message. Longer lists are split.
@@ -19,8 +19,7 @@ pub const SYNC_BYTES_MAX: usize = 64 * 1_024;
 
 /// A membership update: a member record and its source.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(alias = "MembershipUpdate")]
-pub struct Claim {
+pub struct MemberUpdate {
     /// The member record.
     pub member: Arc<Member>,
     /// The source: the member itself if it is alive, stopped or has left, otherwise the node that suspects it or
@@ -68,14 +67,14 @@ pub enum MembershipMessage {
         /// The prober's sequence number.
         sequence: u64,
         /// Piggybacked updates.
-        claims: Vec<Claim>,
+        claims: Vec<MemberUpdate>,
     },
     /// The acknowledgement of a probe, from the target or relayed by a helper.
     Ack {
         /// The prober's sequence number.
         sequence: u64,
         /// Piggybacked updates.
-        claims: Vec<Claim>,
+        claims: Vec<MemberUpdate>,
     },
     /// A request for an indirect probe (SWIM's ping-req).
     PingRequest {
@@ -84,26 +83,26 @@ pub enum MembershipMessage {
         /// The member to probe.
         target: NodeId,
         /// Piggybacked updates.
-        claims: Vec<Claim>,
+        claims: Vec<MemberUpdate>,
     },
     /// A helper's report that the indirect probe failed too. It shows the prober that its own connections work.
     Nack {
         /// The prober's sequence number.
         sequence: u64,
         /// Piggybacked updates.
-        claims: Vec<Claim>,
+        claims: Vec<MemberUpdate>,
     },
     /// Updates without a probe.
     Gossip {
         /// The updates.
-        claims: Vec<Claim>,
+        claims: Vec<MemberUpdate>,
     },
     /// Step 2 of a push/pull sync: the versions that the sender holds.
     Digest(Digest),
     /// Steps 3 and 4 of a push/pull sync: the records that the receiver lacks, and those that the sender requests.
     Records {
         /// At most [`SYNC_MEMBERS_MAX`].
-        claims: Vec<Claim>,
+        claims: Vec<MemberUpdate>,
         /// At most [`SYNC_MEMBERS_MAX`].
         wanted: Vec<NodeId>,
     },
@@ -161,7 +160,7 @@ pub enum MessageError {
 impl MembershipMessage {
     /// Returns the updates that the message carries.
     #[must_use]
-    pub fn claims(&self) -> &[Claim] {
+    pub fn claims(&self) -> &[MemberUpdate] {
         match self {
             Self::Ping { claims, .. }
             | Self::Ack { claims, .. }
@@ -182,10 +181,10 @@ impl MembershipMessage {
             }
             Self::Digest(digest) => return digest.check(from),
             Self::Summary(summary) => return check_sender(&summary.sender, from),
-            _ => PIGGYBACK_CLAIMS_MAX + 1,
+            _ => PIGGYBACK_UPDATES_MAX + 1,
         };
         at_most("claims", self.claims().len(), claims_max)?;
-        self.claims().iter().try_for_each(Claim::check)
+        self.claims().iter().try_for_each(MemberUpdate::check)
     }
 }
 
@@ -206,7 +205,7 @@ fn check_sender(sender: &Member, from: &NodeId) -> Result<(), MessageError> {
     Ok(())
 }
 
-impl Claim {
+impl MemberUpdate {
     /// Creates a member's update about itself.
     #[must_use]
     pub fn own(member: impl Into<Arc<Member>>) -> Self {
@@ -215,8 +214,8 @@ impl Claim {
     }
 
     /// Creates the update that passes on this node's entry for a member.
-    pub(super) fn of(known: &Known) -> Self {
-        Self { member: known.member.clone(), by: known.by.clone() }
+    pub(super) fn of(entry: &MemberEntry) -> Self {
+        Self { member: entry.member.clone(), by: entry.by.clone() }
     }
 
     /// Validates the record, and that an alive or stopped state comes from the member itself.

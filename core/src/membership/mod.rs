@@ -49,11 +49,11 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-pub use effects::{Change, ChangeKind, Effects, Why};
+pub use effects::{Change, ChangeCause, ChangeKind, Effects};
 pub use health::LOCAL_HEALTH_WORST;
-pub use member::{INCARNATION_JUMP_MAX, INCARNATION_MAX, Known, Member, MemberError, State, Version};
+pub use member::{INCARNATION_JUMP_MAX, INCARNATION_MAX, Member, MemberEntry, MemberError, State, Version};
 pub use message::{
-    Claim, Digest, DigestEntry, MembershipMessage, MessageError, PIGGYBACK_BYTES_MAX, PIGGYBACK_CLAIMS_MAX,
+    Digest, DigestEntry, MemberUpdate, MembershipMessage, MessageError, PIGGYBACK_BYTES_MAX, PIGGYBACK_UPDATES_MAX,
     SYNC_BYTES_MAX, SYNC_MEMBERS_MAX, Summary,
 };
 pub use roster::Counts;
@@ -71,6 +71,9 @@ use probe::Probing;
 use roster::Roster;
 use rumor::Rumors;
 use suspicion::{Limits, Suspicion};
+
+#[doc(hidden)]
+pub use crate::aliases::membership::*;
 
 /// The number of random members that receive updates in one gossip round.
 pub const GOSSIP_FANOUT: usize = 3;
@@ -138,7 +141,7 @@ impl Membership {
         assert!(me.state == State::Alive, "a node starts alive");
         assert!(me.check().is_ok(), "a node's own record is valid");
         let name = me.node.clone();
-        let mut members = Roster::new(Known::new(Arc::new(me), name.clone(), Time::ZERO));
+        let mut members = Roster::new(MemberEntry::new(Arc::new(me), name.clone(), Time::ZERO));
         for member in remembered.into_iter().map(Into::into) {
             if member.check().is_err() {
                 continue;
@@ -149,7 +152,7 @@ impl Membership {
             } else if !members.contains(&member.node) && members.len() < crate::limits::MEMBERS_MAX {
                 let by = if member.state == State::Alive || member.stopped { &member.node } else { &name };
                 let by = by.clone();
-                members.insert(Known::new(member, by, Time::ZERO));
+                members.insert(MemberEntry::new(member, by, Time::ZERO));
             }
         }
         let probing = Probing::new(&mut rng);
@@ -210,7 +213,7 @@ impl Membership {
             return Ok(());
         }
         self.begin(now, out);
-        self.members.note_heard(from, now);
+        self.members.record_contact(from, now);
         match message {
             MembershipMessage::Ping { sequence, claims } => {
                 self.on_updates(now, from, claims, out);
@@ -281,8 +284,7 @@ impl Membership {
 
     /// Merges records from `from`: the list that a joining node receives, or the record that it presents. They are
     /// treated like records of a push/pull sync. Invalid ones are skipped.
-    #[doc(alias = "merge")]
-    pub fn absorb(&mut self, now: Time, from: &NodeId, members: Vec<Member>, out: &mut Effects) {
+    pub fn merge(&mut self, now: Time, from: &NodeId, members: Vec<Member>, out: &mut Effects) {
         if self.stage == Stage::Gone {
             return;
         }
@@ -290,9 +292,9 @@ impl Membership {
         for member in members {
             let self_reported = member.state == State::Alive || member.stopped;
             let by = if self_reported { member.node.clone() } else { from.clone() };
-            let claim = Claim { member: Arc::new(member), by };
-            if claim.check().is_ok() {
-                self.merge_record(now, from, claim, out);
+            let update = MemberUpdate { member: Arc::new(member), by };
+            if update.check().is_ok() {
+                self.merge_record(now, from, update, out);
             }
         }
         self.schedule_wake(now);
@@ -306,10 +308,10 @@ impl Membership {
         }
         self.begin(now, out);
         self.members.update_own(|own| own.incarnation = own.incarnation.saturating_add(1).min(INCARNATION_MAX));
-        let own = Claim::of(self.members.own());
+        let own = MemberUpdate::of(self.members.own());
         out.persist = true;
         let (node, by, incarnation) = (self.me.clone(), self.me.clone(), own.member.incarnation);
-        out.changes.push(Change { node, kind: ChangeKind::Updated, incarnation, by, why: Why::Announced });
+        out.changes.push(Change { node, kind: ChangeKind::Updated, incarnation, by, why: ChangeCause::Announced });
         self.spread(now, own);
         self.schedule_wake(now);
     }
@@ -328,17 +330,17 @@ impl Membership {
     /// Returns all records, including this node's: the state to send to a joining node, or to persist.
     #[must_use]
     pub fn push_pull_state(&self) -> Vec<Member> {
-        self.members.iter().map(|known| Member::clone(&known.member)).collect()
+        self.members.iter().map(|entry| Member::clone(&entry.member)).collect()
     }
 
     /// Returns all known members, including this node, ordered by name.
-    pub fn members(&self) -> impl Iterator<Item = &Known> {
+    pub fn members(&self) -> impl Iterator<Item = &MemberEntry> {
         self.members.iter()
     }
 
     /// Returns the records of all members, including this node.
     pub(crate) fn records(&self) -> impl Iterator<Item = &Member> {
-        self.members().map(|known| &*known.member)
+        self.members().map(|entry| &*entry.member)
     }
 
     /// Returns the records of the other members.
@@ -354,7 +356,7 @@ impl Membership {
 
     /// Returns a node's state. A non-member counts as dead.
     pub(crate) fn state_of(&self, node: &NodeId) -> State {
-        self.member(node).map_or(State::Dead, |known| known.member.state)
+        self.member(node).map_or(State::Dead, |entry| entry.member.state)
     }
 
     /// Returns a counter of changes to the list. While it is unchanged, so are the members, their states and actors.
@@ -366,13 +368,13 @@ impl Membership {
     /// Returns whether `node` left permanently with this store and has not returned.
     #[must_use]
     pub fn has_left(&self, node: &NodeId, store: ActorId) -> bool {
-        let known = self.member(node).map(|known| &known.member);
-        known.is_some_and(|member| member.state == State::Left && member.actor == store)
+        let entry = self.member(node).map(|entry| &entry.member);
+        entry.is_some_and(|member| member.state == State::Left && member.actor == store)
     }
 
     /// Returns the entry of one member.
     #[must_use]
-    pub fn member(&self, node: &NodeId) -> Option<&Known> {
+    pub fn member(&self, node: &NodeId) -> Option<&MemberEntry> {
         self.members.get(node)
     }
 
@@ -389,7 +391,7 @@ impl Membership {
 
     /// Returns true if more updates are queued than a message carries.
     pub(crate) fn is_congested(&self) -> bool {
-        self.rumors.len() > PIGGYBACK_CLAIMS_MAX
+        self.rumors.len() > PIGGYBACK_UPDATES_MAX
     }
 
     /// Returns the number of members in each state.
@@ -455,22 +457,22 @@ impl Membership {
         self.next_gossip = now;
         self.next_unknown_sync = now;
         let mut present = Vec::new();
-        for known in self.members.iter_mut() {
-            known.since = now;
-            let node = &known.member.node;
-            if *node == self.me || !known.member.state.is_present() {
+        for entry in self.members.iter_mut() {
+            entry.since = now;
+            let node = &entry.member.node;
+            if *node == self.me || !entry.member.state.is_present() {
                 continue;
             }
             present.push(node.clone());
-            if known.member.state == State::Suspect {
-                self.suspicions.insert(node.clone(), Suspicion::new(now, known.by.clone()));
+            if entry.member.state == State::Suspect {
+                self.suspicions.insert(node.clone(), Suspicion::new(now, entry.by.clone()));
             }
         }
         self.probing.enlist_all(&mut self.rng, present);
         out.persist = true;
-        let own = Claim::own(self.me().clone());
+        let own = MemberUpdate::own(self.me().clone());
         self.spread(now, own);
-        for node in self.sample(START_FANOUT, |known| known.member.state != State::Left) {
+        for node in self.sample(START_FANOUT, |entry| entry.member.state != State::Left) {
             self.send_summary(&node, out);
         }
     }
@@ -495,7 +497,7 @@ impl Membership {
     }
 
     /// Returns up to `count` other members that satisfy `fits`, chosen uniformly at random.
-    fn sample(&mut self, count: usize, fits: impl Fn(&Known) -> bool) -> Vec<NodeId> {
+    fn sample(&mut self, count: usize, fits: impl Fn(&MemberEntry) -> bool) -> Vec<NodeId> {
         self.members.sample(&mut self.rng, count, fits)
     }
 
@@ -507,7 +509,7 @@ impl Membership {
         if self.rumors.is_empty() {
             return;
         }
-        let targets = self.sample(GOSSIP_FANOUT, |known| known.member.state.is_present());
+        let targets = self.sample(GOSSIP_FANOUT, |entry| entry.member.state.is_present());
         if targets.is_empty() {
             self.rumors.clear();
         }
@@ -521,23 +523,23 @@ impl Membership {
 
     /// Returns the updates to piggyback on a message to `receiver`. If it is not considered alive, that update comes
     /// first.
-    fn claims_for(&mut self, receiver: &NodeId) -> Vec<Claim> {
+    fn claims_for(&mut self, receiver: &NodeId) -> Vec<MemberUpdate> {
         let multiplier = self.timing.retransmit_multiplier.get();
         let mut updates = self.rumors.take(receiver, sends_max(multiplier, self.size()));
-        if let Some(known) = self.members.get(receiver).filter(|known| known.member.state != State::Alive) {
+        if let Some(entry) = self.members.get(receiver).filter(|entry| entry.member.state != State::Alive) {
             #[cfg(any(test, feature = "sim"))]
-            if self.silent_to_suspects && known.member.state == State::Suspect {
+            if self.silent_to_suspects && entry.member.state == State::Suspect {
                 return updates;
             }
-            updates.insert(0, Claim::of(known));
+            updates.insert(0, MemberUpdate::of(entry));
         }
         updates
     }
 
-    fn spread(&mut self, now: Time, claim: Claim) {
+    fn spread(&mut self, now: Time, update: MemberUpdate) {
         if self.rumors.is_empty() {
             self.next_gossip = self.next_gossip.max(now);
         }
-        self.rumors.add(claim);
+        self.rumors.add(update);
     }
 }

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::Membership;
-use super::effects::{Effects, Why};
+use super::effects::{ChangeCause, Effects};
 use super::member::State;
 use super::message::MembershipMessage;
 use crate::id::NodeId;
@@ -159,9 +159,9 @@ impl Probing {
 impl Membership {
     /// Probes the next member in the order. If there is none, contacts a dead member instead.
     pub(super) fn probe_next(&mut self, now: Time, out: &mut Effects) {
-        self.members.own_mut().note_heard(now);
+        self.members.own_mut().record_contact(now);
         let members = &self.members;
-        let present = |node: &NodeId| members.get(node).is_some_and(|known| known.member.state.is_present());
+        let present = |node: &NodeId| members.get(node).is_some_and(|entry| entry.member.state.is_present());
         match self.probing.turn(&mut self.rng, present) {
             Some(node) if self.probing.is_open(&node) => {}
             Some(node) => self.probe(now, &node, out),
@@ -178,9 +178,9 @@ impl Membership {
 
     /// Probes a member after a failed request, unless it was heard from recently or no further probe may start.
     pub(super) fn probe_early(&mut self, now: Time, node: &NodeId, out: &mut Effects) {
-        let Some(known) = self.members.get(node) else { return };
-        let heard_recently = known.last_seen.is_some_and(|seen| now.since(seen) < self.timing.probe_interval);
-        let wanted = known.member.state == State::Alive && *node != self.me && !heard_recently;
+        let Some(entry) = self.members.get(node) else { return };
+        let has_recent_contact = entry.last_seen.is_some_and(|seen| now.since(seen) < self.timing.probe_interval);
+        let wanted = entry.member.state == State::Alive && *node != self.me && !has_recent_contact;
         if wanted && !self.probing.is_busy_for(node) {
             self.probe(now, node, out);
         }
@@ -268,7 +268,7 @@ impl Membership {
         let probe = self.probing.open.get_mut(&sequence).expect("an open probe");
         probe.helpers_at = None;
         let target = probe.target.clone();
-        let fits = |known: &super::Known| known.member.state == State::Alive && known.member.node != target;
+        let fits = |entry: &super::MemberEntry| entry.member.state == State::Alive && entry.member.node != target;
         let helpers = self.sample(HELPERS, fits);
         let probe = self.probing.open.get_mut(&sequence).expect("an open probe");
         probe.helpers.clone_from(&helpers);
@@ -286,7 +286,7 @@ impl Membership {
     fn conclude(&mut self, now: Time, probe: &Probe, out: &mut Effects) {
         let count = |nodes: usize| u8::try_from(nodes).expect("at most three helpers");
         let (helpers, silent) = (count(probe.helpers.len()), count(probe.silent.len()));
-        let alive = |node: &&NodeId| self.members.get(node).is_some_and(|known| known.member.state == State::Alive);
+        let alive = |node: &&NodeId| self.members.get(node).is_some_and(|entry| entry.member.state == State::Alive);
         let missing = count(probe.silent.iter().filter(alive).count());
         if self.health.is_perfect() {
             for helper in &probe.silent {
@@ -294,7 +294,7 @@ impl Membership {
             }
         }
         self.health.worsen(if helpers == 0 { 1 } else { missing });
-        let why = Why::ProbeTimeout { helpers, nacks: helpers - silent };
+        let why = ChangeCause::ProbeTimeout { helpers, nacks: helpers - silent };
         self.raise_suspicion(now, &probe.target, probe.incarnation, why, out);
     }
 

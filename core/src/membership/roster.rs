@@ -6,7 +6,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::ops::Bound;
 
-use super::member::{Known, Member, State};
+use super::member::{Member, MemberEntry, State};
 use crate::hash::StableHasher;
 use crate::id::NodeId;
 use crate::rng::Rng;
@@ -50,7 +50,7 @@ impl Counts {
 #[derive(Clone, Debug)]
 pub(super) struct Roster {
     /// Unordered, except that this node is first. A random index gives a random member.
-    known: Vec<Known>,
+    known: Vec<MemberEntry>,
     indices: BTreeMap<NodeId, usize>,
     counts: Counts,
     checksum: u64,
@@ -58,7 +58,7 @@ pub(super) struct Roster {
 }
 
 impl Roster {
-    pub(super) fn new(own: Known) -> Self {
+    pub(super) fn new(own: MemberEntry) -> Self {
         let mut roster =
             Self { known: Vec::new(), indices: BTreeMap::new(), counts: Counts::default(), checksum: 0, revision: 0 };
         roster.insert(own);
@@ -66,47 +66,47 @@ impl Roster {
     }
 
     /// Adds a new member.
-    pub(super) fn insert(&mut self, known: Known) {
-        self.account(&known.member);
-        let before = self.indices.insert(known.member.node.clone(), self.known.len());
+    pub(super) fn insert(&mut self, entry: MemberEntry) {
+        self.account(&entry.member);
+        let before = self.indices.insert(entry.member.node.clone(), self.known.len());
         assert!(before.is_none(), "no member is listed twice");
-        self.known.push(known);
+        self.known.push(entry);
     }
 
     /// Modifies the entry of a member, and updates the counts and checksum. The name must not change.
-    pub(super) fn update(&mut self, node: &NodeId, change: impl FnOnce(&mut Known)) {
+    pub(super) fn update(&mut self, node: &NodeId, change: impl FnOnce(&mut MemberEntry)) {
         let place = *self.indices.get(node).expect("only known members change");
         self.update_at(place, change);
     }
 
     /// Modifies this node's own record.
     pub(super) fn update_own(&mut self, change: impl FnOnce(&mut Member)) {
-        self.update_at(OWN, |known| change(Arc::make_mut(&mut known.member)));
+        self.update_at(OWN, |entry| change(Arc::make_mut(&mut entry.member)));
     }
 
-    fn update_at(&mut self, place: usize, change: impl FnOnce(&mut Known)) {
-        let known = self.known.get_mut(place).expect("the index refers to a member");
-        let before = known.member.clone();
-        change(known);
-        let after = known.member.clone();
+    fn update_at(&mut self, place: usize, change: impl FnOnce(&mut MemberEntry)) {
+        let entry = self.known.get_mut(place).expect("the index refers to a member");
+        let before = entry.member.clone();
+        change(entry);
+        let after = entry.member.clone();
         self.discount(&before);
         self.account(&after);
     }
 
     /// Records a message received directly from `node`.
-    pub(super) fn note_heard(&mut self, node: &NodeId, now: Time) {
-        if let Some(known) = self.indices.get(node).and_then(|place| self.known.get_mut(*place)) {
-            known.note_heard(now);
+    pub(super) fn record_contact(&mut self, node: &NodeId, now: Time) {
+        if let Some(entry) = self.indices.get(node).and_then(|place| self.known.get_mut(*place)) {
+            entry.record_contact(now);
         }
     }
 
     /// Returns this node's own entry, to update its local observations.
-    pub(super) fn own_mut(&mut self) -> &mut Known {
+    pub(super) fn own_mut(&mut self) -> &mut MemberEntry {
         self.known.get_mut(OWN).expect("a node is in its own list")
     }
 
     /// Removes the members that do not satisfy `fits`. Never removes this node.
-    pub(super) fn retain(&mut self, fits: impl Fn(&Known) -> bool) {
+    pub(super) fn retain(&mut self, fits: impl Fn(&MemberEntry) -> bool) {
         for place in (OWN + 1..self.known.len()).rev() {
             if !self.known.get(place).is_some_and(&fits) {
                 let gone = self.known.swap_remove(place);
@@ -119,11 +119,11 @@ impl Roster {
         }
     }
 
-    pub(super) fn own(&self) -> &Known {
+    pub(super) fn own(&self) -> &MemberEntry {
         self.known.first().expect("a node is in its own list")
     }
 
-    pub(super) fn get(&self, node: &NodeId) -> Option<&Known> {
+    pub(super) fn get(&self, node: &NodeId) -> Option<&MemberEntry> {
         self.indices.get(node).and_then(|place| self.known.get(*place))
     }
 
@@ -136,12 +136,16 @@ impl Roster {
     }
 
     /// Iterates over the members in name order.
-    pub(super) fn iter(&self) -> impl Iterator<Item = &Known> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = &MemberEntry> {
         self.indices.values().filter_map(|place| self.known.get(*place))
     }
 
     /// Iterates over the members in the name range `(after, upto]`.
-    pub(super) fn name_range(&self, after: Option<&NodeId>, upto: Option<&NodeId>) -> impl Iterator<Item = &Known> {
+    pub(super) fn name_range(
+        &self,
+        after: Option<&NodeId>,
+        upto: Option<&NodeId>,
+    ) -> impl Iterator<Item = &MemberEntry> {
         // An inverted range, which no correct peer sends, is empty.
         let is_valid = !matches!((after, upto), (Some(after), Some(upto)) if after >= upto);
         let bounds = (after.map_or(Bound::Unbounded, Bound::Excluded), upto.map_or(Bound::Unbounded, Bound::Included));
@@ -150,14 +154,14 @@ impl Roster {
     }
 
     /// Iterates over the other members in descending name order, starting below this node's name and wrapping around.
-    pub(super) fn predecessors(&self) -> impl Iterator<Item = &Known> {
+    pub(super) fn predecessors(&self) -> impl Iterator<Item = &MemberEntry> {
         let me = &self.own().member.node;
         let below = self.indices.range::<NodeId, _>(..me).rev();
         let above = self.indices.range::<NodeId, _>((Bound::Excluded(me), Bound::Unbounded)).rev();
         below.chain(above).filter_map(|(_, place)| self.known.get(*place))
     }
 
-    pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Known> {
+    pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = &mut MemberEntry> {
         self.known.iter_mut()
     }
 
@@ -177,20 +181,20 @@ impl Roster {
     }
 
     /// Returns up to `count` distinct other members that satisfy `fits`, chosen uniformly at random.
-    pub(super) fn sample(&self, rng: &mut Rng, count: usize, fits: impl Fn(&Known) -> bool) -> Vec<NodeId> {
+    pub(super) fn sample(&self, rng: &mut Rng, count: usize, fits: impl Fn(&MemberEntry) -> bool) -> Vec<NodeId> {
         let mut chosen: Vec<NodeId> = Vec::new();
         for _ in 0..DRAWS_EACH * count {
-            let Some(known) = rng.pick(&self.known) else { break };
-            if known.member.node != self.own().member.node && fits(known) && !chosen.contains(&known.member.node) {
-                chosen.push(known.member.node.clone());
+            let Some(entry) = rng.pick(&self.known) else { break };
+            if entry.member.node != self.own().member.node && fits(entry) && !chosen.contains(&entry.member.node) {
+                chosen.push(entry.member.node.clone());
             }
             if chosen.len() == count {
                 return chosen;
             }
         }
-        let others = self.known.iter().skip(OWN + 1).filter(|known| fits(known));
+        let others = self.known.iter().skip(OWN + 1).filter(|entry| fits(entry));
         let mut left: Vec<&NodeId> =
-            others.map(|known| &known.member.node).filter(|node| !chosen.contains(node)).collect();
+            others.map(|entry| &entry.member.node).filter(|node| !chosen.contains(node)).collect();
         rng.shuffle(&mut left);
         let missing = count - chosen.len();
         chosen.extend(left.into_iter().take(missing).cloned());

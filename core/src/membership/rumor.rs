@@ -4,7 +4,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 
-use super::message::{Claim, PIGGYBACK_BYTES_MAX, PIGGYBACK_CLAIMS_MAX};
+use super::message::{MemberUpdate, PIGGYBACK_BYTES_MAX, PIGGYBACK_UPDATES_MAX};
 use crate::id::NodeId;
 
 /// A gossip update in the retransmit queue.
@@ -12,7 +12,7 @@ use crate::id::NodeId;
 #[doc(alias = "GossipUpdate")]
 pub struct Rumor {
     /// The update.
-    pub claim: Claim,
+    pub claim: MemberUpdate,
     /// The number of times it has been sent.
     pub sent: u32,
     order: u64,
@@ -49,10 +49,10 @@ impl Rumors {
     }
 
     /// Queues an update, replacing any older one about the same member.
-    pub(super) fn add(&mut self, claim: Claim) {
+    pub(super) fn add(&mut self, update: MemberUpdate) {
         self.added += 1;
-        let node = claim.member.node.clone();
-        let rumor = Rumor { claim, sent: 0, order: self.added };
+        let node = update.member.node.clone();
+        let rumor = Rumor { claim: update, sent: 0, order: self.added };
         self.turns.insert(rumor.turn(), node.clone());
         if let Some(older) = self.by_node.insert(node, rumor) {
             self.turns.remove(&older.turn());
@@ -62,11 +62,11 @@ impl Rumors {
     /// Returns the updates for one message to `receiver`: fewest transmissions first, then newest first. Each counts as
     /// sent, and is dropped after `sends_max` transmissions. An update about the receiver itself is counted but not
     /// returned, because it is sent separately.
-    pub(super) fn take(&mut self, receiver: &NodeId, sends_max: u32) -> Vec<Claim> {
+    pub(super) fn take(&mut self, receiver: &NodeId, sends_max: u32) -> Vec<MemberUpdate> {
         let mut claims = Vec::new();
         let mut taken = Vec::new();
         let mut bytes = 0;
-        while taken.len() < PIGGYBACK_CLAIMS_MAX {
+        while taken.len() < PIGGYBACK_UPDATES_MAX {
             let Some(turn) = self.turns.first_entry() else { break };
             let rumor = self.by_node.get_mut(turn.get()).expect("every turn refers to a queued update");
             bytes += rumor.claim.wire_bytes();

@@ -8,9 +8,10 @@ use core::time::Duration;
 
 use super::Membership;
 use super::effects::Effects;
-use super::member::{Known, Member, State, Version};
+use super::member::{Member, MemberEntry, State, Version};
 use super::message::{
-    Claim, Digest, DigestEntry, MembershipMessage, PIGGYBACK_CLAIMS_MAX, SYNC_BYTES_MAX, SYNC_MEMBERS_MAX, Summary,
+    Digest, DigestEntry, MemberUpdate, MembershipMessage, PIGGYBACK_UPDATES_MAX, SYNC_BYTES_MAX, SYNC_MEMBERS_MAX,
+    Summary,
 };
 use crate::id::NodeId;
 use crate::time::Time;
@@ -26,21 +27,21 @@ const CONTACTS_AFTER_RETURN: u64 = 10;
 /// The maximum number of dead predecessors that a node contacts in one probe interval.
 const PREDECESSORS_MAX: usize = 3;
 /// The gossip queue length that counts as a backlog: more than a few messages can carry.
-const GOSSIP_BACKLOG: usize = 4 * PIGGYBACK_CLAIMS_MAX;
+const GOSSIP_BACKLOG: usize = 4 * PIGGYBACK_UPDATES_MAX;
 
 impl Membership {
     /// Syncs with a random live member, and forgets members that left long ago.
     pub(super) fn push_pull(&mut self, now: Time, out: &mut Effects) {
         self.next_push_pull = now + self.timing.push_pull_interval;
         if self.counts().left > 0 {
-            self.members.retain(|known| known.member.state != State::Left || now.since(known.since) < LEFT_RETENTION);
+            self.members.retain(|entry| entry.member.state != State::Left || now.since(entry.since) < LEFT_RETENTION);
         }
         self.sync_with_any(State::Alive, out);
     }
 
     /// Starts a sync with a random member in this state, if there is one.
     fn sync_with_any(&mut self, state: State, out: &mut Effects) {
-        for node in self.sample(1, |known| known.member.state == state) {
+        for node in self.sample(1, |entry| entry.member.state == state) {
             self.send_summary(&node, out);
         }
     }
@@ -75,7 +76,7 @@ impl Membership {
     pub(super) fn contact_dead_predecessors(&mut self, now: Time, out: &mut Effects) {
         self.next_dead_contact = now + self.timing.probe_interval;
         let absent =
-            self.members.predecessors().map(|known| &known.member).take_while(|member| !member.state.is_present());
+            self.members.predecessors().map(|entry| &entry.member).take_while(|member| !member.state.is_present());
         let dead = absent.filter(|member| member.state == State::Dead && !member.stopped);
         let mut dead: Vec<NodeId> = dead.map(|member| member.node.clone()).collect();
         if dead.len() > PREDECESSORS_MAX {
@@ -113,14 +114,15 @@ impl Membership {
 
     /// Handles a summary: responds with digests if the checksums differ.
     pub(super) fn on_summary(&mut self, now: Time, from: &NodeId, summary: Summary, out: &mut Effects) {
-        self.merge_record(now, from, Claim::own(summary.sender), out);
+        self.merge_record(now, from, MemberUpdate::own(summary.sender), out);
         if summary.checksum != self.members.checksum() {
             self.send_digests(from, out);
         }
     }
 
     pub(super) fn send_digests(&self, receiver: &NodeId, out: &mut Effects) {
-        let entries = |known: &Known| DigestEntry { node: known.member.node.clone(), version: known.member.version() };
+        let entries =
+            |entry: &MemberEntry| DigestEntry { node: entry.member.node.clone(), version: entry.member.version() };
         let entries: Vec<DigestEntry> = self.members.iter().map(entries).collect();
         let mut after = None;
         let mut chunks = entries.chunks(SYNC_MEMBERS_MAX).peekable();
@@ -135,11 +137,11 @@ impl Membership {
 
     /// Handles a digest: sends the records that the peer lacks, and requests those that this node lacks.
     pub(super) fn on_digest(&mut self, now: Time, from: &NodeId, digest: Digest, out: &mut Effects) {
-        self.merge_record(now, from, Claim::own(digest.sender), out);
+        self.merge_record(now, from, MemberUpdate::own(digest.sender), out);
         if let Ok(place) = digest.entries.binary_search_by(|entry| entry.node.cmp(&self.me)) {
             let Version { incarnation, state } = digest.entries[place].version;
             let reported = Member { incarnation, state, ..self.me().clone() };
-            self.merge_record(now, from, Claim { member: Arc::new(reported), by: from.clone() }, out);
+            self.merge_record(now, from, MemberUpdate { member: Arc::new(reported), by: from.clone() }, out);
         }
         let (mut claims, mut wanted) = (Vec::new(), Vec::new());
         // Both lists are sorted by name.
@@ -151,8 +153,8 @@ impl Membership {
             }
             match theirs.next_if(|entry| entry.node == *node).map(|entry| entry.version) {
                 Some(version) if version > known.member.version() => wanted.push(node.clone()),
-                Some(version) if version < known.member.version() => claims.push(Claim::of(known)),
-                None if known.member.state != State::Left && node != from => claims.push(Claim::of(known)),
+                Some(version) if version < known.member.version() => claims.push(MemberUpdate::of(known)),
+                None if known.member.state != State::Left && node != from => claims.push(MemberUpdate::of(known)),
                 _ => {}
             }
         }
@@ -166,17 +168,17 @@ impl Membership {
         &mut self,
         now: Time,
         from: &NodeId,
-        claims: Vec<Claim>,
+        claims: Vec<MemberUpdate>,
         wanted: Vec<NodeId>,
         out: &mut Effects,
     ) {
         let advertised = self.me().incarnation;
-        for claim in claims {
-            self.merge_record(now, from, claim, out);
+        for update in claims {
+            self.merge_record(now, from, update, out);
         }
         let refuted = Some(&self.me).filter(|me| self.me().incarnation > advertised && !wanted.contains(me));
         let requested = wanted.iter().chain(refuted);
-        let records = requested.filter_map(|node| self.members.get(node)).map(Claim::of).collect();
+        let records = requested.filter_map(|node| self.members.get(node)).map(MemberUpdate::of).collect();
         send_records(from, records, Vec::new(), out);
     }
 }
@@ -187,18 +189,18 @@ fn wanted_if_unknown(entry: &DigestEntry) -> Option<NodeId> {
 }
 
 /// Sends records in as many messages as the limits require. Sends nothing if both lists are empty.
-fn send_records(receiver: &NodeId, claims: Vec<Claim>, mut wanted: Vec<NodeId>, out: &mut Effects) {
-    let mut batch: Vec<Claim> = Vec::new();
+fn send_records(receiver: &NodeId, claims: Vec<MemberUpdate>, mut wanted: Vec<NodeId>, out: &mut Effects) {
+    let mut batch: Vec<MemberUpdate> = Vec::new();
     let mut bytes = 0;
     let mut send = |claims, wanted| out.sends.push((receiver.clone(), MembershipMessage::Records { claims, wanted }));
-    for claim in claims {
-        let size = claim.wire_bytes();
+    for update in claims {
+        let size = update.wire_bytes();
         if !batch.is_empty() && (bytes + size > SYNC_BYTES_MAX || batch.len() == SYNC_MEMBERS_MAX) {
             send(core::mem::take(&mut batch), core::mem::take(&mut wanted));
             bytes = 0;
         }
         bytes += size;
-        batch.push(claim);
+        batch.push(update);
     }
     if !batch.is_empty() || !wanted.is_empty() {
         send(batch, wanted);

@@ -4,9 +4,9 @@
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use super::effects::{Change, ChangeKind, Effects, Why};
-use super::member::{INCARNATION_JUMP_MAX, INCARNATION_MAX, Known, Member, State};
-use super::message::{Claim, MembershipMessage};
+use super::effects::{Change, ChangeCause, ChangeKind, Effects};
+use super::member::{INCARNATION_JUMP_MAX, INCARNATION_MAX, Member, MemberEntry, State};
+use super::message::{MemberUpdate, MembershipMessage};
 use super::suspicion::Suspicion;
 use super::{Membership, Stage};
 use crate::id::NodeId;
@@ -16,18 +16,19 @@ use crate::time::Time;
 impl Membership {
     /// Handles updates piggybacked on a message. If the sender suspects a member (this node included) that has since
     /// refuted the suspicion, sends the refutation back. Otherwise the sender could declare a live node dead.
-    pub(super) fn on_updates(&mut self, now: Time, sender: &NodeId, claims: Vec<Claim>, out: &mut Effects) {
+    pub(super) fn on_updates(&mut self, now: Time, sender: &NodeId, claims: Vec<MemberUpdate>, out: &mut Effects) {
         let mut refuted = Vec::new();
-        for claim in claims {
-            let accused = claim.member.clone();
-            let known = self.members.get(&accused.node);
+        for update in claims {
+            let accused = update.member.clone();
+            let entry = self.members.get(&accused.node);
             // Most updates are already known.
-            if known.is_none_or(|known| accused.incarnation >= known.member.incarnation) {
-                self.apply_update(now, sender, claim, out);
+            if entry.is_none_or(|entry| accused.incarnation >= entry.member.incarnation) {
+                self.apply_update(now, sender, update, out);
             }
             if accused.state != State::Alive {
-                let known = self.members.get(&accused.node);
-                refuted.extend(known.filter(|known| known.member.incarnation > accused.incarnation).map(Claim::of));
+                let entry = self.members.get(&accused.node);
+                refuted
+                    .extend(entry.filter(|entry| entry.member.incarnation > accused.incarnation).map(MemberUpdate::of));
             }
         }
         if !refuted.is_empty() {
@@ -38,122 +39,122 @@ impl Membership {
     /// Merges a record from a push/pull sync, which may be stale or come from the other side of a partition. If it
     /// declares dead a member that this node has heard from directly, forwards it to that member to refute instead of
     /// applying it. If the member really is dead, this node's own probes will detect that.
-    pub(super) fn merge_record(&mut self, now: Time, sender: &NodeId, claim: Claim, out: &mut Effects) {
-        let member = &claim.member;
+    pub(super) fn merge_record(&mut self, now: Time, sender: &NodeId, update: MemberUpdate, out: &mut Effects) {
+        let member = &update.member;
         let second_hand_death = member.state == State::Dead && !member.stopped && member.node != self.me;
-        let known = self.members.get(&member.node);
-        let heard = known.is_some_and(|known| {
-            known.member.state.is_present() && known.last_seen.is_some() && member.supersedes(&known.member)
+        let entry = self.members.get(&member.node);
+        let has_recent_contact = entry.is_some_and(|entry| {
+            entry.member.state.is_present() && entry.last_seen.is_some() && member.supersedes(&entry.member)
         });
-        if second_hand_death && heard && is_plausible(member, known) {
-            out.sends.push((member.node.clone(), MembershipMessage::Gossip { claims: alloc::vec![claim] }));
+        if second_hand_death && has_recent_contact && is_plausible(member, entry) {
+            out.sends.push((member.node.clone(), MembershipMessage::Gossip { claims: alloc::vec![update] }));
         } else {
-            self.apply_update(now, sender, claim, out);
+            self.apply_update(now, sender, update, out);
         }
     }
 
-    fn apply_update(&mut self, now: Time, sender: &NodeId, claim: Claim, out: &mut Effects) {
-        let known = self.members.get(&claim.member.node);
-        if !is_plausible(&claim.member, known) {
+    fn apply_update(&mut self, now: Time, sender: &NodeId, update: MemberUpdate, out: &mut Effects) {
+        let entry = self.members.get(&update.member.node);
+        if !is_plausible(&update.member, entry) {
             return;
         }
-        if claim.member.node == self.me {
-            self.refute(now, &claim, out);
+        if update.member.node == self.me {
+            self.refute(now, &update, out);
             return;
         }
-        let Some(known) = known else {
-            self.add_member(now, sender, claim, out);
+        let Some(entry) = entry else {
+            self.add_member(now, sender, update, out);
             return;
         };
-        if claim.member.supersedes(&known.member) {
-            let why = self.reason(&claim, sender);
-            self.adopt(now, claim, why, out);
-        } else if claim.member.version() == known.member.version() {
-            match claim.member.state {
-                State::Suspect => self.confirm(now, claim),
+        if update.member.supersedes(&entry.member) {
+            let why = self.reason(&update, sender);
+            self.adopt(now, update, why, out);
+        } else if update.member.version() == entry.member.version() {
+            match update.member.state {
+                State::Suspect => self.confirm(now, update),
                 // A store that lost its disk has reused an earlier incarnation, which the node that readmitted it did
                 // not know. Only the member itself can decide which of the two records is current.
-                State::Alive if !claim.member.same_profile(&known.member) => {
-                    let claims = alloc::vec![Claim::of(known)];
-                    out.sends.push((claim.member.node.clone(), MembershipMessage::Gossip { claims }));
+                State::Alive if !update.member.same_profile(&entry.member) => {
+                    let claims = alloc::vec![MemberUpdate::of(entry)];
+                    out.sends.push((update.member.node.clone(), MembershipMessage::Gossip { claims }));
                 }
                 State::Alive | State::Dead | State::Left => {}
             }
         }
     }
 
-    fn reason(&self, claim: &Claim, sender: &NodeId) -> Why {
-        if claim.member.stopped {
-            Why::Stopped
-        } else if *sender == claim.member.node {
-            Why::Announced
+    fn reason(&self, update: &MemberUpdate, sender: &NodeId) -> ChangeCause {
+        if update.member.stopped {
+            ChangeCause::Stopped
+        } else if *sender == update.member.node {
+            ChangeCause::Announced
         } else {
-            Why::Told { teller: sender.clone() }
+            ChangeCause::Told { teller: sender.clone() }
         }
     }
 
     /// Adds a previously unknown member, unless it has already left.
-    fn add_member(&mut self, now: Time, sender: &NodeId, claim: Claim, out: &mut Effects) {
-        if claim.member.state == State::Left || !self.make_room() {
+    fn add_member(&mut self, now: Time, sender: &NodeId, update: MemberUpdate, out: &mut Effects) {
+        if update.member.state == State::Left || !self.evict_one() {
             return;
         }
-        let node = claim.member.node.clone();
-        let why = self.reason(&claim, sender);
-        let mut known = Known::new(claim.member.clone(), claim.by.clone(), now);
+        let node = update.member.node.clone();
+        let why = self.reason(&update, sender);
+        let mut entry = MemberEntry::new(update.member.clone(), update.by.clone(), now);
         if *sender == node {
-            known.last_seen = Some(now);
-            known.heartbeats = 1;
+            entry.last_seen = Some(now);
+            entry.heartbeats = 1;
         }
-        self.members.insert(known);
+        self.members.insert(entry);
         let change = |kind, by: &NodeId| Change {
             node: node.clone(),
             kind,
-            incarnation: claim.member.incarnation,
+            incarnation: update.member.incarnation,
             by: by.clone(),
             why: why.clone(),
         };
         out.changes.push(change(ChangeKind::Joined, &node));
-        match claim.member.state {
+        match update.member.state {
             State::Alive | State::Left => {}
-            State::Suspect => out.changes.push(change(ChangeKind::Suspected, &claim.by)),
-            State::Dead => out.changes.push(change(ChangeKind::Died, &claim.by)),
+            State::Suspect => out.changes.push(change(ChangeKind::Suspected, &update.by)),
+            State::Dead => out.changes.push(change(ChangeKind::Died, &update.by)),
         }
-        self.track_state(now, None, &claim);
-        self.spread(now, claim);
+        self.track_state(now, None, &update);
+        self.spread(now, update);
     }
 
     /// Makes room for one more member by evicting the one that left longest ago. Returns false if the list stays full.
-    fn make_room(&mut self) -> bool {
+    fn evict_one(&mut self) -> bool {
         if self.members.len() < limits::MEMBERS_MAX {
             return true;
         }
         if self.members.counts().left == 0 {
             return false;
         }
-        let gone = self.members.iter().filter(|known| known.member.state == State::Left);
-        let oldest = gone.min_by_key(|known| known.since).map(|known| known.member.node.clone());
-        self.members.retain(|known| Some(&known.member.node) != oldest.as_ref());
+        let gone = self.members.iter().filter(|entry| entry.member.state == State::Left);
+        let oldest = gone.min_by_key(|entry| entry.since).map(|entry| entry.member.node.clone());
+        self.members.retain(|entry| Some(&entry.member.node) != oldest.as_ref());
         true
     }
 
     /// Replaces the record of a known member with a newer one.
-    fn adopt(&mut self, now: Time, claim: Claim, why: Why, out: &mut Effects) {
-        let node = claim.member.node.clone();
-        let known = self.members.get(&node).expect("only records of known members are replaced");
-        let old = known.member.state;
-        let new = claim.member.state;
-        let same_profile = known.member.same_profile(&claim.member);
-        self.members.update(&node, |known| {
+    fn adopt(&mut self, now: Time, update: MemberUpdate, why: ChangeCause, out: &mut Effects) {
+        let node = update.member.node.clone();
+        let entry = self.members.get(&node).expect("only records of known members are replaced");
+        let old = entry.member.state;
+        let new = update.member.state;
+        let same_profile = entry.member.same_profile(&update.member);
+        self.members.update(&node, |entry| {
             // Within one incarnation only the state may change: the member itself has fixed the other fields.
-            if same_profile || claim.member.incarnation > known.member.incarnation {
-                known.member = claim.member.clone();
+            if same_profile || update.member.incarnation > entry.member.incarnation {
+                entry.member = update.member.clone();
             } else {
-                let member = Arc::make_mut(&mut known.member);
-                (member.state, member.stopped) = (new, claim.member.stopped);
+                let member = Arc::make_mut(&mut entry.member);
+                (member.state, member.stopped) = (new, update.member.stopped);
             }
-            known.by = claim.by.clone();
+            entry.by = update.by.clone();
             if old != new {
-                known.since = now;
+                entry.since = now;
             }
         });
         let kind = match (old, new) {
@@ -166,22 +167,22 @@ impl Membership {
             (_, State::Left) => Some(ChangeKind::Left),
         };
         if let Some(kind) = kind {
-            let incarnation = claim.member.incarnation;
-            out.changes.push(Change { node, kind, incarnation, by: claim.by.clone(), why });
+            let incarnation = update.member.incarnation;
+            out.changes.push(Change { node, kind, incarnation, by: update.by.clone(), why });
         }
-        self.track_state(now, Some(old), &claim);
-        self.spread(now, claim);
+        self.track_state(now, Some(old), &update);
+        self.spread(now, update);
         if kind == Some(ChangeKind::Revived) {
             self.contact_dead_after_return(out);
         }
     }
 
     /// Starts or ends the suspicion of a member, and adds it to the probe order if it has become present.
-    fn track_state(&mut self, now: Time, old: Option<State>, claim: &Claim) {
-        let node = &claim.member.node;
-        let new = claim.member.state;
+    fn track_state(&mut self, now: Time, old: Option<State>, update: &MemberUpdate) {
+        let node = &update.member.node;
+        let new = update.member.state;
         if new == State::Suspect {
-            self.suspicions.insert(node.clone(), Suspicion::new(now, claim.by.clone()));
+            self.suspicions.insert(node.clone(), Suspicion::new(now, update.by.clone()));
         } else {
             self.suspicions.remove(node);
         }
@@ -191,20 +192,20 @@ impl Membership {
     }
 
     /// Counts an independent confirmation of a suspicion and gossips it, if it comes from a member not yet counted.
-    fn confirm(&mut self, now: Time, claim: Claim) {
+    fn confirm(&mut self, now: Time, update: MemberUpdate) {
         let limits = self.suspicion_limits();
-        let witness = self.members.get(&claim.by).is_some_and(|known| known.member.state.is_present());
-        let node = &claim.member.node;
+        let witness = self.members.get(&update.by).is_some_and(|entry| entry.member.state.is_present());
+        let node = &update.member.node;
         let Some(suspicion) = self.suspicions.get_mut(node) else { return };
-        if witness && claim.by != *node && suspicion.confirm(&claim.by, limits.confirmations_max()) {
-            self.spread(now, claim);
+        if witness && update.by != *node && suspicion.confirm(&update.by, limits.confirmations_max()) {
+            self.spread(now, update);
         }
     }
 
     /// Handles an update about this node. Refutes, with a higher incarnation, any update that would override its own
     /// record: a suspicion, a death, or another instance under its name.
-    fn refute(&mut self, now: Time, claim: &Claim, out: &mut Effects) {
-        let reported = &claim.member;
+    fn refute(&mut self, now: Time, update: &MemberUpdate, out: &mut Effects) {
+        let reported = &update.member;
         let own = self.me();
         let conflicts = reported.version() == own.version() && !reported.same_profile(own);
         if !reported.supersedes(own) && !conflicts {
@@ -214,29 +215,36 @@ impl Membership {
             return;
         };
         let why = if reported.state == State::Alive {
-            Why::OtherLife { address: reported.address.clone(), boot: reported.boot }
+            ChangeCause::OtherLife { address: reported.address.clone(), boot: reported.boot }
         } else {
             self.health.worsen(1);
-            Why::Accused { state: reported.state }
+            ChangeCause::Accused { state: reported.state }
         };
         self.members.update_own(|own| own.incarnation = incarnation);
-        let own = Claim::of(self.members.own());
+        let own = MemberUpdate::of(self.members.own());
         out.persist = true;
-        let (node, by) = (self.me.clone(), claim.by.clone());
+        let (node, by) = (self.me.clone(), update.by.clone());
         out.changes.push(Change { node, kind: ChangeKind::Refuted, incarnation, by, why });
         self.spread(now, own);
     }
 
     /// Suspects a member after this node's own probe of it at `incarnation` failed.
-    pub(super) fn raise_suspicion(&mut self, now: Time, node: &NodeId, incarnation: u64, why: Why, out: &mut Effects) {
-        let Some(known) = self.members.get(node).filter(|known| known.member.incarnation == incarnation) else {
+    pub(super) fn raise_suspicion(
+        &mut self,
+        now: Time,
+        node: &NodeId,
+        incarnation: u64,
+        why: ChangeCause,
+        out: &mut Effects,
+    ) {
+        let Some(entry) = self.members.get(node).filter(|entry| entry.member.incarnation == incarnation) else {
             return;
         };
-        let member = Member { state: State::Suspect, ..Member::clone(&known.member) };
-        let claim = Claim { member: Arc::new(member), by: self.me.clone() };
-        match known.member.state {
-            State::Alive => self.adopt(now, claim, why, out),
-            State::Suspect => self.confirm_and_notify(now, claim, out),
+        let member = Member { state: State::Suspect, ..Member::clone(&entry.member) };
+        let update = MemberUpdate { member: Arc::new(member), by: self.me.clone() };
+        match entry.member.state {
+            State::Alive => self.adopt(now, update, why, out),
+            State::Suspect => self.confirm_and_notify(now, update, out),
             State::Dead | State::Left => {}
         }
         if let Some(suspicion) = self.suspicions.get_mut(node) {
@@ -246,12 +254,12 @@ impl Membership {
 
     /// Confirms an existing suspicion. Notifies the earlier accusers directly, because in gossip one confirmation
     /// replaces another about the same member.
-    fn confirm_and_notify(&mut self, now: Time, claim: Claim, out: &mut Effects) {
-        let suspicion = self.suspicions.get(&claim.member.node).expect("every suspect has a suspicion");
+    fn confirm_and_notify(&mut self, now: Time, update: MemberUpdate, out: &mut Effects) {
+        let suspicion = self.suspicions.get(&update.member.node).expect("every suspect has a suspicion");
         for accuser in suspicion.accusers().iter().filter(|accuser| **accuser != self.me) {
-            out.sends.push((accuser.clone(), MembershipMessage::Gossip { claims: alloc::vec![claim.clone()] }));
+            out.sends.push((accuser.clone(), MembershipMessage::Gossip { claims: alloc::vec![update.clone()] }));
         }
-        self.confirm(now, claim);
+        self.confirm(now, update);
     }
 
     /// Restarts the suspicion of a member that has acknowledged this node's probe: its refutation has not arrived yet.
@@ -269,8 +277,8 @@ impl Membership {
             return;
         }
         for (node, _) in self.suspicions.iter().filter(|(_, suspicion)| suspicion.has_failed_probe()) {
-            let claim = Claim::of(self.members.get(node).expect("suspects are members"));
-            out.sends.push((node.clone(), MembershipMessage::Gossip { claims: alloc::vec![claim] }));
+            let update = MemberUpdate::of(self.members.get(node).expect("suspects are members"));
+            out.sends.push((node.clone(), MembershipMessage::Gossip { claims: alloc::vec![update] }));
         }
     }
 
@@ -288,13 +296,13 @@ impl Membership {
                 self.probe_suspect(now, &node, out);
                 continue;
             }
-            let known = self.members.get(&node).expect("suspects are members");
-            assert!(known.member.state == State::Suspect, "only suspects have a suspicion");
-            let member = Member { state: State::Dead, ..Member::clone(&known.member) };
+            let entry = self.members.get(&node).expect("suspects are members");
+            assert!(entry.member.state == State::Suspect, "only suspects have a suspicion");
+            let member = Member { state: State::Dead, ..Member::clone(&entry.member) };
             let accusers = suspicion.accusers().to_vec();
-            let why = Why::SuspicionTimeout { accusers, waited: now.since(suspicion.since()) };
-            let claim = Claim { member: Arc::new(member), by: self.me.clone() };
-            self.adopt(now, claim, why, out);
+            let why = ChangeCause::SuspicionTimeout { accusers, waited: now.since(suspicion.since()) };
+            let update = MemberUpdate { member: Arc::new(member), by: self.me.clone() };
+            self.adopt(now, update, why, out);
         }
     }
 
@@ -312,25 +320,26 @@ impl Membership {
             own.stopped = state == State::Dead;
         });
         self.members.own_mut().since = now;
-        let claim = Claim::of(self.members.own());
-        let incarnation = claim.member.incarnation;
+        let update = MemberUpdate::of(self.members.own());
+        let incarnation = update.member.incarnation;
         let (kind, why) = match state {
-            State::Left => (ChangeKind::Left, Why::Announced),
-            _ => (ChangeKind::Died, Why::Stopped),
+            State::Left => (ChangeKind::Left, ChangeCause::Announced),
+            _ => (ChangeKind::Died, ChangeCause::Stopped),
         };
         let me = self.me.clone();
         out.changes.push(Change { node: me.clone(), kind, incarnation, by: me.clone(), why });
         out.persist = true;
-        for member in self.members.iter().map(|known| &known.member) {
+        for member in self.members.iter().map(|entry| &entry.member) {
             if member.node != me && member.state.is_present() {
-                out.sends.push((member.node.clone(), MembershipMessage::Gossip { claims: alloc::vec![claim.clone()] }));
+                out.sends
+                    .push((member.node.clone(), MembershipMessage::Gossip { claims: alloc::vec![update.clone()] }));
             }
         }
     }
 }
 
 /// Returns whether a correct member could have reached this incarnation since the last known one.
-fn is_plausible(member: &Member, known: Option<&Known>) -> bool {
-    let last = known.map_or(0, |known| known.member.incarnation);
+fn is_plausible(member: &Member, entry: Option<&MemberEntry>) -> bool {
+    let last = entry.map_or(0, |entry| entry.member.incarnation);
     member.incarnation <= last.saturating_add(INCARNATION_JUMP_MAX)
 }

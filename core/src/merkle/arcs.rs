@@ -5,17 +5,17 @@ use alloc::vec::Vec;
 
 use crate::hash::{Position, Slice};
 use crate::id::NodeId;
-use crate::ring::{Ring, Span};
+use crate::ring::{PositionRange, Ring};
 use crate::sorted::SortedMap;
 
 /// A set of positions within one slice: ordered spans that neither overlap nor touch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Arcs(Vec<Span>);
+pub struct Arcs(Vec<PositionRange>);
 
 impl Arcs {
-    pub(crate) fn of(span: Span) -> Self {
+    pub(crate) fn of(range: PositionRange) -> Self {
         let mut arcs = Self::default();
-        arcs.push(span);
+        arcs.push(range);
         arcs
     }
 
@@ -28,7 +28,7 @@ impl Arcs {
         for (last, primaries) in ring.arcs_of(slice) {
             if primaries.contains(me) {
                 for other in primaries.iter().filter(|node| *node != me) {
-                    shared.entry(other.clone()).or_default().push(Span { first, last });
+                    shared.entry(other.clone()).or_default().push(PositionRange { first, last });
                 }
             }
             if last == slice.last() {
@@ -43,36 +43,36 @@ impl Arcs {
     ///
     /// # Panics
     /// Panics if it starts before the last one ends.
-    pub fn push(&mut self, span: Span) {
+    pub fn push(&mut self, range: PositionRange) {
         if let Some(before) = self.0.last_mut() {
-            assert!(before.last < span.first && span.first <= span.last, "spans must be pushed in order");
-            if before.last.next() == span.first {
-                before.last = span.last;
+            assert!(before.last < range.first && range.first <= range.last, "spans must be pushed in order");
+            if before.last.next() == range.first {
+                before.last = range.last;
                 return;
             }
         }
-        self.0.push(span);
+        self.0.push(range);
     }
 
     /// Returns the spans, in order.
     #[must_use]
-    pub fn spans(&self) -> &[Span] {
+    pub fn ranges(&self) -> &[PositionRange] {
         &self.0
     }
 
     /// Returns `true` if the arcs contain the position.
     #[must_use]
     pub fn contains(&self, at: Position) -> bool {
-        let index = self.0.partition_point(|span| span.last < at);
-        self.0.get(index).is_some_and(|span| span.first <= at)
+        let index = self.0.partition_point(|range| range.last < at);
+        self.0.get(index).is_some_and(|range| range.first <= at)
     }
 
-    /// Returns the intersection of the arcs with `span`, in order.
-    pub fn within(&self, span: Span) -> impl Iterator<Item = Span> {
-        let index = self.0.partition_point(|arc| arc.last < span.first);
+    /// Returns the intersection of the arcs with `range`, in order.
+    pub fn within(&self, range: PositionRange) -> impl Iterator<Item = PositionRange> {
+        let index = self.0.partition_point(|arc| arc.last < range.first);
         self.0[index..]
             .iter()
-            .take_while(move |arc| arc.first <= span.last)
-            .map(move |arc| Span { first: arc.first.max(span.first), last: arc.last.min(span.last) })
+            .take_while(move |arc| arc.first <= range.last)
+            .map(move |arc| PositionRange { first: arc.first.max(range.first), last: arc.last.min(range.last) })
     }
 }

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{ARITY, DEPTH, LEAVES};
 use crate::hash::{Position, Slice};
-use crate::ring::Span;
+use crate::ring::PositionRange;
 
 /// Bits of a position that choose a child.
 const BITS: u32 = ARITY.ilog2();
@@ -52,9 +52,9 @@ impl TreeNode {
 
     /// Returns the node that covers exactly these positions of a slice; `None` if there is no such node.
     #[must_use]
-    pub fn of_span(span: Span, slice: Slice) -> Option<Self> {
-        let leaf = Self::leaf_at(span.first);
-        (0..=DEPTH).map(|level| leaf.above(level)).find(|node| node.span(slice) == span)
+    pub fn of_range(range: PositionRange, slice: Slice) -> Option<Self> {
+        let leaf = Self::leaf_at(range.first);
+        (0..=DEPTH).map(|level| leaf.above(level)).find(|node| node.range(slice) == range)
     }
 
     /// Returns the level of the node, which is 0 for the root.
@@ -88,10 +88,10 @@ impl TreeNode {
 
     /// Returns the positions of a slice that the node covers.
     #[must_use]
-    pub fn span(self, slice: Slice) -> Span {
+    pub fn range(self, slice: Slice) -> PositionRange {
         let width_bits = SLICE_WIDTH_BITS - u32::from(self.level) * BITS;
         let first = slice.first().0 | (u64::from(self.index) << width_bits);
-        Span { first: Position(first), last: Position(first | ((1 << width_bits) - 1)) }
+        PositionRange { first: Position(first), last: Position(first | ((1 << width_bits) - 1)) }
     }
 }
 

@@ -11,7 +11,7 @@ use super::*;
 use crate::config::Placement;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId, Zone};
-use crate::ring::{Owner, Ring, Span};
+use crate::ring::{Owner, PositionRange, Ring};
 
 /// The reference model: a tree's entries by position.
 type Entries = BTreeMap<Position, Sum>;
@@ -35,7 +35,7 @@ fn arcs() -> impl Strategy<Value = Arcs> {
         let ends: Vec<Position> = ends.into_iter().collect();
         let mut arcs = Arcs::default();
         for pair in ends.chunks_exact(2) {
-            arcs.push(Span { first: pair[0], last: pair[1] });
+            arcs.push(PositionRange { first: pair[0], last: pair[1] });
         }
         arcs
     })
@@ -52,8 +52,8 @@ fn put(tree: &mut Tree, entries: &mut Entries, at: Position, new: Sum) {
     }
 }
 
-fn within(entries: &Entries, span: Span) -> Sum {
-    entries.range(span.first..=span.last).map(|(_, sum)| *sum).sum()
+fn within(entries: &Entries, range: PositionRange) -> Sum {
+    entries.range(range.first..=range.last).map(|(_, sum)| *sum).sum()
 }
 
 fn all_nodes() -> Vec<TreeNode> {
@@ -82,10 +82,10 @@ proptest! {
         }
         prop_assert_eq!(&tree, &fresh);
         for node in all_nodes() {
-            prop_assert_eq!(tree.sum(node), within(&entries, node.span(slice())), "{:?}", node);
+            prop_assert_eq!(tree.sum(node), within(&entries, node.range(slice())), "{:?}", node);
         }
         for node in [TreeNode::ROOT].into_iter().chain(entries.keys().map(|at| TreeNode::leaf_at(*at))) {
-            let on_arcs: Sum = arcs.within(node.span(slice())).map(|part| within(&entries, part)).sum();
+            let on_arcs: Sum = arcs.within(node.range(slice())).map(|part| within(&entries, part)).sum();
             let found = tree.sum_on(node, slice(), &arcs, &mut |part| Ok::<_, Infallible>(within(&entries, part)));
             prop_assert_eq!(found, Ok(on_arcs), "{:?}", node);
         }
@@ -102,12 +102,12 @@ proptest! {
             read.push(part);
             Ok::<_, Infallible>(within(&entries, part))
         });
-        let expected: Sum = arcs.spans().iter().map(|span| within(&entries, *span)).sum();
+        let expected: Sum = arcs.ranges().iter().map(|range| within(&entries, *range)).sum();
         prop_assert_eq!(sum, Ok(expected));
         for part in read {
             let leaf = TreeNode::leaf_at(part.first);
             prop_assert_eq!(leaf, TreeNode::leaf_at(part.last));
-            prop_assert!(part != leaf.span(slice()) && !tree.sum(leaf).is_empty());
+            prop_assert!(part != leaf.range(slice()) && !tree.sum(leaf).is_empty());
         }
     }
 
@@ -154,8 +154,8 @@ proptest! {
             prop_assert_eq!(shared.get(&name(index)).is_some_and(|arcs| arcs.contains(at)), both);
         }
         for arcs in shared.values() {
-            prop_assert!(arcs.spans().is_sorted() && arcs.spans().iter().all(|span| span.first <= span.last));
-            prop_assert!(arcs.spans().iter().all(|span| span.first.slice() == at.slice() && span.last.slice() == at.slice()));
+            prop_assert!(arcs.ranges().is_sorted() && arcs.ranges().iter().all(|range| range.first <= range.last));
+            prop_assert!(arcs.ranges().iter().all(|range| range.first.slice() == at.slice() && range.last.slice() == at.slice()));
         }
     }
 }
@@ -177,13 +177,13 @@ fn leaves_cover_their_slice_without_gap_or_overlap() {
         let mut next = slice.first();
         for index in 0..LEAVES {
             let leaf = TreeNode::leaf(index).expect("a leaf");
-            let span = leaf.span(slice);
-            assert_eq!(span.first, next);
-            assert_eq!((TreeNode::leaf_at(span.first), TreeNode::leaf_at(span.last)), (leaf, leaf));
-            next = span.last.next();
+            let range = leaf.range(slice);
+            assert_eq!(range.first, next);
+            assert_eq!((TreeNode::leaf_at(range.first), TreeNode::leaf_at(range.last)), (leaf, leaf));
+            next = range.last.next();
         }
         assert_eq!(next, slice.last().next());
-        let root = TreeNode::ROOT.span(slice);
+        let root = TreeNode::ROOT.range(slice);
         assert_eq!((root.first, root.last), (slice.first(), slice.last()));
     }
     assert_eq!(all_nodes().len(), 1 + 16 + 256 + usize::from(LEAVES));

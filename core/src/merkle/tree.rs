@@ -6,7 +6,7 @@ use super::node::TreeNode;
 use super::sum::Sum;
 use super::{ARITY, DEPTH, LEAVES};
 use crate::hash::{Position, Slice};
-use crate::ring::Span;
+use crate::ring::PositionRange;
 
 type Root = Branch<Branch<Branch<Sum>>>;
 
@@ -69,17 +69,17 @@ impl Tree {
         node: TreeNode,
         slice: Slice,
         arcs: &Arcs,
-        rows: &mut impl FnMut(Span) -> Result<Sum, E>,
+        rows: &mut impl FnMut(PositionRange) -> Result<Sum, E>,
     ) -> Result<Sum, E> {
-        let span = node.span(slice);
+        let range = node.range(slice);
         let sum = self.sum(node);
-        let Some(first) = arcs.within(span).next() else { return Ok(Sum::EMPTY) };
-        if first == span || sum.is_empty() {
+        let Some(first) = arcs.within(range).next() else { return Ok(Sum::EMPTY) };
+        if first == range || sum.is_empty() {
             return Ok(sum);
         }
         let mut total = Sum::EMPTY;
         if node.is_leaf() {
-            for part in arcs.within(span) {
+            for part in arcs.within(range) {
                 total += rows(part)?;
             }
         }

@@ -5,14 +5,14 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use super::Refusal;
+use super::Rejection;
 use crate::causality::SiblingSet;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, RequestId};
 use crate::layout::LayoutId;
 use crate::limits;
 use crate::merkle::Sum;
-use crate::ring::Span;
+use crate::ring::PositionRange;
 
 /// A request for the keys of a slice, or its response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,7 +26,7 @@ pub enum ListMessage {
         /// The layout version under whose owners the sender reads.
         under: u64,
         /// The filter and limits.
-        wanted: Wanted,
+        wanted: ListFilter,
         /// The parts, in ring order. The receiver owns them.
         parts: Vec<ListPart>,
     },
@@ -35,13 +35,13 @@ pub enum ListMessage {
         /// The id of the request.
         request: RequestId,
         /// The objects, as far as the owner has scanned.
-        result: Result<ListAnswer, Refusal>,
+        result: Result<ListResponse, Rejection>,
     },
 }
 
 /// The filter and limits of a list request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Wanted {
+pub struct ListFilter {
     /// The key prefix.
     pub prefix: String,
     /// Set if the values are requested too.
@@ -63,7 +63,7 @@ pub struct ListPart {
 
 /// One owner's response to a list request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ListAnswer {
+pub struct ListResponse {
     /// One entry per scanned part, in request order. The last one may be incomplete.
     pub parts: Vec<Listed>,
     /// Rows that were read.
@@ -93,8 +93,8 @@ pub enum Listed {
 impl ListPart {
     /// Returns the part's positions.
     #[must_use]
-    pub const fn span(&self) -> Span {
-        Span { first: self.first, last: self.last }
+    pub const fn range(&self) -> PositionRange {
+        PositionRange { first: self.first, last: self.last }
     }
 }
 
@@ -111,7 +111,7 @@ impl ListMessage {
                     && parts.iter().all(is_inside)
                     && parts.is_sorted_by(|one, next| one.last < next.first)
             }
-            Self::Answer { result: Ok(answer), .. } => {
+            Self::Answer { result: Ok(response), .. } => {
                 let is_inside = |listed: &Listed| match listed {
                     Listed::Same => true,
                     Listed::Objects { objects, lost, upto, .. } => {
@@ -119,7 +119,7 @@ impl ListMessage {
                         upto.slice() == slice && objects.all(|(key, _)| Position::of(key).slice() == slice)
                     }
                 };
-                answer.parts.len() <= limits::LIST_PARTS_MAX && answer.parts.iter().all(is_inside)
+                response.parts.len() <= limits::LIST_PARTS_MAX && response.parts.iter().all(is_inside)
             }
             Self::Answer { result: Err(_), .. } => true,
         };

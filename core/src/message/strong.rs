@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use super::lane::Lane;
 use crate::event::MessageKind;
-use crate::id::{ActorId, GroupId, NodeId, RequestId, SeatId};
-use crate::raft::{self, Index, Point, Term};
+use crate::id::{ActorId, GroupId, NodeId, RaftMemberId, RequestId};
+use crate::raft::{self, Index, LogId, Term};
 use crate::transaction::{Revision, StrongReply, StrongRequest};
 
 /// A message between two nodes about the strong keys.
@@ -21,9 +21,9 @@ pub enum StrongMessage {
         /// The group.
         group: GroupId,
         /// The sender.
-        from: SeatId,
+        from: RaftMemberId,
         /// The receiver.
-        to: SeatId,
+        to: RaftMemberId,
         /// The message.
         message: raft::Message,
     },
@@ -32,7 +32,7 @@ pub enum StrongMessage {
         /// The group.
         group: GroupId,
         /// The member id.
-        seat: SeatId,
+        seat: RaftMemberId,
         /// The store for which it is meant. Any other store of that node rejects it.
         store: ActorId,
         /// The log entry that adds the member. A store rejects an offer that is older than one it has accepted.
@@ -43,21 +43,21 @@ pub enum StrongMessage {
         /// The group.
         group: GroupId,
         /// The member id.
-        seat: SeatId,
+        seat: RaftMemberId,
     },
     /// A notice that the group has removed a member and no longer relies on its store.
     Dismissed {
         /// The group.
         group: GroupId,
         /// The member id.
-        seat: SeatId,
+        seat: RaftMemberId,
     },
     /// A query, from a member that has no contact with a leader, whether it is still in the group.
     Seated {
         /// The group.
         group: GroupId,
         /// The member id.
-        seat: SeatId,
+        seat: RaftMemberId,
     },
     /// One page of a snapshot.
     Snapshot(SnapshotPage),
@@ -66,7 +66,7 @@ pub enum StrongMessage {
         /// The group.
         group: GroupId,
         /// The member that receives the snapshot.
-        seat: SeatId,
+        seat: RaftMemberId,
         /// The snapshot id.
         snapshot: u64,
         /// The page number.
@@ -122,7 +122,7 @@ pub enum StrongMessage {
         /// The group.
         group: GroupId,
         /// The member that receives the snapshot.
-        seat: SeatId,
+        seat: RaftMemberId,
         /// The snapshot id.
         snapshot: u64,
     },
@@ -136,14 +136,14 @@ pub enum StrongMessage {
         /// The id of the request.
         request: RequestId,
         /// The replica's state, if the node has one.
-        copy: Option<StrongCopy>,
+        copy: Option<StrongReplicaState>,
     },
     /// Like `Dismissed`, with the entry that justifies it, because a deposed leader may not know of the member yet.
     Removed {
         /// The group.
         group: GroupId,
         /// The member.
-        seat: SeatId,
+        seat: RaftMemberId,
         /// A committed entry as of which the member is not in the group.
         committed: Index,
     },
@@ -151,12 +151,11 @@ pub enum StrongMessage {
 
 /// The state of a node's replica of the strong keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(alias = "replica")]
-pub struct StrongCopy {
+pub struct StrongReplicaState {
     /// The group that it belongs to.
     pub group: GroupId,
     /// The last entry of its log.
-    pub last: Point,
+    pub last: LogId,
     /// The applied revision. Later entries of the log may hold further changes.
     pub revision: Revision,
     /// The group's leader, if the replica has heard from it recently and the group has served clients.
@@ -169,7 +168,7 @@ pub struct SnapshotPage {
     /// The group.
     pub group: GroupId,
     /// The member that receives the snapshot.
-    pub seat: SeatId,
+    pub seat: RaftMemberId,
     /// The snapshot id.
     pub snapshot: u64,
     /// The page number, from 0.
@@ -210,7 +209,7 @@ impl StrongMessage {
         match self {
             // A heartbeat that refers to an entry must not overtake it, or the follower would request the entry again.
             Self::Raft { message: raft::Message::AppendEntries(append), .. }
-                if append.previous != Point::default() || !append.entries.is_empty() =>
+                if append.previous != LogId::default() || !append.entries.is_empty() =>
             {
                 Lane::Log
             }
@@ -228,7 +227,7 @@ impl StrongMessage {
             raft::Message::AppendEntries(append) => append.previous.index.0.max(append.term.0),
             raft::Message::RequestVote(request) => request.last.index.0.max(request.term.0),
             raft::Message::Vote(vote) => vote.term.0,
-            raft::Message::Appended(answer) => answer.term.0,
+            raft::Message::Appended(response) => response.term.0,
             raft::Message::TimeoutNow { .. } => return Ok(()),
         };
         let is_good = highest < crate::limits::COUNTER_MAX;

@@ -16,7 +16,7 @@ use bytes::Bytes;
 use crate::broadcast::{self, Broadcast};
 use crate::id::{EventName, Key};
 use crate::limits;
-use crate::membership::{Change, ChangeKind, Member, Membership, Why};
+use crate::membership::{Change, ChangeCause, ChangeKind, Member, Membership};
 use crate::time::Time;
 
 /// The event name for a membership change.
@@ -78,12 +78,12 @@ impl Announcements {
         let (status, before) = match (change.kind, &change.why) {
             _ if change.node == *me => return,
             // The accusers declare the death at about the same time.
-            (ChangeKind::Died, Why::SuspicionTimeout { accusers, .. }) if change.by == *me => {
+            (ChangeKind::Died, ChangeCause::SuspicionTimeout { accusers, .. }) if change.by == *me => {
                 ("dead", accusers.iter().filter(|accuser| *accuser < me).count())
             }
             // The change may have been announced before this node came back. The extra delay lets it receive those
             // older events first.
-            (ChangeKind::Died, Why::Stopped) => ("stopped", 1 + present_before()),
+            (ChangeKind::Died, ChangeCause::Stopped) => ("stopped", 1 + present_before()),
             (ChangeKind::Left, _) => ("left", 1 + present_before()),
             (ChangeKind::Revived, _) => ("alive", 1 + present_before()),
             _ => return,

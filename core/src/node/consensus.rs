@@ -6,9 +6,9 @@ use core::time::Duration;
 use super::context::Context;
 use super::layout_requests::LayoutRequests;
 use super::reconciler::BATCH_DELAY;
-use super::{Wish, rows};
+use super::{LayoutRequest, rows};
 use crate::id::{NodeId, Token};
-use crate::layout::{Acceptor, Ballot, Decision, Layout, LayoutId, Proposal, Step, Verdict};
+use crate::layout::{Acceptor, Ballot, Layout, LayoutId, PaxosMessage, PaxosPayload, Proposal, Step};
 use crate::limits;
 use crate::message::NodeMessage;
 use crate::planted::planted;
@@ -54,12 +54,12 @@ impl Consensus {
     /// cluster version.
     pub(super) fn proposed(&self) -> Option<&Layout> {
         let attempt = self.attempt.as_ref().map(|attempt| attempt.proposal.wanted());
-        attempt.into_iter().chain(self.acceptor.any_accepted()).max_by_key(|layout| layout.level())
+        attempt.into_iter().chain(self.acceptor.any_accepted()).max_by_key(|layout| layout.cluster_version())
     }
 
     /// Queues an operator's request, and checks it in this step.
-    pub(super) fn request(&mut self, context: &mut Context<impl Storage>, token: Token, wish: Wish) {
-        if self.requests.push(context, token, wish) {
+    pub(super) fn request(&mut self, context: &mut Context<impl Storage>, token: Token, request: LayoutRequest) {
+        if self.requests.push(context, token, request) {
             self.check_at = context.now();
         }
     }
@@ -123,13 +123,13 @@ impl Consensus {
 
     /// Sends the current Paxos request to the other voters that have not responded. Returns it if this node's own vote
     /// is missing too.
-    pub(super) fn send_to_voters(&self, context: &mut Context<impl Storage>) -> Option<Decision> {
+    pub(super) fn send_to_voters(&self, context: &mut Context<impl Storage>) -> Option<PaxosMessage> {
         let proposal = &self.attempt.as_ref()?.proposal;
-        let (request, me) = (proposal.question(), context.me().clone());
-        for node in proposal.silent().filter(|node| **node != me) {
+        let (request, me) = (proposal.request(), context.me().clone());
+        for node in proposal.pending_acceptors().filter(|node| **node != me) {
             context.send(node.clone(), NodeMessage::Decision(request.clone()));
         }
-        proposal.silent().any(|node| *node == me).then_some(request)
+        proposal.pending_acceptors().any(|node| *node == me).then_some(request)
     }
 
     /// Records the round of a ballot from another node. Returns false if it was rejected.
@@ -143,10 +143,10 @@ impl Consensus {
     }
 
     /// Votes on a ballot. Call [`Self::save_vote`] before the response is sent.
-    pub(super) fn vote(&mut self, context: &Context<impl Storage>, request: Decision) -> Option<Decision> {
+    pub(super) fn vote(&mut self, context: &Context<impl Storage>, request: PaxosMessage) -> Option<PaxosMessage> {
         planted!(context.bugs(), TwoContents, self.acceptor = Acceptor::default());
-        let response = self.acceptor.answer(request)?;
-        if response.verdict == Verdict::Accepted {
+        let response = self.acceptor.respond(request)?;
+        if response.verdict == PaxosPayload::Accepted {
             self.accepted_at = context.now();
         }
         Some(response)
@@ -157,10 +157,15 @@ impl Consensus {
     }
 
     /// Counts a vote on this node's proposal, and returns the proposal's next step.
-    pub(super) fn on_vote(&mut self, context: &mut Context<impl Storage>, from: &NodeId, response: Decision) -> Step {
+    pub(super) fn on_vote(
+        &mut self,
+        context: &mut Context<impl Storage>,
+        from: &NodeId,
+        response: PaxosMessage,
+    ) -> Step {
         let now = context.now();
         let Some(attempt) = &mut self.attempt else { return Step::Wait };
-        let step = attempt.proposal.take(from, response);
+        let step = attempt.proposal.on_response(from, response);
         match step {
             Step::Wait => {}
             Step::AskToAccept => attempt.retry_at = now + RETRY_INTERVAL + context.batching,

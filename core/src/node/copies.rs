@@ -16,7 +16,7 @@ use super::rows::{self, IdentityRow, MembersRow};
 use super::{Identity, Output, StartError};
 use crate::id::{Address, ClusterId, ClusterName, NodeId};
 use crate::layout::Layout;
-use crate::membership::{Known, Membership, State};
+use crate::membership::{MemberEntry, Membership, State};
 use crate::message::{Message, NodeMessage};
 use crate::storage::{Batch, Space, Storage};
 
@@ -65,7 +65,7 @@ impl CopyGuard {
             return;
         }
         let me = &membership.me().node;
-        let is_avoided = |known: &Known| {
+        let is_avoided = |known: &MemberEntry| {
             let exclusion = layout.exclusion(&known.member.node).filter(|_| layout.is_owner(me));
             known.last_seen.is_none() && exclusion.is_some_and(|exclusion| exclusion.store == known.member.actor)
         };

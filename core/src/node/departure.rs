@@ -3,7 +3,7 @@
 
 use super::context::Context;
 use crate::event::EventKind;
-use crate::layout::{Farewell, History, Layout};
+use crate::layout::{ExclusionReason, History, Layout};
 use crate::membership::Member;
 use crate::storage::Storage;
 
@@ -41,7 +41,7 @@ impl Departure {
     pub(super) fn on_layout(&mut self, context: &mut Context<impl Storage>, me: &Member, layout: &Layout) {
         self.cleared = 0;
         match exclusion(me, layout) {
-            Some(Farewell::Removed) if self.was_owner && !self.leaving => {
+            Some(ExclusionReason::Removed) if self.was_owner && !self.leaving => {
                 self.leaving = true;
                 context.effects.event_as_cause(|| EventKind::Leaving);
             }
@@ -61,6 +61,6 @@ impl Departure {
 }
 
 /// Returns why the layout excludes this store, or `None` if it does not.
-fn exclusion(me: &Member, layout: &Layout) -> Option<Farewell> {
+fn exclusion(me: &Member, layout: &Layout) -> Option<ExclusionReason> {
     layout.exclusion(&me.node).filter(|exclusion| exclusion.store == me.actor).map(|exclusion| exclusion.why)
 }

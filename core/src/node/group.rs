@@ -4,9 +4,9 @@
 use core::time::Duration;
 
 use super::context::Context;
+use crate::cluster_version::ClusterVersion;
 use crate::id::{ActorId, GroupId, NodeId};
 use crate::layout::{Change, Group, Layout};
-use crate::level::Level;
 use crate::membership::{Member, Membership};
 use crate::planted::planted;
 use crate::sorted::SortedMap;
@@ -76,7 +76,7 @@ impl GroupState {
         membership: &Membership,
         layout: &Layout,
     ) -> Option<Change> {
-        if !context.start.config.strong_keys || layout.level() < Level::STRONG_KEYS {
+        if !context.start.config.strong_keys || layout.cluster_version() < ClusterVersion::STRONG_KEYS {
             return None;
         }
         let now = context.now();
@@ -125,7 +125,7 @@ impl GroupState {
 /// Returns a new group of the preferred owners, or `None` if no owner is up.
 fn new_group(membership: &Membership, layout: &Layout, id: GroupId) -> Option<Group> {
     let is_usable = |node: &NodeId| *node == membership.me().node || membership.live_peers().contains(node);
-    let mut nodes = layout.preferred_seats(is_usable, |_| false);
+    let mut nodes = layout.preferred_voters(is_usable, |_| false);
     if nodes.len() == 4 {
         // A fourth voter tolerates no more failures than three.
         nodes.pop();

@@ -7,14 +7,14 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 
-use crate::broadcast::{Asked, BroadcastError, Heard, QuestionId, RefusedError, Stamp};
+use crate::broadcast::{BroadcastError, EventTimestamp, Notification, QueryId, QueryRequest, RefusedError};
 use crate::causality::ContextSecret;
+use crate::cluster_version::ClusterVersion;
 use crate::config::{ClusterConfig, Config};
 use crate::event::Event;
 use crate::hash::Slice;
 use crate::id::{ActorId, Address, ClusterId, EventName, GroupId, Key, NodeId, Token};
 use crate::layout::{Change, ChangeError, Group, LayoutId, Rings};
-use crate::level::Level;
 use crate::message::{AddressBookEntry, Envelope};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::{Seq, StorageError};
@@ -38,7 +38,7 @@ pub enum Input {
         /// The address at which it was reached, or which it advertises.
         address: Address,
         /// The highest cluster version that its binary supports.
-        level: Level,
+        level: ClusterVersion,
     },
     /// A peer rejects this node's connections.
     Refused {
@@ -70,7 +70,7 @@ pub enum Input {
         /// Echoed in the response.
         token: Token,
         /// The change.
-        wish: Wish,
+        wish: LayoutRequest,
     },
     /// A request to leave the cluster permanently: the node hands off its data, then emits [`Output::Left`]. The
     /// response is [`Output::LayoutChanged`], sent when the handoff begins.
@@ -88,14 +88,14 @@ pub enum Input {
         payload: Bytes,
     },
     /// A request to send a query to members. The response is [`Output::Asked`]; the members' responses arrive as
-    /// [`Heard::Answers`].
+    /// [`Notification::Answers`].
     Ask {
         /// Echoed in the response.
         token: Token,
         /// The query and its target members.
-        asked: Asked,
+        asked: QueryRequest,
     },
-    /// The application's response to a query that it received as [`Heard::Question`]. Confirmed by
+    /// The application's response to a query that it received as [`Notification::Question`]. Confirmed by
     /// [`Output::Answered`].
     Answer {
         /// Echoed in the confirmation.
@@ -103,7 +103,7 @@ pub enum Input {
         /// The node that sent the query.
         asker: NodeId,
         /// The query id.
-        id: QuestionId,
+        id: QueryId,
         /// The response, at most [`crate::limits::EVENT_BYTES_MAX`].
         payload: Bytes,
     },
@@ -143,9 +143,9 @@ pub enum Output {
     /// The minimum cluster versions that binaries must support from now on.
     Level {
         /// Binaries below this version cannot read the store. Record it before the next batch becomes durable.
-        stored: Level,
+        stored: ClusterVersion,
         /// Binaries below this version cannot participate: do not send to them, and drop their messages.
-        needed: Level,
+        needed: ClusterVersion,
     },
     /// Deliver this event to every shard of this process.
     Shards(ShardEvent),
@@ -168,14 +168,14 @@ pub enum Output {
         /// The token of the input.
         token: Token,
         /// The event's Lamport timestamp, which is the same on every node.
-        result: Result<Stamp, TalkError>,
+        result: Result<EventTimestamp, BroadcastSendError>,
     },
     /// The outcome of sending a query.
     Asked {
         /// The token of the input.
         token: Token,
         /// The id under which its responses arrive.
-        result: Result<QuestionId, TalkError>,
+        result: Result<QueryId, BroadcastSendError>,
     },
     /// The outcome of responding to a query. Success does not imply that the querying node was still waiting.
     Answered {
@@ -185,7 +185,7 @@ pub enum Output {
         result: Result<(), BroadcastError>,
     },
     /// An event, a query or the responses to a query, for the application.
-    Heard(Heard),
+    Heard(Notification),
     /// This node has left the cluster permanently. The process should exit.
     Left,
     /// The store failed to persist state that this node must not lose. The process must stop.
@@ -202,8 +202,7 @@ impl From<Event> for Output {
 
 /// An operator's request to change the layout.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(alias = "LayoutRequest")]
-pub enum Wish {
+pub enum LayoutRequest {
     /// Several changes, applied in order, in one version.
     Changes {
         /// The version that the changes were planned for; `None` for the current one.
@@ -237,7 +236,7 @@ pub enum JoinError {
 
 /// The reason why an event or a query was not sent.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum TalkError {
+pub enum BroadcastSendError {
     /// The node has no cluster to send it to.
     #[error("this node is not yet a member of a cluster")]
     NoCluster,
@@ -253,9 +252,9 @@ pub struct ShardEvent(pub(crate) ToShard);
 #[derive(Clone, Debug)]
 pub(crate) enum ToShard {
     /// A new routing snapshot, to be used from now on.
-    Picture(Arc<Picture>),
+    RoutingSnapshot(Arc<RoutingSnapshot>),
     /// This store bootstraps a cluster with this layout, so it lacks no data.
-    Founded(LayoutId),
+    Bootstrapped(LayoutId),
     /// This store joins another cluster, so it may lack data.
     Entered,
     /// This store has a new actor, under which it issues dots from now on. It may lack data. `forgot` is true if it is
@@ -284,7 +283,7 @@ pub(crate) enum FromShard {
     /// A peer uses a different layout than this node, or reads a slice under an older one.
     LayoutDiffers(NodeId),
     /// A peer did not respond in time.
-    NoAnswer(NodeId),
+    NoResponse(NodeId),
     /// This store has become, or ceased to be, a member of the Raft group.
     RaftMembership { is_member: bool },
     /// This node leads the group, and a first entry is committed. `was_open` is true if the group has served clients.
@@ -297,8 +296,7 @@ pub(crate) enum FromShard {
 
 /// The routing snapshot of the shards: immutable, replaced as a whole.
 #[derive(Debug)]
-#[doc(alias = "RoutingSnapshot")]
-pub struct Picture {
+pub struct RoutingSnapshot {
     /// This node.
     pub me: NodeId,
     /// The cluster that it belongs to.

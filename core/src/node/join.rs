@@ -16,7 +16,7 @@ use crate::event::EventKind;
 use crate::id::{Address, ClusterId, NodeId};
 use crate::layout::Layout;
 use crate::limits;
-use crate::membership::{Known, Membership, State};
+use crate::membership::{MemberEntry, Membership, State};
 use crate::message::{JoinRequest, NodeMessage};
 use crate::storage::Storage;
 use crate::time::Time;
@@ -127,10 +127,10 @@ impl Joining {
             return;
         }
         self.isolation_check_due = now + ISOLATION_CHECK_INTERVAL;
-        let is_other = |known: &&Known| known.member.node != *context.me() && known.member.state != State::Left;
+        let is_other = |known: &&MemberEntry| known.member.node != *context.me() && known.member.state != State::Left;
         let others = || membership.members().filter(is_other);
-        let is_heard = |known: &Known| known.last_seen.is_some_and(|at| now.since(at) < SILENCE_MAX);
-        if context.has_cluster() && !others().any(is_heard) {
+        let has_contact = |known: &MemberEntry| known.last_seen.is_some_and(|at| now.since(at) < SILENCE_MAX);
+        if context.has_cluster() && !others().any(has_contact) {
             let addresses = others().map(|known| known.member.address.clone()).collect();
             self.try_seeds(addresses, now);
         }
@@ -199,7 +199,7 @@ impl Joining {
         join: &JoinRequest,
     ) -> bool {
         let address = join.member.address.clone();
-        if let Some(reason) = objection(context, membership, layout, from, join) {
+        if let Some(reason) = rejection_reason(context, membership, layout, from, join) {
             self.reject(context, from, address, reason);
             return false;
         }
@@ -291,7 +291,7 @@ impl Joining {
 }
 
 /// Returns the reason why a node cannot be a member of this cluster, if there is one.
-fn objection(
+fn rejection_reason(
     context: &Context<impl Storage>,
     membership: &Membership,
     layout: &Layout,
@@ -302,7 +302,7 @@ fn objection(
     if *from != newcomer.node {
         return Some(format!("{from} sent a join request for {}", newcomer.node));
     }
-    if let Some(Known { member: holder, .. }) = membership.member(from)
+    if let Some(MemberEntry { member: holder, .. }) = membership.member(from)
         && holder.actor != newcomer.actor
         && holder.address != newcomer.address
         && holder.state.is_present()

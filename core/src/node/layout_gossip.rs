@@ -22,7 +22,7 @@ const COMPARE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The updates to send, and when.
 #[derive(Clone, Debug)]
-pub(super) struct LayoutGossip {
+pub(super) struct LayoutGossipQueue {
     /// True if there is an update to gossip.
     has_update: bool,
     /// Nodes whose layout state is behind this node's. They are updated in the next gossip round: immediate responses
@@ -32,7 +32,7 @@ pub(super) struct LayoutGossip {
     compare_due: Time,
 }
 
-impl LayoutGossip {
+impl LayoutGossipQueue {
     pub(super) const fn new(now: Time) -> Self {
         Self { has_update: false, behind: BTreeSet::new(), gossip_due: now, compare_due: now }
     }
@@ -64,7 +64,7 @@ impl LayoutGossip {
             context.rng.shuffle(&mut others);
             targets.extend(others.into_iter().take(FANOUT));
         }
-        targets.into_iter().for_each(|target| context.send(target, NodeMessage::Layout(history.news())));
+        targets.into_iter().for_each(|target| context.send(target, NodeMessage::Layout(history.gossip())));
     }
 
     /// Runs a gossip round if one is due. Returns true if a comparison is due.

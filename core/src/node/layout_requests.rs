@@ -8,7 +8,7 @@ use super::context::Context;
 use super::peer_stores::PeerStores;
 use super::removal::RemovalCheck;
 use super::versions::Versions;
-use super::{Output, Wish};
+use super::{LayoutRequest, Output};
 use crate::id::{NodeId, Token};
 use crate::layout::{Change, ChangeError, History, Layout, LayoutId};
 use crate::limits;
@@ -25,7 +25,7 @@ const REQUESTS_MAX: usize = 64;
 #[derive(Clone, Debug)]
 struct PendingRequest {
     token: Token,
-    wish: Wish,
+    request: LayoutRequest,
     until: Time,
     /// The layout that was last proposed for it.
     wanted: Option<LayoutId>,
@@ -38,14 +38,14 @@ pub(super) struct LayoutRequests(VecDeque<PendingRequest>);
 
 impl LayoutRequests {
     /// Queues a request. Returns false if it was rejected.
-    pub(super) fn push(&mut self, context: &mut Context<impl Storage>, token: Token, wish: Wish) -> bool {
+    pub(super) fn push(&mut self, context: &mut Context<impl Storage>, token: Token, request: LayoutRequest) -> bool {
         let waiting = self.0.len();
         if waiting >= REQUESTS_MAX {
             respond(context, token, Err(ChangeError::TooManyWaiting { waiting }));
             return false;
         }
         let until = context.now() + REQUEST_TIMEOUT;
-        self.0.push_back(PendingRequest { token, wish, until, wanted: None, check: None });
+        self.0.push_back(PendingRequest { token, request, until, wanted: None, check: None });
         true
     }
 
@@ -90,11 +90,13 @@ impl LayoutRequests {
         loop {
             let request = self.0.front_mut()?;
             // An earlier proposal may still be chosen, so a request that was proposed once is not checked again.
-            let is_checked = request.wanted.is_some() || request.wish == Wish::Revert;
-            let result = layout_for(context, membership, history, stores, versions, &request.wish).and_then(|next| {
-                let is_safe = is_checked || RemovalCheck::run(&mut request.check, context, membership, history, &next)?;
-                Ok(is_safe.then_some(next))
-            });
+            let is_checked = request.wanted.is_some() || request.request == LayoutRequest::Revert;
+            let result =
+                layout_for(context, membership, history, stores, versions, &request.request).and_then(|next| {
+                    let is_safe =
+                        is_checked || RemovalCheck::run(&mut request.check, context, membership, history, &next)?;
+                    Ok(is_safe.then_some(next))
+                });
             match result {
                 Ok(next) => return next.inspect(|next| request.wanted = Some(next.id())),
                 Err(error) => self.respond_to_oldest(context, Err(error)),
@@ -118,21 +120,21 @@ fn layout_for(
     history: &History,
     stores: &PeerStores,
     versions: &Versions,
-    wish: &Wish,
+    request: &LayoutRequest,
 ) -> Result<Layout, ChangeError> {
     let (layout, active, cluster) = (history.layout(), history.active().count(), &context.start.config.cluster);
-    match wish {
+    match request {
         _ if active >= limits::LAYOUTS_ACTIVE_MAX => Err(ChangeError::TooManyActive { active }),
-        Wish::Changes { base: Some(planned), .. } if *planned != layout.version() => {
+        LayoutRequest::Changes { base: Some(planned), .. } if *planned != layout.version() => {
             Err(ChangeError::Stale { planned: *planned, current: layout.version() })
         }
-        Wish::Changes { changes, .. } | Wish::Force { changes } => {
+        LayoutRequest::Changes { changes, .. } | LayoutRequest::Force { changes } => {
             versions.check_raise(context, membership, history, changes)?;
             // The changes must also be valid on their own.
             layout.with(changes, cluster)?;
             layout.with(&stores.with_readmissions(membership, layout, changes), cluster)
         }
-        Wish::Revert => layout.reverted_to(history.revertible().ok_or(ChangeError::NothingToRevert)?, cluster),
+        LayoutRequest::Revert => layout.reverted_to(history.revertible().ok_or(ChangeError::NothingToRevert)?, cluster),
     }
 }
 

@@ -8,12 +8,12 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::context::Context;
-use super::layout_gossip::LayoutGossip;
+use super::layout_gossip::LayoutGossipQueue;
 use super::rows;
 use crate::event::EventKind;
 use crate::hash::{Position, SLICES, Slice};
 use crate::id::{ActorId, Key, NodeId};
-use crate::layout::{History, Layout, LayoutId, Learned, News, NewsDigest, Rings, Role, bit};
+use crate::layout::{History, Layout, LayoutGossip, LayoutGossipDigest, LayoutId, MergeOutcome, Rings, Role, bit};
 use crate::membership::{Membership, State};
 use crate::message::NodeMessage;
 use crate::planted::planted;
@@ -41,7 +41,7 @@ pub(super) struct Layouts {
     objects_pulled: u64,
     /// The last corrupt key that a pull encountered, and the node that holds it.
     waits_for: Option<(Key, NodeId)>,
-    gossip: LayoutGossip,
+    gossip: LayoutGossipQueue,
     /// The earliest time at which the owners' progress is evaluated again, and whether it has changed since.
     evaluate_at: Time,
     needs_evaluation: bool,
@@ -51,7 +51,7 @@ pub(super) struct Layouts {
 
 impl Layouts {
     pub(super) fn new(history: History, now: Time) -> Self {
-        let (rings, gossip) = (history.rings(), LayoutGossip::new(now));
+        let (rings, gossip) = (history.rings(), LayoutGossipQueue::new(now));
         Self {
             history,
             rings,
@@ -104,8 +104,8 @@ impl Layouts {
     }
 
     /// Merges another node's layout state.
-    pub(super) fn learn(&mut self, context: &Context<impl Storage>, news: &News) -> Learned {
-        let learned = self.history.learn(news, &context.start.config.cluster);
+    pub(super) fn learn(&mut self, context: &Context<impl Storage>, gossip: &LayoutGossip) -> MergeOutcome {
+        let learned = self.history.learn(gossip, &context.start.config.cluster);
         if learned.changed {
             self.gossip.note_update();
         }
@@ -256,17 +256,17 @@ impl Layouts {
         self.needs_evaluation && self.evaluate_at <= now
     }
 
-    pub(super) fn on_digest(&self, context: &mut Context<impl Storage>, from: NodeId, theirs: &NewsDigest) {
+    pub(super) fn on_digest(&self, context: &mut Context<impl Storage>, from: NodeId, theirs: &LayoutGossipDigest) {
         if *theirs != self.history.digest() {
-            context.send(from, NodeMessage::Layout(self.history.news()));
+            context.send(from, NodeMessage::Layout(self.history.gossip()));
         }
     }
 
     /// Schedules an update for a node if the state that it sent differs from this node's.
-    pub(super) fn update_if_behind(&mut self, context: &Context<impl Storage>, node: NodeId, theirs: &News) {
+    pub(super) fn update_if_behind(&mut self, context: &Context<impl Storage>, node: NodeId, theirs: &LayoutGossip) {
         // In a large cluster some progress report always differs, and responding to those would multiply the gossip.
         let is_worthwhile = context.batching.is_zero() || !self.history.active().eq(&theirs.chain);
-        if is_worthwhile && !self.history.tells(theirs) {
+        if is_worthwhile && !self.history.equals_gossip(theirs) {
             self.gossip.note_behind(node);
         }
     }
@@ -274,7 +274,7 @@ impl Layouts {
     pub(super) fn send_to_owners(&self, context: &mut Context<impl Storage>, membership: &Membership) {
         for node in membership.live_peers() {
             if self.history.active().any(|layout| layout.is_owner(&node)) {
-                context.send(node, NodeMessage::Layout(self.history.news()));
+                context.send(node, NodeMessage::Layout(self.history.gossip()));
             }
         }
     }

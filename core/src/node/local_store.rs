@@ -36,10 +36,10 @@ use super::context::Context;
 use super::rows::{self, Rows, StoreRow};
 use crate::event::EventKind;
 use crate::id::{ActorId, NodeId};
-use crate::layout::{History, Layout, NewsDigest};
+use crate::layout::{History, Layout, LayoutGossipDigest};
 use crate::limits;
 use crate::membership::{self, Member, Membership};
-use crate::message::{LifeVerdict, NodeMessage};
+use crate::message::{IdentityVerdict, NodeMessage};
 use crate::planted::planted;
 use crate::sorted::SortedSet;
 use crate::storage::{Batch, Seq, Space, Storage};
@@ -182,7 +182,7 @@ impl LocalStore {
             if !self.check.confirmed && !self.check.has_layout {
                 // A digest that differs from theirs makes them send the layout.
                 let digest = history.digest();
-                let request = NodeMessage::LayoutDigest(NewsDigest { hash: !digest.hash, ..digest });
+                let request = NodeMessage::LayoutDigest(LayoutGossipDigest { hash: !digest.hash, ..digest });
                 send_to_a_few(context, silent.clone(), &request);
             }
             silent.retain(|node| !self.check.responded.contains(node));
@@ -275,11 +275,11 @@ impl LocalStore {
         membership: &Membership,
         history: &History,
         from: NodeId,
-        verdict: LifeVerdict,
+        verdict: IdentityVerdict,
     ) -> Option<NewActor> {
-        planted!(context.bugs(), TrustOldCopy, verdict = LifeVerdict::Confirmed);
+        planted!(context.bugs(), TrustOldCopy, verdict = IdentityVerdict::Confirmed);
         match verdict {
-            LifeVerdict::Stale { boot } => {
+            IdentityVerdict::Stale { boot } => {
                 let forgot = match self.check.origin {
                     ActorOrigin::Unproven => true,
                     ActorOrigin::Returned => false,
@@ -291,7 +291,7 @@ impl LocalStore {
                 self.boot = self.boot.max(boot);
                 Some(self.renew(context.now(), forgot, former, &reason))
             }
-            LifeVerdict::Confirmed => {
+            IdentityVerdict::Confirmed => {
                 self.check.responded.insert(from);
                 self.finish_check(context, membership, history)
             }

@@ -52,8 +52,10 @@ use self::copies::CopyGuard;
 pub use self::copies::fork;
 use self::departure::Departure;
 use self::group::GroupState;
+pub use self::interface::{
+    BroadcastSendError, Input, JoinError, LayoutRequest, NodeEvent, Output, RoutingSnapshot, ShardEvent, Start,
+};
 pub(crate) use self::interface::{FromShard, Identity, ToShard};
-pub use self::interface::{Input, JoinError, NodeEvent, Output, Picture, ShardEvent, Start, TalkError, Wish};
 use self::join::Joining;
 use self::layouts::Layouts;
 use self::local_store::LocalStore;
@@ -63,11 +65,13 @@ use self::routing::Routing;
 pub(crate) use self::rows::Renewal;
 pub use self::rows::StartError;
 #[cfg(feature = "sim")]
-pub(crate) use self::rows::level_of_rows;
+pub(crate) use self::rows::version_required_by_rows;
 use self::saved_members::SavedMembers;
 use self::seeds::Seeds;
 use self::user_events::UserEvents;
 use self::versions::Versions;
+#[doc(hidden)]
+pub use crate::aliases::node::*;
 use crate::broadcast::Broadcast;
 use crate::effects::Outputs;
 use crate::layout::{History, Layout};
@@ -155,7 +159,7 @@ impl<S: Storage> Node<S> {
         self.on_input(input);
         self.context.effects.clear_cause();
         self.on_time();
-        self.report_level();
+        self.report_cluster_version();
         if self.local_store.is_confirmed() {
             self.routing.publish(&mut self.context, &self.membership, &self.layouts, &self.peer_stores);
         }

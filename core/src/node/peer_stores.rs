@@ -9,7 +9,7 @@ use super::store_identities::{StoreIdentities, StoreIdentity};
 use crate::id::{ActorId, NodeId};
 use crate::layout::{Change, Layout};
 use crate::membership::{Member, Membership, State};
-use crate::message::{LifeVerdict, NodeMessage};
+use crate::message::{IdentityVerdict, NodeMessage};
 use crate::sorted::SortedMap;
 use crate::storage::{Batch, Space, Storage};
 
@@ -82,7 +82,7 @@ impl PeerStores {
         let before = self.by_node.get(&from).cloned().unwrap_or_default();
         let mut known = before.clone();
         let verdict = known.check(reported);
-        let is_new = before.latest().is_some() && !before.knows(actor) && verdict == LifeVerdict::Confirmed;
+        let is_new = before.latest().is_some() && !before.knows(actor) && verdict == IdentityVerdict::Confirmed;
         let is_listed = membership.member(&from).is_some_and(|listed| listed.member.actor == actor);
         if !is_listed && (is_new || self.is_only_named(layout, &from, actor)) {
             // Only the member list gives the order of a node's actors: it may still deliver an earlier one, or this

@@ -9,7 +9,7 @@ use super::context::Context;
 use super::peer_stores::PeerStores;
 use super::removal::other_owners;
 use crate::id::NodeId;
-use crate::layout::{Change, Exclusion, Farewell, History, Layout, Role};
+use crate::layout::{Change, Exclusion, ExclusionReason, History, Layout, Role};
 use crate::limits;
 use crate::membership::{Member, Membership, State};
 use crate::sorted::SortedMap;
@@ -73,7 +73,7 @@ impl Reconciler {
         // all its data.
         let has_left = |node: &NodeId, role: &Role| membership.has_left(node, role.store);
         let gone = layout.roles().filter(|(node, role)| has_left(node, role));
-        changes.extend(gone.map(|(node, _)| remove(node, Farewell::Removed)));
+        changes.extend(gone.map(|(node, _)| remove(node, ExclusionReason::Removed)));
         if let Some(evict_after) = config.evict_after.filter(|_| self.can_evict_dead(context, membership)) {
             let now = context.now();
             let dead = self.dead_since.iter().filter(|(_, since)| now.since(**since) >= evict_after);
@@ -81,7 +81,7 @@ impl Reconciler {
             // With fewer owners than replicas, no node could take over the dead owner's data.
             let spare = layout.len().saturating_sub(usize::from(config.cluster.replication.n.get()));
             let owners = dead.filter(|(node, _)| waits(node)).take(spare);
-            changes.extend(owners.map(|(node, _)| remove(node, Farewell::Evicted)));
+            changes.extend(owners.map(|(node, _)| remove(node, ExclusionReason::Evicted)));
         }
         changes
     }

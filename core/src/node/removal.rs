@@ -5,7 +5,7 @@ use core::time::Duration;
 
 use super::context::Context;
 use crate::id::NodeId;
-use crate::layout::{ChangeError, History, Layout, Outlook};
+use crate::layout::{ChangeError, History, Layout, LayoutSnapshot};
 use crate::membership::{Membership, State};
 use crate::planted::planted;
 use crate::sorted::SortedSet;
@@ -50,19 +50,27 @@ impl RemovalCheck {
         if is_first && !outstanding.is_empty() {
             return Ok(false);
         }
-        let mut outlook = outlook(context, membership, history);
-        outlook.down.extend(outstanding.iter().filter(|node| !outlook.left.contains(*node)).cloned());
-        let nodes = outlook.blockers_of(next);
+        let mut layout_snapshot = layout_snapshot(context, membership, history);
+        layout_snapshot.down.extend(outstanding.iter().filter(|node| !layout_snapshot.left.contains(*node)).cloned());
+        let nodes = layout_snapshot.blockers_of(next);
         if nodes.is_empty() || now < *until {
             return Ok(nodes.is_empty());
         }
-        Err(ChangeError::Blocked { nodes, remedy: outlook.remedy(), has_majority: outlook.has_majority() })
+        Err(ChangeError::Blocked {
+            nodes,
+            remedy: layout_snapshot.remedy(),
+            has_majority: layout_snapshot.has_majority(),
+        })
     }
 }
 
 /// Returns a snapshot for working out which nodes a layout change is waiting for.
-pub(super) fn outlook(context: &Context<impl Storage>, membership: &Membership, history: &History) -> Outlook {
-    Outlook {
+pub(super) fn layout_snapshot(
+    context: &Context<impl Storage>,
+    membership: &Membership,
+    history: &History,
+) -> LayoutSnapshot {
+    LayoutSnapshot {
         history: history.clone(),
         cluster: context.start.config.cluster.clone(),
         down: other_owners(membership, history, |state| state == State::Dead),

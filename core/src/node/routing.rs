@@ -6,7 +6,7 @@ use alloc::sync::Arc;
 use super::context::Context;
 use super::layouts::Layouts;
 use super::peer_stores::PeerStores;
-use super::{Picture, ToShard};
+use super::{RoutingSnapshot, ToShard};
 use crate::causality::ContextSecret;
 use crate::hash::StableHasher;
 use crate::id::{ActorId, NodeId};
@@ -54,7 +54,7 @@ impl Routing {
         if self.published.replace(content) == Some(content) {
             return;
         }
-        let picture = Picture {
+        let routing = RoutingSnapshot {
             me: context.me().clone(),
             cluster: identity.cluster,
             secret: ContextSecret::new(identity.secret),
@@ -64,6 +64,6 @@ impl Routing {
             left,
             issuers,
         };
-        context.notify_shards(ToShard::Picture(Arc::new(picture)));
+        context.notify_shards(ToShard::RoutingSnapshot(Arc::new(routing)));
     }
 }

@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 
 use super::store_identities::StoreIdentities;
 use super::{Identity, Start};
+use crate::cluster_version::ClusterVersion;
 use crate::config::ClusterConfig;
 use crate::id::{ActorId, NodeId};
 use crate::layout::{Acceptor, History, HistoryRow};
-use crate::level::Level;
 use crate::membership::{INCARNATION_MAX, Member};
 use crate::rng::Rng;
 use crate::sorted::SortedMap;
@@ -194,11 +194,12 @@ pub(super) fn read<S: Storage, T: DeserializeOwned>(
 
 /// Returns the cluster version that a binary must support to read the control plane's rows.
 #[cfg(feature = "sim")]
-pub(crate) fn level_of_rows<S: Storage>(storage: &S) -> Level {
+pub(crate) fn version_required_by_rows<S: Storage>(storage: &S) -> ClusterVersion {
     let layouts = read::<S, HistoryRow>(storage, LAYOUT, "node/layout").ok().flatten();
     let acceptor = read::<S, Acceptor>(storage, ACCEPTOR, "node/acceptor").ok().flatten();
-    let levels = [layouts.as_ref().map(wire::level_of), acceptor.as_ref().map(wire::level_of)];
-    levels.into_iter().flatten().fold(Level::FIRST, Level::max)
+    let cluster_versions =
+        [layouts.as_ref().map(wire::required_version), acceptor.as_ref().map(wire::required_version)];
+    cluster_versions.into_iter().flatten().fold(ClusterVersion::FIRST, ClusterVersion::max)
 }
 
 pub(super) fn encode(row: &impl Serialize) -> Vec<u8> {
@@ -222,7 +223,8 @@ impl Renewal {
         let IdentityRow { config, .. } = read(storage, IDENTITY, "node/identity").ok()??;
         let history = History::from_row(read(storage, LAYOUT, "node/layout").ok()??, &store.node, &config)?;
         let other_owners = history.layout().owners().filter(|owner| **owner != store.node).count();
-        let keeps_votes = !has_lost_votes && store.boot > 0 && history.layout().level() >= Level::RECOVERY;
+        let keeps_votes =
+            !has_lost_votes && store.boot > 0 && history.layout().cluster_version() >= ClusterVersion::RECOVERY;
         let mut batch = Batch::default();
         batch.put(Space::Meta, SALVAGED, Vec::new());
         if !keeps_votes {

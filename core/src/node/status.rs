@@ -8,10 +8,10 @@ use alloc::vec::Vec;
 use super::{Node, layout_requests, removal};
 use crate::broadcast::UserEvent;
 use crate::causality::ContextSecret;
+use crate::cluster_version::ClusterVersion;
 use crate::config::ClusterConfig;
 use crate::id::{ActorId, Address, ClusterId, NodeId};
-use crate::layout::{Active, Change, ChangeError, Layout, Outlook, Plan, Progress, Rings};
-use crate::level::Level;
+use crate::layout::{Active, Change, ChangeError, Layout, LayoutSnapshot, Plan, Progress, Rings};
 use crate::membership::{Member, Membership, State};
 use crate::storage::Storage;
 
@@ -72,22 +72,20 @@ impl<S: Storage> Node<S> {
 
     /// Returns the cluster version.
     #[must_use]
-    #[doc(alias = "cluster_version")]
-    pub fn level(&self) -> Level {
-        self.layouts.newest().level()
+    pub fn cluster_version(&self) -> ClusterVersion {
+        self.layouts.newest().cluster_version()
     }
 
     /// Returns the highest cluster version that a node's binary supports, if known.
     #[must_use]
-    #[doc(alias = "supported_version")]
-    pub fn speaks(&self, node: &NodeId) -> Option<Level> {
+    pub fn max_cluster_version(&self, node: &NodeId) -> Option<ClusterVersion> {
         self.versions.supported_by(&self.context, node)
     }
 
-    /// Returns the owners and present members that do not support `level`, or whose version is unknown.
+    /// Returns the owners and present members that do not support `cluster_version`, or whose version is unknown.
     #[must_use]
-    pub fn unable(&self, level: Level) -> Vec<NodeId> {
-        self.versions.unable(&self.context, &self.membership, self.layouts.history(), level)
+    pub fn unable(&self, cluster_version: ClusterVersion) -> Vec<NodeId> {
+        self.versions.unable(&self.context, &self.membership, self.layouts.history(), cluster_version)
     }
 
     /// Returns the remembered events in ascending timestamp order.
@@ -97,8 +95,8 @@ impl<S: Storage> Node<S> {
 
     /// Returns a snapshot for working out which nodes a layout change is waiting for.
     #[must_use]
-    pub fn outlook(&self) -> Outlook {
-        removal::outlook(&self.context, &self.membership, self.layouts.history())
+    pub fn layout_snapshot(&self) -> LayoutSnapshot {
+        removal::layout_snapshot(&self.context, &self.membership, self.layouts.history())
     }
 
     /// Returns the number of slices, out of 64, that are fully handed off. `None` unless this node is leaving.

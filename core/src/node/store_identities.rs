@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use crate::id::ActorId;
-use crate::message::LifeVerdict;
+use crate::message::IdentityVerdict;
 
 /// The maximum number of actors remembered per node.
 const ACTORS_REMEMBERED: usize = 8;
@@ -86,9 +86,9 @@ impl StoreIdentities {
     }
 
     /// Checks a reported store identity. If it is confirmed, records its boot number and tick.
-    pub(super) fn check(&mut self, reported: StoreIdentity) -> LifeVerdict {
+    pub(super) fn check(&mut self, reported: StoreIdentity) -> IdentityVerdict {
         let newest = self.newest_boot();
-        let stale = LifeVerdict::Stale { boot: newest.unwrap_or(0) };
+        let stale = IdentityVerdict::Stale { boot: newest.unwrap_or(0) };
         let Some(place) = self.0.iter().position(|identity| identity.actor == reported.actor) else {
             // An unknown actor is new if its store was just created, or minted it with the next boot number. With an
             // older boot number, it is an actor that this node has forgotten.
@@ -96,7 +96,7 @@ impl StoreIdentities {
                 return stale;
             }
             self.push(reported);
-            return LifeVerdict::Confirmed;
+            return IdentityVerdict::Confirmed;
         };
         if place + 1 < self.0.len() {
             // The node has had another store or actor since.
@@ -105,14 +105,14 @@ impl StoreIdentities {
         let identity = &mut self.0[place];
         if identity.boot == reported.boot && identity.nonce == reported.nonce {
             identity.tick = identity.tick.max(reported.tick);
-            return LifeVerdict::Confirmed;
+            return IdentityVerdict::Confirmed;
         }
         let seen_twice = identity.boot == reported.boot && identity.nonce.is_some();
         if reported.boot < identity.boot || seen_twice || reported.tick < identity.tick {
             return stale;
         }
         *identity = reported;
-        LifeVerdict::Confirmed
+        IdentityVerdict::Confirmed
     }
 
     fn push(&mut self, identity: StoreIdentity) {
@@ -139,7 +139,7 @@ mod tests {
     #[test]
     fn stale_copies_and_clones_are_detected_but_restarts_are_not() {
         let past = |known: &[StoreIdentity]| StoreIdentities(known.to_vec());
-        let heard = |actor, boot, tick| StoreIdentity { nonce: None, ..identity(actor, boot, 0, tick) };
+        let gossiped = |actor, boot, tick| StoreIdentity { nonce: None, ..identity(actor, boot, 0, tick) };
         let first = identity(1, 5, 1, 3);
         let (renewed, emptied) = (identity(2, 6, 2, 0), identity(2, 1, 2, 0));
         for (name, mut known, reported, stale) in [
@@ -148,13 +148,13 @@ mod tests {
             ("a late message", past(&[first]), identity(1, 5, 1, 2), None),
             ("a restart", past(&[first]), identity(1, 6, 2, 3), None),
             ("a restart with an unreported last tick", past(&[first]), identity(1, 6, 2, 4), None),
-            ("a restart that gossip ran ahead of", past(&[heard(1, 6, 3)]), identity(1, 6, 2, 3), None),
+            ("a restart that gossip ran ahead of", past(&[gossiped(1, 6, 3)]), identity(1, 6, 2, 3), None),
             ("an emptied store", past(&[first]), identity(2, 1, 2, 0), None),
             ("a store that had to take a new actor", past(&[first]), identity(2, 6, 2, 1), None),
             ("a clone", past(&[first]), identity(1, 5, 2, 3), Some(5)),
             ("a copy from an earlier boot", past(&[first]), identity(1, 4, 2, 1), Some(5)),
             ("a copy from the last boot", past(&[first]), identity(1, 6, 2, 2), Some(5)),
-            ("such a copy after gossip", past(&[heard(1, 6, 3)]), identity(1, 6, 2, 2), Some(6)),
+            ("such a copy after gossip", past(&[gossiped(1, 6, 3)]), identity(1, 6, 2, 2), Some(6)),
             ("a copy from before a new actor", past(&[first, renewed]), identity(1, 7, 3, 3), Some(6)),
             ("a copy from before the store was emptied", past(&[first, emptied]), identity(1, 6, 3, 3), Some(5)),
             ("a copy with a forgotten actor", past(&[renewed]), identity(1, 3, 3, 0), Some(6)),
@@ -162,13 +162,13 @@ mod tests {
             let before = known.clone();
             match stale {
                 None => {
-                    assert_eq!(known.check(reported), LifeVerdict::Confirmed, "{name}");
-                    assert_eq!(known.check(reported), LifeVerdict::Confirmed, "{name}, retried");
+                    assert_eq!(known.check(reported), IdentityVerdict::Confirmed, "{name}");
+                    assert_eq!(known.check(reported), IdentityVerdict::Confirmed, "{name}, retried");
                     let other = StoreIdentity { nonce: Some(77), ..reported };
-                    assert!(matches!(known.check(other), LifeVerdict::Stale { .. }), "{name}, then a clone of it");
+                    assert!(matches!(known.check(other), IdentityVerdict::Stale { .. }), "{name}, then a clone of it");
                 }
                 Some(boot) => {
-                    assert_eq!(known.check(reported), LifeVerdict::Stale { boot }, "{name}");
+                    assert_eq!(known.check(reported), IdentityVerdict::Stale { boot }, "{name}");
                     assert_eq!(known, before, "{name}: a stale identity is not recorded");
                 }
             }
@@ -178,12 +178,12 @@ mod tests {
     #[test]
     fn the_order_of_stores_does_not_depend_on_the_order_of_updates() {
         let (old, new, other) = (ActorId(1), ActorId(2), ActorId(3));
-        for heard in [&[][..], &[old], &[new], &[old, new], &[new, other]] {
+        for reported in [&[][..], &[old], &[new], &[old, new], &[new, other]] {
             let mut known = StoreIdentities::default();
-            heard.iter().for_each(|actor| _ = known.record(*actor, 1));
+            reported.iter().for_each(|actor| _ = known.record(*actor, 1));
             known.note_order(old, new);
-            assert!(known.is_before(old, new) && !known.is_before(new, old), "{heard:?}");
-            assert!(!known.note_order(old, new), "{heard:?}");
+            assert!(known.is_before(old, new) && !known.is_before(new, old), "{reported:?}");
+            assert!(!known.note_order(old, new), "{reported:?}");
             assert!(!known.is_before(old, ActorId(9)));
         }
     }
@@ -191,11 +191,11 @@ mod tests {
     #[test]
     fn remembered_actors_are_bounded_and_include_the_newest_boot() {
         let mut known = StoreIdentities::default();
-        assert_eq!(known.check(identity(1, 100, 1, 0)), LifeVerdict::Confirmed);
+        assert_eq!(known.check(identity(1, 100, 1, 0)), IdentityVerdict::Confirmed);
         for actor in 2..50 {
-            assert_eq!(known.check(identity(actor, 1, 1, 0)), LifeVerdict::Confirmed);
+            assert_eq!(known.check(identity(actor, 1, 1, 0)), IdentityVerdict::Confirmed);
             assert!(known.0.len() <= ACTORS_REMEMBERED);
         }
-        assert_eq!(known.check(identity(60, 99, 1, 0)), LifeVerdict::Stale { boot: 100 });
+        assert_eq!(known.check(identity(60, 99, 1, 0)), IdentityVerdict::Stale { boot: 100 });
     }
 }

@@ -6,8 +6,8 @@ use bytes::Bytes;
 
 use super::announce::Announcements;
 use super::context::Context;
-use super::{Output, TalkError};
-use crate::broadcast::{self, Asked, Broadcast, BroadcastMessage, QuestionId, UserEvent};
+use super::{BroadcastSendError, Output};
+use crate::broadcast::{self, Broadcast, BroadcastMessage, QueryId, QueryRequest, UserEvent};
 use crate::id::{EventName, NodeId, Token};
 use crate::membership::Membership;
 use crate::message::NodeMessage;
@@ -61,7 +61,7 @@ impl UserEvents {
     ) {
         let mut effects = broadcast::Effects::default();
         let result = match context.cluster() {
-            None => Err(TalkError::NoCluster),
+            None => Err(BroadcastSendError::NoCluster),
             Some(_) => self.broadcast.fire(context.now(), name, payload, membership, &mut effects).map_err(Into::into),
         };
         context.effects.push(Output::Fired { token, result });
@@ -74,12 +74,12 @@ impl UserEvents {
         context: &mut Context<impl Storage>,
         membership: &Membership,
         token: Token,
-        query: Asked,
+        query: QueryRequest,
     ) {
         let mut effects = broadcast::Effects::default();
         let result = match context.cluster() {
-            None => Err(TalkError::NoCluster),
-            Some(_) => self.broadcast.ask(context.now(), query, membership, &mut effects).map_err(Into::into),
+            None => Err(BroadcastSendError::NoCluster),
+            Some(_) => self.broadcast.send_query(context.now(), query, membership, &mut effects).map_err(Into::into),
         };
         // Emit this first, because responses may follow immediately.
         context.effects.push(Output::Asked { token, result });
@@ -91,12 +91,12 @@ impl UserEvents {
         &mut self,
         context: &mut Context<impl Storage>,
         token: Token,
-        asker: &NodeId,
-        id: QuestionId,
+        requester: &NodeId,
+        id: QueryId,
         payload: Bytes,
     ) {
         let mut effects = broadcast::Effects::default();
-        let result = self.broadcast.answer(context.now(), asker, id, payload, &mut effects);
+        let result = self.broadcast.respond(context.now(), requester, id, payload, &mut effects);
         context.effects.push(Output::Answered { token, result });
         execute(context, effects);
     }
@@ -120,5 +120,5 @@ impl UserEvents {
 
 fn execute(context: &mut Context<impl Storage>, effects: broadcast::Effects) {
     effects.sends.into_iter().for_each(|(to, message)| context.send(to, NodeMessage::Broadcast(message)));
-    effects.heard.into_iter().for_each(|heard| context.effects.push(Output::Heard(heard)));
+    effects.heard.into_iter().for_each(|notification| context.effects.push(Output::Heard(notification)));
 }

@@ -6,9 +6,9 @@ use alloc::vec::Vec;
 
 use super::Output;
 use super::context::Context;
+use crate::cluster_version::ClusterVersion;
 use crate::id::{Address, NodeId};
 use crate::layout::{Change, ChangeError, History, Layout};
-use crate::level::Level;
 use crate::limits;
 use crate::membership::Membership;
 use crate::planted::planted;
@@ -24,17 +24,17 @@ pub(super) struct Versions {
     /// The time since which all binaries have supported this binary's version.
     supported_since: Option<Time>,
     /// The versions last reported to the runtime: for the store, and for peers.
-    reported: Option<(Level, Level)>,
+    reported: Option<(ClusterVersion, ClusterVersion)>,
 }
 
 /// The binary of another node.
 #[derive(Clone, Debug)]
 struct Binary {
-    level: Level,
+    cluster_version: ClusterVersion,
     /// The address at which the node was reached, or which it advertised.
     address: Address,
     /// The time of its last report.
-    heard_at: Time,
+    reported_at: Time,
 }
 
 impl Versions {
@@ -43,24 +43,25 @@ impl Versions {
     }
 
     /// Returns the highest cluster version that a node's binary supports, if known.
-    pub(super) fn supported_by(&self, context: &Context<impl Storage>, node: &NodeId) -> Option<Level> {
+    pub(super) fn supported_by(&self, context: &Context<impl Storage>, node: &NodeId) -> Option<ClusterVersion> {
         if node == context.me() {
             Some(context.start.config.speaks)
         } else {
-            self.binaries.get(node).map(|binary| binary.level)
+            self.binaries.get(node).map(|binary| binary.cluster_version)
         }
     }
 
-    /// Returns the participants that do not support `level`, or whose version is unknown.
+    /// Returns the participants that do not support `cluster_version`, or whose version is unknown.
     pub(super) fn unable(
         &self,
         context: &Context<impl Storage>,
         membership: &Membership,
         history: &History,
-        level: Level,
+        cluster_version: ClusterVersion,
     ) -> Vec<NodeId> {
         planted!(context.bugs(), RaiseUnasked, return Vec::new());
-        let is_unable = |node: &&NodeId| self.supported_by(context, node).is_none_or(|supported| supported < level);
+        let is_unable =
+            |node: &&NodeId| self.supported_by(context, node).is_none_or(|supported| supported < cluster_version);
         participants(membership, history).into_iter().filter(is_unable).cloned().collect()
     }
 
@@ -72,20 +73,20 @@ impl Versions {
         history: &History,
         node: NodeId,
         address: Address,
-        level: Level,
+        cluster_version: ClusterVersion,
     ) {
         // Nodes report their version before they are members, so the map needs its own limit.
         if self.binaries.len() >= limits::MEMBERS_MAX && !self.binaries.contains_key(&node) {
             self.evict_outsiders(&participants(membership, history));
         }
-        self.binaries.insert(node, Binary { level, address, heard_at: now });
+        self.binaries.insert(node, Binary { cluster_version, address, reported_at: now });
     }
 
     /// Evicts the older half of the non-participants, to make room for new members.
     fn evict_outsiders(&mut self, participants: &SortedSet<&NodeId>) {
         let binaries = self.binaries.iter().filter(|(node, _)| !participants.contains(node));
         let mut outsiders: Vec<(Time, NodeId)> =
-            binaries.map(|(node, binary)| (binary.heard_at, node.clone())).collect();
+            binaries.map(|(node, binary)| (binary.reported_at, node.clone())).collect();
         outsiders.sort_unstable();
         outsiders.truncate(outsiders.len().div_ceil(2));
         let forgotten: SortedSet<NodeId> = outsiders.into_iter().map(|(_, node)| node).collect();
@@ -100,10 +101,12 @@ impl Versions {
         history: &History,
         changes: &[Change],
     ) -> Result<(), ChangeError> {
-        let wanted = |change: &Change| if let Change::Raise { level } = change { Some(*level) } else { None };
-        let Some(level) = changes.iter().filter_map(wanted).max() else { return Ok(()) };
-        let nodes = self.unable(context, membership, history, level);
-        if nodes.is_empty() { Ok(()) } else { Err(ChangeError::NotUpgraded { level, nodes }) }
+        let wanted = |change: &Change| {
+            if let Change::Raise { level: cluster_version } = change { Some(*cluster_version) } else { None }
+        };
+        let Some(cluster_version) = changes.iter().filter_map(wanted).max() else { return Ok(()) };
+        let nodes = self.unable(context, membership, history, cluster_version);
+        if nodes.is_empty() { Ok(()) } else { Err(ChangeError::NotUpgraded { level: cluster_version, nodes }) }
     }
 
     /// Returns the change to the newest cluster version, once all nodes have supported it for long enough. Until then
@@ -114,14 +117,16 @@ impl Versions {
         membership: &Membership,
         history: &History,
     ) -> Option<Change> {
-        let (now, level) = (context.now(), context.start.config.speaks);
+        let (now, cluster_version) = (context.now(), context.start.config.speaks);
         let raise_after = context.start.config.raise_after?;
-        if history.layout().level() >= level || !self.unable(context, membership, history, level).is_empty() {
+        if history.layout().cluster_version() >= cluster_version
+            || !self.unable(context, membership, history, cluster_version).is_empty()
+        {
             self.supported_since = None;
             return None;
         }
         let since = *self.supported_since.get_or_insert(now);
-        (now.since(since) >= raise_after).then_some(Change::Raise { level })
+        (now.since(since) >= raise_after).then_some(Change::Raise { level: cluster_version })
     }
 
     /// Reports to the runtime the cluster versions that this store and this cluster require, if they have changed.
@@ -132,11 +137,11 @@ impl Versions {
         proposed: Option<&Layout>,
         is_established: bool,
     ) {
-        let proposed = proposed.map_or(Level::FIRST, Layout::level);
-        let stored = history.active().map(Layout::level).fold(proposed, Level::max);
+        let proposed = proposed.map_or(ClusterVersion::FIRST, Layout::cluster_version);
+        let stored = history.active().map(Layout::cluster_version).fold(proposed, ClusterVersion::max);
         // A node with nothing to lose may join a cluster of older releases.
-        let needed = if is_established { stored } else { Level::FIRST };
-        planted!(context.bugs(), RaiseUnasked, needed = Level::FIRST);
+        let needed = if is_established { stored } else { ClusterVersion::FIRST };
+        planted!(context.bugs(), RaiseUnasked, needed = ClusterVersion::FIRST);
         if self.reported.replace((stored, needed)) != Some((stored, needed)) {
             context.effects.push(Output::Level { stored, needed });
         }

@@ -3,8 +3,10 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::{ELECTION_TIMEOUT, HEARTBEAT_INTERVAL, Message, Raft, RequestVote, Role, Stage, Term, Vote};
-use crate::id::SeatId;
+use super::{
+    ELECTION_TIMEOUT, ElectionStage, HEARTBEAT_INTERVAL, Message, Raft, RequestVote, RequestVoteResponse, Role, Term,
+};
+use crate::id::RaftMemberId;
 use crate::planted::planted;
 use crate::sorted::SortedSet;
 use crate::time::Time;
@@ -12,13 +14,13 @@ use crate::time::Time;
 /// The state of a candidate.
 #[derive(Clone, Debug)]
 pub(super) struct Candidacy {
-    stage: Stage,
-    votes: SortedSet<SeatId>,
+    stage: ElectionStage,
+    votes: SortedSet<RaftMemberId>,
 }
 
 /// The reason why a voter does not grant its vote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Refusal {
+pub(crate) enum VoteRejection {
     /// It has a live leader, and ignores the request.
     HasLeader,
     /// The candidate's term is out of date.
@@ -26,7 +28,7 @@ pub(crate) enum Refusal {
     /// The candidate's log is less up to date than its own (section 5.4.1).
     LogBehind,
     /// It has voted for this member in the same term.
-    AlreadyVoted(SeatId),
+    AlreadyVoted(RaftMemberId),
 }
 
 /// The number of leaderless terms before the timeout backs off. A split vote does not indicate slow disks or links.
@@ -75,7 +77,7 @@ impl Raft {
 
     /// Returns whether this member is in a pre-vote.
     pub(crate) const fn is_pre_candidate(&self) -> bool {
-        matches!(self.role, Role::Candidate(Candidacy { stage: Stage::Trial, .. }))
+        matches!(self.role, Role::Candidate(Candidacy { stage: ElectionStage::Trial, .. }))
     }
 
     /// Returns whether the term of an election in progress is not yet durable.
@@ -89,62 +91,66 @@ impl Raft {
     #[must_use]
     pub const fn last_lost_term(&self) -> Term {
         match &self.role {
-            Role::Leader(_) | Role::Candidate(Candidacy { stage: Stage::Election | Stage::HandOver, .. }) => {
+            Role::Leader(_)
+            | Role::Candidate(Candidacy { stage: ElectionStage::Election | ElectionStage::HandOver, .. }) => {
                 Term(self.current_term.0.saturating_sub(1))
             }
-            Role::Follower | Role::Candidate(Candidacy { stage: Stage::Trial, .. }) => self.current_term,
+            Role::Follower | Role::Candidate(Candidacy { stage: ElectionStage::Trial, .. }) => self.current_term,
         }
     }
 
     /// Starts a pre-vote or an election.
-    pub(super) fn campaign(&mut self, now: Time, stage: Stage) {
+    pub(super) fn campaign(&mut self, now: Time, stage: ElectionStage) {
         let term = Term(self.current_term.0 + 1);
         let mut votes = SortedSet::new();
-        if stage == Stage::Trial {
-            votes.insert(self.seat);
+        if stage == ElectionStage::Trial {
+            votes.insert(self.id);
         } else {
             // Increment currentTerm and vote for self. That vote counts once it is durable.
             self.advance_term(now, term);
-            self.voted_for = Some(self.seat);
+            self.voted_for = Some(self.id);
         }
         self.leader = None;
         self.role = Role::Candidate(Candidacy { stage, votes });
         self.reset_election_timer(now);
         let request = RequestVote { term, last: self.log.last(), stage };
-        let seats = self.log.seats();
-        let others: Vec<SeatId> =
-            seats.all().map(|(seat, _)| seat).filter(|seat| *seat != self.seat && seats.may_vote(*seat)).collect();
-        for seat in others {
-            self.send(seat, Message::RequestVote(request), stage != Stage::Trial);
+        let configuration = self.log.configuration();
+        let others: Vec<RaftMemberId> = configuration
+            .all()
+            .map(|(member_id, _)| member_id)
+            .filter(|member_id| *member_id != self.id && configuration.may_vote(*member_id))
+            .collect();
+        for member_id in others {
+            self.send(member_id, Message::RequestVote(request), stage != ElectionStage::Trial);
         }
         self.count_votes(now);
     }
 
     /// Returns why this member would refuse a vote request; `None` if it would grant it.
-    pub(crate) fn refusal(&self, now: Time, from: SeatId, request: RequestVote) -> Option<Refusal> {
+    pub(crate) fn refusal(&self, now: Time, from: RaftMemberId, request: RequestVote) -> Option<VoteRejection> {
         let RequestVote { term, last, stage } = request;
         let is_new_term = term > self.current_term;
-        if self.has_live_leader(now) && stage != Stage::HandOver {
-            Some(Refusal::HasLeader)
-        } else if term < self.current_term || stage == Stage::Trial && !is_new_term {
-            Some(Refusal::StaleTerm)
+        if self.has_live_leader(now) && stage != ElectionStage::HandOver {
+            Some(VoteRejection::HasLeader)
+        } else if term < self.current_term || stage == ElectionStage::Trial && !is_new_term {
+            Some(VoteRejection::StaleTerm)
         } else if last < self.log.last() {
-            Some(Refusal::LogBehind)
+            Some(VoteRejection::LogBehind)
         } else {
-            self.voted_for.filter(|other| !is_new_term && *other != from).map(Refusal::AlreadyVoted)
+            self.voted_for.filter(|other| !is_new_term && *other != from).map(VoteRejection::AlreadyVoted)
         }
     }
 
     /// Receiver implementation of `RequestVote` (figure 2).
-    pub(super) fn on_request_vote(&mut self, now: Time, from: SeatId, request: RequestVote) {
+    pub(super) fn on_request_vote(&mut self, now: Time, from: RaftMemberId, request: RequestVote) {
         let RequestVote { term, stage, .. } = request;
         let granted = match self.refusal(now, from, request) {
-            Some(Refusal::HasLeader) => return,
-            refusal => refusal.is_none(),
+            Some(VoteRejection::HasLeader) => return,
+            rejection => rejection.is_none(),
         };
-        if stage == Stage::Trial {
+        if stage == ElectionStage::Trial {
             let term = if granted { term } else { self.current_term };
-            return self.send(from, Message::Vote(Vote { term, stage, granted }), false);
+            return self.send(from, Message::Vote(RequestVoteResponse { term, stage, granted }), false);
         }
         if term > self.current_term {
             self.advance_term(now, term);
@@ -155,15 +161,15 @@ impl Raft {
             }
             self.reset_election_timer(now);
         }
-        self.send(from, Message::Vote(Vote { term: self.current_term, stage, granted }), true);
+        self.send(from, Message::Vote(RequestVoteResponse { term: self.current_term, stage, granted }), true);
     }
 
-    pub(super) fn on_vote(&mut self, now: Time, from: SeatId, vote: Vote) {
+    pub(super) fn on_vote(&mut self, now: Time, from: RaftMemberId, vote: RequestVoteResponse) {
         if !vote.granted && vote.term > self.current_term {
             return self.advance_term(now, vote.term);
         }
         let Role::Candidate(Candidacy { stage, votes }) = &mut self.role else { return };
-        let term = if *stage == Stage::Trial { Term(self.current_term.0 + 1) } else { self.current_term };
+        let term = if *stage == ElectionStage::Trial { Term(self.current_term.0 + 1) } else { self.current_term };
         if vote.granted && vote.stage == *stage && vote.term == term {
             votes.insert(from);
             self.count_votes(now);
@@ -175,13 +181,13 @@ impl Raft {
         let has_own_vote = self.durable.term == self.current_term;
         let Role::Candidate(Candidacy { stage, votes }) = &mut self.role else { return };
         if has_own_vote {
-            votes.insert(self.seat);
+            votes.insert(self.id);
         }
-        if !self.log.seats().decides(|seat| votes.contains(&seat)) {
+        if !self.log.configuration().has_quorum(|member_id| votes.contains(&member_id)) {
             return;
         }
-        if *stage == Stage::Trial {
-            self.campaign(now, Stage::Election);
+        if *stage == ElectionStage::Trial {
+            self.campaign(now, ElectionStage::Election);
         } else {
             self.become_leader(now);
         }
@@ -190,7 +196,7 @@ impl Raft {
     /// Handles `TimeoutNow`: the leader transfers leadership to this member.
     pub(super) fn on_timeout_now(&mut self, now: Time, term: Term) {
         if term == self.current_term && !self.is_leader() && self.may_campaign() {
-            self.campaign(now, Stage::HandOver);
+            self.campaign(now, ElectionStage::HandOver);
         }
     }
 }

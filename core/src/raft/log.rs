@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{Index, Point, Seats, Term};
+use super::{Index, LogId, RaftConfiguration, Term};
 
 /// A log entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,7 +26,7 @@ pub enum Payload {
     Empty,
     /// A configuration change, effective from this entry on.
     #[doc(alias = "ConfChange")]
-    Seats(Seats),
+    Seats(RaftConfiguration),
     /// A command for the caller's state machine.
     Command(Bytes),
 }
@@ -41,7 +41,7 @@ impl Entry {
     pub fn bytes(&self) -> usize {
         match &self.content {
             Payload::Empty => 8,
-            Payload::Seats(seats) => 64 * seats.len(),
+            Payload::Seats(configuration) => 64 * configuration.len(),
             Payload::Command(command) => 8 + command.len(),
         }
     }
@@ -60,14 +60,14 @@ pub struct Unsaved {
 #[derive(Clone, Debug)]
 pub struct Log {
     /// The last compacted entry. It is committed.
-    start: Point,
+    start: LogId,
     entries: VecDeque<Entry>,
     /// For each entry, the total size of all earlier entries, including compacted ones.
     offsets: VecDeque<u64>,
     /// The offset of the next entry.
     end: u64,
     /// The configuration as of `start`, followed by that of each later configuration change.
-    seats: Vec<(Index, Seats)>,
+    configuration: Vec<(Index, RaftConfiguration)>,
     unsaved: Option<Index>,
     /// The last persisted entry.
     saved: Index,
@@ -76,11 +76,11 @@ pub struct Log {
 impl Log {
     /// Creates a log from persisted entries.
     #[must_use]
-    pub fn new(start: Point, seats: Seats, entries: Vec<Entry>) -> Self {
-        let seats = Vec::from([(start.index, seats)]);
+    pub fn new(start: LogId, configuration: RaftConfiguration, entries: Vec<Entry>) -> Self {
+        let configuration = Vec::from([(start.index, configuration)]);
         let offsets = VecDeque::new();
         let mut log =
-            Self { start, entries: VecDeque::new(), offsets, end: 0, seats, unsaved: None, saved: start.index };
+            Self { start, entries: VecDeque::new(), offsets, end: 0, configuration, unsaved: None, saved: start.index };
         entries.into_iter().for_each(|entry| log.push(entry));
         (log.unsaved, log.saved) = (None, log.last().index);
         log
@@ -88,16 +88,16 @@ impl Log {
 
     /// Returns the last compacted entry.
     #[must_use]
-    pub const fn start(&self) -> Point {
+    pub const fn start(&self) -> LogId {
         self.start
     }
 
     /// Returns the id of the last entry.
     #[must_use]
-    pub fn last(&self) -> Point {
+    pub fn last(&self) -> LogId {
         let length = u64::try_from(self.entries.len()).expect("a length fits 64 bits");
         let term = self.entries.back().map_or(self.start.term, |entry| entry.term);
-        Point { term, index: Index(self.start.index.0 + length) }
+        LogId { term, index: Index(self.start.index.0 + length) }
     }
 
     /// Returns the approximate size of all entries in bytes.
@@ -138,7 +138,7 @@ impl Log {
 
     /// Returns whether the log contains this entry, or has compacted it.
     #[must_use]
-    pub fn has(&self, point: Point) -> bool {
+    pub fn has(&self, point: LogId) -> bool {
         point.index < self.start.index || self.term(point.index) == Some(point.term)
     }
 
@@ -152,8 +152,8 @@ impl Log {
     /// Appends an entry.
     pub(super) fn push(&mut self, entry: Entry) {
         let index = self.last().index.next();
-        if let Payload::Seats(seats) = &entry.content {
-            self.seats.push((index, seats.clone()));
+        if let Payload::Seats(configuration) = &entry.content {
+            self.configuration.push((index, configuration.clone()));
         }
         self.offsets.push_back(self.end);
         self.end += entry.bytes() as u64;
@@ -166,48 +166,48 @@ impl Log {
         let place = self.place(from).expect("compacted entries are committed, so never truncated");
         self.entries.truncate(place);
         self.end = self.offsets.drain(place..).next().unwrap_or(self.end);
-        self.seats.retain(|(index, _)| *index < from);
+        self.configuration.retain(|(index, _)| *index < from);
         self.unsaved = Some(self.unsaved.map_or(from, |known| known.min(from)));
     }
 
     /// Compacts the entries up to and including `upto`.
-    pub(super) fn drop_upto(&mut self, upto: Index) {
+    pub(super) fn compact(&mut self, upto: Index) {
         while self.start.index < upto
             && let Some(entry) = self.entries.pop_front()
         {
             self.offsets.pop_front();
-            self.start = Point { term: entry.term, index: self.start.index.next() };
+            self.start = LogId { term: entry.term, index: self.start.index.next() };
         }
-        while self.seats.get(1).is_some_and(|(index, _)| *index <= self.start.index) {
-            self.seats.remove(0);
+        while self.configuration.get(1).is_some_and(|(index, _)| *index <= self.start.index) {
+            self.configuration.remove(0);
         }
-        self.seats[0].0 = self.start.index;
+        self.configuration[0].0 = self.start.index;
     }
 
     /// Returns the effective configuration: the latest one in the log, committed or not (section 6).
     #[must_use]
-    #[doc(alias = "configuration")]
-    pub fn seats(&self) -> &Seats {
-        &self.seats.last().expect("the initial configuration is always present").1
+    pub fn configuration(&self) -> &RaftConfiguration {
+        &self.configuration.last().expect("the initial configuration is always present").1
     }
 
     /// Returns the index of the effective configuration.
     #[must_use]
-    pub fn seats_since(&self) -> Index {
-        self.seats.last().expect("the initial configuration is always present").0
+    pub fn configuration_index(&self) -> Index {
+        self.configuration.last().expect("the initial configuration is always present").0
     }
 
     /// Returns the configuration as of `index`.
     #[must_use]
-    pub fn seats_at(&self, index: Index) -> &Seats {
-        let (first, later) = self.seats.split_first().expect("the initial configuration is always present");
-        later.iter().rfind(|(since, _)| *since <= index).map_or(&first.1, |(_, seats)| seats)
+    pub fn configuration_at(&self, index: Index) -> &RaftConfiguration {
+        let (first, later) = self.configuration.split_first().expect("the initial configuration is always present");
+        later.iter().rfind(|(since, _)| *since <= index).map_or(&first.1, |(_, configuration)| configuration)
     }
 
     /// Returns the configuration as of `index`, followed by all later ones.
-    pub fn seats_from(&self, index: Index) -> impl Iterator<Item = &Seats> {
-        let later = self.seats.iter().filter(move |(since, _)| *since > index).map(|(_, seats)| seats);
-        core::iter::once(self.seats_at(index)).chain(later)
+    pub fn configurations_from(&self, index: Index) -> impl Iterator<Item = &RaftConfiguration> {
+        let later =
+            self.configuration.iter().filter(move |(since, _)| *since > index).map(|(_, configuration)| configuration);
+        core::iter::once(self.configuration_at(index)).chain(later)
     }
 
     /// Returns the changes since the last call, which the caller must then persist.

@@ -43,8 +43,7 @@ impl fmt::Display for Term {
 /// A log id: the term and index of an entry. Two logs that share one are identical up to it. The log with the greater
 /// last id is the more up-to-date one (section 5.4.1).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[doc(alias = "LogId")]
-pub struct Point {
+pub struct LogId {
     /// The term of the leader that created the entry.
     pub term: Term,
     /// The entry's index.

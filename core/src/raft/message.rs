@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Entry, Index, Point, Term};
+use super::{Entry, Index, LogId, Term};
 
 /// A message from one Raft member to another.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -12,11 +12,11 @@ pub enum Message {
     /// A candidate's request for a vote or pre-vote.
     RequestVote(RequestVote),
     /// The response to `RequestVote`.
-    Vote(Vote),
+    Vote(RequestVoteResponse),
     /// Log entries or a heartbeat from the leader.
     AppendEntries(AppendEntries),
     /// The response to `AppendEntries`.
-    Appended(Appended),
+    Appended(AppendEntriesResponse),
     /// Leadership transfer: the leader requests that its successor start an election immediately.
     TimeoutNow {
         /// The leader's term.
@@ -26,7 +26,7 @@ pub enum Message {
 
 /// The stage of an election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Stage {
+pub enum ElectionStage {
     /// Pre-vote: the node checks whether it could win, without changing any state. This keeps a node that returns from
     /// a partition from disrupting a working leader (Ongaro's thesis, 9.6).
     #[doc(alias("PreVote", "pre-vote"))]
@@ -44,19 +44,18 @@ pub struct RequestVote {
     /// The candidate's term. In a pre-vote, the term that it would start.
     pub term: Term,
     /// The last entry of the candidate's log.
-    pub last: Point,
+    pub last: LogId,
     /// The stage of the election.
-    pub stage: Stage,
+    pub stage: ElectionStage,
 }
 
 /// The result of `RequestVote`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(alias = "RequestVoteResponse")]
-pub struct Vote {
+pub struct RequestVoteResponse {
     /// The requested term if the vote was granted, otherwise the voter's current term.
     pub term: Term,
     /// The stage of the request.
-    pub stage: Stage,
+    pub stage: ElectionStage,
     /// True if the vote was granted.
     pub granted: bool,
 }
@@ -67,7 +66,7 @@ pub struct AppendEntries {
     /// The leader's term.
     pub term: Term,
     /// The entry that precedes the new ones (`prevLogIndex` and `prevLogTerm`).
-    pub previous: Point,
+    pub previous: LogId,
     /// The new entries. Empty in a heartbeat.
     pub entries: Vec<Entry>,
     /// The leader's commit index.
@@ -81,8 +80,7 @@ pub struct AppendEntries {
 
 /// The result of `AppendEntries`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(alias = "AppendEntriesResponse")]
-pub struct Appended {
+pub struct AppendEntriesResponse {
     /// The follower's current term.
     pub term: Term,
     /// On success, the follower's last durable entry that is known to match the leader's. If the previous entry was

@@ -36,15 +36,19 @@ mod tests;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-pub use self::configuration::Seats;
+pub use self::configuration::RaftConfiguration;
 #[cfg(feature = "sim")]
-pub(crate) use self::election::Refusal;
+pub(crate) use self::election::VoteRejection;
 use self::election::{Backoff, Candidacy};
 pub use self::log::{Entry, Log, Payload, Unsaved};
-pub use self::log_id::{Index, Point, Term};
-pub use self::message::{AppendEntries, Appended, Message, RequestVote, Stage, Vote};
+pub use self::log_id::{Index, LogId, Term};
+pub use self::message::{
+    AppendEntries, AppendEntriesResponse, ElectionStage, Message, RequestVote, RequestVoteResponse,
+};
 use self::replication::Leadership;
-use crate::id::{NodeId, SeatId};
+#[doc(hidden)]
+pub use crate::aliases::raft::*;
+use crate::id::{NodeId, RaftMemberId};
 use crate::planted::{Planted, planted};
 use crate::rng::Rng;
 use crate::time::Time;
@@ -58,7 +62,7 @@ const ELECTION_TIMEOUT: Duration = Duration::from_millis(500);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outgoing {
     /// The receiver.
-    pub to: SeatId,
+    pub to: RaftMemberId,
     /// The message.
     pub message: Message,
     /// True if it may be sent only once the state at the time of its creation is durable.
@@ -67,22 +71,22 @@ pub struct Outgoing {
 
 /// A version of the persistent state that is durable, or being written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Saved {
+pub struct DurableVersion {
     /// `currentTerm`, which implies the vote in that term.
     pub term: Term,
     /// The last entry of the log.
-    pub last: Point,
+    pub last: LogId,
 }
 
 /// The state that a member starts with.
 #[derive(Clone, Debug)]
 pub struct Start {
     /// The member's id.
-    pub seat: SeatId,
+    pub seat: RaftMemberId,
     /// The persisted `currentTerm`.
     pub current_term: Term,
     /// The persisted `votedFor`.
-    pub voted_for: Option<SeatId>,
+    pub voted_for: Option<RaftMemberId>,
     /// The persisted log.
     pub log: Log,
     /// The last entry that the caller has applied.
@@ -91,7 +95,7 @@ pub struct Start {
 
 /// The free space on a member's disk, which determines the entries that it accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Disk {
+pub enum DiskSpace {
     /// All entries are accepted.
     Free,
     /// Entries use up the reserve. The member reports this, and the leader sends only those that are worth the space.
@@ -110,12 +114,12 @@ enum Role {
 /// The Raft state machine of one member of a group.
 #[derive(Clone, Debug)]
 pub struct Raft {
-    seat: SeatId,
+    id: RaftMemberId,
     rng: Rng,
     bugs: Planted,
     // Persistent state on all servers: durable before any message that depends on it is sent.
     current_term: Term,
-    voted_for: Option<SeatId>,
+    voted_for: Option<RaftMemberId>,
     log: Log,
     // Volatile state on all servers.
     commit_index: Index,
@@ -125,14 +129,14 @@ pub struct Raft {
     /// The commit index in the first message from a leader.
     first_leader_commit: Option<Index>,
     /// The leader of the current term, once known.
-    leader: Option<SeatId>,
-    heard_at: Option<Time>,
+    leader: Option<RaftMemberId>,
+    last_contact: Option<Time>,
     /// The time of the next election timeout or heartbeat.
     due: Time,
     backoff: Backoff,
-    durable: Saved,
+    durable: DurableVersion,
     is_vote_saved: bool,
-    disk: Disk,
+    disk: DiskSpace,
     /// The time since which this follower has lacked committed entries because its disk is full.
     left_behind_since: Option<Time>,
     /// True if a leader lacks an entry that is committed here, which means that some store has lost acknowledged state.
@@ -143,10 +147,10 @@ pub struct Raft {
 impl Raft {
     /// Starts as a follower.
     pub(crate) fn start(now: Time, start: Start, rng: Rng, bugs: Planted) -> Self {
-        let Start { seat, current_term, voted_for, log, applied } = start;
-        let durable = Saved { term: current_term, last: log.last() };
+        let Start { seat: member_id, current_term, voted_for, log, applied } = start;
+        let durable = DurableVersion { term: current_term, last: log.last() };
         let mut raft = Self {
-            seat,
+            id: member_id,
             rng,
             bugs,
             current_term,
@@ -157,12 +161,12 @@ impl Raft {
             everywhere: Index(0),
             first_leader_commit: None,
             leader: None,
-            heard_at: None,
+            last_contact: None,
             due: now,
             backoff: Backoff::default(),
             durable,
             is_vote_saved: true,
-            disk: Disk::Free,
+            disk: DiskSpace::Free,
             left_behind_since: None,
             is_torn: false,
             outbox: Vec::new(),
@@ -172,7 +176,7 @@ impl Raft {
     }
 
     /// Handles a message from another member.
-    pub fn handle(&mut self, now: Time, from: SeatId, message: Message) {
+    pub fn handle(&mut self, now: Time, from: RaftMemberId, message: Message) {
         match message {
             Message::RequestVote(request) => self.on_request_vote(now, from, request),
             Message::Vote(vote) => self.on_vote(now, from, vote),
@@ -192,7 +196,7 @@ impl Raft {
             // The last vote is not yet durable. Another election would only queue behind that write.
             Role::Follower | Role::Candidate(_) if self.is_voting() => self.reset_election_timer(now),
             Role::Follower | Role::Candidate(_) if self.may_campaign() => {
-                self.campaign(now, Stage::Trial);
+                self.campaign(now, ElectionStage::Trial);
             }
             Role::Follower | Role::Candidate(_) => self.become_follower(now),
         }
@@ -205,7 +209,7 @@ impl Raft {
     }
 
     /// Records that a state returned earlier by [`Self::state`] is durable.
-    pub fn on_durable(&mut self, now: Time, saved: Saved) {
+    pub fn on_durable(&mut self, now: Time, saved: DurableVersion) {
         let was_voting = self.is_voting();
         self.durable.term = self.durable.term.max(saved.term);
         if was_voting && !self.is_voting() && self.backoff.note_durable(now) {
@@ -221,12 +225,12 @@ impl Raft {
 
     /// Returns the state that the caller is about to persist, and later passes to [`Self::on_durable`].
     #[must_use]
-    pub fn state(&self) -> Saved {
-        Saved { term: self.current_term, last: self.log.last() }
+    pub fn state(&self) -> DurableVersion {
+        DurableVersion { term: self.current_term, last: self.log.last() }
     }
 
     /// Returns `currentTerm` and `votedFor` if the caller must persist them.
-    pub fn take_unsaved_vote(&mut self) -> Option<(Term, Option<SeatId>)> {
+    pub fn take_unsaved_vote(&mut self) -> Option<(Term, Option<RaftMemberId>)> {
         if core::mem::replace(&mut self.is_vote_saved, true) {
             return None;
         }
@@ -244,13 +248,13 @@ impl Raft {
         core::mem::take(&mut self.outbox)
     }
 
-    /// Sets the disk state to [`Disk::Free`] or [`Disk::Full`].
-    pub const fn set_room(&mut self, has_room: bool) {
-        self.disk = if has_room { Disk::Free } else { Disk::Full };
+    /// Sets the disk state to [`DiskSpace::Free`] or [`DiskSpace::Full`].
+    pub const fn set_has_space(&mut self, has_space: bool) {
+        self.disk = if has_space { DiskSpace::Free } else { DiskSpace::Full };
     }
 
     /// Sets the disk state.
-    pub const fn set_disk(&mut self, disk: Disk) {
+    pub const fn set_disk(&mut self, disk: DiskSpace) {
         self.disk = disk;
     }
 
@@ -263,42 +267,40 @@ impl Raft {
 
     /// Returns whether the disk state allows appending this payload.
     fn accepts(&self, content: &Payload) -> bool {
-        self.disk != Disk::Exhausted || !matches!(content, Payload::Command(_))
+        self.disk != DiskSpace::Exhausted || !matches!(content, Payload::Command(_))
     }
 
     /// Compacts entries that the caller has applied and that all members have.
-    #[doc(alias = "compact")]
-    pub fn drop_upto(&mut self, upto: Index) {
-        self.log.drop_upto(upto.min(self.commit_index));
+    pub fn compact(&mut self, upto: Index) {
+        self.log.compact(upto.min(self.commit_index));
     }
 
     /// Installs a snapshot. Later entries are kept if the log matches it, because this member may have acknowledged
     /// them.
-    pub fn restore(&mut self, last: Point, seats: Seats) {
+    pub fn restore(&mut self, last: LogId, configuration: RaftConfiguration) {
         if self.log.term(last.index) == Some(last.term) {
-            self.log.drop_upto(last.index);
+            self.log.compact(last.index);
         } else {
-            self.log = Log::new(last, seats, Vec::new());
+            self.log = Log::new(last, configuration, Vec::new());
             // The caller reports it again once it is durable.
-            self.durable.last = Point::default();
+            self.durable.last = LogId::default();
         }
         self.commit_index = self.commit_index.max(last.index);
     }
 
     /// Forces a configuration with this member as the only voter, after an operator has declared the others lost. Once
     /// it leads, all entries in its log are committed, including those that the others never had.
-    #[doc(alias = "force_single_voter")]
-    pub fn go_on_alone(&mut self, now: Time, node: NodeId) {
+    pub fn force_single_voter(&mut self, now: Time, node: NodeId) {
         // A salvage may have lost the persisted term.
         self.advance_term(now, Term(self.current_term.max(self.log.last().term).0 + 1));
-        let seats = Seats::first([(self.seat, node)]);
-        self.log.push(Entry { term: self.current_term, content: Payload::Seats(seats) });
+        let configuration = RaftConfiguration::first([(self.id, node)]);
+        self.log.push(Entry { term: self.current_term, content: Payload::Seats(configuration) });
     }
 
     /// Returns this member's id.
     #[must_use]
-    pub const fn seat(&self) -> SeatId {
-        self.seat
+    pub const fn id(&self) -> RaftMemberId {
+        self.id
     }
 
     /// Returns `currentTerm`.
@@ -321,13 +323,13 @@ impl Raft {
 
     /// Returns the leader of the current term, if known.
     #[must_use]
-    pub const fn leader(&self) -> Option<SeatId> {
+    pub const fn leader(&self) -> Option<RaftMemberId> {
         self.leader
     }
 
     /// Returns the leader, if it was heard from within the election timeout.
     #[must_use]
-    pub fn heard_leader(&self, now: Time) -> Option<SeatId> {
+    pub fn active_leader(&self, now: Time) -> Option<RaftMemberId> {
         self.leader.filter(|_| self.has_live_leader(now))
     }
 
@@ -343,7 +345,7 @@ impl Raft {
         self.is_torn
     }
 
-    fn send(&mut self, to: SeatId, message: Message, after_disk: bool) {
+    fn send(&mut self, to: RaftMemberId, message: Message, after_disk: bool) {
         self.outbox.push(Outgoing { to, message, after_disk });
     }
 
@@ -371,35 +373,36 @@ impl Raft {
     /// Returns whether this member may campaign. A removed voter may be the only one with the entry that removes it, so
     /// it is needed until that entry is committed (Ongaro's thesis, 4.2.2).
     fn may_campaign(&self) -> bool {
-        self.log.seats_from(self.commit_index).any(|seats| seats.may_vote(self.seat))
+        self.log.configurations_from(self.commit_index).any(|configuration| configuration.may_vote(self.id))
     }
 
     /// Returns whether this member is the leader, or has heard from one within the election timeout.
     fn has_live_leader(&self, now: Time) -> bool {
-        self.is_leader() || self.leader.is_some() && self.heard_at.is_some_and(|at| now.since(at) < ELECTION_TIMEOUT)
+        self.is_leader()
+            || self.leader.is_some() && self.last_contact.is_some_and(|at| now.since(at) < ELECTION_TIMEOUT)
     }
 
     /// Receiver implementation of `AppendEntries` (figure 2).
-    fn on_append_entries(&mut self, now: Time, from: SeatId, append: AppendEntries) {
+    fn on_append_entries(&mut self, now: Time, from: RaftMemberId, append: AppendEntries) {
         let AppendEntries { term, previous, entries, leader_commit, everywhere, round } = append;
         // 1. Reply false if term < currentTerm.
         if term < self.current_term {
             // The sender may be leader again in this term, so do not echo a round from an earlier term.
             let matched = Err(self.log.last().index.next());
-            let rejection = Appended { term: self.current_term, matched, round: 0, has_room: true };
+            let rejection = AppendEntriesResponse { term: self.current_term, matched, round: 0, has_room: true };
             return self.send(from, Message::Appended(rejection), true);
         }
         if term > self.current_term {
             self.advance_term(now, term);
         }
         self.role = Role::Follower;
-        (self.leader, self.heard_at) = (Some(from), Some(now));
+        (self.leader, self.last_contact) = (Some(from), Some(now));
         self.first_leader_commit.get_or_insert(leader_commit);
         self.backoff = Backoff::default();
         self.reset_election_timer(now);
-        let has_room = self.disk == Disk::Free;
-        self.left_behind_since = self.left_behind_since.or_else(|| (!has_room).then_some(now));
-        let response = |matched| Message::Appended(Appended { term, matched, round, has_room });
+        let has_space = self.disk == DiskSpace::Free;
+        self.left_behind_since = self.left_behind_since.or_else(|| (!has_space).then_some(now));
+        let response = |matched| Message::Appended(AppendEntriesResponse { term, matched, round, has_room: has_space });
         // 2. Reply false if the log has no entry at prevLogIndex whose term is prevLogTerm.
         if !self.log.has(previous) {
             if previous.index <= self.commit_index {
@@ -416,9 +419,9 @@ impl Raft {
         let no_op = entries.iter().position(|entry| entry.term == term && entry.content == Payload::Empty);
         for (place, entry) in entries.into_iter().enumerate() {
             let index = last.next();
-            if !self.log.has(Point { term: entry.term, index }) {
+            if !self.log.has(LogId { term: entry.term, index }) {
                 let fits = Some(place) < no_op || self.accepts(&entry.content);
-                planted!(self.bugs, FullDiskRejectsDeletes, fits = fits && has_room);
+                planted!(self.bugs, FullDiskRejectsDeletes, fits = fits && has_space);
                 if !fits {
                     break;
                 }
@@ -449,13 +452,13 @@ impl Raft {
         if self.durable.last.index >= from {
             let index = from.before();
             let term = self.log.term(index).expect("the previous entry is in the log or the last compacted one");
-            self.durable.last = Point { term, index };
+            self.durable.last = LogId { term, index };
         }
     }
 
     /// Returns the index from which the leader should retry: the first entry of the conflicting term, or the end of the
     /// log.
-    fn conflict_index(&self, previous: Point) -> Index {
+    fn conflict_index(&self, previous: LogId) -> Index {
         let Some(term) = self.log.term(previous.index) else { return self.log.last().index.next() };
         let mut index = previous.index;
         while index > self.commit_index.next() && self.log.term(index.before()) == Some(term) {

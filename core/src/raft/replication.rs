@@ -5,10 +5,10 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::{
-    AppendEntries, Appended, Backoff, Disk, ELECTION_TIMEOUT, Entry, HEARTBEAT_INTERVAL, Index, Log, Message, Payload,
-    Point, Raft, Role,
+    AppendEntries, AppendEntriesResponse, Backoff, DiskSpace, ELECTION_TIMEOUT, Entry, HEARTBEAT_INTERVAL, Index, Log,
+    LogId, Message, Payload, Raft, Role,
 };
-use crate::id::SeatId;
+use crate::id::RaftMemberId;
 use crate::planted::planted;
 use crate::sorted::SortedMap;
 use crate::time::Time;
@@ -31,11 +31,11 @@ const SLOW_DISK_AFTER: Duration = Duration::from_secs(1);
 /// The volatile state of a leader (figure 2), reinitialised after each election.
 #[derive(Clone, Debug)]
 pub(super) struct Leadership {
-    followers: SortedMap<SeatId, Follower>,
+    followers: SortedMap<RaftMemberId, Follower>,
     /// The latest heartbeat round, which confirms leadership for reads.
     round: u64,
     /// The target of a leadership transfer in progress, and the transfer's deadline.
-    successor: Option<(SeatId, Time)>,
+    successor: Option<(RaftMemberId, Time)>,
     /// The time since which committed entries have been missing from the leader's own disk.
     behind_since: Option<Time>,
     /// Check quorum is suspended until this time, because the first responses may take as long as the votes did.
@@ -47,8 +47,8 @@ pub(super) struct Leadership {
 struct Follower {
     next_index: Index,
     match_index: Index,
-    flow: Flow,
-    heard_at: Time,
+    flow: ReplicationMode,
+    last_contact: Time,
     /// The latest round that it has acknowledged.
     round: u64,
     /// The round that began with its last rejection. Responses from earlier rounds stem from reordered messages. If
@@ -73,7 +73,7 @@ struct Full {
 
 /// The replication mode of a follower.
 #[derive(Clone, Debug)]
-enum Flow {
+enum ReplicationMode {
     /// One message at a time, until the logs are known to match.
     Probe { is_sent: bool },
     /// Pipelined. Holds the last index of each message in flight.
@@ -87,8 +87,8 @@ impl Follower {
         Self {
             next_index,
             match_index: Index(0),
-            flow: Flow::Probe { is_sent: false },
-            heard_at: now,
+            flow: ReplicationMode::Probe { is_sent: false },
+            last_contact: now,
             round: 0,
             rejected_since: 0,
             commit_sent: Index(0),
@@ -97,13 +97,13 @@ impl Follower {
     }
 
     /// Returns whether it has responded recently.
-    fn is_heard(&self, now: Time) -> bool {
-        now.since(self.heard_at) < ELECTION_TIMEOUT * 2
+    fn is_recently_active(&self, now: Time) -> bool {
+        now.since(self.last_contact) < ELECTION_TIMEOUT * 2
     }
 
     /// Returns whether it has responded recently and needs no snapshot.
     fn is_responsive(&self, now: Time) -> bool {
-        self.is_heard(now) && !matches!(self.flow, Flow::Snapshot)
+        self.is_recently_active(now) && !matches!(self.flow, ReplicationMode::Snapshot)
     }
 
     /// Returns the number of entries that its disk state allows in the next message.
@@ -120,16 +120,16 @@ impl Follower {
     fn may_miss_heartbeat(&self, now: Time, log: &Log) -> bool {
         let in_flight = || log.bytes_after(self.match_index).saturating_sub(log.bytes_after(self.next_index.before()));
         match self.flow {
-            Flow::Snapshot => false,
-            _ if now.since(self.heard_at) >= SILENT_AFTER => true,
-            Flow::Stream { .. } => in_flight() > BACKLOG_BYTES,
-            Flow::Probe { .. } => false,
+            ReplicationMode::Snapshot => false,
+            _ if now.since(self.last_contact) >= SILENT_AFTER => true,
+            ReplicationMode::Stream { .. } => in_flight() > BACKLOG_BYTES,
+            ReplicationMode::Probe { .. } => false,
         }
     }
 
     /// Returns to probing at an earlier entry. A full follower that rejects the same entry twice is paused.
     fn rewind(&mut self, now: Time, next: Index, round: u64) {
-        (self.next_index, self.flow, self.rejected_since) = (next, Flow::Probe { is_sent: false }, round);
+        (self.next_index, self.flow, self.rejected_since) = (next, ReplicationMode::Probe { is_sent: false }, round);
         if let Some(full) = &mut self.full
             && core::mem::replace(&mut full.requested, next) == next
         {
@@ -141,7 +141,7 @@ impl Follower {
 impl Raft {
     /// Leaders, upon election: append a no-op, and send it as the first heartbeat.
     pub(super) fn become_leader(&mut self, now: Time) {
-        self.leader = Some(self.seat);
+        self.leader = Some(self.id);
         let (followers, round) = Default::default();
         let check_quorum_from = now + self.election_timeout() * 2;
         self.backoff = Backoff::default();
@@ -156,23 +156,23 @@ impl Raft {
     fn update_followers(&mut self, now: Time) {
         let Role::Leader(leadership) = &mut self.role else { return };
         let next = self.log.last().index;
-        let seats = self.log.seats();
-        for (seat, _) in seats.all().filter(|(seat, _)| *seat != self.seat) {
-            leadership.followers.entry(seat).or_insert_with(|| Follower::new(next, now));
+        let configuration = self.log.configuration();
+        for (member_id, _) in configuration.all().filter(|(member_id, _)| *member_id != self.id) {
+            leadership.followers.entry(member_id).or_insert_with(|| Follower::new(next, now));
         }
-        leadership.followers.retain(|seat, _| seats.node(*seat).is_some());
+        leadership.followers.retain(|member_id, _| configuration.node(*member_id).is_some());
     }
 
     /// Appends an entry, which [`Self::replicate`] then sends. Returns `None` if this member is not the leader, is
     /// transferring leadership, or has no free space for it.
-    pub fn propose(&mut self, now: Time, content: Payload) -> Option<Point> {
+    pub fn propose(&mut self, now: Time, content: Payload) -> Option<LogId> {
         let Role::Leader(Leadership { successor: None, .. }) = self.role else { return None };
         if !self.accepts(&content) {
             return None;
         }
-        let changes_seats = matches!(content, Payload::Seats(_));
+        let changes_configuration = matches!(content, Payload::Seats(_));
         self.log.push(Entry { term: self.current_term, content });
-        if changes_seats {
+        if changes_configuration {
             self.update_followers(now);
         }
         Some(self.log.last())
@@ -181,10 +181,10 @@ impl Raft {
     /// Returns whether a configuration change may be proposed: the previous one is committed, and so is an entry of
     /// this term. Without the latter, two leaders could make conflicting changes.
     #[must_use]
-    pub fn may_change_seats(&self) -> bool {
+    pub fn may_change_configuration(&self) -> bool {
         self.is_leader()
-            && !self.log.seats().is_joint()
-            && self.log.seats_since() <= self.commit_index
+            && !self.log.configuration().is_joint()
+            && self.log.configuration_index() <= self.commit_index
             && self.has_committed_in_term()
     }
 
@@ -204,8 +204,9 @@ impl Raft {
     pub(super) fn heartbeat(&mut self, now: Time) {
         self.due = now + HEARTBEAT_INTERVAL;
         let Role::Leader(leadership) = &mut self.role else { return };
-        let is_heard = |seat| leadership.followers.get(&seat).is_none_or(|follower| follower.is_heard(now));
-        if !self.log.seats().decides(is_heard) && now >= leadership.check_quorum_from {
+        let is_recently_active =
+            |member_id| leadership.followers.get(&member_id).is_none_or(|follower| follower.is_recently_active(now));
+        if !self.log.configuration().has_quorum(is_recently_active) && now >= leadership.check_quorum_from {
             return self.become_follower(now);
         }
         for full in leadership.followers.values_mut().filter_map(|follower| follower.full.as_mut()) {
@@ -215,19 +216,21 @@ impl Raft {
         let is_behind = self.commit_index > self.durable.last.index;
         leadership.behind_since = if is_behind { leadership.behind_since.or(Some(now)) } else { None };
         if leadership.behind_since.is_some_and(|since| now.since(since) >= SLOW_DISK_AFTER) {
-            self.hand_over(now);
+            self.transfer_leadership(now);
         }
         self.send_to_all(now, true);
     }
 
     fn send_to_all(&mut self, now: Time, is_heartbeat: bool) {
         let Role::Leader(leadership) = &mut self.role else { return };
-        let seats: Vec<SeatId> = leadership.followers.keys().copied().collect();
-        for seat in seats {
-            if is_heartbeat && self.follower(seat).is_some_and(|follower| follower.may_miss_heartbeat(now, &self.log)) {
-                self.send(seat, Message::AppendEntries(self.bare_heartbeat()), false);
+        let configuration: Vec<RaftMemberId> = leadership.followers.keys().copied().collect();
+        for member_id in configuration {
+            if is_heartbeat
+                && self.follower(member_id).is_some_and(|follower| follower.may_miss_heartbeat(now, &self.log))
+            {
+                self.send(member_id, Message::AppendEntries(self.bare_heartbeat()), false);
             }
-            self.append_entries(seat, is_heartbeat);
+            self.append_entries(member_id, is_heartbeat);
         }
         self.advance_commit_index(now);
     }
@@ -236,11 +239,11 @@ impl Raft {
     fn bare_heartbeat(&self) -> AppendEntries {
         let round = if let Role::Leader(leadership) = &self.role { leadership.round } else { 0 };
         let (term, leader_commit, entries) = (self.current_term, self.commit_index, Vec::new());
-        AppendEntries { term, previous: Point::default(), entries, leader_commit, everywhere: Index(0), round }
+        AppendEntries { term, previous: LogId::default(), entries, leader_commit, everywhere: Index(0), round }
     }
 
     /// Sends a follower its missing entries, as far as flow control allows. A heartbeat is sent even without entries.
-    fn append_entries(&mut self, to: SeatId, is_heartbeat: bool) {
+    fn append_entries(&mut self, to: RaftMemberId, is_heartbeat: bool) {
         let mut must_send = is_heartbeat;
         while let Some(append) = self.next_append(to, must_send) {
             must_send = false;
@@ -250,27 +253,27 @@ impl Raft {
 
     /// Returns the next message for a follower. Unless `must_send` is set, returns `None` if it is up to date or has
     /// enough in flight.
-    fn next_append(&mut self, to: SeatId, must_send: bool) -> Option<AppendEntries> {
-        let (term, everywhere, commit) = (self.current_term, self.everywhere(), self.commit_index);
+    fn next_append(&mut self, to: RaftMemberId, must_send: bool) -> Option<AppendEntries> {
+        let (term, everywhere, commit) = (self.current_term, self.min_match_index(), self.commit_index);
         let Role::Leader(leadership) = &mut self.role else { return None };
         let round = leadership.round;
         let follower = leadership.followers.get_mut(&to)?;
         let index = follower.next_index.before();
-        let Some(previous) = self.log.term(index).map(|term| Point { term, index }) else {
-            follower.flow = Flow::Snapshot;
+        let Some(previous) = self.log.term(index).map(|term| LogId { term, index }) else {
+            follower.flow = ReplicationMode::Snapshot;
             return must_send.then(|| self.bare_heartbeat());
         };
         // Every log matches at its start. The response to a bare heartbeat would overtake a large probe, and repeat it.
         if index == Index(0)
-            && matches!(follower.flow, Flow::Probe { .. })
+            && matches!(follower.flow, ReplicationMode::Probe { .. })
             && self.log.bytes_after(index) > BACKLOG_BYTES
         {
-            follower.flow = Flow::Stream { pending: Vec::new() };
+            follower.flow = ReplicationMode::Stream { pending: Vec::new() };
         }
         let may_send = match &mut follower.flow {
-            Flow::Probe { is_sent } => !core::mem::replace(is_sent, true),
-            Flow::Stream { pending } => pending.len() < IN_FLIGHT_MAX,
-            Flow::Snapshot => false,
+            ReplicationMode::Probe { is_sent } => !core::mem::replace(is_sent, true),
+            ReplicationMode::Stream { pending } => pending.len() < IN_FLIGHT_MAX,
+            ReplicationMode::Snapshot => false,
         };
         let most = APPEND_ENTRIES_MAX.min(follower.entries_allowed());
         planted!(self.bugs, CommitOlderTerm, most = most.min(1));
@@ -280,7 +283,7 @@ impl Raft {
         if entries.is_empty() && !must_send && !sends_commit {
             return None;
         }
-        if let Flow::Stream { pending } = &mut follower.flow
+        if let ReplicationMode::Stream { pending } = &mut follower.flow
             && !entries.is_empty()
         {
             follower.next_index.0 += u64::try_from(entries.len()).expect("a length fits 64 bits");
@@ -292,13 +295,13 @@ impl Raft {
 
     /// Returns the last entry that all members are known to have. Logs may be compacted up to it.
     #[must_use]
-    pub fn everywhere(&self) -> Index {
+    pub fn min_match_index(&self) -> Index {
         let Role::Leader(leadership) = &self.role else { return self.everywhere };
         let others = leadership.followers.values().map(|follower| follower.match_index);
         others.chain([self.durable.last.index]).min().unwrap_or_default()
     }
 
-    pub(super) fn on_appended(&mut self, now: Time, from: SeatId, response: Appended) {
+    pub(super) fn on_appended(&mut self, now: Time, from: RaftMemberId, response: AppendEntriesResponse) {
         if response.term > self.current_term {
             return self.advance_term(now, response.term);
         }
@@ -307,7 +310,7 @@ impl Raft {
         let Some(follower) = leadership.followers.get_mut(&from).filter(|_| response.term == self.current_term) else {
             return;
         };
-        follower.heard_at = now;
+        follower.last_contact = now;
         follower.full = (!response.has_room).then(|| follower.full.unwrap_or_default());
         follower.round = follower.round.max(response.round);
         let is_late = response.round < follower.rejected_since;
@@ -315,11 +318,12 @@ impl Raft {
             Ok(index) => {
                 follower.match_index = follower.match_index.max(index);
                 match &mut follower.flow {
-                    Flow::Stream { pending } => pending.retain(|last| *last > index),
+                    ReplicationMode::Stream { pending } => pending.retain(|last| *last > index),
                     // The response to a bare heartbeat does not show where the logs match.
-                    Flow::Probe { .. } if is_late || index == Index(0) && follower.next_index > Index(1) => {}
-                    Flow::Probe { .. } => follower.flow = Flow::Stream { pending: Vec::new() },
-                    Flow::Snapshot => {}
+                    ReplicationMode::Probe { .. } if is_late || index == Index(0) && follower.next_index > Index(1) => {
+                    }
+                    ReplicationMode::Probe { .. } => follower.flow = ReplicationMode::Stream { pending: Vec::new() },
+                    ReplicationMode::Snapshot => {}
                 }
                 follower.next_index = follower.next_index.max(follower.match_index.next());
             }
@@ -349,24 +353,24 @@ impl Raft {
         let Role::Leader(leadership) = &self.role else { return };
         let own = self.durable.last.index;
         planted!(self.bugs, CountOwnEarly, own = self.log.last().index);
-        let reached = |seat| leadership.followers.get(&seat).map_or(own, |follower| follower.match_index);
-        let agreed = self.log.seats().agreed(reached);
+        let reached = |member_id| leadership.followers.get(&member_id).map_or(own, |follower| follower.match_index);
+        let agreed = self.log.configuration().quorum_index(reached);
         let is_own_term = self.log.term(agreed) == Some(self.current_term);
         planted!(self.bugs, CommitOlderTerm, is_own_term = true);
         if agreed <= self.commit_index || !is_own_term {
             return;
         }
         self.commit_index = agreed;
-        if self.log.seats_since() > agreed {
+        if self.log.configuration_index() > agreed {
             return;
         }
-        if self.log.seats().is_joint() {
+        if self.log.configuration().is_joint() {
             // Leave joint consensus automatically, so that no change stops halfway.
-            let settled = self.log.seats().settled();
+            let settled = self.log.configuration().leave_joint();
             self.log.push(Entry { term: self.current_term, content: Payload::Seats(settled) });
             self.update_followers(now);
             self.replicate(now);
-        } else if !self.log.seats().may_vote(self.seat) {
+        } else if !self.log.configuration().may_vote(self.id) {
             planted!(self.bugs, LeadWithoutSeat, return);
             // The leader has been removed. It sends the final commit index before it steps down.
             self.send_to_all(now, true);
@@ -376,8 +380,7 @@ impl Raft {
 
     /// Starts a heartbeat round to confirm leadership. Returns the round and the read index, which reads must wait to
     /// be applied. Returns `None` if this member is not the leader or has not yet committed an entry in its term.
-    #[doc(alias = "read_index")]
-    pub fn begin_round(&mut self, now: Time) -> Option<(u64, Index)> {
+    pub fn begin_read_round(&mut self, now: Time) -> Option<(u64, Index)> {
         let is_commit_index_current = self.has_committed_in_term();
         planted!(self.bugs, ReadBeforeFirstEntry, is_commit_index_current = true);
         let Role::Leader(leadership) = &mut self.role else { return None };
@@ -392,11 +395,12 @@ impl Raft {
 
     /// Returns the latest round that a quorum has acknowledged.
     #[must_use]
-    pub fn confirmed_round(&self) -> u64 {
+    pub fn confirmed_read_round(&self) -> u64 {
         let Role::Leader(leadership) = &self.role else { return 0 };
         planted!(self.bugs, ReadUnasked, return leadership.round);
-        let round = |seat| leadership.followers.get(&seat).map_or(leadership.round, |follower| follower.round);
-        self.log.seats().agreed(|seat| Index(round(seat))).0
+        let round =
+            |member_id| leadership.followers.get(&member_id).map_or(leadership.round, |follower| follower.round);
+        self.log.configuration().quorum_index(|member_id| Index(round(member_id))).0
     }
 
     /// A fault that the simulator injects: overwrites a leader's state as if its followers had acknowledged all future
@@ -410,58 +414,62 @@ impl Raft {
 
     /// Transfers leadership to the most up-to-date voter, preferring one with free space. Returns false if there is
     /// none, or if this member is not the leader.
-    #[doc(alias = "transfer_leadership")]
-    pub fn hand_over(&mut self, now: Time) -> bool {
-        self.hand_over_to(now, |_| true)
+    pub fn transfer_leadership(&mut self, now: Time) -> bool {
+        self.transfer_leadership_to(now, |_| true)
     }
 
-    /// Like [`Self::hand_over`], but considers only eligible voters.
-    pub fn hand_over_to(&mut self, now: Time, is_eligible: impl Fn(SeatId) -> bool) -> bool {
+    /// Like [`Self::transfer_leadership`], but considers only eligible voters.
+    pub fn transfer_leadership_to(&mut self, now: Time, is_eligible: impl Fn(RaftMemberId) -> bool) -> bool {
         let Role::Leader(leadership) = &mut self.role else { return false };
         if leadership.successor.is_some() {
             return true;
         }
-        let seats = self.log.seats();
-        let followers = leadership.followers.iter().filter(|(seat, _)| seats.may_vote(**seat) && is_eligible(**seat));
-        let heard = followers.filter(|(_, follower)| now.since(follower.heard_at) < ELECTION_TIMEOUT);
-        let best = heard.max_by_key(|(_, follower)| (follower.full.is_none(), follower.match_index));
-        let Some((seat, follower)) = best else { return false };
-        let (seat, is_ready) = (*seat, follower.match_index == self.log.last().index);
-        leadership.successor = Some((seat, now + ELECTION_TIMEOUT));
+        let configuration = self.log.configuration();
+        let followers = leadership
+            .followers
+            .iter()
+            .filter(|(member_id, _)| configuration.may_vote(**member_id) && is_eligible(**member_id));
+        let active = followers.filter(|(_, follower)| now.since(follower.last_contact) < ELECTION_TIMEOUT);
+        let best = active.max_by_key(|(_, follower)| (follower.full.is_none(), follower.match_index));
+        let Some((member_id, follower)) = best else { return false };
+        let (member_id, is_ready) = (*member_id, follower.match_index == self.log.last().index);
+        leadership.successor = Some((member_id, now + ELECTION_TIMEOUT));
         if is_ready {
-            self.send(seat, Message::TimeoutNow { term: self.current_term }, false);
+            self.send(member_id, Message::TimeoutNow { term: self.current_term }, false);
         }
         true
     }
 
     /// Returns whether a leadership transfer is in progress.
     #[must_use]
-    pub const fn is_handing_over(&self) -> bool {
+    pub const fn is_transferring_leadership(&self) -> bool {
         matches!(self.role, Role::Leader(Leadership { successor: Some(_), .. }))
     }
 
     /// Returns the members that need a snapshot, because their next entry has been compacted.
-    pub fn waiting_for_snapshot(&self) -> impl Iterator<Item = SeatId> {
-        self.followers().filter(|(_, follower)| matches!(follower.flow, Flow::Snapshot)).map(|(seat, _)| *seat)
+    pub fn waiting_for_snapshot(&self) -> impl Iterator<Item = RaftMemberId> {
+        self.followers()
+            .filter(|(_, follower)| matches!(follower.flow, ReplicationMode::Snapshot))
+            .map(|(member_id, _)| *member_id)
     }
 
     /// Returns the followers that have responded recently and need no snapshot.
-    pub fn responsive(&self, now: Time) -> impl Iterator<Item = SeatId> {
-        self.followers().filter(move |(_, follower)| follower.is_responsive(now)).map(|(seat, _)| *seat)
+    pub fn responsive(&self, now: Time) -> impl Iterator<Item = RaftMemberId> {
+        self.followers().filter(move |(_, follower)| follower.is_responsive(now)).map(|(member_id, _)| *member_id)
     }
 
     /// Returns whether a follower has responded recently.
     #[must_use]
-    pub fn is_heard(&self, now: Time, seat: SeatId) -> bool {
-        self.follower(seat).is_some_and(|follower| follower.is_heard(now))
+    pub fn is_recently_active(&self, now: Time, member_id: RaftMemberId) -> bool {
+        self.follower(member_id).is_some_and(|follower| follower.is_recently_active(now))
     }
 
-    fn follower(&self, seat: SeatId) -> Option<&Follower> {
+    fn follower(&self, member_id: RaftMemberId) -> Option<&Follower> {
         let Role::Leader(leadership) = &self.role else { return None };
-        leadership.followers.get(&seat)
+        leadership.followers.get(&member_id)
     }
 
-    fn followers(&self) -> impl Iterator<Item = (&SeatId, &Follower)> {
+    fn followers(&self) -> impl Iterator<Item = (&RaftMemberId, &Follower)> {
         let followers = match &self.role {
             Role::Leader(leadership) => Some(leadership.followers.iter()),
             Role::Follower | Role::Candidate(_) => None,
@@ -470,49 +478,54 @@ impl Raft {
     }
 
     /// Records that a follower has installed a snapshot up to `upto`.
-    pub fn on_snapshot_installed(&mut self, seat: SeatId, upto: Index) {
+    pub fn on_snapshot_installed(&mut self, member_id: RaftMemberId, upto: Index) {
         let Role::Leader(leadership) = &mut self.role else { return };
-        if let Some(follower) = leadership.followers.get_mut(&seat) {
+        if let Some(follower) = leadership.followers.get_mut(&member_id) {
             follower.match_index = follower.match_index.max(upto);
             follower.next_index = follower.match_index.next();
-            follower.flow = Flow::Probe { is_sent: false };
-            self.append_entries(seat, false);
+            follower.flow = ReplicationMode::Probe { is_sent: false };
+            self.append_entries(member_id, false);
         }
     }
 
     /// Returns a follower's `matchIndex`, or `None` if this member is not the leader or does not know the follower.
     #[must_use]
-    pub fn match_index(&self, seat: SeatId) -> Option<Index> {
-        self.follower(seat).map(|follower| follower.match_index)
+    pub fn match_index(&self, member_id: RaftMemberId) -> Option<Index> {
+        self.follower(member_id).map(|follower| follower.match_index)
     }
 
     /// Returns whether a quorum has disks that are not known to be full.
     #[must_use]
-    pub fn has_room(&self) -> bool {
-        let own = self.disk == Disk::Free;
+    pub fn quorum_has_space(&self) -> bool {
+        let own = self.disk == DiskSpace::Free;
         if !self.is_leader() {
             return own;
         }
-        self.log.seats().decides(|seat| self.follower(seat).map_or(own, |follower| follower.full.is_none()))
+        self.log
+            .configuration()
+            .has_quorum(|member_id| self.follower(member_id).map_or(own, |follower| follower.full.is_none()))
     }
 
     /// Returns the followers that have reported a full disk.
-    pub fn full_followers(&self) -> impl Iterator<Item = SeatId> {
-        self.followers().filter(|(_, follower)| follower.full.is_some()).map(|(seat, _)| *seat)
+    pub fn full_followers(&self) -> impl Iterator<Item = RaftMemberId> {
+        self.followers().filter(|(_, follower)| follower.full.is_some()).map(|(member_id, _)| *member_id)
     }
 
     /// Returns whether nothing can be committed without a follower whose disk is full.
     #[must_use]
     pub fn needs_full_follower(&self, now: Time) -> bool {
-        let seats = self.log.seats();
-        let helps = |seat| self.follower(seat).is_none_or(|other| other.full.is_none() && other.is_responsive(now));
-        self.full_followers().any(|seat| seats.may_vote(seat) && self.is_heard(now, seat)) && !seats.decides(helps)
+        let configuration = self.log.configuration();
+        let helps =
+            |member_id| self.follower(member_id).is_none_or(|other| other.full.is_none() && other.is_responsive(now));
+        self.full_followers()
+            .any(|member_id| configuration.may_vote(member_id) && self.is_recently_active(now, member_id))
+            && !configuration.has_quorum(helps)
     }
 
     /// Sets the last entry to send to a full follower. Until the first call, it gets only heartbeats.
-    pub fn limit_full_follower(&mut self, seat: SeatId, upto: Index) {
+    pub fn limit_full_follower(&mut self, member_id: RaftMemberId, upto: Index) {
         let Role::Leader(leadership) = &mut self.role else { return };
-        if let Some(full) = leadership.followers.get_mut(&seat).and_then(|follower| follower.full.as_mut()) {
+        if let Some(full) = leadership.followers.get_mut(&member_id).and_then(|follower| follower.full.as_mut()) {
             full.limit = upto;
         }
     }

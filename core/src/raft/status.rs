@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use super::{Index, Raft, Role};
-use crate::id::SeatId;
+use crate::id::RaftMemberId;
 
 impl Raft {
     /// Returns whether this member has every entry that was committed when it first heard from a leader.
@@ -20,7 +20,7 @@ impl Raft {
 
     /// Returns `votedFor`.
     #[must_use]
-    pub const fn voted_for(&self) -> Option<SeatId> {
+    pub const fn voted_for(&self) -> Option<RaftMemberId> {
         self.voted_for
     }
 
@@ -33,16 +33,19 @@ impl Raft {
     /// Returns how many more voters must persist an entry for it to commit, and the voters that are not known to have
     /// done so. Returns `None` if this member is not the leader.
     #[must_use]
-    pub fn missing_votes(&self, index: Index) -> Option<(usize, Vec<SeatId>)> {
+    pub fn missing_votes(&self, index: Index) -> Option<(usize, Vec<RaftMemberId>)> {
         if !self.is_leader() {
             return None;
         }
-        let seats = self.log.seats();
-        let has = |seat| self.match_index(seat).unwrap_or(self.durable.last.index) >= index;
-        let voters = seats.all().map(|(seat, _)| seat).filter(|seat| seats.may_vote(*seat));
-        let missing: Vec<SeatId> = voters.filter(|seat| !has(*seat)).collect();
-        let decides =
-            |count: &usize| seats.decides(|seat| has(seat) || missing.iter().take(*count).any(|one| *one == seat));
+        let configuration = self.log.configuration();
+        let has = |member_id| self.match_index(member_id).unwrap_or(self.durable.last.index) >= index;
+        let voters =
+            configuration.all().map(|(member_id, _)| member_id).filter(|member_id| configuration.may_vote(*member_id));
+        let missing: Vec<RaftMemberId> = voters.filter(|member_id| !has(*member_id)).collect();
+        let decides = |count: &usize| {
+            configuration
+                .has_quorum(|member_id| has(member_id) || missing.iter().take(*count).any(|one| *one == member_id))
+        };
         let needed = (0..=missing.len()).find(decides).unwrap_or(missing.len());
         Some((needed, missing))
     }

@@ -13,14 +13,14 @@ use crate::sorted::SortedMap;
 
 /// The persistent state of one member.
 #[derive(Clone, Debug)]
-struct Disk {
+struct DiskSpace {
     term: Term,
-    vote: Option<SeatId>,
-    first_seats: Seats,
+    vote: Option<RaftMemberId>,
+    first_configuration: RaftConfiguration,
     entries: Vec<Entry>,
 }
 
-impl Disk {
+impl DiskSpace {
     fn save(&mut self, raft: &mut Raft) {
         if let Some((term, vote)) = raft.take_unsaved_vote() {
             (self.term, self.vote) = (term, vote);
@@ -35,8 +35,8 @@ impl Disk {
 struct Server {
     raft: Option<Raft>,
     /// The durable state. `writing` holds the writes in progress, oldest first.
-    disk: Disk,
-    writing: Vec<(Time, Disk, Saved)>,
+    disk: DiskSpace,
+    writing: Vec<(Time, DiskSpace, DurableVersion)>,
     /// Messages that wait for the disk, each with the number of writes that must complete first.
     held: Vec<(usize, Outgoing)>,
     writes_ended: usize,
@@ -47,35 +47,37 @@ struct Group {
     now: Time,
     rng: Rng,
     bugs: Planted,
-    servers: BTreeMap<SeatId, Server>,
-    in_flight: Vec<(Time, SeatId, SeatId, Message)>,
+    servers: BTreeMap<RaftMemberId, Server>,
+    in_flight: Vec<(Time, RaftMemberId, RaftMemberId, Message)>,
     /// The entries committed on any member, each with the term in which that was first observed.
     committed: BTreeMap<Index, (Entry, Term)>,
-    leaders: BTreeMap<Term, SeatId>,
-    isolated: Vec<SeatId>,
+    leaders: BTreeMap<Term, RaftMemberId>,
+    isolated: Vec<RaftMemberId>,
     proposed: u64,
     broken: Option<&'static str>,
     /// The extra latency of each fsync, per member.
-    fsync: fn(SeatId) -> Duration,
+    fsync: fn(RaftMemberId) -> Duration,
     /// The extra latency of each message.
     latency: Duration,
 }
 
-fn seats(numbers: &[u128]) -> SortedMap<SeatId, NodeId> {
+fn members(numbers: &[u128]) -> SortedMap<RaftMemberId, NodeId> {
     let node = |number: u128| NodeId::new(&alloc::format!("n{number}")).expect("a valid name");
-    numbers.iter().map(|number| (SeatId(*number), node(*number))).collect()
+    numbers.iter().map(|number| (RaftMemberId(*number), node(*number))).collect()
 }
 
 impl Group {
     fn new(seed: u64, voters: &[u128], others: &[u128], bugs: Planted) -> Self {
-        let first_seats = Seats::first(seats(voters));
-        let disk = |first_seats| Disk { term: Term(0), vote: None, first_seats, entries: Vec::new() };
+        let first_configuration = RaftConfiguration::first(members(voters));
+        let disk =
+            |first_configuration| DiskSpace { term: Term(0), vote: None, first_configuration, entries: Vec::new() };
         let server = |number: &u128| {
             // A member that joins later starts with an empty configuration.
-            let known = if voters.contains(number) { first_seats.clone() } else { Seats::default() };
+            let known =
+                if voters.contains(number) { first_configuration.clone() } else { RaftConfiguration::default() };
             let (writing, held) = Default::default();
             let server = Server { raft: None, disk: disk(known), writing, held, writes_ended: 0, writes_begun: 0 };
-            (SeatId(*number), server)
+            (RaftMemberId(*number), server)
         };
         let servers = voters.iter().chain(others).map(server).collect();
         let (in_flight, committed, leaders, isolated) = Default::default();
@@ -84,26 +86,26 @@ impl Group {
         let fsync = |_| Duration::ZERO;
         let mut group =
             Self { now, rng, bugs, servers, in_flight, committed, leaders, isolated, proposed, broken, fsync, latency };
-        let all: Vec<SeatId> = group.servers.keys().copied().collect();
-        all.into_iter().for_each(|seat| group.start(seat));
+        let all: Vec<RaftMemberId> = group.servers.keys().copied().collect();
+        all.into_iter().for_each(|member_id| group.start(member_id));
         group
     }
 
-    fn start(&mut self, seat: SeatId) {
+    fn start(&mut self, member_id: RaftMemberId) {
         let (now, rng, bugs) = (self.now, self.rng.fork(), self.bugs);
-        let server = self.servers.get_mut(&seat).expect("a known server");
-        let Disk { term, vote, first_seats, entries } = server.disk.clone();
-        let log = Log::new(Point::default(), first_seats, entries);
-        let start = Start { seat, current_term: term, voted_for: vote, log, applied: Index(0) };
+        let server = self.servers.get_mut(&member_id).expect("a known server");
+        let DiskSpace { term, vote, first_configuration, entries } = server.disk.clone();
+        let log = Log::new(LogId::default(), first_configuration, entries);
+        let start = Start { seat: member_id, current_term: term, voted_for: vote, log, applied: Index(0) };
         server.raft = Some(Raft::start(now, start, rng, bugs));
         (server.writing, server.held) = Default::default();
         server.writes_begun = server.writes_ended;
     }
 
     /// Calls a member, then persists its state and sends its messages.
-    fn act(&mut self, seat: SeatId, act: impl FnOnce(&mut Raft, Time)) {
+    fn act(&mut self, member_id: RaftMemberId, act: impl FnOnce(&mut Raft, Time)) {
         let now = self.now;
-        let server = self.servers.get_mut(&seat).expect("a known server");
+        let server = self.servers.get_mut(&member_id).expect("a known server");
         let Some(raft) = &mut server.raft else { return };
         act(raft, now);
         let saved = raft.state();
@@ -112,18 +114,18 @@ impl Group {
         disk.save(raft);
         if is_dirty {
             let after = server.writing.last().map_or(now, |(at, ..)| *at);
-            let at = after.max(now + Duration::from_micros(self.rng.between(100, 8_000))) + (self.fsync)(seat);
+            let at = after.max(now + Duration::from_micros(self.rng.between(100, 8_000))) + (self.fsync)(member_id);
             server.writing.push((at, disk, saved));
             server.writes_begun += 1;
         }
         for message in raft.take_messages() {
             server.held.push((if message.after_disk { server.writes_begun } else { 0 }, message));
         }
-        self.release_held(seat);
-        self.check(seat);
+        self.release_held(member_id);
+        self.check(member_id);
     }
 
-    fn release_held(&mut self, from: SeatId) {
+    fn release_held(&mut self, from: RaftMemberId) {
         let server = self.servers.get_mut(&from).expect("a known server");
         let ended = server.writes_ended;
         let ready: Vec<Outgoing> = server.held.extract_if(.., |(after, _)| *after <= ended).map(|(_, m)| m).collect();
@@ -138,9 +140,9 @@ impl Group {
         }
     }
 
-    fn check(&mut self, seat: SeatId) {
-        let Some(raft) = &self.servers[&seat].raft else { return };
-        if raft.is_leader() && *self.leaders.entry(raft.current_term()).or_insert(seat) != seat {
+    fn check(&mut self, member_id: RaftMemberId) {
+        let Some(raft) = &self.servers[&member_id].raft else { return };
+        if raft.is_leader() && *self.leaders.entry(raft.current_term()).or_insert(member_id) != member_id {
             self.broken = Some("election safety: two leaders in one term");
         }
         if raft.is_torn() {
@@ -171,17 +173,17 @@ impl Group {
         let next = timers.chain(disks).chain(messages).min();
         // Time still advances while all processes are down.
         self.now = self.now.max(next.unwrap_or(self.now + Duration::from_millis(1)));
-        let all: Vec<SeatId> = self.servers.keys().copied().collect();
-        for seat in all {
-            let server = self.servers.get_mut(&seat).expect("a known server");
+        let all: Vec<RaftMemberId> = self.servers.keys().copied().collect();
+        for member_id in all {
+            let server = self.servers.get_mut(&member_id).expect("a known server");
             if server.writing.first().is_some_and(|(at, ..)| *at <= self.now) {
                 let (_, disk, saved) = server.writing.remove(0);
                 server.disk = disk;
                 server.writes_ended += 1;
-                self.act(seat, |raft, now| raft.on_durable(now, saved));
+                self.act(member_id, |raft, now| raft.on_durable(now, saved));
             }
-            if self.servers[&seat].raft.as_ref().is_some_and(|raft| raft.next_wake() <= self.now) {
-                self.act(seat, Raft::on_time);
+            if self.servers[&member_id].raft.as_ref().is_some_and(|raft| raft.next_wake() <= self.now) {
+                self.act(member_id, Raft::on_time);
             }
         }
         let now = self.now;
@@ -191,10 +193,10 @@ impl Group {
         }
     }
 
-    fn leader(&self) -> Option<SeatId> {
-        let leaders = self.servers.iter().filter_map(|(seat, server)| Some((seat, server.raft.as_ref()?)));
-        let leaders = leaders.filter(|(seat, raft)| raft.is_leader() && !self.isolated.contains(seat));
-        leaders.max_by_key(|(_, raft)| raft.current_term()).map(|(seat, _)| *seat)
+    fn leader(&self) -> Option<RaftMemberId> {
+        let leaders = self.servers.iter().filter_map(|(member_id, server)| Some((member_id, server.raft.as_ref()?)));
+        let leaders = leaders.filter(|(member_id, raft)| raft.is_leader() && !self.isolated.contains(member_id));
+        leaders.max_by_key(|(_, raft)| raft.current_term()).map(|(member_id, _)| *member_id)
     }
 
     fn propose(&mut self) {
@@ -210,17 +212,17 @@ impl Group {
     /// Takes one step towards new voters, adding them as learners first.
     fn change(&mut self, voters: &[u128]) {
         let Some(leader) = self.leader() else { return };
-        let voters = seats(voters);
+        let voters = members(voters);
         self.act(leader, |raft, now| {
-            if !raft.may_change_seats() {
+            if !raft.may_change_configuration() {
                 return;
             }
-            let seats = raft.log().seats().clone();
-            let missing = voters.iter().find(|(seat, _)| seats.node(**seat).is_none());
+            let configuration = raft.log().configuration().clone();
+            let missing = voters.iter().find(|(member_id, _)| configuration.node(**member_id).is_none());
             let next = match missing {
-                Some((seat, node)) => seats.with_learner(*seat, node.clone()),
-                None if seats.voters().map(|(seat, _)| seat).eq(voters.keys().copied()) => return,
-                None => seats.towards(voters),
+                Some((member_id, node)) => configuration.with_learner(*member_id, node.clone()),
+                None if configuration.voters().map(|(member_id, _)| member_id).eq(voters.keys().copied()) => return,
+                None => configuration.enter_joint(voters),
             };
             raft.propose(now, Payload::Seats(next));
             raft.replicate(now);
@@ -251,18 +253,18 @@ impl Group {
 fn run(seed: u64, bugs: Planted) -> Option<&'static str> {
     let mut group = Group::new(seed, &[1, 2, 3], &[4, 5], bugs);
     let mut rng = Rng::labelled(seed, "faults");
-    let all: Vec<SeatId> = group.servers.keys().copied().collect();
+    let all: Vec<RaftMemberId> = group.servers.keys().copied().collect();
     for _ in 0..400 {
         group.run(group.now + Duration::from_millis(rng.between(1, 60)));
-        let seat = *rng.pick(&all).expect("the group is not empty");
+        let member_id = *rng.pick(&all).expect("the group is not empty");
         match rng.below(20) {
             0..8 => group.propose(),
             8..10 => {
-                let server = group.servers.get_mut(&seat).expect("a known server");
+                let server = group.servers.get_mut(&member_id).expect("a known server");
                 // Writes that are not yet durable are lost.
                 server.writing.clear();
                 if server.raft.take().is_none() {
-                    group.start(seat);
+                    group.start(member_id);
                 }
             }
             10..12 => {
@@ -274,7 +276,7 @@ fn run(seed: u64, bugs: Planted) -> Option<&'static str> {
             13..15 => group.isolated.clear(),
             15 => {
                 if let Some(leader) = group.leader() {
-                    group.act(leader, |raft, now| _ = raft.hand_over(now));
+                    group.act(leader, |raft, now| _ = raft.transfer_leadership(now));
                 }
             }
             _ => {
@@ -290,9 +292,9 @@ fn run(seed: u64, bugs: Planted) -> Option<&'static str> {
         }
     }
     group.isolated.clear();
-    for seat in all {
-        if group.servers[&seat].raft.is_none() {
-            group.start(seat);
+    for member_id in all {
+        if group.servers[&member_id].raft.is_none() {
+            group.start(member_id);
         }
     }
     if !group.progresses() { Some("progress: a healed group commits nothing") } else { group.broken }
@@ -315,15 +317,15 @@ fn planted_bugs_violate_the_properties() {
 }
 
 /// Creates one of three voters.
-fn voter((current_term, voted_for): (Term, Option<SeatId>), entries: Vec<Entry>, bugs: Planted) -> Raft {
-    let log = Log::new(Point::default(), Seats::first(seats(&[1, 2, 3])), entries);
-    let start = Start { seat: SeatId(1), current_term, voted_for, log, applied: Index(0) };
+fn voter((current_term, voted_for): (Term, Option<RaftMemberId>), entries: Vec<Entry>, bugs: Planted) -> Raft {
+    let log = Log::new(LogId::default(), RaftConfiguration::first(members(&[1, 2, 3])), entries);
+    let start = Start { seat: RaftMemberId(1), current_term, voted_for, log, applied: Index(0) };
     Raft::start(Time::ZERO, start, Rng::labelled(1, "voter"), bugs)
 }
 
 /// Returns the response of a follower with free space to the leader of term 2.
 fn appended(matched: Result<Index, Index>, round: u64) -> Message {
-    Message::Appended(Appended { term: Term(2), matched, round, has_room: true })
+    Message::Appended(AppendEntriesResponse { term: Term(2), matched, round, has_room: true })
 }
 
 /// Returns a request that appends entries at the start of the log, and commits nothing.
@@ -338,13 +340,13 @@ fn new_leader(bugs: Planted) -> Raft {
     let mut raft = voter((Term(1), None), Vec::from([older]), bugs);
     let now = raft.next_wake();
     raft.on_time(now);
-    for stage in [Stage::Trial, Stage::Election] {
-        let vote = Vote { term: Term(2), stage, granted: true };
+    for stage in [ElectionStage::Trial, ElectionStage::Election] {
+        let vote = RequestVoteResponse { term: Term(2), stage, granted: true };
         raft.on_durable(now, raft.state());
-        raft.handle(now, SeatId(2), Message::Vote(vote));
+        raft.handle(now, RaftMemberId(2), Message::Vote(vote));
     }
     assert!(raft.is_leader());
-    raft.handle(now, SeatId(2), appended(Ok(Index(1)), 0));
+    raft.handle(now, RaftMemberId(2), appended(Ok(Index(1)), 0));
     raft
 }
 
@@ -363,7 +365,7 @@ fn the_commit_index_is_sent_separately_only_if_no_entry_is_uncommitted() {
     raft.on_durable(Time::ZERO, raft.state());
     raft.take_messages();
     for (matched, messages) in [(2, 0), (3, 1)] {
-        raft.handle(Time::ZERO, SeatId(2), appended(Ok(Index(matched)), 0));
+        raft.handle(Time::ZERO, RaftMemberId(2), appended(Ok(Index(matched)), 0));
         assert_eq!((raft.commit_index(), raft.take_messages().len()), (Index(matched), messages));
     }
 }
@@ -373,7 +375,7 @@ fn a_repeated_rejection_triggers_no_retry() {
     let mut raft = new_leader(Planted::default());
     raft.take_messages();
     for retries in [1, 0] {
-        raft.handle(raft.next_wake(), SeatId(2), appended(Err(Index(1)), 0));
+        raft.handle(raft.next_wake(), RaftMemberId(2), appended(Err(Index(1)), 0));
         assert_eq!(raft.take_messages().len(), retries);
     }
 }
@@ -387,7 +389,7 @@ fn rejections_of_reordered_messages_trigger_one_retry() {
     raft.replicate(Time::ZERO);
     raft.take_messages();
     for (rejected, round, retries) in [(5, 0, 1), (4, 0, 0), (3, 0, 0), (4, 1, 1), (3, 1, 0), (3, 2, 1)] {
-        raft.handle(Time::ZERO, SeatId(2), appended(Err(Index(rejected)), round));
+        raft.handle(Time::ZERO, RaftMemberId(2), appended(Err(Index(rejected)), round));
         assert_eq!(raft.take_messages().len(), retries, "rejection of {rejected} in round {round}");
     }
 }
@@ -397,9 +399,9 @@ fn a_leader_that_lacks_a_committed_entry_is_detected_immediately() {
     let entry = |term| Entry { term: Term(term), content: Payload::Empty };
     for (previous, is_torn) in [(1, false), (2, true)] {
         let mut raft = voter((Term(2), None), Vec::from([entry(1), entry(1)]), Planted::default());
-        for previous in [Point { term: Term(1), index: Index(2) }, Point { term: Term(previous), index: Index(1) }] {
+        for previous in [LogId { term: Term(1), index: Index(2) }, LogId { term: Term(previous), index: Index(1) }] {
             let request = AppendEntries { previous, leader_commit: Index(2), ..append(3, Vec::new()) };
-            raft.handle(Time::ZERO, SeatId(2), Message::AppendEntries(request));
+            raft.handle(Time::ZERO, RaftMemberId(2), Message::AppendEntries(request));
         }
         assert_eq!(raft.is_torn(), is_torn);
     }
@@ -410,7 +412,11 @@ fn a_leader_that_lacks_a_committed_entry_is_detected_immediately() {
 #[test]
 fn a_round_of_an_earlier_term_is_not_echoed() {
     let mut raft = voter((Term(5), None), Vec::new(), Planted::default());
-    raft.handle(Time::ZERO, SeatId(2), Message::AppendEntries(AppendEntries { round: 67, ..append(4, Vec::new()) }));
+    raft.handle(
+        Time::ZERO,
+        RaftMemberId(2),
+        Message::AppendEntries(AppendEntries { round: 67, ..append(4, Vec::new()) }),
+    );
     let responses = raft.take_messages().into_iter().map(|sent| match sent.message {
         Message::Appended(response) => (response.term, response.round),
         other => panic!("{other:?}"),
@@ -421,9 +427,10 @@ fn a_round_of_an_earlier_term_is_not_echoed() {
 /// Returns whether a member votes for two candidates in one term, across a restart.
 fn votes_twice(bugs: Planted) -> bool {
     let votes_for = |raft: &mut Raft, candidate| {
-        let request = RequestVote { term: Term(1), last: Point::default(), stage: Stage::Election };
-        raft.handle(Time::ZERO, SeatId(candidate), Message::RequestVote(request));
-        let is_vote = |sent: &Outgoing| matches!(sent.message, Message::Vote(Vote { granted: true, .. }));
+        let request = RequestVote { term: Term(1), last: LogId::default(), stage: ElectionStage::Election };
+        raft.handle(Time::ZERO, RaftMemberId(candidate), Message::RequestVote(request));
+        let is_vote =
+            |sent: &Outgoing| matches!(sent.message, Message::Vote(RequestVoteResponse { granted: true, .. }));
         raft.take_messages().iter().any(is_vote)
     };
     let mut first = voter((Term(0), None), Vec::new(), bugs);
@@ -443,9 +450,9 @@ fn a_vote_survives_a_restart() {
 fn a_candidate_does_not_rule_out_the_term_that_it_may_win() {
     let mut raft = voter((Term(4), None), Vec::new(), Planted::default());
     assert_eq!(raft.last_lost_term(), Term(4));
-    raft.campaign(Time::ZERO, Stage::Trial);
+    raft.campaign(Time::ZERO, ElectionStage::Trial);
     assert_eq!(raft.last_lost_term(), Term(4));
-    raft.campaign(Time::ZERO, Stage::Election);
+    raft.campaign(Time::ZERO, ElectionStage::Election);
     assert_eq!((raft.current_term(), raft.last_lost_term()), (Term(5), Term(4)));
 }
 
@@ -454,7 +461,7 @@ fn leadership_is_transferred_without_an_election_timeout() {
     let mut group = Group::new(1, &[1, 2, 3], &[], Planted::default());
     assert!(group.progresses());
     let (first, started) = (group.leader().expect("it progresses"), group.now);
-    group.act(first, |raft, now| assert!(raft.hand_over(now)));
+    group.act(first, |raft, now| assert!(raft.transfer_leadership(now)));
     while group.leader().is_none_or(|leader| leader == first) {
         group.step();
     }
@@ -468,9 +475,9 @@ fn a_quorum_confirms_a_read_but_a_partitioned_leader_cannot() {
     let leader = group.leader().expect("it progresses");
     let confirms_read = |group: &mut Group| {
         let mut round = 0;
-        group.act(leader, |raft, now| round = raft.begin_round(now).expect("it leads").0);
+        group.act(leader, |raft, now| round = raft.begin_read_round(now).expect("it leads").0);
         group.run(group.now + Duration::from_millis(60));
-        group.servers[&leader].raft.as_ref().expect("it runs").confirmed_round() >= round
+        group.servers[&leader].raft.as_ref().expect("it runs").confirmed_read_round() >= round
     };
     assert!(confirms_read(&mut group));
     group.isolated = Vec::from([leader]);
@@ -492,7 +499,7 @@ fn failover(seed: u64, voters: &[u128], (fsync, latency): Slowness, bugs: Plante
 }
 
 /// The fsync latency of each member, and the one-way network latency.
-type Slowness = (fn(SeatId) -> Duration, Duration);
+type Slowness = (fn(RaftMemberId) -> Duration, Duration);
 
 #[test]
 fn a_leader_is_elected_on_slow_disks_and_links_and_quickly_on_fast_ones() {
@@ -503,7 +510,7 @@ fn a_leader_is_elected_on_slow_disks_and_links_and_quickly_on_fast_ones() {
         ((|_| ms(0), ms(0)), 1_000),
         ((|_| ms(600), ms(0)), 8_000),
         ((|_| ms(2_000), ms(0)), 20_000),
-        ((|seat| ms(if seat.0 == 1 { 0 } else { 1_500 }), ms(0)), 20_000),
+        ((|member_id| ms(if member_id.0 == 1 { 0 } else { 1_500 }), ms(0)), 20_000),
         ((|_| ms(0), ms(150)), 3_000),
         ((|_| ms(0), ms(600)), 20_000),
     ];
@@ -525,7 +532,7 @@ fn a_leader_is_elected_on_slow_disks_and_links_and_quickly_on_fast_ones() {
 /// Takes the leader's pending `AppendEntries` for member 2.
 fn appends(raft: &mut Raft) -> Vec<AppendEntries> {
     let append = |sent: Outgoing| match sent.message {
-        Message::AppendEntries(append) if sent.to == SeatId(2) => Some(append),
+        Message::AppendEntries(append) if sent.to == RaftMemberId(2) => Some(append),
         _ => None,
     };
     raft.take_messages().into_iter().filter_map(append).collect()
@@ -534,17 +541,17 @@ fn appends(raft: &mut Raft) -> Vec<AppendEntries> {
 #[test]
 fn a_full_follower_gets_only_the_allowed_entries_and_is_paused_if_it_rejects_them() {
     let mut raft = new_leader(Planted::default());
-    let respond = |raft: &mut Raft, matched, round, has_room| {
+    let respond = |raft: &mut Raft, matched, round, has_space| {
         raft.take_messages();
-        let response = Appended { term: Term(2), matched, round, has_room };
-        raft.handle(raft.next_wake(), SeatId(2), Message::Appended(response));
+        let response = AppendEntriesResponse { term: Term(2), matched, round, has_room: has_space };
+        raft.handle(raft.next_wake(), RaftMemberId(2), Message::Appended(response));
         appends(raft).iter().map(|append| append.entries.len()).sum::<usize>()
     };
     assert_eq!(respond(&mut raft, Ok(Index(2)), 0, false), 0);
     (0..5).for_each(|_| _ = raft.propose(Time::ZERO, Payload::Command("put".into())));
     assert_eq!(respond(&mut raft, Ok(Index(2)), 0, false), 0);
-    raft.limit_full_follower(SeatId(2), Index(4));
-    for (matched, round, has_room, entries) in [
+    raft.limit_full_follower(RaftMemberId(2), Index(4));
+    for (matched, round, has_space, entries) in [
         (Ok(Index(2)), 0, false, 2),
         (Err(Index(3)), 0, false, 2),
         (Ok(Index(2)), 1, false, 2),
@@ -552,18 +559,18 @@ fn a_full_follower_gets_only_the_allowed_entries_and_is_paused_if_it_rejects_the
         (Ok(Index(2)), 2, false, 0),
         (Ok(Index(2)), 2, true, 5),
     ] {
-        assert_eq!(respond(&mut raft, matched, round, has_room), entries, "{matched:?} in round {round}");
+        assert_eq!(respond(&mut raft, matched, round, has_space), entries, "{matched:?} in round {round}");
     }
 }
 
 #[test]
 fn an_exhausted_disk_accepts_the_no_op_of_a_new_leader_and_no_command() {
-    for (disk, last) in [(super::Disk::Free, 3), (super::Disk::Full, 3), (super::Disk::Exhausted, 1)] {
+    for (disk, last) in [(super::DiskSpace::Free, 3), (super::DiskSpace::Full, 3), (super::DiskSpace::Exhausted, 1)] {
         let mut raft = voter((Term(1), None), Vec::new(), Planted::default());
         raft.set_disk(disk);
         let entries = [Payload::Empty, Payload::Command("put".into()), Payload::Empty];
         let entries = entries.map(|content| Entry { term: Term(1), content }).into();
-        raft.handle(Time::ZERO, SeatId(2), Message::AppendEntries(append(1, entries)));
+        raft.handle(Time::ZERO, RaftMemberId(2), Message::AppendEntries(append(1, entries)));
         assert_eq!(raft.log().last().index, Index(last), "{disk:?}");
     }
 }
@@ -571,11 +578,11 @@ fn an_exhausted_disk_accepts_the_no_op_of_a_new_leader_and_no_command() {
 #[test]
 fn an_exhausted_disk_accepts_the_commands_before_the_no_op_of_a_new_leader() {
     let mut raft = voter((Term(1), None), Vec::new(), Planted::default());
-    raft.set_disk(super::Disk::Exhausted);
+    raft.set_disk(super::DiskSpace::Exhausted);
     let command = || Payload::Command("delete".into());
     let entries = [(1, command()), (2, Payload::Empty), (2, command())];
     let entries = entries.map(|(term, content)| Entry { term: Term(term), content }).into();
-    raft.handle(Time::ZERO, SeatId(2), Message::AppendEntries(append(2, entries)));
+    raft.handle(Time::ZERO, RaftMemberId(2), Message::AppendEntries(append(2, entries)));
     assert_eq!(raft.log().last().index, Index(2));
 }
 
@@ -587,19 +594,19 @@ fn large_entries_in_flight_add_a_heartbeat_that_may_overtake_them() {
         raft.replicate(Time::ZERO);
         raft.take_messages();
         raft.on_time(raft.next_wake());
-        assert_eq!(appends(&mut raft).iter().filter(|append| append.previous == Point::default()).count(), bare);
+        assert_eq!(appends(&mut raft).iter().filter(|append| append.previous == LogId::default()).count(), bare);
     }
 }
 
 #[test]
 fn the_log_tracks_the_bytes_after_each_entry() {
-    let mut log = Log::new(Point::default(), Seats::default(), Vec::new());
+    let mut log = Log::new(LogId::default(), RaftConfiguration::default(), Vec::new());
     let mut rng = Rng::labelled(1, "log");
     for _ in 0..300 {
         let place = Index(rng.between(log.start().index.0, log.last().index.0));
         match rng.below(12) {
             0 => log.truncate_from(place.next()),
-            1 => log.drop_upto(place),
+            1 => log.compact(place),
             size => {
                 log.push(Entry { term: Term(1), content: Payload::Command(alloc::format!("{}", 1 << size).into()) });
             }
@@ -613,7 +620,7 @@ fn the_log_tracks_the_bytes_after_each_entry() {
 #[test]
 fn the_log_can_be_read_from_any_index() {
     let entries = alloc::vec![Entry { term: Term(1), content: Payload::Empty }; 2];
-    let log = Log::new(Point::default(), Seats::default(), entries);
+    let log = Log::new(LogId::default(), RaftConfiguration::default(), entries);
     for (from, expected) in [(0, &[1, 2][..]), (2, &[2]), (3, &[]), (u64::MAX, &[])] {
         assert_eq!(log.from(Index(from)).map(|(index, _)| index.0).collect::<Vec<_>>(), expected, "from {from}");
     }

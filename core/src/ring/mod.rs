@@ -29,11 +29,14 @@ mod tokens;
 
 pub use assignment::{Assignment, MalformedAssignment};
 pub use owner::{Owner, Place};
-pub use positions::{Range, Span};
+pub use positions::{PositionRange, Range};
 pub use preference::PreferenceList;
 
 use index::Index;
 use preference::{Lists, Zones};
+
+#[doc(hidden)]
+pub use crate::aliases::ring::*;
 
 /// A point on the ring that belongs to a node, also known as a virtual node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

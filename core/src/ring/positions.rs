@@ -19,7 +19,7 @@ pub struct Range {
 
 /// A non-wrapping, inclusive range of positions (`first <= last`), which an ordered store can scan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Span {
+pub struct PositionRange {
     /// The lowest position.
     pub first: Position,
     /// The highest position.
@@ -74,15 +74,16 @@ impl Range {
     }
 
     /// Splits the arc into one or two non-wrapping ranges for scanning, in arc order.
-    pub fn spans(&self) -> impl Iterator<Item = Span> + use<> {
+    pub fn ranges(&self) -> impl Iterator<Item = PositionRange> + use<> {
         let (head, tail) = if self.is_full() {
-            (Some(Span { first: Position::MIN, last: Position::MAX }), None)
+            (Some(PositionRange { first: Position::MIN, last: Position::MAX }), None)
         } else if self.after < self.upto {
-            (Some(Span { first: self.after.next(), last: self.upto }), None)
+            (Some(PositionRange { first: self.after.next(), last: self.upto }), None)
         } else {
             // The part before the wrap-around is empty if the arc starts after the last position.
-            let head = (self.after < Position::MAX).then(|| Span { first: self.after.next(), last: Position::MAX });
-            (head, Some(Span { first: Position::MIN, last: self.upto }))
+            let head =
+                (self.after < Position::MAX).then(|| PositionRange { first: self.after.next(), last: Position::MAX });
+            (head, Some(PositionRange { first: Position::MIN, last: self.upto }))
         };
         head.into_iter().chain(tail)
     }
@@ -135,8 +136,8 @@ mod tests {
             (0, 0, &[(0, LAST)]),
         ] {
             let range = Range::new(Position(after), Position(upto));
-            let spans: Vec<_> = range.spans().map(|span| (span.first.0, span.last.0)).collect();
-            assert_eq!(spans, expected, "{range:?}");
+            let ranges: Vec<_> = range.ranges().map(|positions| (positions.first.0, positions.last.0)).collect();
+            assert_eq!(ranges, expected, "{range:?}");
         }
     }
 
@@ -162,11 +163,11 @@ mod tests {
 
     proptest! {
         #[test]
-        fn an_arc_contains_what_its_spans_contain(after in positions(), upto in positions(), at in positions()) {
+        fn an_arc_contains_what_its_ranges_contain(after in positions(), upto in positions(), at in positions()) {
             let range = Range::new(after, upto);
-            let in_spans = range.spans().filter(|span| span.first <= at && at <= span.last).count();
-            prop_assert_eq!(in_spans, usize::from(range.contains(at)));
-            let width: u128 = range.spans().map(|span| u128::from(span.last.0 - span.first.0) + 1).sum();
+            let in_ranges = range.ranges().filter(|positions| positions.first <= at && at <= positions.last).count();
+            prop_assert_eq!(in_ranges, usize::from(range.contains(at)));
+            let width: u128 = range.ranges().map(|positions| u128::from(positions.last.0 - positions.first.0) + 1).sum();
             prop_assert_eq!(width, range.width());
         }
 

@@ -8,7 +8,7 @@ use crate::event::EventId;
 use crate::hash::Slice;
 use crate::id::{Key, NodeId, RequestId};
 use crate::limits;
-use crate::message::{Answer, ExchangeMessage, Finding, ShardMessage};
+use crate::message::{AntiEntropyMessage, AntiEntropyResponse, ReplicaResponse, ShardMessage};
 use crate::time::Time;
 
 /// The number of waiters that may be retried per millisecond, so that a long queue leaves time for other work.
@@ -33,9 +33,11 @@ impl Waiter {
             | Repair { set, .. }
             | Hint { set, .. }
             | HandOff { set, .. }
-            | ShardMessage::Answer { result: Ok(Answer::Holds { set, .. }), .. } => return set.value_bytes(),
+            | ShardMessage::Answer { result: Ok(ReplicaResponse::Holds { set, .. }), .. } => return set.value_bytes(),
             Pulled { result: Ok(page), .. } => &page.objects,
-            Exchange(ExchangeMessage::Answer { result: Ok(Finding::Again { objects, .. }), .. }) => objects,
+            Exchange(AntiEntropyMessage::Answer { result: Ok(AntiEntropyResponse::Again { objects, .. }), .. }) => {
+                objects
+            }
             _ => return 0,
         };
         objects.iter().map(|(_, set)| set.value_bytes()).sum()
@@ -93,7 +95,7 @@ impl LoadQueue {
     /// Beyond the limits, the oldest waiters are dropped: a message is retried, and a request times out.
     pub(super) fn push(&mut self, cause: Option<EventId>, waiter: Waiter) {
         self.value_bytes += waiter.value_bytes();
-        while (self.waiters.len() >= limits::LOADING_MAX || self.value_bytes > limits::VALUE_BYTES_UNDER_WAY_MAX)
+        while (self.waiters.len() >= limits::LOADING_MAX || self.value_bytes > limits::VALUE_BYTES_IN_FLIGHT_MAX)
             && let Some((_, oldest)) = self.waiters.pop_front()
         {
             self.value_bytes -= oldest.value_bytes();

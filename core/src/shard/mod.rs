@@ -15,6 +15,7 @@ mod clocks;
 mod counting;
 mod flow;
 mod interface;
+mod jobs;
 mod listing;
 mod load_queue;
 mod replica;
@@ -24,13 +25,13 @@ mod store;
 mod task;
 #[cfg(test)]
 mod tests;
-mod upkeep;
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 use core::time::Duration;
 
 pub use self::interface::{Input, Output, Start};
+use self::jobs::{Jobs, RoutingChange};
 use self::listing::Listings;
 use self::load_queue::{LoadQueue, Waiter};
 use self::replica::{ReplicaWrite, RequestHeader};
@@ -42,21 +43,20 @@ use self::store::barrier::Deferred;
 pub(crate) use self::store::hint_rows::hinted;
 pub use self::store::rows::seal;
 #[cfg(feature = "sim")]
-pub(crate) use self::store::rows::{floor_of, load as held, object_key, placed_at, was_synced_under};
+pub(crate) use self::store::rows::{load as held, object_key, placed_at, was_synced_under, watermark_of};
 use self::task::Task;
-use self::upkeep::{RoutingChange, Upkeep};
-use crate::causality::{Floor, SiblingSet};
+use crate::causality::{GcWatermark, SiblingSet};
 use crate::effects::Outputs;
 use crate::event::EventKind;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId, RequestId};
-use crate::message::{Answer, Envelope, Message, Refusal, ShardMessage};
-use crate::node::{Picture, StartError, ToShard};
+use crate::message::{Envelope, Message, Rejection, ReplicaResponse, ShardMessage};
+use crate::node::{RoutingSnapshot, StartError, ToShard};
 use crate::prefetch::{POLL_INTERVAL, Prefetch, Prefetcher};
 pub use crate::request::{Operation, Quorum, Reply, Request, Success};
 use crate::storage::{Seq, Storage, StorageError};
 use crate::time::Time;
-use crate::view::{AntiEntropyView, CollectionView};
+use crate::view::{AntiEntropyView, TombstoneGcView};
 
 /// A shard's state machine. Feed it inputs with [`Shard::step`], then drain and execute the outputs.
 #[derive(Clone, Debug)]
@@ -64,7 +64,7 @@ pub struct Shard<S> {
     context: Context<S>,
     requests: Requests,
     listings: Listings,
-    upkeep: Upkeep,
+    jobs: Jobs,
 }
 
 impl<S: Storage> Shard<S> {
@@ -74,8 +74,8 @@ impl<S: Storage> Shard<S> {
     /// [`StartError`] if the store cannot be read. No state is changed in that case.
     pub fn start(now: Time, start: Start, storage: S) -> Result<Self, StartError> {
         let context = Context::new(now, start, storage)?;
-        let upkeep = Upkeep::new(&context);
-        Ok(Self { context, requests: Requests::default(), listings: Listings::default(), upkeep })
+        let jobs = Jobs::new(&context);
+        Ok(Self { context, requests: Requests::default(), listings: Listings::default(), jobs })
     }
 
     /// Makes work wait for its rows, instead of blocking a step. Deliver [`Input::Timer`] when rows have been loaded.
@@ -106,14 +106,14 @@ impl<S: Storage> Shard<S> {
         self.context.effects.clear_cause();
         self.requests.on_time(&mut self.context);
         self.listings.on_time(&mut self.context);
-        let mut upkeep_due = self.upkeep.due(&self.context);
+        let mut jobs_due = self.jobs.due(&self.context);
         // Most steps serve requests and leave no work for the background jobs.
-        if upkeep_due.is_some_and(|due| due <= now) || !self.context.tasks.is_empty() {
-            self.upkeep.on_time(&mut self.context);
+        if jobs_due.is_some_and(|due| due <= now) || !self.context.tasks.is_empty() {
+            self.jobs.on_time(&mut self.context);
             self.run_tasks();
-            upkeep_due = self.upkeep.due(&self.context);
+            jobs_due = self.jobs.due(&self.context);
         }
-        self.schedule_wake(upkeep_due);
+        self.schedule_wake(jobs_due);
         self.context.effects.outputs()
     }
 
@@ -121,10 +121,10 @@ impl<S: Storage> Shard<S> {
         let context = &mut self.context;
         let kind = envelope.message.kind();
         context.effects.arrive(envelope.cause, || EventKind::Delivered { from: from.clone(), message: kind });
-        let Some(picture) = &context.picture else {
+        let Some(routing) = &context.routing else {
             return context.reject(from, "this node is not a member of a cluster yet");
         };
-        if envelope.cluster != Some(picture.cluster) {
+        if envelope.cluster != Some(routing.cluster) {
             return context.reject(from, "it belongs to another cluster");
         }
         let Message::Shard(slice, message) = envelope.message else {
@@ -154,7 +154,7 @@ impl<S: Storage> Shard<S> {
             ShardMessage::Forward { .. } | ShardMessage::ForwardAnswer { .. } | ShardMessage::ChangeAnswer { .. } => {}
             ShardMessage::List(message) => listing::prefetch(context, slice, message),
             message if let Some(key) = load_queue::key_of(message) => context.prefetch_for_replica(key, message),
-            message => self.upkeep.prefetch(context, from, slice, message),
+            message => self.jobs.prefetch(context, from, slice, message),
         };
         if context.loading.precedes(from, slice, &message) || !context.is_loaded(reads) {
             if let ShardMessage::List(_) = message {
@@ -179,7 +179,7 @@ impl<S: Storage> Shard<S> {
                 let write = ReplicaWrite { key: &key, set: &set, fresh };
                 context.serve_proposal(RequestHeader { from, request, layout }, under, write, early);
             }
-            ShardMessage::Answer { request, result } => self.on_answer(from, request, result),
+            ShardMessage::Answer { request, result } => self.on_response(from, request, result),
             ShardMessage::Repair { layout, key, set } => context.serve_repair(from, layout, &key, &set),
             ShardMessage::Hint { request, layout, target, key, set, fresh } => {
                 let write = ReplicaWrite { key: &key, set: &set, fresh };
@@ -189,10 +189,10 @@ impl<S: Storage> Shard<S> {
                 self.requests.on_forward(context, from, request, hops, body);
             }
             ShardMessage::ForwardAnswer { request, reply } => {
-                self.requests.on_forward_answer(context, from, request, *reply);
+                self.requests.on_forward_response(context, from, request, *reply);
             }
             ShardMessage::ChangeAnswer { request, success, changed } => {
-                self.requests.on_forward_answer(
+                self.requests.on_forward_response(
                     context,
                     from,
                     request,
@@ -200,43 +200,43 @@ impl<S: Storage> Shard<S> {
                 );
             }
             ShardMessage::List(message) => self.listings.on_message(context, from, slice, message),
-            message => self.upkeep.on_message(context, from, slice, message),
+            message => self.jobs.on_message(context, from, slice, message),
         }
     }
 
     /// Routes a response from a replica, possibly this node, to its request or else to a background job.
-    fn on_answer(&mut self, from: &NodeId, request: RequestId, result: Result<Answer, Refusal>) {
-        if let Some(result) = self.requests.on_answer(&mut self.context, from, request, result) {
-            self.upkeep.on_answer(&mut self.context, from, request, &result);
+    fn on_response(&mut self, from: &NodeId, request: RequestId, result: Result<ReplicaResponse, Rejection>) {
+        if let Some(result) = self.requests.on_response(&mut self.context, from, request, result) {
+            self.jobs.on_response(&mut self.context, from, request, &result);
         }
     }
 
     fn on_control(&mut self, event: ToShard) {
         match event {
-            ToShard::Picture(picture) => self.on_picture(picture),
-            ToShard::Founded(layout) => self.context.mark_all_synced(layout),
+            ToShard::RoutingSnapshot(routing) => self.on_routing_change(routing),
+            ToShard::Bootstrapped(layout) => self.context.mark_all_synced(layout),
             ToShard::Entered => {
                 self.requests.end_all(&mut self.context);
                 self.listings.end_all(&mut self.context);
                 self.context.loading = LoadQueue::default();
                 self.context.enter_cluster();
-                self.upkeep.on_task(&mut self.context, &Task::Entered);
+                self.jobs.on_task(&mut self.context, &Task::Entered);
             }
             ToShard::Reborn { actor, boot, .. } => {
                 self.context.switch_identity(actor, boot);
                 self.requests.mint_again(&mut self.context, |_| true);
-                self.upkeep.on_task(&mut self.context, &Task::Reborn);
+                self.jobs.on_task(&mut self.context, &Task::Reborn);
             }
         }
     }
 
-    fn on_picture(&mut self, picture: Arc<Picture>) {
-        let before = self.context.picture.replace(picture.clone());
+    fn on_routing_change(&mut self, routing: Arc<RoutingSnapshot>) {
+        let before = self.context.routing.replace(routing.clone());
         if before.is_none() {
             self.context.report_stored_state();
         }
-        let change = RoutingChange::of(before.as_deref(), &picture);
-        if !picture.rings.layout().is_empty() {
+        let change = RoutingChange::of(before.as_deref(), &routing);
+        if !routing.rings.layout().is_empty() {
             self.requests.begin_forwarding(self.context.effects.now);
         }
         if !change.slices.is_empty() {
@@ -244,8 +244,8 @@ impl<S: Storage> Shard<S> {
         } else if !change.nodes.is_empty() {
             self.requests.review_rounds(&mut self.context, &change.nodes);
         }
-        self.listings.on_picture(&mut self.context, &change.slices, &change.nodes);
-        self.upkeep.on_picture(&mut self.context, &change);
+        self.listings.on_routing_change(&mut self.context, &change.slices, &change.nodes);
+        self.jobs.on_routing_change(&mut self.context, &change);
     }
 
     fn on_durable(&mut self, upto: Seq) {
@@ -254,23 +254,23 @@ impl<S: Storage> Shard<S> {
             self.context.effects.cause = cause;
             match then {
                 Deferred::Send { to, slice, message } => self.context.send(to, slice, message),
-                Deferred::Answer { request, result } => self.on_own_answer(request, result),
+                Deferred::OwnResponse { request, result } => self.on_own_response(request, result),
                 Deferred::Leased { slice, upto } => {
                     self.context.extend_lease(slice, upto);
                     self.requests.mint_again(&mut self.context, |of| of == slice);
                 }
                 Deferred::Synced { slice, whole, objects } => {
                     self.context.on_synced(slice, whole, objects);
-                    self.upkeep.on_task(&mut self.context, &Task::Synced(slice));
+                    self.jobs.on_task(&mut self.context, &Task::Synced(slice));
                 }
             }
         }
         self.context.effects.cause = None;
     }
 
-    fn on_own_answer(&mut self, request: RequestId, result: Result<Answer, Refusal>) {
+    fn on_own_response(&mut self, request: RequestId, result: Result<ReplicaResponse, Rejection>) {
         let me = self.context.start.node.clone();
-        self.on_answer(&me, request, result);
+        self.on_response(&me, request, result);
     }
 
     /// Runs the tasks of this step, including any that they queue.
@@ -278,7 +278,7 @@ impl<S: Storage> Shard<S> {
         while let Some((cause, task)) = self.context.tasks.pop_front() {
             self.context.effects.cause = cause;
             match task {
-                Task::Answer { request, result } => self.on_own_answer(request, result),
+                Task::OwnResponse { request, result } => self.on_own_response(request, result),
                 Task::Advance(round) => self.requests.advance(&mut self.context, round),
                 Task::Turn(request) => self.requests.start_queued(&mut self.context, request),
                 Task::ClockReported => self.requests.on_clock_report(&mut self.context),
@@ -290,14 +290,14 @@ impl<S: Storage> Shard<S> {
                     let me = self.context.start.node.clone();
                     self.serve_once_loaded(&me, slice, ShardMessage::List(message));
                 }
-                task => self.upkeep.on_task(&mut self.context, &task),
+                task => self.jobs.on_task(&mut self.context, &task),
             }
         }
     }
 
-    fn schedule_wake(&mut self, upkeep_due: Option<Time>) {
+    fn schedule_wake(&mut self, jobs_due: Option<Time>) {
         let poll_due = (!self.context.loading.is_empty()).then(|| self.context.effects.now + POLL_INTERVAL);
-        let due = [self.requests.due(), self.listings.due(), upkeep_due, poll_due].into_iter().flatten().min();
+        let due = [self.requests.due(), self.listings.due(), jobs_due, poll_due].into_iter().flatten().min();
         if let Some(at) = due {
             let at = at.max(self.context.effects.now);
             self.context.effects.push(Output::Wake { at });
@@ -322,15 +322,13 @@ impl<S: Storage> Shard<S> {
 
     /// Returns the routing snapshot, or `None` until the node is a member of a cluster.
     #[must_use]
-    #[doc(alias = "routing_snapshot")]
-    pub const fn picture(&self) -> Option<&Arc<Picture>> {
-        self.context.picture.as_ref()
+    pub const fn routing(&self) -> Option<&Arc<RoutingSnapshot>> {
+        self.context.routing.as_ref()
     }
 
     /// Returns the number of in-flight requests, including those that only wait for late responses.
     #[must_use]
-    #[doc(alias = "requests_in_flight")]
-    pub fn requests_under_way(&self) -> usize {
+    pub fn requests_in_flight(&self) -> usize {
         self.requests.len()
     }
 
@@ -343,7 +341,7 @@ impl<S: Storage> Shard<S> {
     /// Returns for how long a rebalancing, or a handoff to a live owner, has made no progress.
     #[must_use]
     pub fn transfer_stalled_for(&self) -> Duration {
-        self.upkeep.waiting_since(&self.context).map_or(Duration::ZERO, |since| self.context.effects.now.since(since))
+        self.jobs.waiting_since(&self.context).map_or(Duration::ZERO, |since| self.context.effects.now.since(since))
     }
 
     /// Returns the anti-entropy and repair counters since start-up.
@@ -354,16 +352,14 @@ impl<S: Storage> Shard<S> {
 
     /// Returns the garbage collection status: the expired values awaiting it, and the node that blocks it.
     #[must_use]
-    #[doc(alias = "gc")]
-    pub fn collection(&self) -> CollectionView {
+    pub fn tombstone_gc(&self) -> TombstoneGcView {
         self.context.waiting.view()
     }
 
     /// Returns the known clock skew from the median of the members' clocks in milliseconds, positive if this node is
     /// ahead.
     #[must_use]
-    #[doc(alias = "clock_skew")]
-    pub fn clock_off_ms(&self) -> i64 {
+    pub fn clock_skew_ms(&self) -> i64 {
         self.context.clock_off_ms()
     }
 
@@ -375,9 +371,8 @@ impl<S: Storage> Shard<S> {
 
     /// Returns the GC watermark (floor) of a slice. This store has seen every write below it.
     #[must_use]
-    #[doc(alias = "gc_watermark")]
-    pub fn floor(&self, slice: Slice) -> Floor {
-        self.context.floor(slice)
+    pub fn gc_watermark(&self, slice: Slice) -> GcWatermark {
+        self.context.watermark(slice)
     }
 
     /// Returns the store.

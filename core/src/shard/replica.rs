@@ -7,7 +7,7 @@ use crate::event::EventKind;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId, RequestId};
 use crate::layout::{Layout, LayoutId};
-use crate::message::{Answer, Refusal, ShardMessage};
+use crate::message::{Rejection, ReplicaResponse, ShardMessage};
 use crate::planted::planted;
 use crate::storage::Storage;
 
@@ -53,32 +53,34 @@ impl<S: Storage> Context<S> {
         let result = self.check_layout(from, layout).and_then(|()| self.check_reading(from, at.slice(), under));
         if self.routing().rings.owns(&self.start.node, at) {
             let result = result.and_then(|()| self.holds(under, key));
-            return self.answer(from, request, key, result);
+            return self.respond(from, request, key, result);
         }
         // A non-owner returns only its hints. It may hold leftovers of the key, but the owners are authoritative.
-        match result.and_then(|()| self.hinted(key).map_err(Refusal::Storage)) {
-            Ok((set, shown)) => self.answer_after(shown, from, request, key, Ok(Answer::Holds { set, synced: false })),
-            Err(refusal) => self.answer_after(None, from, request, key, Err(refusal)),
+        match result.and_then(|()| self.hinted(key).map_err(Rejection::Storage)) {
+            Ok((set, shown)) => {
+                self.respond_after(shown, from, request, key, Ok(ReplicaResponse::Holds { set, synced: false }))
+            }
+            Err(rejection) => self.respond_after(None, from, request, key, Err(rejection)),
         }
     }
 
-    fn holds(&mut self, under: u64, key: &Key) -> Result<Answer, Refusal> {
-        let set = self.load(key).map_err(Refusal::Storage)?;
+    fn holds(&mut self, under: u64, key: &Key) -> Result<ReplicaResponse, Rejection> {
+        let set = self.load(key).map_err(Rejection::Storage)?;
         let at = Position::of(key);
         planted!(
             self.bugs(),
             EndAlone,
             set = {
                 let (mut set, now) = (set, self.wall_now());
-                let expired = set.live().filter(|(_, version)| version.value.deadline().is_some_and(|at| at <= now));
+                let expired = set.live().filter(|(_, version)| version.value.expires_at().is_some_and(|at| at <= now));
                 let expired: alloc::vec::Vec<_> = expired.map(|(dot, _)| dot).collect();
-                set.bury(|dot| expired.contains(&dot));
+                set.supersede(|dot| expired.contains(&dot));
                 set
             }
         );
         let synced = self.is_synced_under(at.slice(), under) || self.needs_no_pull(at, under);
         planted!(self.bugs(), ReadUnsynced, synced = true);
-        Ok(Answer::Holds { set, synced })
+        Ok(ReplicaResponse::Holds { set, synced })
     }
 
     /// Returns true if reads have moved to the newest layout and this store has owned the position throughout, so that
@@ -95,11 +97,11 @@ impl<S: Storage> Context<S> {
     pub(super) fn serve_write(&mut self, header: RequestHeader<'_>, write: ReplicaWrite<'_>, held: Option<SiblingSet>) {
         let slice = Position::of(write.key).slice();
         let result = self.check_layout(header.from, header.layout).and_then(|()| self.merge_fresh(write, held));
-        let result = result.and_then(|answer| match self.synced(slice).is_some() || self.is_named(slice) {
-            true => Ok(answer),
-            false => Err(Refusal::NotSynced),
+        let result = result.and_then(|response| match self.synced(slice).is_some() || self.is_named(slice) {
+            true => Ok(response),
+            false => Err(Rejection::NotSynced),
         });
-        self.answer(header.from, header.request, write.key, result);
+        self.respond(header.from, header.request, write.key, result);
     }
 
     /// Stores a proposed write if it replaces everything that this replica holds. Otherwise responds as to a read.
@@ -120,17 +122,21 @@ impl<S: Storage> Context<S> {
         planted!(self.bugs(), AcceptWhileProposing, is_proposing = false);
         let may_accept = !is_proposing && checked.is_ok() && self.takes_proposals(at.slice());
         let result = match checked.and_then(|()| self.holds(under, key)) {
-            Ok(Answer::Holds { set, synced: true }) if may_accept => {
+            Ok(ReplicaResponse::Holds { set, synced: true }) if may_accept => {
                 let is_current = write.set.context().descends(set.context());
                 planted!(self.bugs(), AcceptStaleProposal, is_current = true);
-                if is_current { self.merge_fresh(write, Some(set)) } else { Ok(Answer::Holds { set, synced: true }) }
+                if is_current {
+                    self.merge_fresh(write, Some(set))
+                } else {
+                    Ok(ReplicaResponse::Holds { set, synced: true })
+                }
             }
             other => other,
         };
-        if early && result == Ok(Answer::Written) && self.is_awaiting_sync(key) {
-            self.answer_after(None, from, request, key, Ok(Answer::Accepted));
+        if early && result == Ok(ReplicaResponse::Written) && self.is_awaiting_sync(key) {
+            self.respond_after(None, from, request, key, Ok(ReplicaResponse::Accepted));
         }
-        self.answer(from, request, key, result);
+        self.respond(from, request, key, result);
     }
 
     /// Returns true if this store cannot have forgotten a proposal that may still be widened. A store that replaces a
@@ -152,29 +158,29 @@ impl<S: Storage> Context<S> {
         &mut self,
         ReplicaWrite { key, set, fresh }: ReplicaWrite<'_>,
         held: Option<SiblingSet>,
-    ) -> Result<Answer, Refusal> {
+    ) -> Result<ReplicaResponse, Rejection> {
         let slice = Position::of(key).slice();
-        let held = held.map_or_else(|| self.load_to_write(key), Ok).map_err(Refusal::Storage)?;
+        let held = held.map_or_else(|| self.load_to_write(key), Ok).map_err(Rejection::Storage)?;
         if set.contains(fresh) && held.is_covered(fresh) {
             self.effects.event(|| EventKind::DotRefused { key: key.clone() });
-            planted!(self.bugs(), AcknowledgeCovered, return Ok(Answer::Written));
+            planted!(self.bugs(), AcknowledgeCovered, return Ok(ReplicaResponse::Written));
             self.note_stored_dot(key, fresh);
-            return Err(Refusal::CoveredDot(held));
+            return Err(Rejection::CoveredDot(held));
         }
         if set.contains(fresh) && !held.contains(fresh) && self.is_sealed(slice, fresh) {
             self.effects.event(|| EventKind::DotRefused { key: key.clone() });
-            return Err(Refusal::Sealed);
+            return Err(Rejection::Sealed);
         }
-        self.merge_into(key, held, set).map_err(Refusal::Storage)?;
+        self.merge_into(key, held, set).map_err(Rejection::Storage)?;
         self.note_stored_dot(key, fresh);
-        Ok(Answer::Written)
+        Ok(ReplicaResponse::Written)
     }
 
     /// Merges a read repair. There is no response: if the repair fails, the next read repeats it.
     pub(super) fn serve_repair(&mut self, from: &NodeId, layout: LayoutId, key: &Key, set: &SiblingSet) {
-        match self.check_layout(from, layout).and_then(|()| self.merge(key, set).map_err(Refusal::Storage)) {
-            Ok(_) => self.send_floor_if_stale(from, key, set),
-            Err(Refusal::Storage(error)) => self.note_failure(&error),
+        match self.check_layout(from, layout).and_then(|()| self.merge(key, set).map_err(Rejection::Storage)) {
+            Ok(_) => self.send_watermark_if_stale(from, key, set),
+            Err(Rejection::Storage(error)) => self.note_failure(&error),
             Err(_) => self.reject(from, "a repair under a different layout"),
         }
     }
@@ -190,7 +196,7 @@ impl<S: Storage> Context<S> {
             }
         }
         let result = result.and_then(|()| self.keep(target, key, set, fresh));
-        self.answer_after(self.hint_shown_by(target, key), header.from, header.request, key, result);
+        self.respond_after(self.hint_shown_by(target, key), header.from, header.request, key, result);
     }
 
     /// Merges an object from hinted handoff or from a former owner.
@@ -198,8 +204,8 @@ impl<S: Storage> Context<S> {
         let result = self.check_layout(header.from, header.layout);
         let result = result.and_then(|()| {
             let merged = self.load_to_write(key).and_then(|held| self.merge_into(key, held, set));
-            merged.map(|_| Answer::Written).map_err(Refusal::Storage)
+            merged.map(|_| ReplicaResponse::Written).map_err(Rejection::Storage)
         });
-        self.answer(header.from, header.request, key, result);
+        self.respond(header.from, header.request, key, result);
     }
 }

@@ -10,7 +10,7 @@ use crate::causality::SiblingSet;
 use crate::hash::Slice;
 use crate::id::{Key, NodeId};
 use crate::merkle::{Arcs, Digest, Sum, TreeNode};
-use crate::ring::Span;
+use crate::ring::PositionRange;
 use crate::storage::{Storage, StorageError};
 use crate::view::{MerkleNodeView, MerkleView};
 
@@ -41,8 +41,8 @@ impl<S: Storage> Shard<S> {
     #[must_use]
     pub fn shared_roots(&self, slice: Slice) -> Vec<(NodeId, Sum)> {
         let has_keys = self.context.has_slice(slice) && !self.context.tree(slice).tree().sum(TreeNode::ROOT).is_empty();
-        let Some(picture) = self.picture().filter(|_| has_keys) else { return Vec::new() };
-        let shared = Arcs::shared(picture.rings.ring(), slice, &picture.me);
+        let Some(routing) = self.routing().filter(|_| has_keys) else { return Vec::new() };
+        let shared = Arcs::shared(routing.rings.ring(), slice, &routing.me);
         let root = |peer: &NodeId| Some((peer.clone(), self.sum_on(slice, TreeNode::ROOT, shared.get(peer)?).ok()?));
         shared.keys().filter_map(root).filter(|(_, sum)| !sum.is_empty()).collect()
     }
@@ -51,8 +51,8 @@ impl<S: Storage> Shard<S> {
     pub fn shared_objects(&self, with: &NodeId, slice: Slice) -> Result<Vec<(Key, SiblingSet)>, StorageError> {
         let arcs = self.shared_arcs(with, slice).filter(|_| self.context.has_slice(slice)).unwrap_or_default();
         let mut objects = Vec::new();
-        for span in arcs.spans() {
-            objects.extend(self.live_objects(*span, |object| (object.key, object.set))?);
+        for range in arcs.ranges() {
+            objects.extend(self.live_objects(*range, |object| (object.key, object.set))?);
         }
         Ok(objects)
     }
@@ -76,31 +76,35 @@ impl<S: Storage> Shard<S> {
     pub fn shared_keys(&self, with: &NodeId, slice: Slice, part: TreeNode) -> Result<Vec<(Key, Digest)>, StorageError> {
         let mut keys = Vec::new();
         if let Some(arcs) = self.shared_arcs(with, slice).filter(|_| self.context.has_slice(slice)) {
-            for span in arcs.within(part.span(slice)) {
-                keys.extend(self.entries(span)?.into_iter().map(|(key, sum)| (key, sum.digest())));
+            for range in arcs.within(part.range(slice)) {
+                keys.extend(self.entries(range)?.into_iter().map(|(key, sum)| (key, sum.digest())));
             }
         }
         Ok(keys)
     }
 
     fn shared_arcs(&self, with: &NodeId, slice: Slice) -> Option<Arcs> {
-        let picture = self.picture()?;
-        Arcs::shared(picture.rings.ring(), slice, &picture.me).remove(with)
+        let routing = self.routing()?;
+        Arcs::shared(routing.rings.ring(), slice, &routing.me).remove(with)
     }
 
     fn sum_on(&self, slice: Slice, node: TreeNode, arcs: &Arcs) -> Result<Sum, StorageError> {
-        let mut rows = |part: Span| Ok(self.entries(part)?.into_iter().map(|(_, sum)| sum).sum());
+        let mut rows = |part: PositionRange| Ok(self.entries(part)?.into_iter().map(|(_, sum)| sum).sum());
         self.context.tree(slice).tree().sum_on(node, slice, arcs, &mut rows)
     }
 
-    fn entries(&self, span: Span) -> Result<Vec<(Key, Sum)>, StorageError> {
-        self.live_objects(span, |object| (object.key.clone(), object.sum()))
+    fn entries(&self, range: PositionRange) -> Result<Vec<(Key, Sum)>, StorageError> {
+        self.live_objects(range, |object| (object.key.clone(), object.sum()))
     }
 
     /// Converts the objects in a range that have a live version. Corrupt ones are omitted, so they show up as a
     /// difference.
-    fn live_objects<T>(&self, span: Span, convert: impl Fn(rows::Object) -> T) -> Result<Vec<T>, StorageError> {
-        let (mut from, to) = rows::places(span);
+    fn live_objects<T>(
+        &self,
+        range: PositionRange,
+        convert: impl Fn(rows::Object) -> T,
+    ) -> Result<Vec<T>, StorageError> {
+        let (mut from, to) = rows::places(range);
         let mut entries = Vec::new();
         loop {
             let page = self.context.peek_page(&from, to.as_deref(), PAGE)?;

@@ -1,16 +1,16 @@
 //! Work that one module of a shard queues for another within the same step. Direct calls would nest as deep as the
 //! write queue is long: a local response may complete its request, and a completed write starts the next one.
 
-use crate::causality::Floor;
+use crate::causality::GcWatermark;
 use crate::hash::Slice;
 use crate::id::{Key, RequestId};
-use crate::message::{Answer, CollectionMessage, ListMessage, Refusal};
+use crate::message::{ListMessage, Rejection, ReplicaResponse, TombstoneGcMessage};
 
 /// A unit of deferred work.
 #[derive(Clone, Debug)]
 pub(super) enum Task {
     /// Count the response of this node's own replica.
-    Answer { request: RequestId, result: Result<Answer, Refusal> },
+    OwnResponse { request: RequestId, result: Result<ReplicaResponse, Rejection> },
     /// Evaluate a round whose requests have been sent.
     Advance(RequestId),
     /// Start a write that has reached the head of its key's queue.
@@ -18,15 +18,15 @@ pub(super) enum Task {
     /// Repair a corrupt object from the other owners.
     Repair(Key),
     /// Handle a garbage collection message that this node sent to itself.
-    Collect { slice: Slice, message: CollectionMessage },
+    Collect { slice: Slice, message: TombstoneGcMessage },
     /// Handle a list message that this node sent to itself.
     List { slice: Slice, message: ListMessage },
     /// A slice's floor was raised: sweep its tombstones, and fold the keys that were waiting for it.
-    FloorRaised(Slice),
+    WatermarkRaised(Slice),
     /// Sweep a slice again, because it may have tombstones below its floor.
     Sweep(Slice),
     /// Request this floor, which would allow folding a long context.
-    WantFloor { slice: Slice, floor: Floor },
+    WantWatermark { slice: Slice, watermark: GcWatermark },
     /// The local wall clock has jumped: compare it with the other members again.
     ClockJumped,
     /// A member has reported its clock: resume the writes waiting for that.

@@ -18,11 +18,11 @@ mod swarm;
 mod world;
 
 pub use check::exemption::Excused;
-pub use check::guarantee::{Finding, Guarantee, Judgement};
+pub use check::guarantee::{Finding, Guarantee, GuaranteeStatus};
 pub use check::history::{History, Seen, Write};
 pub use check::invariant::Invariant;
-pub use check::trace::Judge;
-pub use check::verdict::{Fault, Mark, Tally, Verdict, Violation};
+pub use check::trace::TraceChecker;
+pub use check::verdict::{CoverageMark, Fault, Tally, Verdict, Violation};
 pub use clients::response::Response;
 pub use engine::distribution::Distribution;
 pub use engine::key_on_disk::{KeyOnDisk, RowOnDisk};
@@ -32,9 +32,9 @@ pub use experiments::placement::{PartitionsRow, TokensRow};
 pub use experiments::{gossip, growth, pair, soak};
 pub use playback::{player, script};
 pub use schedule::action::{
-    Action, ClientOperation, DiskFate, DiskFault, LayoutChange, MessageFate, Network, RequestOptions, Setting,
+    Action, ClientOperation, CrashEffect, DiskFault, LayoutChange, MessageFault, Network, RequestOptions, Setting,
 };
-pub use schedule::consistency::Asking;
+pub use schedule::consistency::ConsistencyOptions;
 pub use schedule::file::Recorded;
 pub use schedule::program::ProgramCommand;
 pub use schedule::strong_operation::StrongOperation;
@@ -48,3 +48,6 @@ pub use world::bandwidth::Bandwidth;
 pub use world::disk::{Corruption, SimStore};
 pub use world::host::node_name;
 pub use world::slow_reads::SLOW_READ_SEEDS;
+
+#[doc(hidden)]
+pub use crate::aliases::sim::*;

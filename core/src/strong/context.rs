@@ -7,14 +7,14 @@ use alloc::sync::Arc;
 
 use super::interface::{Output, Start};
 use super::state_machine::key_of;
+use crate::cluster_version::ClusterVersion;
 use crate::config::Config;
 use crate::effects::Effects;
 use crate::event::EventKind;
 use crate::id::{GroupId, NodeId};
 use crate::layout::{Group, Layout};
-use crate::level::Level;
 use crate::message::{Envelope, Message, StrongMessage};
-use crate::node::{FromShard, NodeEvent, Picture};
+use crate::node::{FromShard, NodeEvent, RoutingSnapshot};
 use crate::planted::Planted;
 use crate::prefetch::Prefetcher;
 use crate::rng::Rng;
@@ -31,7 +31,7 @@ pub(super) struct Context<S> {
     pub(super) rng: Rng,
     pub(super) effects: Effects<Output>,
     pub(super) wall: WallTime,
-    pub(super) picture: Option<Arc<Picture>>,
+    pub(super) routing: Option<Arc<RoutingSnapshot>>,
     start: Start,
     /// Messages that wait for their batch to become durable.
     held: VecDeque<(Seq, Output)>,
@@ -44,7 +44,7 @@ impl<S> Context<S> {
     pub(super) fn new(start: Start, storage: S, rng: Rng) -> Self {
         // The lower numbers belong to the shards.
         let effects = Effects::new(start.node.clone(), start.boot, u64::MAX, start.config.trace);
-        let (wall, picture, held, durable, saved) = Default::default();
+        let (wall, routing, held, durable, saved) = Default::default();
         Self {
             storage,
             prefetcher: Prefetcher::DISABLED,
@@ -52,7 +52,7 @@ impl<S> Context<S> {
             rng,
             effects,
             wall,
-            picture,
+            routing,
             start,
             held,
             durable,
@@ -89,12 +89,12 @@ impl<S> Context<S> {
     }
 
     pub(super) fn layout(&self) -> Option<&Layout> {
-        self.picture.as_ref().map(|picture| picture.rings.layout())
+        self.routing.as_ref().map(|routing| routing.rings.layout())
     }
 
     /// Returns the cluster version.
-    pub(super) fn level(&self) -> Level {
-        self.layout().map_or(Level::STRONG_KEYS, Layout::level)
+    pub(super) fn cluster_version(&self) -> ClusterVersion {
+        self.layout().map_or(ClusterVersion::STRONG_KEYS, Layout::cluster_version)
     }
 
     /// Returns the Raft group that the layout names.
@@ -130,7 +130,7 @@ impl<S> Context<S> {
         let message = Message::Strong(Box::new(message));
         let sent = || EventKind::Sent { to: to.clone(), message: message.kind(), key: key_of(&message) };
         let cause = self.effects.beginning(sent);
-        let cluster = self.picture.as_ref().map(|picture| picture.cluster);
+        let cluster = self.routing.as_ref().map(|routing| routing.cluster);
         Output::Send { to, envelope: Envelope { cluster, cause, trace: None, message } }
     }
 

@@ -6,9 +6,9 @@ use super::Strong;
 use super::model::Keys;
 use super::replica::Replica;
 use super::views::entry_view;
-use crate::id::{GroupId, SeatId};
+use crate::id::{GroupId, RaftMemberId};
 use crate::message::StrongMessage;
-use crate::raft::{self, Entry, Index, Raft, Refusal, RequestVote, Seats, Term};
+use crate::raft::{self, Entry, Index, Raft, RaftConfiguration, RequestVote, Term, VoteRejection};
 use crate::storage::{PageLimit, Space, Storage};
 use crate::time::Time;
 use crate::transaction::{KeyRange, Revision};
@@ -22,7 +22,7 @@ impl<S: Storage> Strong<S> {
     }
 
     /// Returns the group whose log `group` continues, if an operator recovered it from quorum loss.
-    pub(crate) fn heir_of(&self, group: GroupId) -> Option<GroupId> {
+    pub(crate) fn predecessor_of(&self, group: GroupId) -> Option<GroupId> {
         self.context.group().filter(|known| known.id == group)?.heir_of
     }
 
@@ -43,14 +43,14 @@ impl<S: Storage> Strong<S> {
     }
 
     /// Returns the group and the member id of this node's replica.
-    pub(crate) fn replica(&self) -> Option<(GroupId, SeatId)> {
-        self.membership.replica().map(|replica| (replica.group(), replica.raft.seat()))
+    pub(crate) fn replica(&self) -> Option<(GroupId, RaftMemberId)> {
+        self.membership.replica().map(|replica| (replica.group(), replica.raft.id()))
     }
 
     /// Returns this node's member id, and the latest configuration in its log.
-    pub(crate) fn seats(&self) -> Option<(SeatId, &Seats)> {
+    pub(crate) fn configuration(&self) -> Option<(RaftMemberId, &RaftConfiguration)> {
         let replica = self.membership.replica()?;
-        Some((replica.raft.seat(), replica.raft.log().seats()))
+        Some((replica.raft.id(), replica.raft.log().configuration()))
     }
 
     /// Returns all keys of this replica, with their revision.
@@ -71,17 +71,17 @@ impl<S: Storage> Strong<S> {
     pub(crate) fn vote_decision(
         &self,
         now: Time,
-        (from, to): (SeatId, SeatId),
+        (from, to): (RaftMemberId, RaftMemberId),
         request: RequestVote,
     ) -> Option<VoteDecision> {
-        let replica = self.membership.replica().filter(|replica| replica.raft.seat() == to)?;
-        self.context.picture.as_ref()?;
+        let replica = self.membership.replica().filter(|replica| replica.raft.id() == to)?;
+        self.context.routing.as_ref()?;
         Some(match replica.raft.refusal(now, from, request) {
             None => VoteDecision::Granted,
-            Some(Refusal::HasLeader) => VoteDecision::HasLeader,
-            Some(Refusal::StaleTerm) => VoteDecision::StaleTerm,
-            Some(Refusal::LogBehind) => VoteDecision::LogBehind,
-            Some(Refusal::AlreadyVoted(other)) => VoteDecision::AlreadyVoted(replica.node_of(other)?),
+            Some(VoteRejection::HasLeader) => VoteDecision::HasLeader,
+            Some(VoteRejection::StaleTerm) => VoteDecision::StaleTerm,
+            Some(VoteRejection::LogBehind) => VoteDecision::LogBehind,
+            Some(VoteRejection::AlreadyVoted(other)) => VoteDecision::AlreadyVoted(replica.node_of(other)?),
         })
     }
 
@@ -103,9 +103,10 @@ impl<S: Storage> Strong<S> {
     }
 
     /// Returns the configuration and its index, once it is committed. Only the leader returns it.
-    pub(crate) fn settled_seats(&self) -> Option<(Index, &Seats)> {
-        let raft = self.membership.replica().map(|replica| &replica.raft).filter(|raft| raft.may_change_seats())?;
-        Some((raft.log().seats_since(), raft.log().seats()))
+    pub(crate) fn committed_configuration(&self) -> Option<(Index, &RaftConfiguration)> {
+        let raft =
+            self.membership.replica().map(|replica| &replica.raft).filter(|raft| raft.may_change_configuration())?;
+        Some((raft.log().configuration_index(), raft.log().configuration()))
     }
 
     /// Makes a leader assume that it has a quorum. See [`raft::Raft::forge_quorum`].
@@ -121,6 +122,6 @@ impl<S: Storage> Strong<S> {
         let replica = self.membership.replica()?;
         let (group, raft) = (replica.group(), &replica.raft);
         let message = raft::Message::TimeoutNow { term: raft.current_term() };
-        Some(StrongMessage::Raft { group, from: raft.seat(), to: raft.seat(), message })
+        Some(StrongMessage::Raft { group, from: raft.id(), to: raft.id(), message })
     }
 }

@@ -5,7 +5,7 @@ use super::leader::notify_if_removed;
 use super::readiness::NO_MEMBER;
 use super::requests::Caller;
 use crate::event::EventKind;
-use crate::id::{GroupId, NodeId, SeatId};
+use crate::id::{GroupId, NodeId, RaftMemberId};
 use crate::message::{Envelope, Message, StrongMessage};
 use crate::raft::Term;
 use crate::storage::{Storage, StorageError};
@@ -16,7 +16,7 @@ impl<S: Storage> Strong<S> {
         self.context.effects.arrive(envelope.cause, || EventKind::Delivered { from: from.clone(), message: kind });
         // Without a routing snapshot the store may be a stale copy, which must not vote.
         let is_own_cluster =
-            self.context.picture.as_ref().is_some_and(|picture| envelope.cluster == Some(picture.cluster));
+            self.context.routing.as_ref().is_some_and(|routing| envelope.cluster == Some(routing.cluster));
         match envelope.message {
             Message::Strong(message) if is_own_cluster => self.route_message(from, *message),
             _ => Ok(()),
@@ -30,25 +30,27 @@ impl<S: Storage> Strong<S> {
             StrongMessage::Raft { group, from: sender, to, message } => {
                 self.on_raft(from, group, (sender, to), message)?;
             }
-            StrongMessage::Seat { group, seat, store, since } => {
-                membership.on_offer(context, group, seat, store, since)?;
+            StrongMessage::Seat { group, seat: member_id, store, since } => {
+                membership.on_offer(context, group, member_id, store, since)?;
             }
-            StrongMessage::NoSeat { group, seat } => {
+            StrongMessage::NoSeat { group, seat: member_id } => {
                 if let Some(replica) = membership.replica_of(group).filter(|replica| replica.leads()) {
-                    leadership.reconfiguration.on_not_member(context, replica, seat);
+                    leadership.reconfiguration.on_not_member(context, replica, member_id);
                 }
             }
             StrongMessage::Seated { group, seat: NO_MEMBER } => self.on_readiness_query(from, group),
             StrongMessage::Dismissed { seat: NO_MEMBER, .. } | StrongMessage::Removed { seat: NO_MEMBER, .. } => {
                 self.readiness.note_unneeded();
             }
-            StrongMessage::Dismissed { group, seat } => membership.on_removed(context, requests, group, seat, None)?,
-            StrongMessage::Removed { group, seat, committed } => {
-                membership.on_removed(context, requests, group, seat, Some(committed))?;
+            StrongMessage::Dismissed { group, seat: member_id } => {
+                membership.on_removed(context, requests, group, member_id, None)?
             }
-            StrongMessage::Seated { group, seat } => {
+            StrongMessage::Removed { group, seat: member_id, committed } => {
+                membership.on_removed(context, requests, group, member_id, Some(committed))?;
+            }
+            StrongMessage::Seated { group, seat: member_id } => {
                 if let Some(replica) = membership.replica_of(group) {
-                    notify_if_removed(context, replica, from, seat);
+                    notify_if_removed(context, replica, from, member_id);
                 }
             }
             StrongMessage::Snapshot(page) => {
@@ -58,15 +60,15 @@ impl<S: Storage> Strong<S> {
                     requests.pending.skip_entries(last);
                 }
             }
-            StrongMessage::SnapshotStored { group, seat, snapshot, number, complete } => {
+            StrongMessage::SnapshotStored { group, seat: member_id, snapshot, number, complete } => {
                 if let Some(replica) = membership.replica_of(group) {
                     let lost = leadership.reconfiguration.lost();
-                    replica.on_snapshot_stored(context, seat, (snapshot, number), complete, lost)?;
+                    replica.on_snapshot_stored(context, member_id, (snapshot, number), complete, lost)?;
                 }
             }
-            StrongMessage::SnapshotLost { group, seat, snapshot } => {
+            StrongMessage::SnapshotLost { group, seat: member_id, snapshot } => {
                 if let Some(replica) = membership.replica_of(group) {
-                    replica.on_snapshot_lost(now, seat, snapshot);
+                    replica.on_snapshot_lost(now, member_id, snapshot);
                 }
             }
             StrongMessage::WhoLeads => requests.leader.send_to(context, from),
@@ -101,7 +103,7 @@ impl<S: Storage> Strong<S> {
         &mut self,
         node: &NodeId,
         group: GroupId,
-        (from, to): (SeatId, SeatId),
+        (from, to): (RaftMemberId, RaftMemberId),
         message: crate::raft::Message,
     ) -> Result<(), StorageError> {
         let Self { context, membership, leadership, .. } = self;

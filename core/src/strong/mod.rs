@@ -41,12 +41,14 @@ pub(crate) use self::membership::demote;
 use self::readiness::Readiness;
 use self::recovery::Recovery;
 #[cfg(feature = "sim")]
-pub(crate) use self::replica::seat_of;
+pub(crate) use self::replica::member_id_of;
 use self::replica::{ApplyOutcome, Replica};
 use self::requests::{Caller, Requests};
 #[cfg(feature = "sim")]
 pub(crate) use self::state_machine::{key_of, model};
-pub use self::status::{SeatStatus, StrongStatus};
+pub use self::status::{RaftMemberStatus, StrongStatus};
+#[doc(hidden)]
+pub use crate::aliases::strong::*;
 use crate::effects::Outputs;
 use crate::node::StartError;
 use crate::prefetch::{POLL_INTERVAL, Prefetch, Prefetcher};
@@ -56,7 +58,7 @@ use crate::time::{Time, WallTime};
 use crate::transaction::StrongRequest;
 
 /// The interval of the background jobs.
-const UPKEEP_INTERVAL: Duration = Duration::from_millis(100);
+const MAINTENANCE_INTERVAL: Duration = Duration::from_millis(100);
 /// The further pause between them on a node without a replica or requests.
 const IDLE_PAUSE: Duration = Duration::from_millis(1_900);
 /// The cause and the recovery steps for a follower whose committed entries the leader lacks.
@@ -76,11 +78,11 @@ pub struct Strong<S> {
     leadership: Leadership,
     recovery: Recovery,
     readiness: Readiness,
-    upkeep_due: Time,
+    maintenance_due: Time,
     is_stopping: bool,
     /// The entries that the last step applied.
     #[cfg(feature = "sim")]
-    applied: alloc::vec::Vec<(crate::raft::Point, crate::raft::Entry)>,
+    applied: alloc::vec::Vec<(crate::raft::LogId, crate::raft::Entry)>,
 }
 
 impl<S: Storage> Strong<S> {
@@ -98,7 +100,7 @@ impl<S: Storage> Strong<S> {
             leadership: Leadership::default(),
             recovery: Recovery::default(),
             readiness: Readiness::default(),
-            upkeep_due: now,
+            maintenance_due: now,
             is_stopping: false,
             #[cfg(feature = "sim")]
             applied: Default::default(),
@@ -145,7 +147,7 @@ impl<S: Storage> Strong<S> {
         match input {
             Input::Message { from, envelope } => self.on_message(&from, envelope)?,
             Input::Request { token, request } => self.on_request(Caller::Client(token), request),
-            Input::Timer if self.context.picture.is_some() => self.on_time()?,
+            Input::Timer if self.context.routing.is_some() => self.on_time()?,
             Input::Timer => {}
             Input::Durable { upto } => {
                 if let Some(replica) = self.membership.replica_mut() {
@@ -158,7 +160,7 @@ impl<S: Storage> Strong<S> {
             Input::Stop => {
                 self.is_stopping = true;
                 if let Some(replica) = self.membership.replica_mut() {
-                    replica.raft.hand_over(now);
+                    replica.raft.transfer_leadership(now);
                 }
             }
         }
@@ -186,8 +188,8 @@ impl<S: Storage> Strong<S> {
             // On a nearly full disk, this makes the store reclaim space, such as that of a dropped replica.
             context.storage.free_space();
         }
-        if now >= self.upkeep_due {
-            self.upkeep_due = now + UPKEEP_INTERVAL;
+        if now >= self.maintenance_due {
+            self.maintenance_due = now + MAINTENANCE_INTERVAL;
             let has_retried = requests.retry_overdue(now);
             membership.run_background_jobs(context, requests)?;
             self.readiness.update(context, membership.replica(), requests.leader.remote(context));
@@ -230,7 +232,7 @@ impl<S: Storage> Strong<S> {
             }
             replica.save(&mut self.context)?;
         }
-        if self.context.picture.is_some() {
+        if self.context.routing.is_some() {
             self.membership.report_data(&mut self.context);
         }
         self.apply()?;
@@ -275,15 +277,18 @@ impl<S: Storage> Strong<S> {
 
     fn next_wake(&self) -> Time {
         let (now, replica) = (self.context.now(), self.membership.replica());
-        if self.context.picture.is_none() {
-            return now + UPKEEP_INTERVAL;
+        if self.context.routing.is_none() {
+            return now + MAINTENANCE_INTERVAL;
         }
         // Most nodes of a large cluster have nothing to do.
         let is_idle = self.membership.is_empty() && self.requests.pending.count() == 0 && self.not_ready().is_none();
-        let upkeep_due = if is_idle { self.upkeep_due + IDLE_PAUSE } else { self.upkeep_due };
+        let maintenance_due = if is_idle { self.maintenance_due + IDLE_PAUSE } else { self.maintenance_due };
         let raft = replica.map(|replica| if replica.can_apply() { now } else { replica.raft.next_wake() });
         let poll = self.context.is_loading.then(|| now + POLL_INTERVAL);
-        [raft, poll, self.requests.next_due(&self.context, replica)].into_iter().flatten().fold(upkeep_due, Time::min)
+        [raft, poll, self.requests.next_due(&self.context, replica)]
+            .into_iter()
+            .flatten()
+            .fold(maintenance_due, Time::min)
     }
 
     /// Returns the store.

@@ -10,12 +10,12 @@ use super::context::Context;
 use super::leader::discover_leader;
 use super::replica::Replica;
 use super::requests::NotReady;
-use crate::id::{ActorId, ClusterId, NodeId, SeatId};
+use crate::id::{ActorId, ClusterId, NodeId, RaftMemberId};
 use crate::message::StrongMessage;
 use crate::time::Time;
 
 /// The member id by which a node without a replica asks the leader whether the group can do without it.
-pub(super) const NO_MEMBER: SeatId = SeatId(0);
+pub(super) const NO_MEMBER: RaftMemberId = RaftMemberId(0);
 /// The time without a sign of a leader after which the group counts as having none. A leader announces itself more often.
 const LEADERLESS_AFTER: Duration = Duration::from_secs(6);
 /// The time after which a learner that has caught up, and replaces no voter of its node, is not going to be promoted.
@@ -28,13 +28,13 @@ pub(super) struct Readiness {
     /// The cluster, and the store that its layout names for this node. The other fields apply to these.
     store: Option<(ClusterId, ActorId)>,
     is_ready: bool,
-    leader_heard_at: Time,
+    last_leader_contact: Time,
     idle_learner_since: Option<Time>,
     query_due: Time,
 }
 
 fn named_store<S>(context: &Context<S>) -> Option<(ClusterId, ActorId)> {
-    Some((context.picture.as_ref()?.cluster, context.layout()?.role(context.node())?.store))
+    Some((context.routing.as_ref()?.cluster, context.layout()?.role(context.node())?.store))
 }
 
 impl Readiness {
@@ -43,7 +43,7 @@ impl Readiness {
     }
 
     pub(super) const fn note_leader(&mut self, now: Time) {
-        self.leader_heard_at = now;
+        self.last_leader_contact = now;
     }
 
     pub(super) const fn note_unneeded(&mut self) {
@@ -53,7 +53,7 @@ impl Readiness {
     pub(super) fn update<S>(&mut self, context: &mut Context<S>, replica: Option<&Replica>, leader: Option<NodeId>) {
         let (now, store) = (context.now(), named_store(context));
         if self.store != store {
-            *self = Self { store, leader_heard_at: now, query_due: now + QUERY_INTERVAL, ..Self::default() };
+            *self = Self { store, last_leader_contact: now, query_due: now + QUERY_INTERVAL, ..Self::default() };
         }
         if self.is_ready || store.is_none() {
             return;
@@ -76,25 +76,25 @@ impl Readiness {
                 None => discover_leader(context),
             }
         }
-        let is_voter = |replica: &Replica| replica.raft.log().seats().may_vote(replica.raft.seat());
+        let is_voter = |replica: &Replica| replica.raft.log().configuration().may_vote(replica.raft.id());
         let has_kept_data = !context.is_new_store() && (may_be_spare || replica.is_some_and(is_voter));
         self.is_ready |= has_kept_data && self.is_leaderless(now);
     }
 
     fn is_leaderless(&self, now: Time) -> bool {
-        now.since(self.leader_heard_at) >= LEADERLESS_AFTER
+        now.since(self.last_leader_contact) >= LEADERLESS_AFTER
     }
 
     fn follow_replica(&mut self, now: Time, me: &NodeId, replica: &Replica) {
-        let (raft, members) = (&replica.raft, replica.raft.log().seats());
+        let (raft, members) = (&replica.raft, replica.raft.log().configuration());
         if raft.leader().is_some() {
             self.note_leader(now);
         }
-        let is_committed = !members.is_joint() && raft.log().seats_since() <= raft.commit_index();
-        let is_current = is_committed && raft.has_caught_up() && members.node(raft.seat()).is_some();
+        let is_committed = !members.is_joint() && raft.log().configuration_index() <= raft.commit_index();
+        let is_current = is_committed && raft.has_caught_up() && members.node(raft.id()).is_some();
         let is_idle = is_current && members.voters().all(|(_, node)| node != me);
         self.idle_learner_since = self.idle_learner_since.or(Some(now)).filter(|_| is_idle);
-        self.is_ready = is_current && members.may_vote(raft.seat())
+        self.is_ready = is_current && members.may_vote(raft.id())
             || self.idle_learner_since.is_some_and(|since| now.since(since) >= PROMOTED_WITHIN);
     }
 }

@@ -14,15 +14,15 @@ use core::time::Duration;
 use super::context::Context;
 use super::membership::Membership;
 use super::requests::{Number, Requests};
+use crate::cluster_version::ClusterVersion;
 use crate::id::{GroupId, NodeId, RequestId};
 use crate::layout::{Group, Layout};
-use crate::level::Level;
-use crate::message::{StrongCopy, StrongMessage};
+use crate::message::{StrongMessage, StrongReplicaState};
 use crate::node::FromShard;
 use crate::planted::planted;
 use crate::sorted::SortedMap;
 use crate::time::Time;
-use crate::transaction::{Found, StrongAnswer, StrongError, StrongReply};
+use crate::transaction::{ResponsePayload, StrongError, StrongReply, StrongResponse};
 
 /// The time for which no replica may report a leader, which is longer than an election. If one still reports a leader
 /// after this time, no recovery is needed.
@@ -39,7 +39,7 @@ struct Attempt {
     led_at: Time,
     requested_at: Option<Time>,
     /// The last response of each node.
-    reports: SortedMap<NodeId, Option<StrongCopy>>,
+    reports: SortedMap<NodeId, Option<StrongReplicaState>>,
     /// The node to continue from, and the group that was proposed for it.
     chosen: Option<(NodeId, GroupId)>,
 }
@@ -48,14 +48,14 @@ impl Attempt {
     /// Returns the node to continue from and the group that it succeeds, or the reason for rejecting the recovery.
     fn choose(&self, layout: &Layout, named: &[NodeId], empty: bool) -> Result<(NodeId, Option<GroupId>), String> {
         let open = layout.group().filter(|group| group.is_open).map(|group| group.id);
-        let is_current = |report: &StrongCopy| open.is_none_or(|open| report.group == open);
+        let is_current = |report: &StrongReplicaState| open.is_none_or(|open| report.group == open);
         let reports = self.reports.iter().filter_map(|(node, report)| Some((node, report.as_ref()?)));
         // A learner without entries has no data. Earlier releases cannot continue from a replica of an earlier group.
-        let allows_earlier = layout.level() >= Level::STRONG_BOUNDS;
+        let allows_earlier = layout.cluster_version() >= ClusterVersion::STRONG_BOUNDS;
         let usable = reports.filter(|(_, report)| report.last.index.0 > 0 && (is_current(report) || allows_earlier));
         match usable.max_by_key(|(node, report)| (is_current(report), report.last, named.contains(node))) {
             Some((node, report)) if named.contains(node) => Ok((node.clone(), Some(open.unwrap_or(report.group)))),
-            Some((node, StrongCopy { revision, .. })) => {
+            Some((node, StrongReplicaState { revision, .. })) => {
                 let remedy =
                     if layout.is_owner(node) { "Name it too" } else { "Undo its removal with `quorate layout revert`" };
                 Err(format!(
@@ -94,7 +94,7 @@ impl Recovery {
     ) {
         let Some((nodes, _)) = requests.as_recovery(number) else { return };
         let is_owner = |node: &NodeId| context.layout().is_some_and(|layout| layout.is_owner(node));
-        let reason = if context.level() < Level::STRONG_KEYS {
+        let reason = if context.cluster_version() < ClusterVersion::STRONG_KEYS {
             "the cluster has none yet: `quorate upgrade finish` enables them"
         } else if self.attempt.is_some() {
             "another force is in progress, and may succeed: see `quorate strong status`"
@@ -140,8 +140,8 @@ impl Recovery {
 
     /// Returns a node whose response is still needed: a named one, or an owner that is not known to be down.
     fn pending_node<S>(&self, context: &Context<S>, named: &[NodeId]) -> Option<NodeId> {
-        let (attempt, picture) = (self.attempt.as_ref()?, context.picture.as_ref()?);
-        let is_live_owner = |node: &NodeId| picture.rings.layout().is_owner(node) && !picture.down.contains(node);
+        let (attempt, routing) = (self.attempt.as_ref()?, context.routing.as_ref()?);
+        let is_live_owner = |node: &NodeId| routing.rings.layout().is_owner(node) && !routing.down.contains(node);
         let is_needed = |node: &NodeId| named.contains(node) || is_live_owner(node);
         nodes_to_poll(context, named).into_iter().find(|node| is_needed(node) && !attempt.reports.contains_key(node))
     }
@@ -153,7 +153,7 @@ impl Recovery {
         requests: &mut Requests,
         from: &NodeId,
         RequestId(number): RequestId,
-        report: Option<StrongCopy>,
+        report: Option<StrongReplicaState>,
     ) {
         let now = context.now();
         let Some(attempt) = self.attempt.as_mut().filter(|attempt| attempt.number == number) else { return };
@@ -171,11 +171,16 @@ impl Recovery {
     fn choose_replica<S>(&mut self, context: &mut Context<S>, requests: &mut Requests, nodes: &[NodeId], empty: bool) {
         let (Some(attempt), Some(layout)) = (&mut self.attempt, context.layout()) else { return };
         match attempt.choose(layout, nodes, empty) {
-            Ok((chosen, heir_of)) => {
+            Ok((chosen, predecessor_of)) => {
                 let first = layout.role(&chosen).map(|role| (chosen.clone(), role.store)).into_iter().collect();
                 let id = GroupId(context.rng.u128());
                 attempt.chosen = Some((chosen, id));
-                context.notify_control(FromShard::GroupWanted(Group { id, first, is_open: false, heir_of }));
+                context.notify_control(FromShard::GroupWanted(Group {
+                    id,
+                    first,
+                    is_open: false,
+                    heir_of: predecessor_of,
+                }));
             }
             Err(reason) => {
                 requests.pending.finish(context, attempt.number, rejected(reason));
@@ -193,8 +198,8 @@ impl Recovery {
         let reports: Vec<_> =
             reports.into_iter().filter_map(|(node, report)| report.map(|report| (node, report.revision))).collect();
         let revision = reports.iter().map(|(_, revision)| *revision).max().unwrap_or_default();
-        let found = Found::Founded { node, copies: reports };
-        requests.pending.finish(context, number, Ok(StrongAnswer { revision, clock_ms: 0, found }));
+        let found = ResponsePayload::Founded { node, copies: reports };
+        requests.pending.finish(context, number, Ok(StrongResponse { revision, clock_ms: 0, found }));
     }
 
     /// Returns the error for a recovery that has timed out.
@@ -214,9 +219,9 @@ impl Recovery {
 /// Returns the named nodes, and all others that may have a replica.
 fn nodes_to_poll<S>(context: &Context<S>, named: &[NodeId]) -> BTreeSet<NodeId> {
     planted!(context.bugs(), ForceAsksNamedNodes, return named.iter().cloned().collect());
-    let others = context.picture.iter().flat_map(|picture| {
-        let members = picture.issuers.values().filter(|node| !picture.down.contains(*node));
-        picture.rings.layout().owners().chain(members)
+    let others = context.routing.iter().flat_map(|routing| {
+        let members = routing.issuers.values().filter(|node| !routing.down.contains(*node));
+        routing.rings.layout().owners().chain(members)
     });
     named.iter().chain(others).cloned().collect()
 }

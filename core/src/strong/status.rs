@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Strong;
 use super::requests::NotReady;
-use crate::id::{GroupId, NodeId, SeatId};
+use crate::id::{GroupId, NodeId, RaftMemberId};
 use crate::raft::{Index, Term};
 use crate::storage::Storage;
 use crate::transaction::Revision;
@@ -27,13 +27,13 @@ pub struct StrongStatus {
     /// The term of that leader.
     pub term: Term,
     /// This node's Raft member id, or `None` if it has no replica.
-    pub seat: Option<SeatId>,
+    pub seat: Option<RaftMemberId>,
     /// True if this node is a voter in a committed configuration, and so remains one after a crash of all nodes.
     pub votes: bool,
     /// True if this node is the leader.
     pub leads: bool,
     /// All Raft members, according to the local log.
-    pub seats: Vec<SeatStatus>,
+    pub seats: Vec<RaftMemberStatus>,
     /// The last revision applied on this node.
     pub revision: Revision,
     /// The compaction revision: the oldest one that can be read.
@@ -53,10 +53,9 @@ pub struct StrongStatus {
 
 /// The status of one Raft member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(alias = "MemberStatus")]
-pub struct SeatStatus {
+pub struct RaftMemberStatus {
     /// The member id.
-    pub seat: SeatId,
+    pub seat: RaftMemberId,
     /// Its node.
     pub node: NodeId,
     /// False for a learner.
@@ -120,21 +119,21 @@ impl<S: Storage> Strong<S> {
         };
         let Some(replica) = self.membership.replica() else { return status };
         let (raft, state) = (&replica.raft, &replica.map().state);
-        let seats = raft.log().seats();
+        let members = raft.log().configuration();
         let last = raft.log().last().index;
-        let of = |(id, node): (SeatId, &NodeId)| SeatStatus {
+        let of = |(id, node): (RaftMemberId, &NodeId)| RaftMemberStatus {
             seat: id,
             node: node.clone(),
-            votes: seats.may_vote(id),
-            match_index: if id == raft.seat() { Some(last) } else { raft.match_index(id) },
+            votes: members.may_vote(id),
+            match_index: if id == raft.id() { Some(last) } else { raft.match_index(id) },
         };
-        status.seats = seats.all().map(of).collect();
+        status.seats = members.all().map(of).collect();
         // A voter whose election timeout has expired still forwards requests to the last leader.
-        status.leader.take_if(|_| raft.leader().is_none() && seats.may_vote(raft.seat()));
-        (status.seat, status.leads, status.term) = (Some(raft.seat()), replica.leads(), raft.current_term());
-        let is_decided = !seats.is_joint() && raft.log().seats_since() <= raft.commit_index();
-        status.votes = is_decided && seats.may_vote(raft.seat());
-        (status.revision, status.floor) = (state.revision, state.floor);
+        status.leader.take_if(|_| raft.leader().is_none() && members.may_vote(raft.id()));
+        (status.seat, status.leads, status.term) = (Some(raft.id()), replica.leads(), raft.current_term());
+        let is_decided = !members.is_joint() && raft.log().configuration_index() <= raft.commit_index();
+        status.votes = is_decided && members.may_vote(raft.id());
+        (status.revision, status.floor) = (state.revision, state.compaction_revision);
         (status.last_index, status.commit_index) = (last, raft.commit_index());
         status.applied_index = state.applied.index;
         status

@@ -5,12 +5,12 @@ use alloc::vec::Vec;
 use super::Strong;
 use super::replica::Replica;
 use super::state_machine::{Command, decode};
-use crate::id::{NodeId, SeatId};
+use crate::id::{NodeId, RaftMemberId};
 use crate::limits;
-use crate::raft::{Entry, Index, Payload, Seats};
+use crate::raft::{Entry, Index, Payload, RaftConfiguration};
 use crate::storage::Storage;
 use crate::transaction::{Op, Transaction};
-use crate::view::{ContentView, EntryView, SeatRole, SeatView, StepView, WaitView, value_text};
+use crate::view::{ContentView, EntryView, RaftMemberView, RaftRole, StepView, WaitView, value_text};
 
 /// The maximum number of log entries in a view.
 const SHOWN_MAX: usize = limits::STRONG_SHOWN_MAX as usize;
@@ -19,17 +19,17 @@ impl<S: Storage> Strong<S> {
     /// Returns a view of this node's replica, with the log entries starting at `from`, or else the last ones. Returns
     /// `None` if the node is not a Raft member.
     #[must_use]
-    pub fn seat_view(&self, from: Option<Index>) -> Option<SeatView> {
+    pub fn member_view(&self, from: Option<Index>) -> Option<RaftMemberView> {
         let replica = self.membership.replica()?;
         let (raft, map) = (&replica.raft, replica.map());
-        let node = |id: SeatId| replica.node_of(id);
+        let node = |id: RaftMemberId| replica.node_of(id);
         let last = raft.log().last().index;
-        let from = from.unwrap_or_else(|| Index(SeatView::first_shown(last.0)));
+        let from = from.unwrap_or_else(|| Index(RaftMemberView::first_shown(last.0)));
         let entry = |(index, entry): (Index, &Entry)| EntryView {
             wait: if index > raft.commit_index() { wait(replica, index) } else { None },
             ..entry_view(index, entry)
         };
-        Some(SeatView {
+        Some(RaftMemberView {
             node: self.context.node().clone(),
             role: self.role()?,
             term: raft.current_term().0,
@@ -46,16 +46,16 @@ impl<S: Storage> Strong<S> {
 
     /// Returns this node's Raft role.
     #[must_use]
-    pub fn role(&self) -> Option<SeatRole> {
+    pub fn role(&self) -> Option<RaftRole> {
         let raft = &self.membership.replica()?.raft;
         Some(if raft.is_leader() {
-            SeatRole::Leader
+            RaftRole::Leader
         } else if raft.is_candidate() {
-            SeatRole::Candidate
-        } else if raft.log().seats().may_vote(raft.seat()) {
-            SeatRole::Follower
+            RaftRole::Candidate
+        } else if raft.log().configuration().may_vote(raft.id()) {
+            RaftRole::Follower
         } else {
-            SeatRole::Learner
+            RaftRole::Learner
         })
     }
 }
@@ -76,7 +76,7 @@ fn wait(replica: &Replica, index: Index) -> Option<WaitView> {
 pub(super) fn entry_view(index: Index, entry: &Entry) -> EntryView {
     let content = match &entry.content {
         Payload::Empty => ContentView::Empty,
-        Payload::Seats(seats) => configuration_view(seats),
+        Payload::Seats(configuration) => configuration_view(configuration),
         Payload::Command(command) => {
             let command = decode::<Command>(command).ok();
             command.and_then(|command| command.action.transaction().map(transaction_view)).unwrap_or(ContentView::Time)
@@ -85,10 +85,12 @@ pub(super) fn entry_view(index: Index, entry: &Entry) -> EntryView {
     EntryView { index: index.0, term: entry.term.0, content, wait: None }
 }
 
-fn configuration_view(seats: &Seats) -> ContentView {
-    let names = |seats: &mut dyn Iterator<Item = (SeatId, &NodeId)>| seats.map(|(_, node)| node.clone()).collect();
+fn configuration_view(configuration: &RaftConfiguration) -> ContentView {
+    let names = |configuration: &mut dyn Iterator<Item = (RaftMemberId, &NodeId)>| {
+        configuration.map(|(_, node)| node.clone()).collect()
+    };
     let (mut voters, mut learners): (Vec<NodeId>, Vec<NodeId>) =
-        (names(&mut seats.voters()), names(&mut seats.learners()));
+        (names(&mut configuration.voters()), names(&mut configuration.learners()));
     voters.sort_unstable();
     learners.sort_unstable();
     ContentView::Seats { voters, learners }

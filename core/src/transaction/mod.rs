@@ -15,8 +15,11 @@ pub use self::evaluation::{Evaluated, Evaluation, Execution, Item, Snapshot, Wri
 pub(crate) use self::program::check_key_count;
 pub use self::program::{KeyVersion, Program, Watched};
 pub use self::request::{
-    Changed, Found, KeyPage, KeyRange, Moment, StrongAnswer, StrongError, StrongQuery, StrongReply, StrongRequest,
+    Changed, KeyPage, KeyRange, ReadConsistency, ResponsePayload, StrongError, StrongQuery, StrongReply, StrongRequest,
+    StrongResponse,
 };
+#[doc(hidden)]
+pub use crate::aliases::transaction::*;
 use crate::id::{NameError, RequestKey};
 use crate::limits;
 use crate::value::Value;
@@ -115,13 +118,12 @@ pub struct Condition {
     /// The key.
     pub key: StrongKey,
     /// The test that it must pass.
-    pub test: Test,
+    pub test: Compare,
 }
 
 /// A comparison against the current state of a key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(alias = "Compare")]
-pub enum Test {
+pub enum Compare {
     /// The key was last modified at this revision.
     Revision(Revision),
     /// The key has this value.
@@ -132,12 +134,8 @@ pub enum Test {
     Version(KeyVersion),
 }
 
-/// The name of [`Op`] in release 0.1.0.
-pub use self::Op as Deed;
-
 /// One operation of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "Deed")]
 #[doc(alias = "operation")]
 pub enum Op {
     /// Reads a key, including the effects of earlier operations.
@@ -243,8 +241,8 @@ impl Transaction {
             return Err(TransactionError::TooManyKeys { keys });
         }
         let tested = self.conditions.iter().map(|condition| match &condition.test {
-            Test::Value(value) => condition.key.0.len() + value.bytes.len(),
-            Test::Revision(_) | Test::Exists(_) | Test::Version(_) => condition.key.0.len(),
+            Compare::Value(value) => condition.key.0.len() + value.bytes.len(),
+            Compare::Revision(_) | Compare::Exists(_) | Compare::Version(_) => condition.key.0.len(),
         });
         let bytes = tested.chain(self.ops().map(Op::bytes)).sum::<usize>();
         if bytes > limits::TRANSACTION_BYTES_MAX {
@@ -256,8 +254,7 @@ impl Transaction {
 
 /// The result of one operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(alias = "OperationResult")]
-pub enum Done {
+pub enum OpResult {
     /// The key that was read, or `None` if it does not exist.
     Found(Option<Stored>),
     /// The key was set. Holds the revision at which it was created.
@@ -280,7 +277,7 @@ pub struct Outcome {
     /// The revision after the transaction, which is its own if it changed something.
     pub revision: Revision,
     /// The result of each executed operation.
-    pub results: Vec<Done>,
+    pub results: Vec<OpResult>,
 }
 
 /// The reason why a transaction failed. Nothing was changed.
@@ -338,8 +335,7 @@ impl TransactionError {
 /// The idempotency key of a transaction: retries under the same key execute at most once. A client that sends
 /// transactions sequentially keeps the id and increments the number, so that one row covers all of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[doc(alias = "IdempotencyKey")]
-pub struct TransactionName {
+pub struct StrongIdempotencyKey {
     /// The session.
     pub id: RequestKey,
     /// The sequence number of the transaction within its session.

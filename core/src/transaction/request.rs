@@ -7,7 +7,7 @@ use core::time::Duration;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{Outcome, Program, Revision, Stored, StrongKey, Transaction, TransactionError, TransactionName};
+use super::{Outcome, Program, Revision, Stored, StrongIdempotencyKey, StrongKey, Transaction, TransactionError};
 use crate::id::NodeId;
 
 /// A client's request for strong keys.
@@ -27,21 +27,21 @@ pub enum StrongQuery {
         /// The key.
         key: StrongKey,
         /// The point in time to read at.
-        at: Moment,
+        at: ReadConsistency,
     },
     /// Lists keys in order.
     List {
         /// The key range.
         range: KeyRange,
         /// The point in time to read at.
-        at: Moment,
+        at: ReadConsistency,
         /// The maximum number of keys.
         limit: u32,
     },
     /// Executes a transaction.
     Transact {
         /// The idempotency key, which makes retries execute at most once.
-        name: Option<TransactionName>,
+        name: Option<StrongIdempotencyKey>,
         /// The transaction.
         transaction: Transaction,
     },
@@ -65,7 +65,7 @@ pub enum StrongQuery {
         /// The last revision that is known to have been used.
         beyond: Revision,
     },
-    /// Like [`Self::Watch`], but responds with [`Found::Events`], and also without changes to report progress.
+    /// Like [`Self::Watch`], but responds with [`ResponsePayload::Events`], and also without changes to report progress.
     Events {
         /// The key range.
         range: KeyRange,
@@ -74,7 +74,7 @@ pub enum StrongQuery {
         /// False to request only the changed keys. Values and expiries may then be omitted.
         values: bool,
     },
-    /// Reads several keys at one revision, linearizably. Responds with [`Found::Values`].
+    /// Reads several keys at one revision, linearizably. Responds with [`ResponsePayload::Values`].
     Read {
         /// The keys.
         keys: Vec<StrongKey>,
@@ -84,7 +84,7 @@ pub enum StrongQuery {
     /// Runs a program. Responds with an outcome whose only result is [`super::Done::Reply`].
     Run {
         /// The idempotency key, which makes retries execute at most once.
-        name: Option<TransactionName>,
+        name: Option<StrongIdempotencyKey>,
         /// The program.
         program: Program,
     },
@@ -109,8 +109,7 @@ impl StrongQuery {
 
 /// The point in time at which strong keys are read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(alias = "ReadConsistency")]
-pub enum Moment {
+pub enum ReadConsistency {
     /// A linearizable read, which sees every write acknowledged before the request.
     #[default]
     Now,
@@ -161,23 +160,22 @@ pub struct KeyPage {
 }
 
 /// The result of a request for strong keys.
-pub type StrongReply = Result<StrongAnswer, StrongError>;
+pub type StrongReply = Result<StrongResponse, StrongError>;
 
 /// The successful response to a request for strong keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(alias = "StrongResponse")]
-pub struct StrongAnswer {
+pub struct StrongResponse {
     /// The revision that the response reflects.
     pub revision: Revision,
     /// The group's clock in milliseconds, which expiry times refer to.
     pub clock_ms: u64,
     /// The payload.
-    pub found: Found,
+    pub found: ResponsePayload,
 }
 
 /// The payload of a response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Found {
+pub enum ResponsePayload {
     /// The key, or `None` if it does not exist.
     Key(Option<Stored>),
     /// A page of keys.

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use super::strong::{EntryView, SeatView};
+use super::strong::{EntryView, RaftMemberView};
 use crate::id::NodeId;
 use crate::time::Time;
 
@@ -21,7 +21,7 @@ pub struct RaftActivityView {
     /// The latest heartbeat and the latest entries that have arrived or were lost on each link.
     pub appends: Vec<RaftMessageView>,
     /// The durable state of the members that are down.
-    pub down: Vec<SeatView>,
+    pub down: Vec<RaftMemberView>,
     /// The latest entries that a leader has removed from a member's log, oldest first.
     pub overwritten: Vec<OverwrittenView>,
 }

@@ -16,7 +16,7 @@ pub struct StrongView {
     /// The number of voters in a quorum.
     pub majority: u64,
     /// The members whose processes are running, sorted by node.
-    pub seats: Vec<SeatView>,
+    pub seats: Vec<RaftMemberView>,
     /// The members whose processes are not running.
     pub down: Vec<NodeId>,
 }
@@ -24,29 +24,28 @@ pub struct StrongView {
 impl StrongView {
     /// Returns the leader. If two members claim to lead, returns the one with the greater term.
     #[must_use]
-    pub fn leader(&self) -> Option<&SeatView> {
-        let leading = self.seats.iter().filter(|seat| seat.role == SeatRole::Leader);
-        leading.max_by_key(|seat| seat.term)
+    pub fn leader(&self) -> Option<&RaftMemberView> {
+        let leading = self.seats.iter().filter(|member| member.role == RaftRole::Leader);
+        leading.max_by_key(|member| member.term)
     }
 
     /// Returns the highest commit index of any member.
     #[must_use]
     pub fn committed(&self) -> u64 {
-        self.seats.iter().map(|seat| seat.committed).max().unwrap_or_default()
+        self.seats.iter().map(|member| member.committed).max().unwrap_or_default()
     }
 
     /// Returns the Raft member on a node, if there is one and it is running.
     #[must_use]
-    pub fn seat(&self, node: &NodeId) -> Option<&SeatView> {
-        self.seats.iter().find(|seat| seat.node == *node)
+    pub fn member(&self, node: &NodeId) -> Option<&RaftMemberView> {
+        self.seats.iter().find(|member| member.node == *node)
     }
 }
 
 /// The role of a Raft member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[doc(alias = "RaftRole")]
-pub enum SeatRole {
+pub enum RaftRole {
     /// It follows a leader, or is waiting for one.
     #[default]
     Follower,
@@ -60,12 +59,11 @@ pub enum SeatRole {
 
 /// One Raft member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(alias = "RaftMemberView")]
-pub struct SeatView {
+pub struct RaftMemberView {
     /// Its node.
     pub node: NodeId,
     /// Its role.
-    pub role: SeatRole,
+    pub role: RaftRole,
     /// Its term.
     pub term: u64,
     /// The node that it voted for in this term.
@@ -86,7 +84,7 @@ pub struct SeatView {
     pub log: Vec<EntryView>,
 }
 
-impl SeatView {
+impl RaftMemberView {
     /// Returns the index of the first entry to display, given the last one.
     #[must_use]
     pub const fn first_shown(last: u64) -> u64 {

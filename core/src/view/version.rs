@@ -55,7 +55,7 @@ impl VersionView {
         let views = set.lifetimes().map(|(dot, version, lifetime)| {
             let (part, text) = version.value.part().map(describe).unzip();
             let value = text.or_else(|| version.value.value().map(value_text));
-            let deadline = if value.is_some() { lifetime.expiry() } else { version.value.deadline() };
+            let deadline = if value.is_some() { lifetime.expiry() } else { version.value.expires_at() };
             Self {
                 issuer: issuer(dot.actor),
                 actor: dot.actor,

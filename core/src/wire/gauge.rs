@@ -8,52 +8,52 @@ use serde::ser::{
     SerializeTupleStruct, SerializeTupleVariant, Serializer,
 };
 
-use crate::level::Level;
+use crate::cluster_version::ClusterVersion;
 
 /// The extended enums of messages and rows: the previous number of variants, and the cluster version that added more.
-pub(super) const GROWN: [(&str, u32, Level); 26] = [
-    ("Terms", 2, Level::LAYOUT_TERMS),
-    ("Terms", 3, Level::STRONG_KEYS),
-    ("Message", 2, Level::STRONG_KEYS),
-    ("Content", 2, Level::DEADLINES),
-    ("CollectionMessage", 6, Level::DEADLINES),
-    ("RequestError", 10, Level::DEADLINES),
-    ("ShardMessage", 14, Level::DEADLINES),
-    ("StrongError", 9, Level::RECOVERY),
-    ("Found", 5, Level::STRONG_BOUNDS),
-    ("StrongQuery", 5, Level::STRONG_BOUNDS),
-    ("TransactionError", 3, Level::STRONG_BOUNDS),
-    ("StrongMessage", 17, Level::STRONG_BOUNDS),
-    ("Action", 2, Level::STRONG_BOUNDS),
-    ("Action", 5, Level::PROGRAMS),
-    ("Done", 5, Level::PROGRAMS),
-    ("Found", 6, Level::PROGRAMS),
-    ("StrongQuery", 7, Level::PROGRAMS),
-    ("Test", 3, Level::PROGRAMS),
-    ("TransactionError", 6, Level::PROGRAMS),
-    ("Content", 4, Level::CRDTS),
-    ("Operation", 2, Level::CRDTS),
-    ("RequestError", 13, Level::CRDTS),
-    ("ShardMessage", 15, Level::CRDTS),
-    ("ShardMessage", 16, Level::PROPOSALS),
-    ("Answer", 2, Level::PROPOSALS),
-    ("Content", 5, Level::GENERATIONS),
+pub(super) const GROWN: [(&str, u32, ClusterVersion); 26] = [
+    ("Terms", 2, ClusterVersion::LAYOUT_TERMS),
+    ("Terms", 3, ClusterVersion::STRONG_KEYS),
+    ("Message", 2, ClusterVersion::STRONG_KEYS),
+    ("Content", 2, ClusterVersion::DEADLINES),
+    ("TombstoneGcMessage", 6, ClusterVersion::DEADLINES),
+    ("RequestError", 10, ClusterVersion::DEADLINES),
+    ("ShardMessage", 14, ClusterVersion::DEADLINES),
+    ("StrongError", 9, ClusterVersion::RECOVERY),
+    ("ResponsePayload", 5, ClusterVersion::STRONG_BOUNDS),
+    ("StrongQuery", 5, ClusterVersion::STRONG_BOUNDS),
+    ("TransactionError", 3, ClusterVersion::STRONG_BOUNDS),
+    ("StrongMessage", 17, ClusterVersion::STRONG_BOUNDS),
+    ("Action", 2, ClusterVersion::STRONG_BOUNDS),
+    ("Action", 5, ClusterVersion::PROGRAMS),
+    ("OpResult", 5, ClusterVersion::PROGRAMS),
+    ("ResponsePayload", 6, ClusterVersion::PROGRAMS),
+    ("StrongQuery", 7, ClusterVersion::PROGRAMS),
+    ("Compare", 3, ClusterVersion::PROGRAMS),
+    ("TransactionError", 6, ClusterVersion::PROGRAMS),
+    ("Content", 4, ClusterVersion::CRDTS),
+    ("Operation", 2, ClusterVersion::CRDTS),
+    ("RequestError", 13, ClusterVersion::CRDTS),
+    ("ShardMessage", 15, ClusterVersion::CRDTS),
+    ("ShardMessage", 16, ClusterVersion::PROPOSALS),
+    ("ReplicaResponse", 2, ClusterVersion::PROPOSALS),
+    ("Content", 5, ClusterVersion::GENERATIONS),
 ];
 
 /// Returns the lowest cluster version that can decode a value.
-pub(crate) fn level_of(value: &impl Serialize) -> Level {
-    let mut gauge = Gauge(Level::FIRST);
+pub(crate) fn required_version(value: &impl Serialize) -> ClusterVersion {
+    let mut gauge = Gauge(ClusterVersion::FIRST);
     value.serialize(&mut gauge).expect("messages and rows are serialisable");
     gauge.0
 }
 
 /// A serializer that tracks the highest cluster version needed so far.
-struct Gauge(Level);
+struct Gauge(ClusterVersion);
 
 impl Gauge {
     fn visit_variant(&mut self, name: &str, variant: u32) {
         let added = GROWN.iter().filter(|(grown, before, _)| *grown == name && variant >= *before);
-        self.0 = added.map(|(_, _, level)| *level).fold(self.0, Level::max);
+        self.0 = added.map(|(_, _, cluster_version)| *cluster_version).fold(self.0, ClusterVersion::max);
     }
 }
 

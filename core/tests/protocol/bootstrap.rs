@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use quorate_core::config::{ClusterConfig, Config, Replication, Strategies, Strategy};
 use quorate_core::id::{Address, Token};
-use quorate_core::level::Level;
+use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::node::{Input, JoinError, Node, Output, Start, StartError};
 use quorate_core::rng::Rng;
 use quorate_core::storage::MemoryStore;
 
-use crate::nodes::{Nodes, SECONDS, name_of, speaks, start};
+use crate::nodes::{Nodes, SECONDS, announce_version, name_of, start};
 
 #[test]
 fn a_node_bootstraps_if_it_has_no_seeds_or_is_its_own_seed() {
@@ -197,9 +197,9 @@ fn a_store_of_another_node_or_cluster_config_is_rejected() {
 #[test]
 fn a_new_members_version_is_tracked_after_many_non_members_connected() {
     let mut nodes = Nodes::started(&[("a", &[])]);
-    (0..10_000).for_each(|number| nodes.step("a", speaks(&name_of(&format!("stranger-{number}")))));
+    (0..10_000).for_each(|number| nodes.step("a", announce_version(&name_of(&format!("stranger-{number}")))));
     nodes.begin("b", &["a"]);
     nodes.run(SECONDS(2));
     assert_eq!(nodes.clusters(), [["a", "b"]]);
-    assert_eq!(nodes.nodes["a"].unable(Level::NEWEST), []);
+    assert_eq!(nodes.nodes["a"].unable(ClusterVersion::NEWEST), []);
 }

@@ -19,6 +19,6 @@ fn generated_faults_violate_no_invariant_with_sixteen_nodes() {
     for (seed, mode) in (1..=seeds).flat_map(|seed| [(seed, Mode::Safety), (seed, Mode::Crdt)]) {
         let mut schedule = Schedule::swarm(seed, mode);
         schedule.setting.nodes = 16;
-        assert_eq!(schedule.judge().violations, [], "seed {seed} of {mode:?}");
+        assert_eq!(schedule.run_and_check().violations, [], "seed {seed} of {mode:?}");
     }
 }

@@ -11,8 +11,8 @@ use quorate_core::id::{Key, NodeId};
 use quorate_core::membership::State;
 use quorate_core::planted::PlantedBug;
 use quorate_core::sim::{
-    Action, ClientOperation, DiskFate, DiskFault, LayoutChange, Mode, Network, RequestOptions, Schedule, Setting, Step,
-    World, node_name,
+    Action, ClientOperation, CrashEffect, DiskFault, LayoutChange, Mode, Network, RequestOptions, Schedule, Setting,
+    Step, World, node_name,
 };
 use quorate_core::time::Time;
 use quorate_core::view::{OutcomeView, ProcessState};
@@ -43,7 +43,7 @@ fn wait(world: &mut World, what: &str, condition: impl Fn(&World) -> bool) {
 }
 
 fn crash(world: &mut World, names: &[&str]) {
-    names.iter().for_each(|name| world.apply(&Action::Crash { node: node(name), disk: DiskFate::Kept }));
+    names.iter().for_each(|name| world.apply(&Action::Crash { node: node(name), disk: CrashEffect::Kept }));
 }
 
 fn change(world: &mut World, at: &str, change: LayoutChange) {
@@ -94,7 +94,7 @@ fn a_fallback_that_restarts_after_the_owner_returns_still_hands_off_its_hints() 
         world.view().nodes.into_iter().filter(|view| !view.hints.is_empty()).map(|view| view.node).collect();
     assert!(!fallbacks.is_empty(), "some node holds hints for B");
     for fallback in &fallbacks {
-        world.apply(&Action::Crash { node: fallback.clone(), disk: DiskFate::Kept });
+        world.apply(&Action::Crash { node: fallback.clone(), disk: CrashEffect::Kept });
     }
     world.apply(&Action::Restart { node: node("B") });
     world.run_until(world.now() + MINUTE);
@@ -165,7 +165,7 @@ fn five_to_seven_to_five_under_load_loses_nothing() {
         }
     }
     steps.sort_by_key(|step| step.at);
-    let verdict = Schedule { setting: Setting::default(), steps }.judge();
+    let verdict = Schedule { setting: Setting::default(), steps }.run_and_check();
     assert_eq!(verdict.violations, []);
     let written = verdict.tally.outcomes["written"];
     assert!(written > 1_500, "{written} of 2,000 writes were acknowledged");
@@ -176,7 +176,7 @@ fn five_to_seven_to_five_under_load_loses_nothing() {
 #[test]
 fn reconfiguration_every_second_loses_nothing() {
     for seed in 0..6 {
-        let verdict = Schedule::swarm(seed, Mode::Reconfiguration).judge();
+        let verdict = Schedule::swarm(seed, Mode::Reconfiguration).run_and_check();
         assert_eq!(verdict.violations, [], "seed {seed}");
     }
 }
@@ -207,7 +207,7 @@ fn all_nodes_converge_on_one_of_two_conflicting_layouts() {
 #[test]
 fn a_dead_node_is_replaced() {
     let mut world = cluster(4, 40);
-    world.apply(&Action::Crash { node: node("B"), disk: DiskFate::Lost });
+    world.apply(&Action::Crash { node: node("B"), disk: CrashEffect::Lost });
     world.apply(&Action::Restart { node: node("B") });
     wait(&mut world, "B is synced again", |world| world.is_settled() && owners_hold_exactly_what_they_own(world, 40));
 
@@ -349,10 +349,10 @@ fn forcing_out_two_of_five_makes_no_key_unavailable_that_was_available() {
     change(&mut world, "A", LayoutChange::Force { lost: vec![node("D"), node("E")] });
     let forced = world.now();
     for number in available {
-        let asked = world.now();
+        let requested_at = world.now();
         let found = request(&mut world, &node("A"), ClientOperation::Get { key: key(number) });
         assert_eq!(found, OutcomeView::Found(vec![format!("{number}")]), "key {number}");
-        assert!(world.now().since(asked) <= Duration::from_millis(100), "key {number} waits for no pull");
+        assert!(world.now().since(requested_at) <= Duration::from_millis(100), "key {number} waits for no pull");
     }
     all_can_be_read(&mut world, 60, "B");
     assert!(world.now().since(forced) < Duration::from_secs(8), "recovery took: {:?}", world.now().since(forced));
@@ -405,7 +405,7 @@ fn a_restarted_last_survivor_serves_after_a_forced_layout() {
     let mut world = settled(&Setting { nodes: 3, unsparing: true, ..Setting::default() });
     write_all(&mut world, 20, "A");
     for name in ["B", "C"] {
-        world.apply(&Action::Crash { node: node(name), disk: DiskFate::Lost });
+        world.apply(&Action::Crash { node: node(name), disk: CrashEffect::Lost });
     }
     crash(&mut world, &["A"]);
     world.apply(&Action::Restart { node: node("A") });

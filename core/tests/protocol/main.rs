@@ -3,7 +3,6 @@
 
 mod bootstrap;
 mod causality;
-mod collection;
 mod gossip;
 mod growth;
 mod layouts;
@@ -25,6 +24,7 @@ mod soak;
 mod store_identity;
 mod strong;
 mod support;
+mod tombstone_gc;
 mod user_events;
 mod versions;
 mod voters;

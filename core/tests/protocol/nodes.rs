@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use quorate_core::broadcast::{Heard, QuestionId, Stamp};
+use quorate_core::broadcast::{EventTimestamp, Notification, QueryId};
 use quorate_core::config::Config;
 use quorate_core::id::{Address, NodeId, Token};
 use quorate_core::layout::{ChangeError, LayoutId};
-use quorate_core::level::Level;
+use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::message::{Envelope, Message};
-use quorate_core::node::{Input, JoinError, Node, Output, Start, TalkError};
+use quorate_core::node::{BroadcastSendError, Input, JoinError, Node, Output, Start};
 use quorate_core::rng::Rng;
 use quorate_core::storage::MemoryStore;
 use quorate_core::time::{Time, WallTime};
@@ -26,9 +26,9 @@ pub(crate) struct Nodes {
     pub(crate) introduced: Vec<(Token, Result<NodeId, JoinError>)>,
     pub(crate) changed: Vec<(Token, Result<LayoutId, ChangeError>)>,
     /// The user events, queries and responses delivered to each node's application.
-    pub(crate) heard: BTreeMap<String, Vec<Heard>>,
-    pub(crate) fired: Vec<Result<Stamp, TalkError>>,
-    pub(crate) asked: Vec<Result<QuestionId, TalkError>>,
+    pub(crate) notifications: BTreeMap<String, Vec<Notification>>,
+    pub(crate) fired: Vec<Result<EventTimestamp, BroadcastSendError>>,
+    pub(crate) sent_queries: Vec<Result<QueryId, BroadcastSendError>>,
 }
 
 pub(crate) fn start(name: &str, seeds: &[&str], config: Config) -> Start {
@@ -85,9 +85,11 @@ impl Nodes {
                     Output::Introduced { token, result } => self.introduced.push((token, result)),
                     Output::LayoutChanged { token, result } => self.changed.push((token, result)),
                     Output::Fired { result, .. } => self.fired.push(result),
-                    Output::Asked { result, .. } => self.asked.push(result),
+                    Output::Asked { result, .. } => self.sent_queries.push(result),
                     Output::Answered { result, .. } => result.expect("a short response"),
-                    Output::Heard(heard) => self.heard.entry(name.into()).or_default().push(heard),
+                    Output::Heard(notification) => {
+                        self.notifications.entry(name.into()).or_default().push(notification)
+                    }
                     Output::Failed(error) => panic!("{error}"),
                     Output::Address(_) | Output::Level { .. } | Output::Shards(_) | Output::Left | Output::Event(_) => {
                     }
@@ -105,7 +107,7 @@ impl Nodes {
                     held.push((from, envelope));
                     continue;
                 }
-                self.step(&to, speaks(&from));
+                self.step(&to, announce_version(&from));
                 self.step(&to, Input::Message { from, envelope });
             }
             self.now = self.now + Duration::from_millis(10);
@@ -135,9 +137,9 @@ impl Nodes {
 }
 
 /// Returns the input by which a peer's connection announces the cluster version that it supports.
-pub(crate) fn speaks(node: &NodeId) -> Input {
+pub(crate) fn announce_version(node: &NodeId) -> Input {
     let address = Address::new(node.as_str()).expect("its name is its address");
-    Input::Speaks { node: node.clone(), address, level: Level::NEWEST }
+    Input::Speaks { node: node.clone(), address, level: ClusterVersion::NEWEST }
 }
 
 pub(crate) fn name_of(name: &str) -> NodeId {

@@ -6,9 +6,9 @@ use std::time::Duration;
 use quorate_core::config::Replication;
 use quorate_core::hash::Position;
 use quorate_core::id::{Key, NodeId};
-use quorate_core::outage::Service;
+use quorate_core::outage::Availability;
 use quorate_core::shard::Request;
-use quorate_core::sim::{Action, DiskFate, Setting, World, node_name};
+use quorate_core::sim::{Action, CrashEffect, Setting, World, node_name};
 use quorate_core::value::Value;
 
 use super::support::wait;
@@ -24,7 +24,7 @@ fn write(key: &Key, sloppy: bool) -> Request {
 }
 
 fn succeeds(world: &mut World, at: &NodeId, request: Request) -> bool {
-    world.ask(at, request).is_ok()
+    world.send_request(at, request).is_ok()
 }
 
 /// Returns a cluster that holds all keys and whose last `dead` nodes have crashed, and a live node to send requests to.
@@ -38,14 +38,14 @@ fn with_dead(nodes: u8, dead: u8, (n, r, w): (u8, u8, u8)) -> (World, NodeId) {
             && view.ring.owners.len() == usize::from(nodes)
             && view.nodes.iter().all(|node| node.not_ready.is_none())
     });
-    let asked = node_name(0);
+    let target = node_name(0);
     for key in keys() {
-        assert!(succeeds(&mut world, &asked, write(&key, true)), "{key:?}");
+        assert!(succeeds(&mut world, &target, write(&key, true)), "{key:?}");
     }
     // Let late replica writes and repairs arrive.
     world.run_until(world.now() + Duration::from_secs(5));
     for number in nodes - dead..nodes {
-        world.apply(&Action::Crash { node: node_name(number), disk: DiskFate::Kept });
+        world.apply(&Action::Crash { node: node_name(number), disk: CrashEffect::Kept });
     }
     let is_noticed = |world: &World| {
         let view = world.view();
@@ -54,7 +54,7 @@ fn with_dead(nodes: u8, dead: u8, (n, r, w): (u8, u8, u8)) -> (World, NodeId) {
             .all(|node| node.members.iter().filter(|member| !member.state.is_present()).count() == usize::from(dead))
     };
     wait(&mut world, "all deaths are detected", is_noticed);
-    (world, asked)
+    (world, target)
 }
 
 #[test]
@@ -69,19 +69,23 @@ fn every_key_is_as_available_as_the_outage_report_says() {
         (4, 2, (3, 3, 1)),
         (3, 2, (3, 2, 2)),
     ] {
-        let (mut world, asked) = with_dead(nodes, dead, replication);
-        let (outage, counted) = world.outage_seen_by(&asked).expect("the node is running");
+        let (mut world, target) = with_dead(nodes, dead, replication);
+        let (outage, counted) = world.outage_seen_by(&target).expect("the node is running");
         let mut expected = [[0; 3]; 2];
         for key in keys() {
             let (reads, writes) = outage.at(Position::of(&key)).expect("an owner is down").service();
             let place = format!("{key:?} with {dead} of {nodes} down, {replication:?}: {reads:?}, {writes:?}");
-            let read = |world: &mut World| succeeds(world, &asked, Request::get(key.clone()));
-            assert_eq!(read(&mut world), reads == Service::Owners, "read of {place}");
-            let is_written = succeeds(&mut world, &asked, write(&key, false));
-            assert_eq!(is_written, writes == Service::Owners, "strict write of {place}");
-            assert_eq!(succeeds(&mut world, &asked, write(&key, true)), writes != Service::Nobody, "write of {place}");
-            if writes != Service::Nobody {
-                assert_eq!(read(&mut world), reads != Service::Nobody, "read after the write: {place}");
+            let read = |world: &mut World| succeeds(world, &target, Request::get(key.clone()));
+            assert_eq!(read(&mut world), reads == Availability::Owners, "read of {place}");
+            let is_written = succeeds(&mut world, &target, write(&key, false));
+            assert_eq!(is_written, writes == Availability::Owners, "strict write of {place}");
+            assert_eq!(
+                succeeds(&mut world, &target, write(&key, true)),
+                writes != Availability::Nobody,
+                "write of {place}"
+            );
+            if writes != Availability::Nobody {
+                assert_eq!(read(&mut world), reads != Availability::Nobody, "read after the write: {place}");
             }
             // Keys are counted only by a live owner.
             if outage.at(Position::of(&key)).is_some_and(|stretch| stretch.counted_by.is_some()) {
@@ -92,7 +96,7 @@ fn every_key_is_as_available_as_the_outage_report_says() {
         }
         assert_eq!([counted.reads, counted.writes], expected, "keys with {dead} of {nodes} down, {replication:?}");
     }
-    for service in Service::ALL {
+    for service in Availability::ALL {
         assert!(seen.iter().any(|(reads, _)| *reads == service) && seen.iter().any(|(_, writes)| *writes == service));
     }
 }

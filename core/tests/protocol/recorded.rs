@@ -27,7 +27,7 @@ fn read(file: &Path) -> Recorded {
 }
 
 fn assert_no_violation(schedules: impl Iterator<Item = (String, Schedule)>) {
-    let mut verdicts: Vec<_> = schedules.map(|(name, schedule)| (name, schedule.judge().violations)).collect();
+    let mut verdicts: Vec<_> = schedules.map(|(name, schedule)| (name, schedule.run_and_check().violations)).collect();
     assert!(!verdicts.is_empty(), "there are schedules");
     verdicts.retain(|(_, violations)| !violations.is_empty());
     assert!(verdicts.is_empty(), "{verdicts:#?}");

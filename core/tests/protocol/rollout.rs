@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_core::id::NodeId;
-use quorate_core::sim::{Action, Bandwidth, DiskFate, Setting, StrongOperation, World, node_name};
+use quorate_core::sim::{Action, Bandwidth, CrashEffect, Setting, StrongOperation, World, node_name};
 
 fn becomes_ready(world: &mut World, node: &NodeId) -> bool {
     (0..6_000).any(|_| {
@@ -12,7 +12,7 @@ fn becomes_ready(world: &mut World, node: &NodeId) -> bool {
     })
 }
 
-fn restart(world: &mut World, node: &NodeId, disk: DiskFate) {
+fn restart(world: &mut World, node: &NodeId, disk: CrashEffect) {
     world.apply(&Action::Crash { node: node.clone(), disk });
     world.apply(&Action::Restart { node: node.clone() });
 }
@@ -35,7 +35,7 @@ fn replacing_every_disk_in_turn_keeps_all_voters() {
         let mut world = with_strong_keys(nodes);
         world.limit_bandwidth(Bandwidth::new(1_000_000, Duration::from_millis(50)));
         for node in (0..nodes).map(node_name) {
-            restart(&mut world, &node, DiskFate::Lost);
+            restart(&mut world, &node, CrashEffect::Lost);
             assert!(becomes_ready(&mut world, &node), "{node} of {nodes}");
             let complete = world.strong_states().filter(|(_, status)| status.revision.0 >= 3).count();
             assert!(complete >= voters, "{complete} replicas after {node} of {nodes}");
@@ -49,13 +49,15 @@ fn without_a_raft_quorum_only_a_new_disk_is_unready() {
     let mut world = with_strong_keys(7);
     let (voters, others): (Vec<_>, Vec<_>) =
         world.strong_states().map(|(node, status)| (node.clone(), status.votes)).partition(|(_, votes)| *votes);
-    voters[..3].iter().for_each(|(node, _)| world.apply(&Action::Crash { node: node.clone(), disk: DiskFate::Kept }));
+    voters[..3]
+        .iter()
+        .for_each(|(node, _)| world.apply(&Action::Crash { node: node.clone(), disk: CrashEffect::Kept }));
     world.run_until(world.now() + Duration::from_secs(20));
     for (node, _) in [&voters[3], &others[0]] {
         assert!(world.is_ready(node));
-        restart(&mut world, node, DiskFate::Kept);
+        restart(&mut world, node, CrashEffect::Kept);
         assert!(becomes_ready(&mut world, node), "{node}");
     }
-    restart(&mut world, &voters[4].0, DiskFate::Lost);
+    restart(&mut world, &voters[4].0, CrashEffect::Lost);
     assert!(!becomes_ready(&mut world, &voters[4].0));
 }

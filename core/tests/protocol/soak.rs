@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_core::planted::PlantedBug;
 use quorate_core::sim::soak::{Sample, Soak};
-use quorate_core::sim::{Fault, Mark, Setting};
+use quorate_core::sim::{CoverageMark, Fault, Setting};
 
 #[test]
 fn a_short_run_restarts_nodes_prunes_its_history_and_violates_nothing() {
@@ -16,7 +16,7 @@ fn a_short_run_restarts_nodes_prunes_its_history_and_violates_nothing() {
     assert_eq!((report.failures(), report.trends.len()), (Vec::new(), 0));
     let tally = report.verdict.tally;
     assert!([Fault::Crash, Fault::Stop].iter().all(|fault| tally.faults.contains_key(fault)), "{tally:?}");
-    assert!(tally.marks.contains_key(&Mark::TombstoneCollected), "{tally:?}");
+    assert!(tally.marks.contains_key(&CoverageMark::TombstoneCollected), "{tally:?}");
 }
 
 #[test]

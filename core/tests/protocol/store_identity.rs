@@ -7,12 +7,12 @@ use std::time::Duration;
 use quorate_core::config::Config;
 use quorate_core::event::EventKind;
 use quorate_core::id::{ActorId, NodeId, Token};
-use quorate_core::layout::NewsDigest;
-use quorate_core::membership::{ChangeKind, Claim, Member, MembershipMessage, State};
+use quorate_core::layout::LayoutGossipDigest;
+use quorate_core::membership::{ChangeKind, Member, MemberUpdate, MembershipMessage, State};
 use quorate_core::message::{Envelope, Message, NodeMessage};
-use quorate_core::node::{Input, Node, Output, Wish};
+use quorate_core::node::{Input, LayoutRequest, Node, Output};
 use quorate_core::rng::Rng;
-use quorate_core::sim::{Action, ClientOperation, DiskFate, DiskFault, Setting, World};
+use quorate_core::sim::{Action, ClientOperation, CrashEffect, DiskFault, Setting, World};
 use quorate_core::storage::{MemoryStore, Seq};
 use quorate_core::time::Time;
 use quorate_core::view::ProcessState;
@@ -240,7 +240,7 @@ fn no_incarnation_is_reused_although_refutations_do_not_wait_for_the_disk() {
     let mut shown = Vec::new();
     for _ in 0..40 {
         let suspected = Member { state: State::Suspect, ..node.membership().me().clone() };
-        let claims = vec![Claim { member: suspected.into(), by: name_of("b") }];
+        let claims = vec![MemberUpdate { member: suspected.into(), by: name_of("b") }];
         let suspicion = message_from("b", &node, NodeMessage::Membership(MembershipMessage::Gossip { claims }));
         for output in node.step(Time::ZERO, suspicion) {
             if let Output::Send { envelope, .. } = output
@@ -263,9 +263,9 @@ fn no_incarnation_is_reused_although_refutations_do_not_wait_for_the_disk() {
 fn responses_queued_behind_a_hanging_disk_are_bounded() {
     let mut node = lone(MemoryStore::default());
     // The responses wait for an operator's layout change to become durable.
-    let wish = Wish::Force { changes: Vec::new() };
-    drop(node.step(Time::ZERO, Input::Wish { token: Token(1), wish }).collect::<Vec<_>>());
-    let digest = NewsDigest { newest: node.rings().id, hash: 1 };
+    let request = LayoutRequest::Force { changes: Vec::new() };
+    drop(node.step(Time::ZERO, Input::Wish { token: Token(1), wish: request }).collect::<Vec<_>>());
+    let digest = LayoutGossipDigest { newest: node.rings().id, hash: 1 };
     for ms in 0..20_000 {
         let request = message_from("b", &node, NodeMessage::LayoutDigest(digest));
         let outputs = node.step(Time::ZERO + Duration::from_millis(ms), request);
@@ -295,7 +295,7 @@ fn a_bootstrap_node_that_loses_its_disk_recovers_from_the_first_joiners() {
         while world.view().operations.iter().any(|operation| operation.outcome.is_none()) {
             world.run_until(world.now() + Duration::from_millis(1));
         }
-        world.apply(&Action::Crash { node: node("A"), disk: DiskFate::Lost });
+        world.apply(&Action::Crash { node: node("A"), disk: CrashEffect::Lost });
         lost += usize::from(world.view().nodes[0].process != ProcessState::Running);
         world.apply(&Action::Heal);
         world.apply(&Action::Restart { node: node("A") });

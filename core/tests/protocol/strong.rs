@@ -5,10 +5,10 @@ mod disks;
 use std::mem;
 use std::time::Duration;
 
-use quorate_core::sim::{Action, DiskFate, DiskFault, LayoutChange, Setting, StrongOperation, World};
+use quorate_core::sim::{Action, CrashEffect, DiskFault, LayoutChange, Setting, StrongOperation, World};
 use quorate_core::strong::StrongStatus;
 use quorate_core::time::Time;
-use quorate_core::view::{OutcomeView, SeatRole, SeatView};
+use quorate_core::view::{OutcomeView, RaftMemberView, RaftRole};
 use quorate_protocol::node;
 
 use crate::support::{settled, wait};
@@ -42,7 +42,7 @@ pub(crate) fn retry_for(
     while world.now() < end {
         submit(world, "alice", at, operation.clone());
         world.run_until(world.now() + Duration::from_millis(500));
-        match world.view().operations.last().and_then(|asked| asked.outcome.clone()) {
+        match world.view().operations.last().and_then(|operation| operation.outcome.clone()) {
             Some(OutcomeView::Failed { .. }) | None => {}
             outcome => return outcome,
         }
@@ -59,9 +59,9 @@ pub(crate) fn retry_until_ok(world: &mut World, at: &str, operation: &StrongOper
 
 /// Runs until a node's Raft member satisfies the predicate. Panics after a minute.
 #[track_caller]
-pub(crate) fn wait_for_seat(world: &mut World, of: &str, is_wanted: fn(Option<&SeatView>) -> bool) {
+pub(crate) fn wait_for_member(world: &mut World, of: &str, is_wanted: fn(Option<&RaftMemberView>) -> bool) {
     let end = world.now() + Duration::from_secs(60);
-    while !is_wanted(world.view().strong.expect("strong keys are enabled").seat(&node(of))) {
+    while !is_wanted(world.view().strong.expect("strong keys are enabled").member(&node(of))) {
         assert!(world.now() < end, "timed out waiting for the Raft member on {of}: {:?}", world.view().strong);
         world.run_until(world.now() + Duration::from_millis(10));
     }
@@ -71,8 +71,8 @@ pub(crate) fn status(world: &World, of: &str) -> StrongStatus {
     world.strong_states().find(|(name, _)| **name == node(of)).expect("the node is running").1
 }
 
-pub(crate) fn has_vote(seat: Option<&SeatView>) -> bool {
-    seat.is_some_and(|seat| seat.role != SeatRole::Learner && seat.applied == seat.last)
+pub(crate) fn has_vote(member: Option<&RaftMemberView>) -> bool {
+    member.is_some_and(|member| member.role != RaftRole::Learner && member.applied == member.last)
 }
 
 /// Three nodes are partitioned before they learn that the strong keys are open, and an operator on their side forces
@@ -103,8 +103,8 @@ fn a_leader_without_the_entries_that_its_quorum_needs_sends_a_snapshot() {
     world.apply(&Action::Partition { groups: [[node("C")].into()].into() });
     assert_eq!(retry_until_ok(&mut world, "A", &put("key", "20")), OutcomeView::Written);
     world.apply(&Action::Layout { node: node("A"), change: LayoutChange::Leave });
-    wait_for_seat(&mut world, "D", has_vote);
-    world.apply(&Action::Crash { node: node("B"), disk: DiskFate::Kept });
+    wait_for_member(&mut world, "D", has_vote);
+    world.apply(&Action::Crash { node: node("B"), disk: CrashEffect::Kept });
     world.apply(&Action::Heal);
     assert_eq!(retry_until_ok(&mut world, "D", &put("key", "21")), OutcomeView::Written);
     assert_eq!(retry_until_ok(&mut world, "C", &get("key")), found("21"));
@@ -115,21 +115,21 @@ fn a_leader_without_the_entries_that_its_quorum_needs_sends_a_snapshot() {
 #[test]
 fn a_store_that_loses_its_raft_membership_before_its_first_entry_is_added_again() {
     let mut world = World::new(&Setting { nodes: 4, strong: true, unsparing: true, ..Setting::default() });
-    wait_for_seat(&mut world, "C", has_vote);
+    wait_for_member(&mut world, "C", has_vote);
     let (from, to) = (node("D"), node("A"));
     world.apply(&Action::Link { from, to, cut: true, loss_per_million: 0, latency: Duration::ZERO });
     world.apply(&Action::Layout { node: node("C"), change: LayoutChange::Leave });
-    wait_for_seat(&mut world, "D", |seat| seat.is_some());
+    wait_for_member(&mut world, "D", |member| member.is_some());
     world.run_until(world.now() + Duration::from_millis(100));
     world.apply(&Action::Disk { node: node("D"), fault: DiskFault::Copied });
-    for disk in [DiskFate::Kept, DiskFate::RolledBack] {
+    for disk in [CrashEffect::Kept, CrashEffect::RolledBack] {
         world.apply(&Action::Crash { node: node("D"), disk });
         world.apply(&Action::Restart { node: node("D") });
         world.run_until(world.now() + Duration::from_millis(500));
     }
-    wait_for_seat(&mut world, "D", |seat| seat.is_none());
+    wait_for_member(&mut world, "D", |member| member.is_none());
     world.apply(&Action::Heal);
-    wait_for_seat(&mut world, "D", has_vote);
+    wait_for_member(&mut world, "D", has_vote);
     assert_eq!(world.conclude().violations, []);
 }
 
@@ -143,7 +143,7 @@ fn an_upgraded_cluster_has_one_raft_group_despite_losing_half_of_its_disks() {
         all.iter().for_each(|name| install(&mut world, &node(name), false));
         world.apply(&Action::Layout { node: node("C"), change: LayoutChange::Raise });
         world.run_until(world.now() + Duration::from_millis(after_ms));
-        lost.iter().for_each(|name| world.apply(&Action::Crash { node: node(name), disk: DiskFate::Lost }));
+        lost.iter().for_each(|name| world.apply(&Action::Crash { node: node(name), disk: CrashEffect::Lost }));
         world.apply(&Action::Layout { node: node("C"), change: LayoutChange::Force { lost: lost.map(node).into() } });
         lost.iter().for_each(|name| world.apply(&Action::Restart { node: node(name) }));
         wait(&mut world, "all four own the ring", World::is_settled);
@@ -176,10 +176,10 @@ fn two_new_voters_survive_the_bootstrap_node_once_they_report_that_they_vote() {
             continue;
         }
         let mut world = growing.clone();
-        world.apply(&Action::Crash { node: node("A"), disk: DiskFate::Kept });
+        world.apply(&Action::Crash { node: node("A"), disk: CrashEffect::Kept });
         let is_available = retry_for(&mut world, "B", &put("other", "meanwhile"), Duration::from_secs(10)).is_some();
         assert!(is_available || !states.iter().all(|status| status.votes), "{states:?}");
-        let has_three_votes = |status: &StrongStatus| status.seats.iter().filter(|seat| seat.votes).count() == 3;
+        let has_three_votes = |status: &StrongStatus| status.seats.iter().filter(|member| member.votes).count() == 3;
         stalls_with_three_votes += usize::from(!is_available && states.iter().all(has_three_votes));
         world.apply(&Action::Restart { node: node("A") });
         assert_eq!(retry_until_ok(&mut world, "C", &get("key")), found("first"), "{states:?}");
@@ -194,13 +194,13 @@ fn two_new_voters_survive_the_bootstrap_node_once_they_report_that_they_vote() {
 #[test]
 fn a_corrupt_replica_is_repaired_under_client_traffic() {
     let mut world = World::new(&Setting { nodes: 3, strong: true, ..Setting::default() });
-    ["A", "B", "C"].iter().for_each(|name| wait_for_seat(&mut world, name, has_vote));
+    ["A", "B", "C"].iter().for_each(|name| wait_for_member(&mut world, name, has_vote));
     let mut noticed = 0;
     for (round, name) in ["A", "B", "C"].into_iter().cycle().take(24).enumerate() {
         let (key, value) = (format!("key-{}", round % 4), round.to_string());
         world.apply(&Action::Disk { node: node(name), fault: DiskFault::CorruptStrong });
         if round % 2 == 0 {
-            world.apply(&Action::Crash { node: node(name), disk: DiskFate::Kept });
+            world.apply(&Action::Crash { node: node(name), disk: CrashEffect::Kept });
             world.apply(&Action::Restart { node: node(name) });
         }
         let end = world.now() + Duration::from_secs(10);
@@ -223,17 +223,17 @@ fn a_corrupt_replica_is_repaired_under_client_traffic() {
 #[test]
 fn a_new_disk_gets_a_vote_although_every_other_replica_is_corrupt() {
     let mut world = World::new(&Setting { nodes: 3, strong: true, unsparing: true, ..Setting::default() });
-    ["A", "B", "C"].iter().for_each(|name| wait_for_seat(&mut world, name, has_vote));
+    ["A", "B", "C"].iter().for_each(|name| wait_for_member(&mut world, name, has_vote));
     for number in 0..40 {
         assert_eq!(retry_until_ok(&mut world, "A", &put(&format!("key-{number}"), "1")), OutcomeView::Written);
     }
-    world.apply(&Action::Crash { node: node("C"), disk: DiskFate::Lost });
+    world.apply(&Action::Crash { node: node("C"), disk: CrashEffect::Lost });
     for name in ["A", "B"] {
         (0..3).for_each(|_| world.apply(&Action::Disk { node: node(name), fault: DiskFault::CorruptStrong }));
-        world.apply(&Action::Crash { node: node(name), disk: DiskFate::Kept });
+        world.apply(&Action::Crash { node: node(name), disk: CrashEffect::Kept });
     }
     ["A", "B", "C"].iter().for_each(|name| world.apply(&Action::Restart { node: node(name) }));
     world.apply(&Action::Disk { node: node("C"), fault: DiskFault::AlwaysSlow { sync: Duration::from_millis(600) } });
-    wait_for_seat(&mut world, "C", has_vote);
+    wait_for_member(&mut world, "C", has_vote);
     assert!(world.strong_states().all(|(_, status)| status.corruption.is_some()));
 }

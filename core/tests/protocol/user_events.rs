@@ -4,11 +4,11 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_core::broadcast::{Answers, Asked, Audience, Heard, RefusedError, Reply};
+use quorate_core::broadcast::{Audience, Notification, QueryRequest, QueryResult, RefusedError, Reply};
 use quorate_core::config::Config;
 use quorate_core::id::{EventName, NodeId, Token};
 use quorate_core::limits;
-use quorate_core::node::{Input, TalkError};
+use quorate_core::node::{BroadcastSendError, Input};
 
 use crate::nodes::{Nodes, SECONDS, name_of};
 
@@ -34,34 +34,34 @@ fn fire(nodes: &mut Nodes, at: &str, name: &str, payload: &'static [u8]) {
     nodes.step(at, Input::Fire { token: Token(1), name: event_name(name), payload });
 }
 
-fn ask(nodes: &mut Nodes, at: &str, name: &str, to: Audience) {
-    let asked = Asked { name: event_name(name), payload: "?".into(), timeout: SECONDS(2), to };
-    nodes.step(at, Input::Ask { token: Token(1), asked });
+fn send_query(nodes: &mut Nodes, at: &str, name: &str, to: Audience) {
+    let request = QueryRequest { name: event_name(name), payload: "?".into(), timeout: SECONDS(2), to };
+    nodes.step(at, Input::Ask { token: Token(1), asked: request });
 }
 
 /// Returns the payloads of the events with this name that were delivered on a node.
 fn events(nodes: &Nodes, at: &str, name: &str) -> Vec<String> {
-    let heard = nodes.heard.get(at).into_iter().flatten();
-    let payload = |heard: &Heard| match heard {
-        Heard::Event { event, .. } if event.name.as_str() == name => {
+    let notification = nodes.notifications.get(at).into_iter().flatten();
+    let payload = |notification: &Notification| match notification {
+        Notification::Event { event, .. } if event.name.as_str() == name => {
             Some(String::from_utf8(event.payload.to_vec()).expect("text"))
         }
         _ => None,
     };
-    heard.filter_map(payload).collect()
+    notification.filter_map(payload).collect()
 }
 
 /// Returns the result of a node's only query.
-fn answers(nodes: &Nodes, at: &str) -> Option<Answers> {
-    let answers = nodes.heard.get(at)?.iter().filter_map(|heard| match heard {
-        Heard::Answers(answers) => Some(answers.clone()),
+fn query_result(nodes: &Nodes, at: &str) -> Option<QueryResult> {
+    let result = nodes.notifications.get(at)?.iter().filter_map(|notification| match notification {
+        Notification::Answers(result) => Some(result.clone()),
         _ => None,
     });
-    let mut all: Vec<Answers> = answers.collect();
+    let mut all: Vec<QueryResult> = result.collect();
     assert!(all.len() <= 1, "one result per query");
-    all.pop().map(|mut answers| {
-        answers.replies.sort_by(|(one, _), (other, _)| one.cmp(other));
-        answers
+    all.pop().map(|mut result| {
+        result.replies.sort_by(|(one, _), (other, _)| one.cmp(other));
+        result
     })
 }
 
@@ -69,53 +69,53 @@ fn answers(nodes: &Nodes, at: &str) -> Option<Answers> {
 fn an_event_is_delivered_once_to_every_node_including_late_joiners() {
     let mut nodes = cluster();
     fire(&mut nodes, "b", "deploy", b"1");
-    let stamp = nodes.fired.pop().expect("a response").expect("accepted");
-    assert_eq!(stamp.origin, name_of("b"));
+    let timestamp = nodes.fired.pop().expect("a response").expect("accepted");
+    assert_eq!(timestamp.origin, name_of("b"));
     nodes.run(SECONDS(30));
     nodes.begin("e", &["c"]);
     nodes.run(SECONDS(30));
     for at in NAMES.into_iter().chain(["e"]) {
         assert_eq!(events(&nodes, at, "deploy"), ["1"], "at {at}");
-        let matching: Vec<bool> = nodes.nodes[at].events().map(|event| event.stamp == stamp).collect();
+        let matching: Vec<bool> = nodes.nodes[at].events().map(|event| event.stamp == timestamp).collect();
         assert_eq!(matching.iter().filter(|is_it| **is_it).count(), 1, "at {at}");
     }
-    let is_late = |heard: &Heard| matches!(heard, Heard::Event { event, is_late: true } if event.stamp == stamp);
-    assert!(nodes.heard["e"].iter().any(is_late));
+    let is_late = |notification: &Notification| matches!(notification, Notification::Event { event, is_late: true } if event.stamp == timestamp);
+    assert!(nodes.notifications["e"].iter().any(is_late));
 }
 
 #[test]
 fn a_query_reaches_all_nodes_and_their_responses_are_collected() {
     let mut nodes = cluster();
-    ask(&mut nodes, "a", "load", Audience::All);
+    send_query(&mut nodes, "a", "load", Audience::All);
     nodes.run(Duration::from_millis(50));
-    let id = nodes.asked.pop().expect("a response").expect("accepted");
+    let id = nodes.sent_queries.pop().expect("a response").expect("accepted");
     for at in NAMES {
-        let put: Vec<NodeId> = nodes.heard[at]
+        let put: Vec<NodeId> = nodes.notifications[at]
             .iter()
-            .filter_map(|heard| match heard {
-                Heard::Question { from, id: put, .. } if *put == id => Some(from.clone()),
+            .filter_map(|notification| match notification {
+                Notification::Question { from, id: put, .. } if *put == id => Some(from.clone()),
                 _ => None,
             })
             .collect();
         assert_eq!(put, [name_of("a")], "at {at}");
-        assert_eq!(answers(&nodes, "a"), None);
+        assert_eq!(query_result(&nodes, "a"), None);
         nodes.step(at, Input::Answer { token: Token(2), asker: name_of("a"), id, payload: at.into() });
         nodes.run(Duration::from_millis(50));
     }
     let replies = NAMES.map(|at| (name_of(at), Reply::Answer(at.into()))).to_vec();
-    assert_eq!(answers(&nodes, "a"), Some(Answers { id, replies, missing: Vec::new() }));
+    assert_eq!(query_result(&nodes, "a"), Some(QueryResult { id, replies, missing: Vec::new() }));
 }
 
 #[test]
 fn nodes_respond_to_health_queries_and_silent_ones_are_reported_missing() {
     let mut nodes = cluster();
     nodes.nodes.remove("d");
-    ask(&mut nodes, "b", "quorate.health", Audience::Nodes(["a", "b", "d"].map(name_of).to_vec()));
+    send_query(&mut nodes, "b", "quorate.health", Audience::Nodes(["a", "b", "d"].map(name_of).to_vec()));
     nodes.run(SECONDS(3));
-    let answers = answers(&nodes, "b").expect("the query has ended");
-    let responders: Vec<&NodeId> = answers.replies.iter().map(|(node, _)| node).collect();
-    assert_eq!((responders, answers.missing), (vec![&name_of("a"), &name_of("b")], vec![name_of("d")]));
-    for (node, reply) in &answers.replies {
+    let result = query_result(&nodes, "b").expect("the query has ended");
+    let responders: Vec<&NodeId> = result.replies.iter().map(|(node, _)| node).collect();
+    assert_eq!((responders, result.missing), (vec![&name_of("a"), &name_of("b")], vec![name_of("d")]));
+    for (node, reply) in &result.replies {
         // No shards run here, so no node is ready.
         assert!(matches!(reply, Reply::Health(health) if health.alive >= 3 && !health.is_ready), "{node}: {reply:?}");
     }
@@ -125,23 +125,24 @@ fn nodes_respond_to_health_queries_and_silent_ones_are_reported_missing() {
 fn invalid_events_and_queries_are_rejected_with_the_reason() {
     let mut nodes = Nodes::started(&[("a", &["nobody"])]);
     fire(&mut nodes, "a", "deploy", b"1");
-    ask(&mut nodes, "a", "load", Audience::All);
-    assert_eq!(nodes.fired.pop(), Some(Err(TalkError::NoCluster)));
-    assert_eq!(nodes.asked.pop(), Some(Err(TalkError::NoCluster)));
+    send_query(&mut nodes, "a", "load", Audience::All);
+    assert_eq!(nodes.fired.pop(), Some(Err(BroadcastSendError::NoCluster)));
+    assert_eq!(nodes.sent_queries.pop(), Some(Err(BroadcastSendError::NoCluster)));
     let mut nodes = cluster();
     fire(&mut nodes, "a", "quorate.member", b"1");
-    ask(&mut nodes, "a", "quorate.secrets", Audience::All);
+    send_query(&mut nodes, "a", "quorate.secrets", Audience::All);
     fire(&mut nodes, "a", "long", &[0; limits::EVENT_BYTES_MAX + 1]);
-    let refused = [nodes.fired.remove(0), nodes.asked.remove(0).map(|_| panic!("accepted")), nodes.fired.remove(0)];
-    assert!(matches!(&refused[0], Err(TalkError::Refused(RefusedError::Reserved { .. }))), "{refused:?}");
-    assert!(matches!(&refused[1], Err(TalkError::Refused(RefusedError::Reserved { .. }))), "{refused:?}");
-    assert!(matches!(&refused[2], Err(TalkError::Refused(RefusedError::Bounds(_)))), "{refused:?}");
-    for _ in 0..limits::QUESTIONS_MAX {
-        ask(&mut nodes, "a", "load", Audience::Nodes(vec![name_of("b")]));
+    let refused =
+        [nodes.fired.remove(0), nodes.sent_queries.remove(0).map(|_| panic!("accepted")), nodes.fired.remove(0)];
+    assert!(matches!(&refused[0], Err(BroadcastSendError::Refused(RefusedError::Reserved { .. }))), "{refused:?}");
+    assert!(matches!(&refused[1], Err(BroadcastSendError::Refused(RefusedError::Reserved { .. }))), "{refused:?}");
+    assert!(matches!(&refused[2], Err(BroadcastSendError::Refused(RefusedError::Bounds(_)))), "{refused:?}");
+    for _ in 0..limits::OUTGOING_QUERIES_MAX {
+        send_query(&mut nodes, "a", "load", Audience::Nodes(vec![name_of("b")]));
     }
-    assert!(nodes.asked.iter().all(Result::is_ok));
-    ask(&mut nodes, "a", "load", Audience::All);
-    assert!(matches!(nodes.asked.pop(), Some(Err(TalkError::Refused(RefusedError::Busy { .. })))));
+    assert!(nodes.sent_queries.iter().all(Result::is_ok));
+    send_query(&mut nodes, "a", "load", Audience::All);
+    assert!(matches!(nodes.sent_queries.pop(), Some(Err(BroadcastSendError::Refused(RefusedError::Busy { .. })))));
 }
 
 /// Returns the member events delivered on a node, in delivery order.
@@ -198,12 +199,12 @@ fn a_stop_and_a_restart_are_each_announced_once() {
     let mut nodes = cluster();
     nodes.run(SECONDS(30));
     let rest = ["a", "b", "d"];
-    let heard = |nodes: &Nodes| rest.map(|at| member_events(nodes, at));
-    let before = heard(&nodes);
+    let notification = |nodes: &Nodes| rest.map(|at| member_events(nodes, at));
+    let before = notification(&nodes);
     nodes.step("c", Input::Stop);
     let store = nodes.stop("c");
     assert_eq!(member_events_since(&mut nodes, &rest, &before), [["c stopped"]; 3]);
-    let before = heard(&nodes);
+    let before = notification(&nodes);
     nodes.begin_with("c", &["a"], Config::default(), store);
     assert_eq!(member_events_since(&mut nodes, &rest, &before), [["c alive"]; 3]);
 }

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use quorate_core::config::Strategy;
 use quorate_core::id::{Key, NodeId};
-use quorate_core::level::Level;
-use quorate_core::sim::{Action, ClientOperation, DiskFate, LayoutChange, Setting, World, node_name};
+use quorate_core::cluster_version::ClusterVersion;
+use quorate_core::sim::{Action, ClientOperation, CrashEffect, LayoutChange, Setting, World, node_name};
 use quorate_core::view::OutcomeView;
 
 use crate::support::{send, settled, wait};
@@ -24,7 +24,7 @@ fn older(setting: Setting) -> World {
 /// Restarts a node with the older or the newer release.
 pub(crate) fn install(world: &mut World, node: &NodeId, older: bool) {
     world.apply(&Action::Install { node: node.clone(), older });
-    world.apply(&Action::Crash { node: node.clone(), disk: DiskFate::Kept });
+    world.apply(&Action::Crash { node: node.clone(), disk: CrashEffect::Kept });
     world.apply(&Action::Restart { node: node.clone() });
     wait(world, "it rejoins", World::is_settled);
 }
@@ -38,8 +38,8 @@ fn newest_wins(prefix: &str) -> LayoutChange {
     LayoutChange::Strategy { prefix: prefix.into(), strategy: Strategy::Lww }
 }
 
-fn levels(world: &World) -> Vec<u16> {
-    nodes().map(|node| world.level(&node).expect("the node is running").number()).collect()
+fn cluster_versions(world: &World) -> Vec<u16> {
+    nodes().map(|node| world.cluster_version(&node).expect("the node is running").number()).collect()
 }
 
 /// Makes two concurrent writes, and returns the number of values that a read returns.
@@ -66,7 +66,7 @@ fn values_after_two_writes(world: &mut World, key: &str) -> usize {
 #[test]
 fn a_new_cluster_starts_at_the_newest_cluster_version() {
     let mut world = settled(&Setting { nodes: NODES, ..Setting::default() });
-    assert_eq!(levels(&world), [Level::NEWEST.number(); 3]);
+    assert_eq!(cluster_versions(&world), [ClusterVersion::NEWEST.number(); 3]);
     assert_eq!(values_after_two_writes(&mut world, "cache/1"), 2);
     change_layout(&mut world, newest_wins("cache/"));
     assert_eq!(values_after_two_writes(&mut world, "cache/2"), 1);
@@ -79,12 +79,12 @@ fn an_operator_can_raise_the_cluster_version_once_every_node_is_upgraded() {
     for node in nodes() {
         change_layout(&mut world, LayoutChange::Raise);
         change_layout(&mut world, newest_wins("cache/"));
-        assert_eq!(levels(&world), [Level::FIRST.number(); 3], "before {node} is upgraded");
+        assert_eq!(cluster_versions(&world), [ClusterVersion::FIRST.number(); 3], "before {node} is upgraded");
         install(&mut world, &node, false);
     }
     assert_eq!(values_after_two_writes(&mut world, "cache/1"), 2);
     change_layout(&mut world, LayoutChange::Raise);
-    assert_eq!(levels(&world), [Level::NEWEST.number(); 3]);
+    assert_eq!(cluster_versions(&world), [ClusterVersion::NEWEST.number(); 3]);
     change_layout(&mut world, newest_wins("cache/"));
     assert_eq!(values_after_two_writes(&mut world, "cache/2"), 1);
     assert_eq!(world.violations(), []);
@@ -96,10 +96,14 @@ fn a_rollback_works_only_until_the_cluster_version_is_raised() {
     for is_older in [false, true, false] {
         nodes().for_each(|node| install(&mut world, &node, is_older));
     }
-    assert_eq!(levels(&world), [Level::FIRST.number(); 3]);
+    assert_eq!(cluster_versions(&world), [ClusterVersion::FIRST.number(); 3]);
     change_layout(&mut world, LayoutChange::Raise);
     install(&mut world, &node_name(1), true);
-    assert_eq!(world.speaks(&node_name(1)), Some(Level::NEWEST), "the newer release had to be restarted");
+    assert_eq!(
+        world.max_cluster_version(&node_name(1)),
+        Some(ClusterVersion::NEWEST),
+        "the newer release had to be restarted"
+    );
     assert_eq!(world.violations(), []);
 }
 
@@ -109,27 +113,27 @@ fn the_cluster_version_rises_automatically_some_time_after_the_upgrade() {
     let mut world = older(Setting { raise_after: Some(day), ..Setting::default() });
     nodes().for_each(|node| install(&mut world, &node, false));
     world.run_until(world.now() + day / 2);
-    assert_eq!(levels(&world), [Level::FIRST.number(); 3]);
+    assert_eq!(cluster_versions(&world), [ClusterVersion::FIRST.number(); 3]);
     world.run_until(world.now() + day);
-    assert_eq!(levels(&world), [Level::NEWEST.number(); 3]);
+    assert_eq!(cluster_versions(&world), [ClusterVersion::NEWEST.number(); 3]);
 }
 
 #[test]
 fn newer_releases_join_at_the_current_cluster_version() {
     let world = settled(&Setting { nodes: NODES, older: 1, ..Setting::default() });
-    assert_eq!(levels(&world), [Level::FIRST.number(); 3]);
+    assert_eq!(cluster_versions(&world), [ClusterVersion::FIRST.number(); 3]);
 }
 
 #[test]
 fn an_older_release_cannot_join_a_cluster_with_a_newer_version() {
     let mut world = settled(&Setting { nodes: NODES, ..Setting::default() });
     let node = node_name(2);
-    world.apply(&Action::Crash { node: node.clone(), disk: DiskFate::Lost });
+    world.apply(&Action::Crash { node: node.clone(), disk: CrashEffect::Lost });
     world.apply(&Action::Install { node: node.clone(), older: true });
     world.apply(&Action::Restart { node: node.clone() });
     world.run_until(world.now() + Duration::from_secs(20));
     assert!(!world.is_settled(), "the other nodes reject it");
     install(&mut world, &node, false);
-    assert_eq!(levels(&world), [Level::NEWEST.number(); 3]);
+    assert_eq!(cluster_versions(&world), [ClusterVersion::NEWEST.number(); 3]);
     assert_eq!(world.violations(), []);
 }

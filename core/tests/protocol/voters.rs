@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use quorate_core::sim::{Action, DiskFate, LayoutChange, Setting, StrongOperation, World};
+use quorate_core::sim::{Action, CrashEffect, LayoutChange, Setting, StrongOperation, World};
 use quorate_core::view::OutcomeView;
 use quorate_protocol::node;
 
-use crate::strong::{found, has_vote, retry_for, retry_until_ok, status, submit, wait_for_seat};
+use crate::strong::{found, has_vote, retry_for, retry_until_ok, status, submit, wait_for_member};
 
 const NAMES: [&str; 5] = ["A", "B", "C", "D", "E"];
 
@@ -19,8 +19,9 @@ fn get(world: &mut World, at: &str) -> OutcomeView {
 }
 
 fn voters(world: &World, at: &str) -> String {
-    let seats = status(world, at).seats;
-    let mut names: Vec<&str> = seats.iter().filter(|seat| seat.votes).map(|seat| seat.node.as_str()).collect();
+    let members = status(world, at).seats;
+    let mut names: Vec<&str> =
+        members.iter().filter(|member| member.votes).map(|member| member.node.as_str()).collect();
     names.sort_unstable();
     names.concat()
 }
@@ -30,13 +31,13 @@ fn run(world: &mut World, seconds: u64) {
 }
 
 fn crash(world: &mut World, name: &str) {
-    world.apply(&Action::Crash { node: node(name), disk: DiskFate::Kept });
+    world.apply(&Action::Crash { node: node(name), disk: CrashEffect::Kept });
 }
 
 /// Returns a cluster whose first `voters` nodes are voters, and whose key has the value `first`.
 fn cluster(nodes: u8, voters: usize) -> World {
     let mut world = World::new(&Setting { nodes, strong: true, ..Setting::default() });
-    NAMES[..voters].iter().for_each(|name| wait_for_seat(&mut world, name, has_vote));
+    NAMES[..voters].iter().for_each(|name| wait_for_member(&mut world, name, has_vote));
     assert_eq!(retry_until_ok(&mut world, "A", &put("first", None)), OutcomeView::Written);
     run(&mut world, 2);
     world

@@ -8,9 +8,9 @@ use std::time::Duration;
 use crate::nodes::{Nodes, SECONDS, name_of};
 use quorate_core::config::Config;
 use quorate_core::id::{NodeId, Token};
-use quorate_core::layout::{Ballot, Change, Decision, Farewell, Verdict};
-use quorate_core::message::{Envelope, LifeVerdict, Message, NodeMessage};
-use quorate_core::node::{Input, Wish};
+use quorate_core::layout::{Ballot, Change, ExclusionReason, PaxosMessage, PaxosPayload};
+use quorate_core::message::{Envelope, IdentityVerdict, Message, NodeMessage};
+use quorate_core::node::{Input, LayoutRequest};
 use quorate_core::storage::MemoryStore;
 
 /// Long enough to learn of a new store, but too short to decide a layout that lets it vote.
@@ -28,12 +28,12 @@ fn five_nodes_with_wiped(names: &[&str]) -> Nodes {
     nodes
 }
 
-fn request_change(nodes: &mut Nodes, at: &str, wish: Wish) {
-    nodes.step(at, Input::Wish { token: Token(1), wish });
+fn request_change(nodes: &mut Nodes, at: &str, request: LayoutRequest) {
+    nodes.step(at, Input::Wish { token: Token(1), wish: request });
 }
 
 fn remove(name: &str) -> Vec<Change> {
-    vec![Change::Remove { node: name_of(name), why: Farewell::Removed }]
+    vec![Change::Remove { node: name_of(name), why: ExclusionReason::Removed }]
 }
 
 /// Returns the owners whose current store is named in the layout on node `at`.
@@ -48,7 +48,7 @@ fn voters(nodes: &Nodes, at: &str) -> Vec<String> {
 fn a_change_also_admits_pending_voters_because_too_few_might_remain_afterwards() {
     let mut nodes = five_nodes_with_wiped(&["A", "B"]);
     assert_eq!(voters(&nodes, "D"), ["C", "D", "E"], "they wait");
-    request_change(&mut nodes, "D", Wish::Changes { base: None, changes: remove("C") });
+    request_change(&mut nodes, "D", LayoutRequest::Changes { base: None, changes: remove("C") });
     nodes.run(SECONDS(10));
     assert_eq!(voters(&nodes, "D"), ["A", "B", "D", "E"]);
 }
@@ -56,7 +56,7 @@ fn a_change_also_admits_pending_voters_because_too_few_might_remain_afterwards()
 #[test]
 fn too_many_pending_changes_are_rejected() {
     let mut nodes = five_nodes_with_wiped(&["A", "B", "C"]);
-    (0..65).for_each(|_| request_change(&mut nodes, "D", Wish::Changes { base: None, changes: remove("E") }));
+    (0..65).for_each(|_| request_change(&mut nodes, "D", LayoutRequest::Changes { base: None, changes: remove("E") }));
     let [(_, Err(error))] = &nodes.changed[..] else { panic!("{:?}", nodes.changed) };
     assert!(error.to_string().starts_with("64 layout changes are already pending"), "{error}");
 }
@@ -66,7 +66,7 @@ fn losing_a_majority_of_stores_blocks_changes_until_a_force_restores_all_votes()
     let mut nodes = five_nodes_with_wiped(&["A", "B", "C"]);
     nodes.run(SECONDS(10));
     assert_eq!(voters(&nodes, "D"), ["D", "E"], "the promises of the others are lost");
-    request_change(&mut nodes, "D", Wish::Force { changes: remove("C") });
+    request_change(&mut nodes, "D", LayoutRequest::Force { changes: remove("C") });
     nodes.run(SECONDS(10));
     assert_eq!(voters(&nodes, "D"), ["A", "B", "C", "D", "E"], "with its empty store C joins as a new node");
 }
@@ -79,7 +79,11 @@ fn an_excluded_store_that_rejoined_also_votes_as_its_former_identity() {
     let excluded = ["B", "C", "E"];
     let stores =
         excluded.map(|name| (name, nodes.nodes[name].actor(), nodes.nodes.remove(name).expect("the node is running")));
-    request_change(&mut nodes, "D", Wish::Force { changes: excluded.iter().flat_map(|name| remove(name)).collect() });
+    request_change(
+        &mut nodes,
+        "D",
+        LayoutRequest::Force { changes: excluded.iter().flat_map(|name| remove(name)).collect() },
+    );
     nodes.run(SECONDS(1));
     let mut before = Vec::new();
     for (name, store, node) in stores {
@@ -88,7 +92,7 @@ fn an_excluded_store_that_rejoined_also_votes_as_its_former_identity() {
     }
     nodes.run(SECONDS(10));
     assert_eq!(voters(&nodes, "D"), ["A", "B", "C", "D", "E"], "they have rejoined");
-    request_change(&mut nodes, "D", Wish::Changes { base: None, changes: before });
+    request_change(&mut nodes, "D", LayoutRequest::Changes { base: None, changes: before });
     nodes.run(DISCOVERY_DELAY);
     assert_eq!(voters(&nodes, "D"), ["A", "D"], "the others have new actors by now");
     nodes.run(SECONDS(10));
@@ -98,16 +102,16 @@ fn an_excluded_store_that_rejoined_also_votes_as_its_former_identity() {
 /// Excludes E and restarts it with its store. Returns a function that makes C report that store as an old backup.
 fn exclude_and_restart(nodes: &mut Nodes) -> impl Fn(&mut Nodes, u64) + use<> {
     let store = nodes.stop("E");
-    request_change(nodes, "D", Wish::Force { changes: remove("E") });
+    request_change(nodes, "D", LayoutRequest::Force { changes: remove("E") });
     nodes.run(SECONDS(1));
     nodes.begin_with("E", &["D"], Config::default(), store);
-    let asked = nodes.in_flight.iter().rev().find_map(|(_, from, envelope)| match envelope.message {
+    let request = nodes.in_flight.iter().rev().find_map(|(_, from, envelope)| match envelope.message {
         Message::Node(NodeMessage::Life { nonce, .. }) if *from == name_of("E") => Some((nonce, envelope.clone())),
         _ => None,
     });
-    let (nonce, envelope) = asked.expect("a store checks its identity at startup");
+    let (nonce, envelope) = request.expect("a store checks its identity at startup");
     move |nodes, boot| {
-        let (actor, verdict) = (nodes.nodes["E"].actor(), LifeVerdict::Stale { boot });
+        let (actor, verdict) = (nodes.nodes["E"].actor(), IdentityVerdict::Stale { boot });
         let message = Message::Node(NodeMessage::LifeAnswer { actor, nonce, verdict });
         nodes.step("E", Input::Message { from: name_of("C"), envelope: Envelope { message, ..envelope.clone() } });
     }
@@ -146,11 +150,11 @@ fn an_old_backup_loses_its_new_vote_only_to_a_clone() {
 #[test]
 fn an_accepted_proposal_is_decided_even_if_its_proposer_is_lost() {
     let mut nodes = five_nodes_with_wiped(&[]);
-    request_change(&mut nodes, "D", Wish::Changes { base: None, changes: remove("C") });
+    request_change(&mut nodes, "D", LayoutRequest::Changes { base: None, changes: remove("C") });
     while let Some((to, from, envelope)) = nodes.in_flight.pop_front() {
         let is_vote = matches!(
             envelope.message,
-            Message::Node(NodeMessage::Decision(Decision { verdict: Verdict::Accepted, .. }))
+            Message::Node(NodeMessage::Decision(PaxosMessage { verdict: PaxosPayload::Accepted, .. }))
         );
         if !is_vote {
             nodes.step(&to, Input::Message { from, envelope });
@@ -173,15 +177,15 @@ fn a_restarted_proposer_never_reuses_a_ballot() {
             // No node responds, so nothing is decided and C never sees a higher ballot.
             let outside = vec![Change::Adjust { node: name_of("B"), zone: None, weight: NonZeroU16::new(turn + 1) }];
             nodes.in_flight.clear();
-            request_change(&mut nodes, "C", Wish::Changes { base: None, changes: outside });
-            let asked = |(_, _, envelope): &(String, NodeId, Envelope)| match &envelope.message {
+            request_change(&mut nodes, "C", LayoutRequest::Changes { base: None, changes: outside });
+            let request = |(_, _, envelope): &(String, NodeId, Envelope)| match &envelope.message {
                 Message::Node(NodeMessage::Decision(decision)) => Some(decision.ballot.clone()),
                 _ => None,
             };
-            let asked: BTreeSet<Ballot> = nodes.in_flight.iter().filter_map(asked).collect();
-            assert_eq!(asked.len(), 1, "one attempt in turn {turn}, keeps its disk: {keeps_disk}");
-            assert!(ballots.is_disjoint(&asked), "{asked:?} after {ballots:?}");
-            ballots.extend(asked);
+            let request: BTreeSet<Ballot> = nodes.in_flight.iter().filter_map(request).collect();
+            assert_eq!(request.len(), 1, "one attempt in turn {turn}, keeps its disk: {keeps_disk}");
+            assert!(ballots.is_disjoint(&request), "{request:?} after {ballots:?}");
+            ballots.extend(request);
             nodes.in_flight.clear();
             nodes.now = nodes.now + DISCOVERY_DELAY;
             let store = nodes.stop("C");
@@ -208,7 +212,8 @@ fn a_store_is_not_stale_to_a_member_that_learned_of_it_before_its_predecessor() 
             _ => None,
         };
         let (actor, nonce, envelope) = held.iter().find_map(of_e).expect("a store checks its identity");
-        let message = Message::Node(NodeMessage::LifeAnswer { actor, nonce, verdict: LifeVerdict::Stale { boot: 1 } });
+        let message =
+            Message::Node(NodeMessage::LifeAnswer { actor, nonce, verdict: IdentityVerdict::Stale { boot: 1 } });
         nodes.step("E", Input::Message { from: name_of("C"), envelope: Envelope { message, ..envelope } });
         nodes.run(SECONDS(1));
         let (newest, (_, mut held)) = (nodes.nodes["E"].actor(), nodes.held.take().expect("it was set"));

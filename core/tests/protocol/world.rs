@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_core::membership::State;
 use quorate_core::sim::{
-    Action, ClientOperation, DiskFate, Fault, Mode, SLOW_READ_SEEDS, Schedule, Setting, Tally, World, fingerprint,
+    Action, ClientOperation, CrashEffect, Fault, Mode, SLOW_READ_SEEDS, Schedule, Setting, Tally, World, fingerprint,
     node_name,
 };
 use quorate_core::view::OutcomeView;
@@ -107,7 +107,7 @@ fn states(world: &World, of: &str) -> Vec<(State, bool)> {
 fn a_crashed_node_is_declared_dead_within_eight_seconds_and_alive_three_after_its_restart() {
     let mut world = cluster(3);
     put(&mut world, "alice", "A", "cart", "milk", false);
-    world.apply(&Action::Crash { node: node("B"), disk: DiskFate::Kept });
+    world.apply(&Action::Crash { node: node("B"), disk: CrashEffect::Kept });
     put(&mut world, "alice", "C", "cart", "eggs", false);
     wait_within(&mut world, Duration::from_secs(8), "B is listed dead", |world| {
         states(world, "B") == [(State::Dead, false); 2]
@@ -135,7 +135,7 @@ fn acknowledged_writes_survive_a_crash_of_all_nodes() {
     for number in 0..20 {
         put(&mut world, "alice", node_name(number % 3).as_str(), &format!("key {number}"), "kept", false);
     }
-    for action in [|node| Action::Crash { node, disk: DiskFate::Kept }, |node| Action::Restart { node }] {
+    for action in [|node| Action::Crash { node, disk: CrashEffect::Kept }, |node| Action::Restart { node }] {
         (0..3).for_each(|index| world.apply(&action(node_name(index))));
     }
     wait_within(&mut world, Duration::from_secs(10), "one cluster again", World::is_settled);
@@ -148,7 +148,7 @@ fn acknowledged_writes_survive_a_crash_of_all_nodes() {
 fn a_node_that_lost_its_disk_pulls_its_data_before_it_counts_for_quorums() {
     let mut world = cluster(3);
     (0..20).for_each(|number| put(&mut world, "alice", "A", &format!("key {number}"), "kept", false));
-    world.apply(&Action::Crash { node: node("B"), disk: DiskFate::Lost });
+    world.apply(&Action::Crash { node: node("B"), disk: CrashEffect::Lost });
     world.apply(&Action::Restart { node: node("B") });
     for number in 0..20 {
         assert_eq!(get(&mut world, "bob", "C", &format!("key {number}")), ["kept"]);
@@ -193,7 +193,7 @@ fn swarm(mode: Mode, seeds: core::ops::Range<u64>) -> Tally {
     let judge = |part: &mut dyn Iterator<Item = u64>| {
         let mut total = Tally::default();
         for seed in part {
-            let verdict = Schedule::swarm(seed, mode).judge();
+            let verdict = Schedule::swarm(seed, mode).run_and_check();
             assert!(verdict.violations.is_empty(), "seed {seed}, {mode:?}: {:#?}", verdict.violations);
             total.add(&verdict.tally);
         }
@@ -235,7 +235,7 @@ fn verdicts_are_deterministic() {
     for mode in [Mode::Safety, Mode::Liveness] {
         for seed in 0..3 {
             let schedule = Schedule::swarm(seed, mode);
-            assert_eq!(schedule.judge(), schedule.judge(), "seed {seed}, {mode:?}");
+            assert_eq!(schedule.run_and_check(), schedule.run_and_check(), "seed {seed}, {mode:?}");
         }
     }
 }

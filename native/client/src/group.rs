@@ -39,10 +39,10 @@ impl Group {
     }
 
     fn of(status: &StrongStatusResponse, layout: &Layout) -> Self {
-        let voters = status.seats.iter().filter(|seat| seat.votes);
+        let voters = status.seats.iter().filter(|member| member.votes);
         Self {
             leader: status.leader.as_ref().and_then(|leader| layout.endpoint_of(leader)).cloned(),
-            voters: voters.filter_map(|seat| layout.endpoint_of(&seat.node_id)).cloned().collect(),
+            voters: voters.filter_map(|member| layout.endpoint_of(&member.node_id)).cloned().collect(),
         }
     }
 
@@ -78,7 +78,7 @@ impl KnownGroup {
     /// Returns true if a refresh is due, to only one caller per interval.
     pub(crate) fn is_due(&self) -> bool {
         let mut known = self.lock();
-        let is_due = known.1.is_none_or(|asked_at| asked_at.elapsed() >= REFRESH_INTERVAL);
+        let is_due = known.1.is_none_or(|requested_at| requested_at.elapsed() >= REFRESH_INTERVAL);
         if is_due {
             known.1 = Some(Instant::now());
         }

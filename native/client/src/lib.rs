@@ -35,6 +35,7 @@
 
 #![forbid(unsafe_code)]
 
+mod aliases;
 pub mod api;
 #[cfg(not(target_arch = "wasm32"))]
 mod change;

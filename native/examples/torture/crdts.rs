@@ -140,7 +140,7 @@ impl Changed {
     }
 
     /// Reads every key from every node after healing. Returns the violations.
-    pub(crate) async fn judge(&self, addresses: &[SocketAddr]) -> Vec<String> {
+    pub(crate) async fn check(&self, addresses: &[SocketAddr]) -> Vec<String> {
         sleep_until(self.expired_at).await;
         let mut errors = Vec::new();
         if !self.items().any(|stays| stays == Some(true)) {

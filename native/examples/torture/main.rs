@@ -1,12 +1,12 @@
 //! A fault-injection test of real nodes. Clients run while nodes are killed, paused, partitioned, slowed and wiped, and
 //! the simulator's oracle then checks their history. `cargo xtask torture` builds and runs it. It is not shipped.
 
+mod checker;
 mod clients;
 mod crdts;
 mod faults;
 mod history;
 mod http;
-mod judge;
 mod network;
 mod nodes;
 mod report;
@@ -26,11 +26,11 @@ use clap::Parser;
 use quorate_core::rng::Rng;
 use tokio::time::{Instant, sleep};
 
+use checker::FinalState;
 use clients::{Clients, execute, outcome};
 use crdts::Changers;
 use faults::{Nemesis, Tally};
 use history::{Action, Operation, Outcome};
-use judge::FinalState;
 use network::Network;
 use nodes::{Nodes, free_addresses, kill_all};
 use report::Report;
@@ -178,15 +178,15 @@ impl Phase<'_> {
         self.log(&format!("checking {} responses for strong keys", counted.responses()));
         report.excuse("strong increments, unknown", counted.increments());
         report.excuse("CRDT items, unknown", changed.items().map(|stays| stays.is_none()));
-        tally.anomalies.extend(counted.judge().await);
+        tally.anomalies.extend(counted.check().await);
         let reading = self.read_all(&nodes, &operations, &mut tally);
         let left = self.watch(reading, || "reading every key at every node".into()).await;
-        tally.anomalies.extend(self.watch(changed.judge(&addresses), || "reading the CRDTs".into()).await);
+        tally.anomalies.extend(self.watch(changed.check(&addresses), || "reading the CRDTs".into()).await);
         drop(nodes);
 
         self.log(&format!("checking {} operations", operations.len()));
         self.write_history(&operations)?;
-        let checking = tokio::task::spawn_blocking(move || (judge::judge(&operations, &left), operations));
+        let checking = tokio::task::spawn_blocking(move || (checker::check(&operations, &left), operations));
         let (verdict, operations) = self.watch(checking, || "checking".into()).await.map_err(io::Error::other)?;
         report.add(&operations, &tally, verdict);
         Ok(())

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use crate::checker::Verdict;
 use crate::faults::{Kind, Tally};
 use crate::history::{Action, Operation, Outcome};
-use crate::judge::Verdict;
 
 /// The length of a full run, and the minimum counts that it must reach. They are scaled down for shorter runs.
 const FULL: Duration = Duration::from_secs(600);

@@ -88,7 +88,7 @@ impl Counted {
     }
 
     /// Reads the counter from every node after healing, and checks the history. Returns the violations.
-    pub(crate) async fn judge(mut self) -> Vec<String> {
+    pub(crate) async fn check(mut self) -> Vec<String> {
         let mut errors = Vec::new();
         if !self.history.observed.iter().any(|observed| observed.is_increment) {
             errors.push("no increment of the strong counter was acknowledged".into());

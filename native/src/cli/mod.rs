@@ -145,7 +145,7 @@ pub fn run() -> ExitCode {
     let mut arguments: Vec<OsString> = std::env::args_os().collect();
     if arguments.get(1).is_some_and(|command| command == "serve") {
         signals::hold();
-        arguments = config::with_tidy_lists(arguments);
+        arguments = config::with_normalized_lists(arguments);
     }
     let matches = without_empty_variables(Cli::command()).try_get_matches_from(arguments);
     let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
@@ -254,7 +254,7 @@ async fn run_node(arguments: ServeArguments) -> ExitCode {
     let fail = |error: &dyn std::fmt::Display, code| {
         // A misspelt variable may be the cause.
         warn_of_variables();
-        Log::of_stderr().complain(error);
+        Log::of_stderr().report_error(error);
         ExitCode::from(code)
     };
     // Catch signals before reading the settings, which may query DNS. A signal received meanwhile is handled later.
@@ -284,7 +284,7 @@ async fn run_node(arguments: ServeArguments) -> ExitCode {
         Err(error) => {
             let is_corrupt =
                 matches!(error, ServeError::Open(OpenError::Corrupt { .. } | OpenError::NotSalvaged { .. }));
-            log.complain(error);
+            log.report_error(error);
             if is_corrupt { ExitCode::from(CORRUPT) } else { ExitCode::FAILURE }
         }
     };
@@ -353,7 +353,9 @@ fn stop_on_panic(log: Log) {
         let thread = std::thread::current();
         let name = thread.name().unwrap_or("unnamed");
         let fault = panic.to_string().replace('\n', " ");
-        log.complain(format_args!("internal error in thread {name}; this node is stopping. This is a bug: {fault}"));
+        log.report_error(format_args!(
+            "internal error in thread {name}; this node is stopping. This is a bug: {fault}"
+        ));
         logging::close();
         std::process::exit(101);
     }));

@@ -67,7 +67,7 @@ pub fn context(bytes: &[u8]) {
     if let Ok(seen) = causality::decode(&secret, &key, text) {
         assert_eq!(causality::encode(&secret, &key, &seen), text, "a context has one encoding");
     }
-    let _ = causality::unproven(text);
+    let _ = causality::decode_unverified(text);
 }
 
 /// Parses the path and query of a request.

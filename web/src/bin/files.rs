@@ -28,8 +28,8 @@ fn main() {
     let target = scope.clone();
     let on_message = Closure::<dyn FnMut(MessageEvent)>::new(move |message: MessageEvent| {
         let bytes = Uint8Array::new(&message.data()).to_vec();
-        let asked = postcard::from_bytes(&bytes).expect("the UI and the worker come from the same build");
-        post(&target, clerk.borrow_mut().answer(asked));
+        let request = postcard::from_bytes(&bytes).expect("the UI and the worker come from the same build");
+        post(&target, clerk.borrow_mut().handle(request));
     });
     scope.set_onmessage(Some(on_message.as_ref().unchecked_ref()));
     // Both must live until the playground terminates the worker.

@@ -41,11 +41,11 @@ impl Runtime {
         let elapsed_ms = (began_ms - self.last_turn_ms).max(0.0);
         self.last_turn_ms = began_ms;
         let performance = &self.performance;
-        let was_seeking = self.player.is_in_a_hurry();
+        let was_seeking = self.player.is_fast_forwarding();
         self.player
             .turn(Duration::from_secs_f64(elapsed_ms / 1_000.0), || performance.now() - began_ms > TURN_BUDGET_MS);
         // When a seek finishes, the user is waiting for the result.
-        let has_arrived = was_seeking && !self.player.is_in_a_hurry();
+        let has_arrived = was_seeking && !self.player.is_fast_forwarding();
         if has_arrived || began_ms >= self.next_update_ms {
             self.publish();
         }
@@ -55,7 +55,7 @@ impl Runtime {
     fn publish(&mut self) {
         let Some(update) = self.player.update() else { return };
         let bytes = postcard::to_allocvec(&update).expect("messages are serializable");
-        let pause_ms = match (bytes.len() > LARGE_UPDATE_BYTES, self.player.is_in_a_hurry()) {
+        let pause_ms = match (bytes.len() > LARGE_UPDATE_BYTES, self.player.is_fast_forwarding()) {
             (true, _) => LARGE_UPDATE_INTERVAL_MS,
             (false, true) => f64::from(TURN_INTERVAL_MS),
             (false, false) => 0.0,
@@ -77,7 +77,7 @@ impl Runtime {
     fn set_timer(&mut self) {
         self.timer_is_set = !self.player.is_idle();
         if let (true, Some(wake)) = (self.timer_is_set, &self.wake) {
-            let interval_ms = if self.player.is_in_a_hurry() { 0 } else { TURN_INTERVAL_MS };
+            let interval_ms = if self.player.is_fast_forwarding() { 0 } else { TURN_INTERVAL_MS };
             self.scope
                 .set_timeout_with_callback_and_timeout_and_arguments_0(wake.as_ref().unchecked_ref(), interval_ms)
                 .expect("a worker has timers");

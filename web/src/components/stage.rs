@@ -20,11 +20,11 @@ use crate::views::sheet_pane::SheetPane;
 pub fn StagePane(props: &StageProps) -> Html {
     let model = props.snapshot.model.borrow();
     let (shown, is_real) = (model.stage, model.is_real);
-    let tell = props.tell.clone();
+    let dispatch = props.tell.clone();
     let onkeydown = move |event: KeyboardEvent| {
         if let Some(goal) = shown.after(&event.key(), is_real) {
             event.prevent_default();
-            tell.emit(ViewMsg::Show(goal));
+            dispatch.emit(ViewMsg::Show(goal));
             focus_on(goal.tab_selector());
         }
     };
@@ -64,28 +64,28 @@ pub fn StageBeside(props: &StageProps) -> Html {
 
 /// Renders N, R and W, preceded by the branch name if two branches are shown. In a simulated run, clicking them opens
 /// the settings form.
-pub fn quorums(model: &Model, is_one_of_two: bool, tell: &Dispatch) -> Html {
+pub fn quorums(model: &Model, is_one_of_two: bool, dispatch: &Dispatch) -> Html {
     let replication = model.setting.replication;
     let (r, w) = model.asking.quorums(replication);
     let branch = model.record.branches.iter().find(|branch| branch.id == model.record.branch);
     let figure = |word: &'static str, letter: &'static str, count: u8| {
         html! { <span><span class="word">{word}</span>{letter}<b>{count}</b></span> }
     };
-    let figures = html! {
+    let statistics = html! {
         <>
             {figure("replicas ", "N ", replication.n.get())}
             {figure("read ", "R ", r)}
             {figure("write ", "W ", w)}
         </>
     };
-    let onclick = tell.reform(|_: MouseEvent| ViewMsg::Settings);
+    let onclick = dispatch.reform(|_: MouseEvent| ViewMsg::Settings);
     html! {
         <div class="quorums">
             if let Some(branch) = branch.filter(|_| is_one_of_two) { <b class="branch">{format::branch(branch)}</b> }
             if model.is_real || model.is_beside {
-                <p>{figures}</p>
+                <p>{statistics}</p>
             } else {
-                <button {onclick} title="Change replicas and quorums (n)">{figures}</button>
+                <button {onclick} title="Change replicas and quorums (n)">{statistics}</button>
             }
         </div>
     }

@@ -98,7 +98,7 @@ fn stale_reads(model: &Model, with_requests: bool) -> Vec<Entry> {
 }
 
 /// Renders the list, newest first, with a toggle for individual requests.
-pub(crate) fn list(model: &Model, tell: &Dispatch, with_requests: &UseStateHandle<bool>) -> Html {
+pub(crate) fn list(model: &Model, dispatch: &Dispatch, with_requests: &UseStateHandle<bool>) -> Html {
     let entries = entries(model, **with_requests);
     let onclick = {
         let with_requests = with_requests.clone();
@@ -113,25 +113,25 @@ pub(crate) fn list(model: &Model, tell: &Dispatch, with_requests: &UseStateHandl
             </div>
             <div class="story-scroll" tabindex="0" role="region" aria-label="What happened, newest first">
                 if entries.is_empty() { <p class="quiet-text">{"Nothing yet."}</p> }
-                <ol class="story">{for entries.iter().map(|entry| row(entry, tell))}</ol>
+                <ol class="story">{for entries.iter().map(|entry| row(entry, dispatch))}</ol>
             </div>
         </section>
     }
 }
 
-fn row(entry: &Entry, tell: &Dispatch) -> Html {
+fn row(entry: &Entry, dispatch: &Dispatch) -> Html {
     let text = match entry.leads_to.clone() {
-        Some(selection) => html! { <button class="told" onclick={select(tell, selection)}>{&entry.text}</button> },
+        Some(selection) => html! { <button class="told" onclick={select(dispatch, selection)}>{&entry.text}</button> },
         None => html! { <span class="told">{&entry.text}</span> },
     };
     html! { <li class={entry.class} key={entry.key.clone()}>{text}<span class="time">{format::moment(entry.at)}</span></li> }
 }
 
 /// Renders the newest notable line. Clicking it shows the list.
-pub(crate) fn newest(model: &Model, tell: &Dispatch) -> Html {
+pub(crate) fn newest(model: &Model, dispatch: &Dispatch) -> Html {
     let entries = entries(model, false);
     let Some(entry) = entries.first() else { return html! {} };
-    let onclick = tell.reform(|_: MouseEvent| ViewMsg::Inspect(Selection::Nothing));
+    let onclick = dispatch.reform(|_: MouseEvent| ViewMsg::Inspect(Selection::Nothing));
     html! {
         <button class={classes!("newest", entry.class)} {onclick} title="What happened">
             <span class="told">{&entry.text}</span><span class="time">{format::moment(entry.at)}</span>

@@ -203,9 +203,9 @@ impl Component for Dashboard {
         let banner = html! {
             <>
                 {banner::contact(connection)}
-                if let Some(remark) = &self.remark { {banner::news(remark, "Dismiss", &callbacks.dismiss)} }
+                if let Some(remark) = &self.remark { {banner::notice(remark, "Dismiss", &callbacks.dismiss)} }
                 if self.recording.is_some() && !self.shows_drawing() {
-                    {banner::news("Recording the cluster’s events.", "Save recording", &callbacks.record)}
+                    {banner::notice("Recording the cluster’s events.", "Save recording", &callbacks.record)}
                 }
             </>
         };

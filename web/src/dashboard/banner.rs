@@ -5,6 +5,8 @@ use yew::prelude::*;
 use super::connection::Connection;
 use super::failover::Contact;
 use super::notice::allow_origin;
+#[doc(hidden)]
+pub use crate::aliases::dashboard_banner::*;
 use crate::platform::browser::now_ms;
 
 /// The time for which a reconnection goes unmentioned, in milliseconds.
@@ -51,7 +53,7 @@ pub fn contact(connection: &Connection) -> Html {
 }
 
 /// Renders a message with one button.
-pub fn news(text: &str, action: &'static str, on_action: &Callback<()>) -> Html {
+pub fn notice(text: &str, action: &'static str, on_action: &Callback<()>) -> Html {
     let onclick = on_action.reform(|_: MouseEvent| ());
     html! { <p class="banner"><span>{text}</span><button class="button quiet" {onclick}>{action}</button></p> }
 }

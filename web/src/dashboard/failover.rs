@@ -116,13 +116,13 @@ mod tests {
         let mut endpoints = Endpoints::new("A:1".into());
         let view = cluster(4).down("B", ProcessState::Crashed).view;
         endpoints.learn(view.nodes.iter());
-        let mut asked = vec![endpoints.current().to_owned()];
+        let mut contacted = vec![endpoints.current().to_owned()];
         let mut all_tried = Vec::new();
         for _ in 0..4 {
             all_tried.push(endpoints.failed());
-            asked.push(endpoints.current().into());
+            contacted.push(endpoints.current().into());
         }
-        assert_eq!(asked, ["A:1", "C:1", "D:1", "B:1", "A:1"]);
+        assert_eq!(contacted, ["A:1", "C:1", "D:1", "B:1", "A:1"]);
         assert_eq!(all_tried, [false, false, false, true]);
         endpoints.failed();
         endpoints.learn(cluster(4).view.nodes.iter());

@@ -2,7 +2,7 @@
 
 use quorate_client::api::{StrongLogResponse, StrongMember, StrongStatusResponse};
 use quorate_core::id::NodeId;
-use quorate_core::view::{EntryView, SeatView, StrongView};
+use quorate_core::view::{EntryView, RaftMemberView, StrongView};
 use yew::platform::pinned::oneshot;
 use yew::platform::spawn_local;
 
@@ -21,7 +21,7 @@ pub struct Member {
     /// The number of the leader's entries that it lacks, if a leader has reported that.
     pub lag: Option<u64>,
     /// The state that it reported, or the reason why there is none.
-    pub state: Result<SeatView, String>,
+    pub state: Result<RaftMemberView, String>,
 }
 
 /// The Raft group, as of one poll.
@@ -32,7 +32,7 @@ pub struct Group {
     /// Its members, by name.
     pub members: Vec<Member>,
     /// The leader's state before the others were queried.
-    leader_before: Option<SeatView>,
+    leader_before: Option<RaftMemberView>,
 }
 
 impl Group {
@@ -40,7 +40,8 @@ impl Group {
     #[must_use]
     pub fn view(&self) -> StrongView {
         let voters = self.members.iter().filter(|member| member.is_voter).count();
-        let mut states: Vec<SeatView> = self.members.iter().filter_map(|member| member.state.clone().ok()).collect();
+        let mut states: Vec<RaftMemberView> =
+            self.members.iter().filter_map(|member| member.state.clone().ok()).collect();
         if let Some(before) = &self.leader_before {
             for state in &mut states {
                 show_as_of(state, before);
@@ -67,7 +68,7 @@ pub async fn poll(session: &Session, running: &[NodeId]) -> Result<Group, String
         Some(leader) => state(session, leader, None).await.ok(),
         None => None,
     };
-    let from = leader_before.as_ref().map(|leader| SeatView::first_shown(leader.last));
+    let from = leader_before.as_ref().map(|leader| RaftMemberView::first_shown(leader.last));
     let mut pending = Vec::new();
     for StrongMember { node_id, votes, lag } in status.seats {
         let node = NodeId::new(&node_id).map_err(|error| error.to_string())?;
@@ -108,40 +109,40 @@ async fn status(session: &Session, running: &[NodeId]) -> Result<StrongStatusRes
     Ok(own)
 }
 
-async fn state(session: &Session, node: &str, from: Option<u64>) -> Result<SeatView, String> {
+async fn state(session: &Session, node: &str, from: Option<u64>) -> Result<RaftMemberView, String> {
     let query = from.map_or_else(String::new, |from| format!("?from={from}"));
-    let log = session.get_from::<StrongLogResponse<SeatView>>(node, &format!("/api/v1/strong/log{query}")).await;
+    let log = session.get_from::<StrongLogResponse<RaftMemberView>>(node, &format!("/api/v1/strong/log{query}")).await;
     log.map_err(|error| error.to_string())?.seat.ok_or_else(|| "it has no replica".into())
 }
 
 /// Truncates a member's log to the leader's last index in `before`, since followers may not have later entries yet.
 /// Entries that the member has dropped since are filled in from the leader's log: committed entries are identical
 /// everywhere.
-fn show_as_of(seat: &mut SeatView, before: &SeatView) {
+fn show_as_of(member: &mut RaftMemberView, before: &RaftMemberView) {
     let last = before.last;
-    for number in [&mut seat.last, &mut seat.saved, &mut seat.committed, &mut seat.applied] {
+    for number in [&mut member.last, &mut member.saved, &mut member.committed, &mut member.applied] {
         *number = (*number).min(last);
     }
-    seat.log.retain(|entry| entry.index <= last);
-    let first = seat.log.first().map_or(last + 1, |entry| entry.index);
-    let is_dropped = |entry: &&EntryView| entry.index < first && entry.index <= seat.applied;
+    member.log.retain(|entry| entry.index <= last);
+    let first = member.log.first().map_or(last + 1, |entry| entry.index);
+    let is_dropped = |entry: &&EntryView| entry.index < first && entry.index <= member.applied;
     let dropped = before.log.iter().filter(is_dropped).map(|entry| EntryView { wait: None, ..entry.clone() });
     let dropped: Vec<EntryView> = dropped.collect();
-    seat.log.splice(..0, dropped);
+    member.log.splice(..0, dropped);
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::fixture::node;
-    use quorate_core::view::{ContentView, SeatRole};
+    use quorate_core::view::{ContentView, RaftRole};
 
     /// Returns a member that has applied all entries up to `last` and reports the entries in `log`.
-    fn seat(name: &str, last: u64, log: std::ops::RangeInclusive<u64>) -> SeatView {
+    fn member(name: &str, last: u64, log: std::ops::RangeInclusive<u64>) -> RaftMemberView {
         let entry = |index| EntryView { index, term: 1, content: ContentView::Time, wait: None };
-        SeatView {
+        RaftMemberView {
             node: node(name),
-            role: SeatRole::Follower,
+            role: RaftRole::Follower,
             term: 1,
             vote: None,
             leader: Some(node("A")),
@@ -156,11 +157,11 @@ mod tests {
 
     #[test]
     fn members_queried_later_are_shown_as_of_the_first_query() {
-        let before = seat("A", 20, 11..=20);
+        let before = member("A", 20, 11..=20);
         for (later, last, log) in [
-            (seat("B", 18, 11..=18), 18, 11..=18),
-            (seat("B", 25, 16..=25), 20, 11..=20),
-            (seat("B", 900, 891..=900), 20, 11..=20),
+            (member("B", 18, 11..=18), 18, 11..=18),
+            (member("B", 25, 16..=25), 20, 11..=20),
+            (member("B", 900, 891..=900), 20, 11..=20),
         ] {
             let mut shown = later.clone();
             show_as_of(&mut shown, &before);
@@ -175,7 +176,7 @@ mod tests {
             node: node(name),
             is_voter,
             lag: None,
-            state: if responds { Ok(seat(name, 3, 1..=3)) } else { Err("no response".into()) },
+            state: if responds { Ok(member(name, 3, 1..=3)) } else { Err("no response".into()) },
         };
         let members =
             vec![member("A", true, true), member("B", true, false), member("C", true, true), member("D", false, false)];

@@ -1,7 +1,7 @@
 //! The table of the Raft members, under the drawing of their logs.
 
 use quorate_core::id::NodeId;
-use quorate_core::view::SeatRole;
+use quorate_core::view::RaftRole;
 use yew::platform::spawn_local;
 use yew::prelude::*;
 
@@ -83,10 +83,10 @@ fn row(member: &Member) -> Html {
     let state = member.state.as_ref().ok();
     let role = match &member.state {
         Ok(state) => match state.role {
-            SeatRole::Leader => html! { <b>{"leader"}</b> },
-            SeatRole::Follower => html! { "follower" },
-            SeatRole::Candidate => html! { <span class="warn">{"candidate"}</span> },
-            SeatRole::Learner => html! { "learner" },
+            RaftRole::Leader => html! { <b>{"leader"}</b> },
+            RaftRole::Follower => html! { "follower" },
+            RaftRole::Candidate => html! { <span class="warn">{"candidate"}</span> },
+            RaftRole::Learner => html! { "learner" },
         },
         Err(error) => {
             html! { <><span class="bad">{"unknown"}</span><span class="muted">{format!(" ({error})")}</span></> }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_core::id::NodeId;
 use quorate_core::sim::lesson::LessonTool;
-use quorate_core::sim::{Action, DiskFate, DiskFault, LayoutChange};
+use quorate_core::sim::{Action, CrashEffect, DiskFault, LayoutChange};
 
 use crate::model::faults::link;
 
@@ -185,12 +185,12 @@ impl Tool {
         };
         let both = |cut, loss| link_of(&move |a, b| vec![link(a, b, cut, loss), link(b, a, cut, loss)]);
         match self {
-            Self::Crash => crash(DiskFate::Kept),
-            Self::LoseDisk => crash(DiskFate::Lost),
+            Self::Crash => crash(CrashEffect::Kept),
+            Self::LoseDisk => crash(CrashEffect::Lost),
             Self::OldDisk if !targets.iter().all(has_disk_copy) => {
                 Err("There is no copy of its disk yet: use Copy disk first")
             }
-            Self::OldDisk => crash(DiskFate::RolledBack),
+            Self::OldDisk => crash(CrashEffect::RolledBack),
             Self::Stop => each(&|node| Action::Stop { node }),
             Self::Restart => each(&|node| Action::Restart { node }),
             Self::Pause => each(&|node| Action::Pause { node }),

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use quorate_core::id::NodeId;
 use quorate_core::sim::Action;
 use quorate_core::time::Time;
-use quorate_core::view::{ClusterView, LinkView, MachineView, NodeView, ProcessState};
+use quorate_core::view::{ClusterView, HostView, LinkView, NodeView, ProcessState};
 
 use crate::text::format;
 
@@ -66,7 +66,7 @@ pub enum HostFault {
 
 impl HostFault {
     /// Returns the faults of a host.
-    pub fn of(machine: &MachineView) -> impl Iterator<Item = Self> {
+    pub fn of(machine: &HostView) -> impl Iterator<Item = Self> {
         let paused = machine.paused.then_some(Self::Paused);
         let slow = (!machine.slow_by.is_zero()).then_some(Self::Slow(machine.slow_by));
         let clock = (machine.clock_ahead_ms != 0).then_some(Self::Clock(machine.clock_ahead_ms));
@@ -89,8 +89,8 @@ impl HostFault {
     pub fn extent(self) -> String {
         match self {
             Self::Paused => String::new(),
-            Self::Slow(by) => format!("by {}", format::span(by)),
-            Self::Clock(ahead_ms) => format!("by {}", format::span(Duration::from_millis(ahead_ms.unsigned_abs()))),
+            Self::Slow(by) => format!("by {}", format::duration(by)),
+            Self::Clock(ahead_ms) => format!("by {}", format::duration(Duration::from_millis(ahead_ms.unsigned_abs()))),
         }
     }
 
@@ -199,7 +199,7 @@ pub fn active(view: &ClusterView) -> Vec<Fault> {
     let mut faults: Vec<_> = down
         .map(|node| Fault::Down { node: node.node.clone(), stopped: node.process == ProcessState::Stopped })
         .collect();
-    let host_faults = |machine: &MachineView| {
+    let host_faults = |machine: &HostView| {
         let node = machine.node.clone();
         HostFault::of(machine).map(move |ailment| Fault::Machine { node: node.clone(), ailment }).collect::<Vec<_>>()
     };

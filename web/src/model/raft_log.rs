@@ -1,15 +1,15 @@
 //! Sentences about the Raft group: its leader, the progress of its members, and why entries are not yet committed.
 
-use quorate_core::view::{EntryView, SeatRole, SeatView, StrongView, WaitView};
+use quorate_core::view::{EntryView, RaftMemberView, RaftRole, StrongView, WaitView};
 
 use crate::text::{describe, format};
 
 /// States the leader and the quorum size, or why there is no leader.
 #[must_use]
 pub fn headline(group: &StrongView) -> String {
-    let voters = group.seats.iter().filter(|seat| seat.role != SeatRole::Learner).count() + group.down.len();
+    let voters = group.seats.iter().filter(|member| member.role != RaftRole::Learner).count() + group.down.len();
     let majority = format!("Quorum: {} of {voters}.", group.majority);
-    let leading: Vec<&SeatView> = group.seats.iter().filter(|seat| seat.role == SeatRole::Leader).collect();
+    let leading: Vec<&RaftMemberView> = group.seats.iter().filter(|member| member.role == RaftRole::Leader).collect();
     let Some(leader) = group.leader() else {
         let running = u64::try_from(group.seats.len()).unwrap_or(u64::MAX);
         let needed = format!("{} of {voters}", group.majority);
@@ -20,7 +20,7 @@ pub fn headline(group: &StrongView) -> String {
         };
     };
     let led = format!("{} leads in term {}. {majority}", leader.node, leader.term);
-    match leading.iter().find(|seat| seat.node != leader.node) {
+    match leading.iter().find(|member| member.node != leader.node) {
         Some(old) => format!("{led} {} is a stale leader of term {}.", old.node, old.term),
         None => led,
     }
@@ -28,11 +28,11 @@ pub fn headline(group: &StrongView) -> String {
 
 /// Describes a member's vote and its progress, with a single index if its whole log is durable and applied.
 #[must_use]
-pub fn progress(seat: &SeatView) -> String {
-    let SeatView { last, saved, committed, applied, .. } = seat;
-    let vote = match &seat.vote {
+pub fn progress(member: &RaftMemberView) -> String {
+    let RaftMemberView { last, saved, committed, applied, .. } = member;
+    let vote = match &member.vote {
         // In a pre-vote, a candidate may have voted for another node in its term.
-        _ if seat.role == SeatRole::Candidate => "requests votes".into(),
+        _ if member.role == RaftRole::Candidate => "requests votes".into(),
         Some(node) => format!("voted for {node}"),
         None => "no vote".into(),
     };
@@ -45,11 +45,11 @@ pub fn progress(seat: &SeatView) -> String {
 
 /// Describes an entry of a member's log, and how far it has got there.
 #[must_use]
-pub fn describe_entry(seat: &SeatView, entry: &EntryView) -> String {
-    let states = [(seat.applied, "applied"), (seat.committed, "committed"), (seat.saved, "on disk")];
+pub fn describe_entry(member: &RaftMemberView, entry: &EntryView) -> String {
+    let states = [(member.applied, "applied"), (member.committed, "committed"), (member.saved, "on disk")];
     let state = states.into_iter().find(|(upto, _)| entry.index <= *upto).map_or("in memory", |(_, state)| state);
     let content = describe::entry_in_full(&entry.content);
-    format!("{}: entry {} of term {}, {content}, {state}", seat.node, entry.index, entry.term)
+    format!("{}: entry {} of term {}, {content}, {state}", member.node, entry.index, entry.term)
 }
 
 /// Counts missing acks in words.
@@ -66,16 +66,16 @@ pub const fn more_acks(needed: u64) -> &'static str {
 #[must_use]
 pub fn waits(group: &StrongView) -> Vec<String> {
     let mut reasons = Vec::new();
-    for seat in group.seats.iter().filter(|seat| seat.role == SeatRole::Leader) {
+    for member in group.seats.iter().filter(|member| member.role == RaftRole::Leader) {
         let waiting = |entry: &&EntryView| entry.wait.is_some();
         // Later entries wait for the same reason.
-        if let Some(entry) = seat.log.iter().find(waiting) {
-            reasons.extend(entry.wait.as_ref().map(|wait| why(seat, entry, wait)));
+        if let Some(entry) = member.log.iter().find(waiting) {
+            reasons.extend(entry.wait.as_ref().map(|wait| why(member, entry, wait)));
         }
     }
     reasons.extend(group.leader().and_then(|leader| replaced(group, leader)));
     let committed = group.committed();
-    let left = group.seats.iter().flat_map(|seat| &seat.log).find(|entry| entry.index > committed);
+    let left = group.seats.iter().flat_map(|member| &member.log).find(|entry| entry.index > committed);
     if let Some(entry) = left.filter(|_| group.leader().is_none()) {
         let what = describe::entry(&entry.content);
         reasons
@@ -85,18 +85,18 @@ pub fn waits(group: &StrongView) -> Vec<String> {
 }
 
 /// Describes the first entry that the leader lacks, which an earlier leader failed to commit.
-fn replaced(group: &StrongView, leader: &SeatView) -> Option<String> {
+fn replaced(group: &StrongView, leader: &RaftMemberView) -> Option<String> {
     let next = &leader.node;
     let is_left = |entry: &&EntryView| match leader.log.iter().find(|own| own.index == entry.index) {
         Some(own) => own.term != entry.term,
         None => entry.index > leader.last,
     };
-    let (seat, entry) = group.seats.iter().find_map(|seat| Some((seat, seat.log.iter().find(is_left)?)))?;
+    let (member, entry) = group.seats.iter().find_map(|member| Some((member, member.log.iter().find(is_left)?)))?;
     let what = describe::entry(&entry.content);
-    Some(format!("Entry {} ({what}) at {} is not in the log of {next}, which replaces it.", entry.index, seat.node))
+    Some(format!("Entry {} ({what}) at {} is not in the log of {next}, which replaces it.", entry.index, member.node))
 }
 
-fn why(leader: &SeatView, entry: &EntryView, wait: &WaitView) -> String {
+fn why(leader: &RaftMemberView, entry: &EntryView, wait: &WaitView) -> String {
     let named = format!("Entry {} ({}) at {}", entry.index, describe::entry(&entry.content), leader.node);
     match wait {
         WaitView::Votes { needed, of } => {
@@ -121,8 +121,8 @@ mod tests {
     }
 
     /// Builds a member with log entries up to `last`, committed up to `committed`.
-    fn seat(name: &str, role: SeatRole, term: u64, last: u64, committed: u64) -> SeatView {
-        SeatView {
+    fn member(name: &str, role: RaftRole, term: u64, last: u64, committed: u64) -> RaftMemberView {
+        RaftMemberView {
             node: node(name),
             role,
             term,
@@ -137,27 +137,27 @@ mod tests {
         }
     }
 
-    fn group(seats: Vec<SeatView>, down: &[&str]) -> StrongView {
-        StrongView { is_open: true, majority: 2, seats, down: down.iter().map(|name| node(name)).collect() }
+    fn group(members: Vec<RaftMemberView>, down: &[&str]) -> StrongView {
+        StrongView { is_open: true, majority: 2, seats: members, down: down.iter().map(|name| node(name)).collect() }
     }
 
     #[test]
     fn a_member_and_its_entries_are_described_with_their_progress() {
-        let follower = SeatView { saved: 3, applied: 1, ..seat("B", SeatRole::Follower, 1, 4, 2) };
+        let follower = RaftMemberView { saved: 3, applied: 1, ..member("B", RaftRole::Follower, 1, 4, 2) };
         let described = follower.log.iter().map(|entry| describe_entry(&follower, entry));
         for ((index, state), text) in (1..).zip(["applied", "committed", "on disk", "in memory"]).zip(described) {
             assert_eq!(text, format!("B: entry {index} of term 1, put lock alice, {state}"));
         }
         assert_eq!(progress(&follower), "voted for A, disk 3, committed 2, applied 1");
-        assert_eq!(progress(&seat("B", SeatRole::Candidate, 1, 3, 3)), "requests votes, applied 3");
+        assert_eq!(progress(&member("B", RaftRole::Candidate, 1, 3, 3)), "requests votes, applied 3");
     }
 
     #[test]
     fn an_uncommitted_entry_is_explained() {
         let wait = |wait: WaitView| {
-            let mut leader = seat("A", SeatRole::Leader, 4, 3, 2);
+            let mut leader = member("A", RaftRole::Leader, 4, 3, 2);
             leader.log[2].wait = Some(wait);
-            waits(&group(vec![leader, seat("B", SeatRole::Follower, 4, 2, 2)], &["C"]))
+            waits(&group(vec![leader, member("B", RaftRole::Follower, 4, 2, 2)], &["C"]))
         };
         assert_eq!(
             wait(WaitView::Votes { needed: 1, of: vec![node("B"), node("C")] }),
@@ -171,22 +171,24 @@ mod tests {
 
     #[test]
     fn an_entry_that_the_next_leader_lacks_is_going_to_be_replaced() {
-        let mut leader = seat("C", SeatRole::Leader, 2, 3, 3);
+        let mut leader = member("C", RaftRole::Leader, 2, 3, 3);
         leader.log[2].term = 2;
-        for leader in [leader, seat("C", SeatRole::Leader, 2, 2, 2)] {
-            let reasons = waits(&group(vec![seat("A", SeatRole::Follower, 1, 3, 2), leader], &["B"]));
+        for leader in [leader, member("C", RaftRole::Leader, 2, 2, 2)] {
+            let reasons = waits(&group(vec![member("A", RaftRole::Follower, 1, 3, 2), leader], &["B"]));
             assert_eq!(reasons, ["Entry 3 (put lock) at A is not in the log of C, which replaces it."]);
         }
     }
 
     #[test]
     fn without_a_leader_the_headline_says_what_is_missing() {
-        let follower = |name| seat(name, SeatRole::Follower, 1, 3, 2);
+        let follower = |name| member(name, RaftRole::Follower, 1, 3, 2);
         let few = group(vec![follower("B")], &["A", "C"]);
         assert_eq!(headline(&few), "No leader: the quorum is 2 of 3, with 1 running.");
         assert_eq!(waits(&few), ["Entry 3 (put lock) waits for the next leader, which keeps it or replaces it."]);
-        let two =
-            headline(&group(vec![seat("A", SeatRole::Leader, 1, 3, 3), seat("B", SeatRole::Leader, 2, 3, 3)], &["C"]));
+        let two = headline(&group(
+            vec![member("A", RaftRole::Leader, 1, 3, 3), member("B", RaftRole::Leader, 2, 3, 3)],
+            &["C"],
+        ));
         assert!(two.ends_with("A is a stale leader of term 1."), "{two}");
     }
 }

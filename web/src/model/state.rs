@@ -9,7 +9,7 @@ use quorate_core::event::Event;
 use quorate_core::id::{Key, NodeId};
 use quorate_core::sim::player::{Beside, Frame, Playback, Record, Update};
 use quorate_core::sim::{
-    Action, Asking, ClientOperation, DiskFault, Distribution, Finding, KeyOnDisk, Setting, Step, Violation,
+    Action, ClientOperation, ConsistencyOptions, DiskFault, Distribution, Finding, KeyOnDisk, Setting, Step, Violation,
 };
 use quorate_core::time::Time;
 use quorate_core::view::{ClusterView, KeyView, NodeView, OPERATIONS_MAX, OperationView, ProcessState};
@@ -85,7 +85,7 @@ pub struct Model {
     /// The two versions of a key that the user chose to compare.
     pub versions_chosen: Option<(Key, [Dot; 2])>,
     /// The options of future client requests.
-    pub asking: Asking,
+    pub asking: ConsistencyOptions,
     /// The bookmarked times.
     pub bookmarks: BTreeSet<Time>,
     /// The targets of the next fault, in the order in which they were marked.
@@ -397,8 +397,8 @@ impl Model {
     /// Builds a client request with the chosen options. A written value expires after `ttl_s` seconds.
     #[must_use]
     pub fn request(&self, client: String, node: NodeId, operation: ClientOperation, ttl_s: Option<u64>) -> Action {
-        let asking = self.asking.within(self.setting.replication);
-        Asking { ttl_s, ..asking }.request(client, node, operation)
+        let consistency = self.asking.within(self.setting.replication);
+        ConsistencyOptions { ttl_s, ..consistency }.request(client, node, operation)
     }
 
     /// Returns the targets of a fault: the marked nodes, or else the selected ones.

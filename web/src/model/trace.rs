@@ -479,13 +479,13 @@ mod tests {
 
     #[test]
     fn a_response_inherits_the_key_of_its_request() {
-        let asked = EventKind::Sent { to: node("B"), message: MessageKind::Write, key: Some(key("cart")) };
-        let answered = EventKind::Sent { to: node("A"), message: MessageKind::WriteAnswer, key: None };
+        let request = EventKind::Sent { to: node("B"), message: MessageKind::Write, key: Some(key("cart")) };
+        let responded = EventKind::Sent { to: node("A"), message: MessageKind::WriteAnswer, key: None };
         let events = vec![
-            event(1, None, 2, "A", asked),
+            event(1, None, 2, "A", request),
             event(2, Some(1), 5, "B", EventKind::Delivered { from: node("A"), message: MessageKind::Write }),
             event(3, Some(2), 6, "B", EventKind::Stored { key: key("cart") }),
-            event(4, Some(3), 6, "B", answered),
+            event(4, Some(3), 6, "B", responded),
         ];
         let trace = trace([cluster(2).frame(events)]);
         let keys: Vec<_> = trace.arrows().map(|arrow| arrow.key.clone()).collect();
@@ -540,8 +540,8 @@ mod tests {
         let spans: Vec<_> = trace.outages().map(|link| (link.since.as_ms(), link.until.map(Time::as_ms))).collect();
         assert_eq!(spans, [(2_392, Some(2_500))]);
         let found = |from, to, ms| trace.outage_at(&node(from), &node(to), Time::from_ms(ms)).is_some();
-        let asked = [found("A", "B", 2_392), found("A", "B", 2_500), found("B", "A", 2_400), found("A", "B", 2_391)];
-        assert_eq!(asked, [true, false, false, false]);
+        let request = [found("A", "B", 2_392), found("A", "B", 2_500), found("B", "A", 2_400), found("A", "B", 2_391)];
+        assert_eq!(request, [true, false, false, false]);
     }
 
     #[test]

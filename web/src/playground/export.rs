@@ -33,7 +33,7 @@ pub fn draw(model: &Model, now: Time) -> DrawList {
     let drawing = catalog::drawing(model.stage).unwrap_or(&ring::DRAWING);
     list.marks.extend((drawing.draw)(model, Size::new(WIDTH, STAGE_HEIGHT), now).list.marks);
     let size = (WIDTH, HEIGHT - STAGE_HEIGHT - FOOT);
-    let lanes = spacetime::picture(model, &spacetime::lanes(model, size, now)).list;
+    let lanes = spacetime::canvas_content(model, &spacetime::lanes(model, size, now)).list;
     list.marks.extend(lanes.moved(Point::new(0.0, STAGE_HEIGHT)).marks);
     let of = format!("Quorate, seed {}, {} of a simulated cluster", model.setting.seed, format::moment(now));
     list.text(Point::new(WIDTH - 20.0, HEIGHT - 10.0), of, 12.0, 400, Align::End, Token::Ink3);
@@ -50,8 +50,8 @@ mod tests {
     #[test]
     fn the_image_has_the_nodes_the_clients_and_a_caption() {
         let model = model(cluster(5).down("C", ProcessState::Crashed).put(7, None));
-        let picture = draw(&model, model.playback.now);
-        let words: Vec<_> = picture.words().collect();
+        let content = draw(&model, model.playback.now);
+        let words: Vec<_> = content.words().collect();
         for wanted in ["A", "C", "Crashed", "alice", "Quorate, seed 1, 2.400 s of a simulated cluster"] {
             assert!(words.contains(&wanted), "{wanted}: {words:?}");
         }

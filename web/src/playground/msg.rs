@@ -1,7 +1,7 @@
 //! `Msg`, by which panels report user actions to the app, and the parts of the UI that it refers to.
 
 use quorate_core::sim::player::{Speed, Update};
-use quorate_core::sim::{Asking, Setting, Workload};
+use quorate_core::sim::{ConsistencyOptions, Setting, Workload};
 use quorate_core::time::Time;
 use yew::Callback;
 
@@ -32,7 +32,7 @@ pub enum Msg {
     /// The background workload; `None` stops it.
     Workload(Option<Workload>),
     /// The request options of all clients from now on.
-    Asking(Asking),
+    Asking(ConsistencyOptions),
     /// Closes a dialog.
     Close(Dialog),
     /// The browser closed the dialog with this sequence number. The report can arrive after another has opened.

@@ -23,11 +23,11 @@ pub fn sentence(model: &Model) -> String {
 
 /// Rebuilds the run from the actions up to the last frame and those requested since.
 #[must_use]
-pub fn run(model: &Model, unanswered: &[Action]) -> Run {
+pub fn run(model: &Model, pending: &[Action]) -> Run {
     let now = model.playback.now;
     let done = model.record.steps.iter().filter(|step| step.at <= now).cloned();
-    let asked = unanswered.iter().map(|action| Step { at: now, action: action.clone() });
-    let schedule = Schedule { setting: model.setting.clone(), steps: done.chain(asked).collect() };
+    let requests = pending.iter().map(|action| Step { at: now, action: action.clone() });
+    let schedule = Schedule { setting: model.setting.clone(), steps: done.chain(requests).collect() };
     Run { schedule, moment: now, hash: 0 }
 }
 

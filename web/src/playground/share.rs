@@ -80,7 +80,7 @@ pub fn seed(text: &str) -> Option<Seed> {
         "crdt" => Mode::Crdt,
         _ => return None,
     };
-    let moment = Duration::from_millis(field("at").unwrap_or("0").parse().ok()?).min(Schedule::SPAN_MAX);
+    let moment = Duration::from_millis(field("at").unwrap_or("0").parse().ok()?).min(Schedule::DURATION_MAX);
     Some(Seed { seed: field("seed")?.parse().ok()?, mode, moment: Time::ZERO + moment })
 }
 
@@ -178,7 +178,7 @@ pub fn decode(text: &str) -> Result<Shared, ShareError> {
         Step { at, action }
     });
     let schedule = Schedule { setting, steps: steps.collect() };
-    if !schedule.is_playable() || parts.moment > Time::ZERO + Schedule::SPAN_MAX {
+    if !schedule.is_playable() || parts.moment > Time::ZERO + Schedule::DURATION_MAX {
         return Err(ShareError::OutOfRange);
     }
     Ok(Shared { schedule, moment: parts.moment, hash: parts.hash, look: parts.look, bookmarks })
@@ -198,7 +198,7 @@ pub fn to_file(schedule: &Schedule, moment: Time, about: &str) -> String {
 pub fn from_file(text: &str) -> Result<(Schedule, Time), ShareError> {
     let recorded: Recorded = serde_json::from_str(text).map_err(|_| ShareError::NoRun)?;
     let moment = recorded.moment.unwrap_or(Time::ZERO);
-    let is_playable = recorded.schedule.is_playable() && moment <= Time::ZERO + Schedule::SPAN_MAX;
+    let is_playable = recorded.schedule.is_playable() && moment <= Time::ZERO + Schedule::DURATION_MAX;
     if is_playable { Ok((recorded.schedule, moment)) } else { Err(ShareError::OutOfRange) }
 }
 
@@ -221,7 +221,7 @@ mod tests {
     use crate::model::faults;
     use proptest::prelude::*;
     use quorate_core::config::Replication;
-    use quorate_core::sim::{ClientOperation, DiskFate, RequestOptions};
+    use quorate_core::sim::{ClientOperation, CrashEffect, RequestOptions};
 
     fn put(client: &str, at: &str, name: &str, value: &str) -> Action {
         let operation = ClientOperation::Put { key: key(name), value: value.into(), informed: false };
@@ -246,7 +246,7 @@ mod tests {
                     options: RequestOptions::default(),
                 },
                 3 => faults::link(&node("A"), &node("D"), index % 2 == 0, 0),
-                _ => Action::Crash { node: node("E"), disk: DiskFate::Kept },
+                _ => Action::Crash { node: node("E"), disk: CrashEffect::Kept },
             };
             Step { at: Time(2_000_000_000 + index * 413_337_331), action }
         });
@@ -357,7 +357,7 @@ mod tests {
             let name = node(["A", "B", "C", "D", "E"][who]);
             (gap_ns, match kind {
                 0 => put("alice", name.as_str(), "cart", &value),
-                1 => Action::Crash { node: name, disk: DiskFate::RolledBack },
+                1 => Action::Crash { node: name, disk: CrashEffect::RolledBack },
                 2 => Action::Partition { groups: vec![vec![name]] },
                 3 => Action::Clock { node: name, jump_ms: -300, drift_ppm: 40 },
                 4 => faults::link(&name, &node("Z"), true, 300_000),

@@ -10,6 +10,9 @@ use quorate_core::sim::player::{Condition, Speed};
 use quorate_core::time::Time;
 use quorate_core::view::{AbsenceView, OperationView, VersionView};
 
+#[doc(hidden)]
+pub use crate::aliases::text_format::*;
+
 /// Times from here on are wall-clock times, in nanoseconds since the Unix epoch. No simulation runs for years.
 const WALL_CLOCK_MIN: Time = Time(1_000_000_000_000_000_000);
 
@@ -43,8 +46,8 @@ pub fn exact_moment(at: Time) -> String {
 
 /// Formats a duration: `12.4 ms`, `340 ms`, `2.5 s`, `3 min 20 s`.
 #[must_use]
-pub fn span(span: Duration) -> String {
-    let us = span.as_micros();
+pub fn duration(duration: Duration) -> String {
+    let us = duration.as_micros();
     if us < 100_000 {
         format!("{}.{} ms", us / 1_000, us / 100 % 10)
     } else if us < 1_000_000 {
@@ -58,8 +61,8 @@ pub fn span(span: Duration) -> String {
 
 /// Formats a duration in whole units: `8 s`, `3 min`, `30 h`, `12 days`.
 #[must_use]
-pub fn roughly(span: Duration) -> String {
-    match span.as_secs() {
+pub fn roughly(duration: Duration) -> String {
+    match duration.as_secs() {
         seconds @ ..120 => format!("{seconds} s"),
         seconds @ ..7_200 => format!("{} min", seconds / 60),
         seconds @ ..172_800 => format!("{} h", seconds / 3_600),
@@ -199,7 +202,7 @@ pub const fn verb(operation: OperationKind) -> &'static str {
 
 /// Returns the verb for an operation, prefixed with `strong` for a strong key.
 #[must_use]
-pub const fn asked(operation: &OperationView) -> &'static str {
+pub const fn operation_verb(operation: &OperationView) -> &'static str {
     match (operation.is_strong, operation.operation) {
         (false, _) if operation.is_change => "change",
         (false, kind) => verb(kind),
@@ -236,7 +239,7 @@ mod tests {
             (2_540_000, "2.5 s"),
             (200_000_000, "3 min 20 s"),
         ] {
-            assert_eq!(span(Duration::from_micros(us)), said);
+            assert_eq!(duration(Duration::from_micros(us)), said);
         }
         for (seconds, said) in [(8, "8 s"), (200, "3 min"), (108_000, "30 h"), (1_100_000, "12 days")] {
             assert_eq!(roughly(Duration::from_secs(seconds)), said);

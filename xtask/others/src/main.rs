@@ -107,8 +107,8 @@ async fn main() -> Result<()> {
     while let Some(measured) = measuring.join_next().await {
         latencies += measured??;
     }
-    let figures = figures(&latencies, arguments.reads, begin.elapsed());
-    std::io::stdout().write_all(figures.to_string().as_bytes())?;
+    let statistics = statistics(&latencies, arguments.reads, begin.elapsed());
+    std::io::stdout().write_all(statistics.to_string().as_bytes())?;
     Ok(())
 }
 
@@ -157,7 +157,7 @@ fn name(key: u64) -> String {
     format!("bench-{key}")
 }
 
-fn figures(latencies: &Histogram<u64>, are_reads: bool, took: Duration) -> Value {
+fn statistics(latencies: &Histogram<u64>, are_reads: bool, took: Duration) -> Value {
     let at = |quantile| latencies.value_at_quantile(quantile);
     let some = json!({ "p50_us": at(0.5), "p99_us": at(0.99), "p99_9_us": at(0.999) });
     let none = json!({ "p50_us": null, "p99_us": null, "p99_9_us": null });

@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
-use super::table::Figures;
+use super::table::Statistics;
 use crate::support::{command, usage};
 
 /// Text that the load generators print once the keys are preloaded.
@@ -38,15 +38,16 @@ pub(super) struct Load<'a> {
 /// The result of running a workload.
 pub(super) struct Outcome {
     /// The load generator's JSON output.
-    pub(super) figures: Value,
+    pub(super) statistics: Value,
     /// CPU time of the servers during the measurement.
     pub(super) cpu_time: Duration,
 }
 
 impl Outcome {
     /// Returns the figures for the table.
-    pub(super) fn figures(&self) -> Result<Figures> {
-        Figures::of(&self.figures, self.cpu_time).context("the load generator's output lacks the expected figures")
+    pub(super) fn statistics(&self) -> Result<Statistics> {
+        Statistics::of(&self.statistics, self.cpu_time)
+            .context("the load generator's output lacks the expected figures")
     }
 }
 
@@ -82,7 +83,7 @@ impl Load<'_> {
         let status = running.wait()?;
         ensure!(status.success(), "`{}` failed ({status}):\n{}", command::line(&bench), lines.join("\n"));
         let cpu_time = usage::cpu_time(ids)?.saturating_sub(before);
-        Ok(Outcome { figures: serde_json::from_str(&output)?, cpu_time })
+        Ok(Outcome { statistics: serde_json::from_str(&output)?, cpu_time })
     }
 
     fn command(&self) -> Command {

@@ -237,7 +237,7 @@ impl<'a> Run<'a> {
     }
 
     fn add(&mut self, what: &str, outcome: &Outcome) -> Result<()> {
-        self.rows.push(Row { what: what.to_owned(), rounds: vec![outcome.figures()?], baseline: Vec::new() });
+        self.rows.push(Row { what: what.to_owned(), rounds: vec![outcome.statistics()?], baseline: Vec::new() });
         Ok(())
     }
 }

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 /// The figures of one measurement.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Figures {
+pub(super) struct Statistics {
     per_second: f64,
     /// The slower of reads and writes.
     latencies_us: [u64; 3],
@@ -15,7 +15,7 @@ pub(super) struct Figures {
     cpu_us: f64,
 }
 
-impl Figures {
+impl Statistics {
     pub(super) const fn p99_us(&self) -> u64 {
         self.latencies_us[1]
     }
@@ -37,57 +37,60 @@ impl Figures {
 #[derive(Clone, Debug)]
 pub(super) struct Row {
     pub(super) what: String,
-    pub(super) rounds: Vec<Figures>,
-    pub(super) baseline: Vec<Figures>,
+    pub(super) rounds: Vec<Statistics>,
+    pub(super) baseline: Vec<Statistics>,
 }
 
 impl Row {
-    fn median(&self, of: impl Fn(&Figures) -> f64) -> f64 {
+    fn median(&self, of: impl Fn(&Statistics) -> f64) -> f64 {
         median(self.rounds.iter().map(of).collect())
     }
 
     /// Returns the median of the per-round ratios, or `None` if there is no baseline.
-    fn ratio(&self, of: impl Fn(&Figures) -> f64) -> Option<f64> {
+    fn ratio(&self, of: impl Fn(&Statistics) -> f64) -> Option<f64> {
         let ratios: Vec<f64> = self.rounds.iter().zip(&self.baseline).map(|(own, other)| of(own) / of(other)).collect();
         (!ratios.is_empty()).then(|| median(ratios))
     }
 
     /// Formats the median throughput, p50 and p99 latency, and CPU time.
     pub(super) fn cells(&self) -> [String; 4] {
-        let latency = |index: usize| format!("{:.1}", self.median(|figures| figures.latencies_us[index] as f64) / 1e3);
-        let (speed, cpu) = (self.median(|figures| figures.per_second), self.median(|figures| figures.cpu_us));
+        let latency =
+            |index: usize| format!("{:.1}", self.median(|statistics| statistics.latencies_us[index] as f64) / 1e3);
+        let (speed, cpu) =
+            (self.median(|statistics| statistics.per_second), self.median(|statistics| statistics.cpu_us));
         [grouped(speed), latency(0), latency(1), grouped(cpu)]
     }
 
     /// Formats the throughput, p99 latency and CPU time as multiples of the baseline's, if there is one.
     pub(super) fn ratio_cells(&self) -> Option<[String; 3]> {
-        let ratio = |of: fn(&Figures) -> f64| self.ratio(of).map(|ratio| format!("{ratio:.2}×"));
+        let ratio = |of: fn(&Statistics) -> f64| self.ratio(of).map(|ratio| format!("{ratio:.2}×"));
         Some([
-            ratio(|figures| figures.per_second)?,
-            ratio(|figures| figures.p99_us() as f64)?,
-            ratio(|figures| figures.cpu_us)?,
+            ratio(|statistics| statistics.per_second)?,
+            ratio(|statistics| statistics.p99_us() as f64)?,
+            ratio(|statistics| statistics.cpu_us)?,
         ])
     }
 
     pub(super) fn failed(&self) -> u64 {
-        self.rounds.iter().map(|figures| figures.failed).sum()
+        self.rounds.iter().map(|statistics| statistics.failed).sum()
     }
 
     fn text(&self) -> String {
         let latency =
-            |index: usize| format!("{:.2} ms", self.median(|figures| figures.latencies_us[index] as f64) / 1e3);
-        let ratio = |of: fn(&Figures) -> f64| self.ratio(of).map_or_else(String::new, |ratio| format!("{ratio:.2}x"));
+            |index: usize| format!("{:.2} ms", self.median(|statistics| statistics.latencies_us[index] as f64) / 1e3);
+        let ratio =
+            |of: fn(&Statistics) -> f64| self.ratio(of).map_or_else(String::new, |ratio| format!("{ratio:.2}x"));
         format!(
             "{:<38}{:>9.0}{:>11}{:>11}{:>11}{:>8}{:>12}{:>9}{:>7}\n",
             self.what,
-            self.median(|figures| figures.per_second),
+            self.median(|statistics| statistics.per_second),
             latency(0),
             latency(1),
             latency(2),
             self.failed(),
-            format!("{:.0} us", self.median(|figures| figures.cpu_us)),
-            ratio(|figures| figures.per_second),
-            ratio(|figures| figures.cpu_us),
+            format!("{:.0} us", self.median(|statistics| statistics.cpu_us)),
+            ratio(|statistics| statistics.per_second),
+            ratio(|statistics| statistics.cpu_us),
         )
     }
 }
@@ -121,13 +124,13 @@ pub(super) fn table(rows: &[Row]) -> String {
 mod tests {
     use super::*;
 
-    fn figures(per_second: f64, cpu_us: u64) -> Figures {
+    fn statistics(per_second: f64, cpu_us: u64) -> Statistics {
         let client = serde_json::json!({
             "operations": 1_000, "operations_per_second": per_second, "failed": 1, "never_begun": 2,
             "reads": {"p50_us": null, "p99_us": null, "p99_9_us": null},
             "writes": {"p50_us": 1_500, "p99_us": 9_000, "p99_9_us": 12_000},
         });
-        Figures::of(&client, Duration::from_micros(cpu_us * 1_000)).expect("figures")
+        Statistics::of(&client, Duration::from_micros(cpu_us * 1_000)).expect("figures")
     }
 
     #[test]
@@ -136,15 +139,15 @@ mod tests {
     }
 
     #[test]
-    fn a_row_shows_the_median_figures_and_ratios_of_its_rounds() {
-        let rounds = vec![figures(1_000.0, 500), figures(3_000.0, 100), figures(2_000.0, 300)];
-        let baseline = vec![figures(4_000.0, 125), figures(4_000.0, 100), figures(4_000.0, 100)];
+    fn a_row_shows_the_median_statistics_and_ratios_of_its_rounds() {
+        let rounds = vec![statistics(1_000.0, 500), statistics(3_000.0, 100), statistics(2_000.0, 300)];
+        let baseline = vec![statistics(4_000.0, 125), statistics(4_000.0, 100), statistics(4_000.0, 100)];
         let text = table(&[Row { what: "node".into(), rounds, baseline }]);
         let line = text.lines().find(|line| line.starts_with("node")).expect("a line");
         let cells: Vec<&str> = line.split_whitespace().collect();
         assert_eq!(cells[..3], ["node", "2000", "1.50"]);
         assert!(line.contains("9      300 us") && line.ends_with("0.50x  3.00x"), "{text}");
-        assert!(Figures::of(&serde_json::json!({"operations": 0}), Duration::ZERO).is_none());
+        assert!(Statistics::of(&serde_json::json!({"operations": 0}), Duration::ZERO).is_none());
         assert!((median(vec![4.0, 1.0, 3.0, 2.0]) - 2.5).abs() < f64::EPSILON);
     }
 }

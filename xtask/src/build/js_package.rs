@@ -21,7 +21,7 @@ pub(crate) fn run(workspace: &Workspace, progress: &mut Progress) -> Result<()> 
     if let Some(wasm_opt) = tools::wasm_opt(workspace) {
         wasm_opt::run(&wasm_opt, "3", &package.join(format!("{NAME}_bg.wasm")))?;
     }
-    progress.say(&format!(
+    progress.log(&format!(
         "the package is in {0}: serve that directory, and open quorums.html or spacetime.html (npx http-server {0})",
         package.display()
     ));

@@ -95,7 +95,7 @@ pub(crate) fn site(workspace: &Workspace, progress: &mut Progress) -> Result<()>
     let names = list(&built)?.into_iter().filter(|name| !name.starts_with("dashboard"));
     let files = names.map(|name| fs::read(built.join(&name)).map(|bytes| (name, bytes)));
     write(&site, &files.collect::<io::Result<Files>>()?)?;
-    progress.say(&format!("the site is in {}: copy it to any web server, under any path", site.display()));
+    progress.log(&format!("the site is in {}: copy it to any web server, under any path", site.display()));
     Ok(())
 }
 
@@ -136,7 +136,7 @@ fn build_into(workspace: &Workspace, progress: &mut Progress, quality: Quality, 
     files.push((DOCUMENT.to_owned(), page.document.into_bytes()));
     write(directory, &files)?;
     let size: usize = files.iter().map(|(_, bytes)| bytes.len()).sum();
-    progress.say(&format!("web UI: {} files in {}, {} KiB", files.len(), directory.display(), size.div_ceil(1024)));
+    progress.log(&format!("web UI: {} files in {}, {} KiB", files.len(), directory.display(), size.div_ceil(1024)));
     Ok(())
 }
 

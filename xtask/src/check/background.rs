@@ -43,7 +43,7 @@ impl Background {
     /// Waits for all steps, prints their output, and records their outcomes.
     pub(crate) fn finish(self, progress: &mut Progress) {
         println!();
-        progress.say("waiting for the background steps …");
+        progress.log("waiting for the background steps …");
         for Finished { name, outcome, output, took } in self.0.join().expect("the background thread does not panic") {
             print!("{}", String::from_utf8_lossy(&output));
             progress.note(&name, outcome, took);

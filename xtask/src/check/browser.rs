@@ -27,7 +27,7 @@ pub(crate) fn screenshots(workspace: &Workspace, progress: &mut Progress, option
     let mut script = script(workspace, progress, "screenshots.mjs")?;
     script.env("QUORATE_BINARY", server::for_tests(workspace, progress)?);
     command::run(script.arg(&into).env("QUORATE_PAGE", page::build(workspace, progress, Quality::Tested)?))?;
-    progress.say(&format!("the screenshots are in {}", into.display()));
+    progress.log(&format!("the screenshots are in {}", into.display()));
     Ok(())
 }
 

@@ -149,13 +149,13 @@ pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Opti
         }
         let search = BugSearch { workspace, binary: binary.clone(), bug: bug.clone(), is_quick: !options.thorough };
         let row = search.row(progress, &mut problems)?;
-        progress.say(row.trim_end());
+        progress.log(row.trim_end());
         table.push_str(&row);
         // The search is slow, so save after each bug in case it is interrupted.
         let rest = all[number + 1..].iter().filter_map(|bug| row_of(&before, bug)).collect::<String>();
         fs::write(&path, table.clone() + &rest).with_context(|| format!("cannot write {}", path.display()))?;
     }
-    progress.say(&format!("wrote {}", path.display()));
+    progress.log(&format!("wrote {}", path.display()));
     ensure!(problems.is_empty(), "{}", problems.join("; "));
     Ok(())
 }
@@ -237,7 +237,7 @@ impl BugSearch<'_> {
         for &first in firsts {
             match self.catch(first)? {
                 Some(found) => {
-                    progress.say(&format!("{bug}: {} after {} seeds", found.invariant, found.seeds));
+                    progress.log(&format!("{bug}: {} after {} seeds", found.invariant, found.seeds));
                     catches.push(found);
                 }
                 None => problems.push(format!("{bug} was not found in {SEEDS_MAX} seeds starting at {first}")),

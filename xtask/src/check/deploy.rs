@@ -42,7 +42,7 @@ fn kubernetes(workspace: &Workspace, progress: &mut Progress) -> Result<Option<a
         }
         rendered
     } else {
-        progress.say("without kubectl 1.27 or newer, only the base manifests are checked, not the overlays");
+        progress.log("without kubectl 1.27 or newer, only the base manifests are checked, not the overlays");
         vec![("kubernetes.yaml".to_owned(), plain(workspace)?)]
     };
     for (name, manifests) in manifests {
@@ -53,7 +53,7 @@ fn kubernetes(workspace: &Workspace, progress: &mut Progress) -> Result<Option<a
         let accepted = validate(workspace, &validator, "misspelt.yaml", KUBERNETES_VERSIONS[1], &misspelt);
         ensure!(accepted.is_err(), "a misspelt field was accepted, so the validation is ineffective");
     }
-    progress.say(&format!("{KUBERNETES} is valid for Kubernetes {}", KUBERNETES_VERSIONS.join(" and ")));
+    progress.log(&format!("{KUBERNETES} is valid for Kubernetes {}", KUBERNETES_VERSIONS.join(" and ")));
     Ok(None)
 }
 

@@ -52,7 +52,7 @@ pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Opti
             let outcome = fuzz_target(workspace, &path, &directory, target, options.runs, &log);
             let text = fs::read_to_string(&log).unwrap_or_default();
             outcome.with_context(|| format!("see {}; its last lines: {}", log.display(), end_of(&text)))?;
-            progress.say(&figures(&text)?);
+            progress.log(&statistics(&text)?);
             Ok(Outcome::Passed)
         });
     }
@@ -99,7 +99,7 @@ fn fuzz_target(
 }
 
 /// Summarises the fuzzer's statistics.
-fn figures(log: &str) -> Result<String> {
+fn statistics(log: &str) -> Result<String> {
     let figure = |name: &str| {
         let line = log.lines().find_map(|line| line.strip_prefix("stat::")?.strip_prefix(name)?.strip_prefix(':'));
         line.map(str::trim).with_context(|| format!("the fuzzer did not report {name}"))
@@ -128,8 +128,8 @@ mod tests {
     fn statistics_are_parsed_from_the_fuzzer_log() {
         let log = "#2\tINITED\nstat::number_of_executed_units: 100\nstat::average_exec_per_sec:     50\n\
                    stat::new_units_added:          3\nstat::slowest_unit_time_sec:    0\nstat::peak_rss_mb:              40\n";
-        let summary = figures(log).expect("all statistics are present");
+        let summary = statistics(log).expect("all statistics are present");
         assert_eq!(summary, "100 inputs, 50 per second, 3 added to the corpus, peak 40 MiB");
-        assert!(figures("").is_err());
+        assert!(statistics("").is_err());
     }
 }

@@ -95,7 +95,7 @@ fn rehearse(progress: &mut Progress, options: &Options, directory: &Path) -> Res
     let tally = clients.finish();
     outcome?;
     let tally = tally?;
-    progress.say(&format!("{} client requests, {} retried once, none failed", tally.requests, tally.retried));
+    progress.log(&format!("{} client requests, {} retried once, none failed", tally.requests, tally.retried));
     progress.part("kill and restart all pods", |_| {
         for ordinal in 0..size {
             pods.kill(ordinal)?;

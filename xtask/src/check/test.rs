@@ -148,7 +148,7 @@ fn run_all(workspace: &Workspace, progress: &mut Progress) -> Result<()> {
         (step.name(), command)
     };
     let background = Background::start(IN_BACKGROUND.map(command).into());
-    progress.say(&format!("in the background: {}", IN_BACKGROUND.map(Step::name).join(", ")));
+    progress.log(&format!("in the background: {}", IN_BACKGROUND.map(Step::name).join(", ")));
     let others =
         Step::value_variants().iter().filter(|step| !IN_BACKGROUND.contains(step) && !UNDISTURBED.contains(step));
     others.for_each(|step| step.check(workspace, progress));

@@ -41,8 +41,8 @@ pub(super) fn judge(all: &[Series], length: Duration) -> (String, Result<()>) {
     }
     let (mut lines, mut growing) = (vec!["first and second half after the warm-up:".to_owned()], Vec::new());
     for series in all {
-        let (figures, is_flat) = series.compare_halves();
-        lines.push(format!("  {:<28}{figures}  {}", series.name, if is_flat { "flat" } else { "GROWS" }));
+        let (statistics, is_flat) = series.compare_halves();
+        lines.push(format!("  {:<28}{statistics}  {}", series.name, if is_flat { "flat" } else { "GROWS" }));
         growing.extend((!is_flat).then_some(series.name.as_str()));
     }
     (lines.join("\n"), if growing.is_empty() { Ok(()) } else { Err(anyhow!("not flat: {}", growing.join("; "))) })

@@ -55,7 +55,7 @@ pub(crate) struct Options {
 pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Options) -> Result<()> {
     let built = server::given_or(options.binary.as_ref(), || server::fast(workspace, progress))?;
     let plan = plan(workspace, &built)?;
-    progress.say(&format!("{} on three nodes in {}", humantime::format_duration(options.length), plan.data.display()));
+    progress.log(&format!("{} on three nodes in {}", humantime::format_duration(options.length), plan.data.display()));
     soak(&plan, options.length)
         .with_context(|| format!("the soak test failed; logs and data are in {}", plan.data.display()))?;
     directory::remove(&plan.data)

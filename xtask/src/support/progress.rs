@@ -36,28 +36,28 @@ impl Progress {
     }
 
     /// Prints a message, prefixed with the seconds since the task started.
-    pub(crate) fn say(&self, text: &str) {
+    pub(crate) fn log(&self, text: &str) {
         println!("[{:>5.1} s] {text}", self.started.elapsed().as_secs_f64());
     }
 
     /// Runs, announces and times one part of a task. Its error is returned, to abort the task.
     pub(crate) fn part<T>(&mut self, name: &str, part: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
-        self.say(&format!("{name} …"));
+        self.log(&format!("{name} …"));
         let began = Instant::now();
         let result = part(self);
         let verdict = if result.is_ok() { "done" } else { "FAILED" };
-        self.say(&format!("{name}: {verdict} in {:.1} s", began.elapsed().as_secs_f64()));
+        self.log(&format!("{name}: {verdict} in {:.1} s", began.elapsed().as_secs_f64()));
         result
     }
 
     /// Runs one of several checks and records its outcome. A failure does not stop later checks.
     pub(crate) fn check(&mut self, name: &str, check: impl FnOnce(&mut Self) -> Result<Outcome>) {
         println!();
-        self.say(&format!("{name} …"));
+        self.log(&format!("{name} …"));
         let began = Instant::now();
         let outcome = check(self).unwrap_or_else(|error| Outcome::Failed(format!("{error:#}")));
         let took = began.elapsed();
-        self.say(&format!("{name}: {} in {:.1} s", outcome.line(), took.as_secs_f64()));
+        self.log(&format!("{name}: {} in {:.1} s", outcome.line(), took.as_secs_f64()));
         self.note(name, outcome, took);
     }
 

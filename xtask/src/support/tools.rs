@@ -62,7 +62,7 @@ impl Tool<'_> {
             let mut create = Command::new(micromamba);
             create.args(["create", "--yes", "--quiet", "--override-channels", "--channel=conda-forge", "--prefix"]);
             if let Err(error) = command::run(create.arg(&root).arg(format!("{}={}", self.name, self.version))) {
-                progress.say(&format!("{error:#}"));
+                progress.log(&format!("{error:#}"));
             }
         }
         if find().is_none() {
@@ -194,7 +194,7 @@ pub(crate) fn skip_or_fail(progress: &Progress, missing: &anyhow::Error) -> Resu
     if is_ci() {
         bail!("{missing:#}");
     }
-    progress.say(&format!("!!! NOT TESTED: {missing:#} !!!"));
+    progress.log(&format!("!!! NOT TESTED: {missing:#} !!!"));
     Ok(Outcome::Skipped(format!("{missing:#}")))
 }
 

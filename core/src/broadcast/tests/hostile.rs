@@ -6,25 +6,25 @@ use bytes::Bytes;
 
 use super::{Cluster, event_name, name};
 use crate::broadcast::{
-    BroadcastError, BroadcastMessage, Effects, Heard, Question, QuestionId, Reply, Stamp, Summary, UserEvent,
+    BroadcastError, BroadcastMessage, Effects, EventTimestamp, Notification, Query, QueryId, Reply, Summary, UserEvent,
 };
 use crate::limits;
 
-fn stamp(time: u64, id: u64) -> Stamp {
-    Stamp { time, origin: name("n1"), id }
+fn timestamp(time: u64, id: u64) -> EventTimestamp {
+    EventTimestamp { time, origin: name("n1"), id }
 }
 
 fn event(time: u64, bytes: usize) -> UserEvent {
-    UserEvent { stamp: stamp(time, 1), name: event_name("x"), payload: Bytes::from(alloc::vec![0; bytes]) }
+    UserEvent { stamp: timestamp(time, 1), name: event_name("x"), payload: Bytes::from(alloc::vec![0; bytes]) }
 }
 
 fn events_message(events: Vec<UserEvent>) -> BroadcastMessage {
     BroadcastMessage::Events { events, is_late: false }
 }
 
-fn question(id: u64, timeout_ms: u32) -> BroadcastMessage {
-    let question = Question { id: QuestionId(id), name: event_name("x"), payload: Bytes::new(), timeout_ms };
-    BroadcastMessage::Question(question)
+fn query(id: u64, timeout_ms: u32) -> BroadcastMessage {
+    let query = Query { id: QueryId(id), name: event_name("x"), payload: Bytes::new(), timeout_ms };
+    BroadcastMessage::Question(query)
 }
 
 /// Delivers a message from the second node to the first.
@@ -44,11 +44,11 @@ fn messages_out_of_bounds_are_dropped_whole() {
         events_message(alloc::vec![event(1, 0), event(1, 0)]),
         events_message(alloc::vec![event(1, 0), event(u64::MAX, 0)]),
         BroadcastMessage::Summary { clock: u64::MAX, summary: Summary { count: 0, sum: 0 } },
-        BroadcastMessage::Have { clock: 1, stamps: (0..many).map(|time| stamp(time, 1)).collect() },
-        BroadcastMessage::Want { stamps: alloc::vec![stamp(2, 1), stamp(1, 1)] },
-        question(1, 0),
-        question(1, long),
-        BroadcastMessage::Reply { id: QuestionId(1), reply: Reply::Answer(too_long) },
+        BroadcastMessage::Have { clock: 1, stamps: (0..many).map(|time| timestamp(time, 1)).collect() },
+        BroadcastMessage::Want { stamps: alloc::vec![timestamp(2, 1), timestamp(1, 1)] },
+        query(1, 0),
+        query(1, long),
+        BroadcastMessage::Reply { id: QueryId(1), reply: Reply::Answer(too_long) },
     ] {
         let mut cluster = Cluster::new(3, 1, 0);
         let (handled, out) = handle(&mut cluster, message.clone());
@@ -57,7 +57,7 @@ fn messages_out_of_bounds_are_dropped_whole() {
     }
     let (own, _) = Cluster::new(3, 1, 0).receive(0, "n0", events_message(Vec::new()));
     assert_eq!(own, Err(BroadcastError::OwnName));
-    let nameless = postcard::to_allocvec(&(0_u8, alloc::vec![(stamp(1, 1), "", Bytes::new())], false));
+    let nameless = postcard::to_allocvec(&(0_u8, alloc::vec![(timestamp(1, 1), "", Bytes::new())], false));
     assert!(postcard::from_bytes::<BroadcastMessage>(&nameless.expect("serializes")).is_err(), "an event has a name");
 }
 
@@ -94,8 +94,10 @@ fn a_small_request_gets_a_bounded_response() {
             handle(&mut cluster, events_message(alloc::vec![event(2_000 + time, limits::EVENT_BYTES_MAX)]));
         assert_eq!(handled, Ok(()));
     }
-    let stamps = cluster.nodes[0].gossip.events().map(|event| event.stamp.clone()).collect();
-    for message in [BroadcastMessage::Want { stamps }, BroadcastMessage::Have { clock: 1, stamps: Vec::new() }] {
+    let timestamps = cluster.nodes[0].gossip.events().map(|event| event.stamp.clone()).collect();
+    for message in
+        [BroadcastMessage::Want { stamps: timestamps }, BroadcastMessage::Have { clock: 1, stamps: Vec::new() }]
+    {
         let (_, out) = handle(&mut cluster, message);
         let bytes: usize = out.sends.iter().map(|(_, m)| postcard::to_allocvec(m).expect("serializes").len()).sum();
         assert!(bytes <= limits::EVENTS_COMPARED_BYTES_MAX && bytes > limits::EVENTS_COMPARED_BYTES_MAX / 2, "{bytes}");
@@ -105,10 +107,12 @@ fn a_small_request_gets_a_bounded_response() {
 #[test]
 fn one_sender_cannot_starve_the_queries_of_others() {
     let mut cluster = Cluster::new(3, 1, 0);
-    let delivered = |out: &Effects| out.heard.iter().filter(|heard| matches!(heard, Heard::Question { .. })).count();
-    let heard: usize = (0..1_000).map(|id| delivered(&handle(&mut cluster, question(id, 60_000)).1)).sum();
-    assert_eq!(heard, limits::QUESTIONS_MAX);
-    let (handled, out) = cluster.receive(0, "n2", question(1, 60_000));
+    let delivered = |out: &Effects| {
+        out.heard.iter().filter(|notification| matches!(notification, Notification::Question { .. })).count()
+    };
+    let notification: usize = (0..1_000).map(|id| delivered(&handle(&mut cluster, query(id, 60_000)).1)).sum();
+    assert_eq!(notification, limits::OUTGOING_QUERIES_MAX);
+    let (handled, out) = cluster.receive(0, "n2", query(1, 60_000));
     assert_eq!((handled, delivered(&out)), (Ok(()), 1));
 }
 
@@ -116,6 +120,6 @@ fn one_sender_cannot_starve_the_queries_of_others() {
 fn unsolicited_replies_are_ignored() {
     let mut cluster = Cluster::new(3, 1, 0);
     let reply = Reply::Answer(Bytes::from_static(b"42"));
-    let (handled, out) = handle(&mut cluster, BroadcastMessage::Reply { id: QuestionId(1), reply });
+    let (handled, out) = handle(&mut cluster, BroadcastMessage::Reply { id: QueryId(1), reply });
     assert_eq!((handled, out), (Ok(()), Effects::default()));
 }

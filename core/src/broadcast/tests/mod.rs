@@ -14,7 +14,7 @@ use core::time::Duration;
 
 use bytes::Bytes;
 
-use super::{Broadcast, BroadcastError, BroadcastMessage, Effects, Heard, Stamp};
+use super::{Broadcast, BroadcastError, BroadcastMessage, Effects, EventTimestamp, Notification};
 use crate::config::Timing;
 use crate::fixtures::name;
 use crate::id::{ActorId, Address, EventName, Zone};
@@ -54,7 +54,7 @@ fn members(me: usize, count: usize, dead: &[usize]) -> Membership {
 struct Node {
     gossip: Broadcast,
     members: Membership,
-    heard: Vec<(Time, Heard)>,
+    notifications: Vec<(Time, Notification)>,
 }
 
 /// The nodes `n0`, `n1` and so on, and the network between them.
@@ -107,7 +107,7 @@ impl Cluster {
     /// Starts or restarts a node with empty state.
     fn start(&mut self, place: usize, count: usize) {
         let gossip = Broadcast::new(name(&format!("n{place}")), Timing::default(), self.rng.fork(), 1_000);
-        let node = Node { gossip, members: members(place, count, &[]), heard: Vec::new() };
+        let node = Node { gossip, members: members(place, count, &[]), notifications: Vec::new() };
         if place == self.nodes.len() {
             self.nodes.push(node);
         } else {
@@ -125,7 +125,7 @@ impl Cluster {
         let mut out = Effects::default();
         let node = &mut self.nodes[place];
         let result = call(&mut node.gossip, self.now, &node.members, &mut out);
-        node.heard.extend(out.heard.into_iter().map(|heard| (self.now, heard)));
+        node.notifications.extend(out.heard.into_iter().map(|notification| (self.now, notification)));
         for (to, message) in out.sends {
             assert_eq!(message.check(), Ok(()), "every sent message is valid");
             self.sent += 1;
@@ -143,7 +143,7 @@ impl Cluster {
         result
     }
 
-    fn fire(&mut self, place: usize, text: &str) -> Stamp {
+    fn fire(&mut self, place: usize, text: &str) -> EventTimestamp {
         let payload = Bytes::from(String::from(text));
         self.call(place, |gossip, now, members, out| gossip.fire(now, event_name("deploy"), payload, members, out))
             .expect("accepted")
@@ -187,16 +187,16 @@ impl Cluster {
     }
 
     /// Returns the stamp and late flag of each event delivered to a node, in delivery order.
-    fn heard(&self, place: usize) -> impl Iterator<Item = (&Stamp, bool)> {
-        self.nodes[place].heard.iter().filter_map(|(_, heard)| match heard {
-            Heard::Event { event, is_late } => Some((&event.stamp, *is_late)),
+    fn delivered(&self, place: usize) -> impl Iterator<Item = (&EventTimestamp, bool)> {
+        self.nodes[place].notifications.iter().filter_map(|(_, notification)| match notification {
+            Notification::Event { event, is_late } => Some((&event.stamp, *is_late)),
             _ => None,
         })
     }
 
     fn assert_no_duplicates(&self) {
         for place in 0..self.nodes.len() {
-            let all: Vec<_> = self.heard(place).map(|(stamp, _)| stamp).collect();
+            let all: Vec<_> = self.delivered(place).map(|(timestamp, _)| timestamp).collect();
             let different: BTreeSet<_> = all.iter().collect();
             assert_eq!(all.len(), different.len(), "n{place}");
         }

@@ -8,7 +8,7 @@ use std::println;
 use super::harness::{SECOND, Simulator, in_state, ms, name, record};
 use crate::config::Timing;
 use crate::id::NodeId;
-use crate::membership::{ChangeKind, Claim, Effects, Membership, MembershipMessage, State, Why};
+use crate::membership::{ChangeCause, ChangeKind, Effects, MemberUpdate, Membership, MembershipMessage, State};
 use crate::rng::Rng;
 use crate::time::Time;
 
@@ -155,11 +155,11 @@ fn a_failed_request_triggers_an_immediate_probe() {
     // A member that responded recently is not probed.
     let (mut sim, mut sent) = (Simulator::settled(3, 4), Vec::new());
     let node = sim.processes[1].node.clone();
-    let heard = |sim: &Simulator| {
-        let seen = sim.membership(0).member(&node).and_then(|known| known.last_seen);
+    let received = |sim: &Simulator| {
+        let seen = sim.membership(0).member(&node).and_then(|entry| entry.last_seen);
         seen.is_some_and(|seen| sim.now.since(seen) < ms(100))
     };
-    assert!(sim.run_until(5 * SECOND, heard).is_some());
+    assert!(sim.run_until(5 * SECOND, received).is_some());
     for _ in 0..100 {
         sim.call(0, |membership, now, out| {
             membership.note_failure(now, &node, out);
@@ -176,20 +176,21 @@ fn a_death_records_its_cause() {
     assert!(sim.run_until(30 * SECOND, |sim| sim.all_see(4, State::Dead)).is_some());
     let first = |kind| sim.changes_of(kind).next().expect("happened").2.clone();
     let suspected = first(ChangeKind::Suspected);
-    assert!(matches!(suspected.why, Why::ProbeTimeout { helpers: 3, nacks: 3 }), "{suspected:?}");
+    assert!(matches!(suspected.why, ChangeCause::ProbeTimeout { helpers: 3, nacks: 3 }), "{suspected:?}");
     let died = first(ChangeKind::Died);
-    let Why::SuspicionTimeout { accusers, waited } = &died.why else { panic!("{died:?}") };
+    let ChangeCause::SuspicionTimeout { accusers, waited } = &died.why else { panic!("{died:?}") };
     assert_eq!(accusers.len(), 3, "the first accuser and two that confirm");
     assert_eq!(accusers.first(), Some(&suspected.by));
     let shortest = sim.membership(0).suspicion_timeout();
     assert!(*waited >= shortest && *waited < 6 * shortest, "{waited:?}");
-    let gossiped = sim.changes_of(ChangeKind::Died).any(|(_, _, change)| matches!(change.why, Why::Told { .. }));
+    let gossiped =
+        sim.changes_of(ChangeKind::Died).any(|(_, _, change)| matches!(change.why, ChangeCause::Told { .. }));
     assert!(gossiped, "nodes that learned it by gossip name the sender");
     for (at, observer, _) in sim.changes_of(ChangeKind::Died) {
         let observer = sim.membership(sim.place(observer).expect("a process"));
-        let known = observer.member(&died.node).expect("kept");
-        assert_eq!((known.since, known.member.state), (*at, State::Dead));
-        assert!(known.last_seen.is_some_and(|seen| seen < *at));
+        let entry = observer.member(&died.node).expect("kept");
+        assert_eq!((entry.since, entry.member.state), (*at, State::Dead));
+        assert!(entry.last_seen.is_some_and(|seen| seen < *at));
     }
 }
 
@@ -253,12 +254,12 @@ fn run_with_acks(membership: &mut Membership, silent: Option<&NodeId>, end: Time
 fn a_suspect_is_declared_dead_only_after_a_failed_local_probe() {
     let x = name("x");
     for seed in 0..8 {
-        let mut known: Vec<_> = (0..20).map(|number| record(&name(&format!("n{number}")), 1)).collect();
-        known.push(record(&x, 1));
+        let mut entry: Vec<_> = (0..20).map(|number| record(&name(&format!("n{number}")), 1)).collect();
+        entry.push(record(&x, 1));
         let mut membership =
-            Membership::new(record(&name("me"), 1), Timing::default(), Rng::labelled(seed, "x"), known);
+            Membership::new(record(&name("me"), 1), Timing::default(), Rng::labelled(seed, "x"), entry);
         for accuser in ["n1", "n2", "n3"].map(name) {
-            let accusation = Claim { member: in_state(&x, 1, State::Suspect).into(), by: accuser.clone() };
+            let accusation = MemberUpdate { member: in_state(&x, 1, State::Suspect).into(), by: accuser.clone() };
             let message = MembershipMessage::Gossip { claims: alloc::vec![accusation] };
             membership.handle(Time::ZERO, &accuser, message, &mut Effects::default()).expect("a valid message");
         }

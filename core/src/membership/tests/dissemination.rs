@@ -8,9 +8,9 @@ use core::time::Duration;
 use std::println;
 
 use super::harness::{SECOND, Simulator, ms, name, record};
-use crate::membership::message::Claim;
+use crate::membership::message::MemberUpdate;
 use crate::membership::rumor::{Rumors, sends_max};
-use crate::membership::{Member, PIGGYBACK_BYTES_MAX, PIGGYBACK_CLAIMS_MAX};
+use crate::membership::{Member, PIGGYBACK_BYTES_MAX, PIGGYBACK_UPDATES_MAX};
 
 #[test]
 fn an_update_reaches_all_members_in_logarithmic_rounds() {
@@ -20,10 +20,10 @@ fn an_update_reaches_all_members_in_logarithmic_rounds() {
         for seed in 0..5 {
             let mut sim = Simulator::settled(count, seed);
             let update = record(&name("newcomer"), 1);
-            sim.call(0, |membership, now, out| membership.absorb(now, &update.node, alloc::vec![update.clone()], out));
-            let heard =
+            sim.call(0, |membership, now, out| membership.merge(now, &update.node, alloc::vec![update.clone()], out));
+            let received =
                 |sim: &Simulator| sim.running().all(|place| sim.membership(place).member(&name("newcomer")).is_some());
-            times.push(sim.run_until(10 * SECOND, heard).expect("received by all"));
+            times.push(sim.run_until(10 * SECOND, received).expect("received by all"));
         }
         let mean = times.iter().sum::<Duration>() / 5;
         let worst = times.iter().max().expect("some");
@@ -38,7 +38,7 @@ fn an_update_is_dropped_at_the_retransmit_limit() {
         assert_eq!(sends_max(4, members), sends, "{members} members");
     }
     let mut rumors = Rumors::default();
-    rumors.add(Claim::own(record(&name("x"), 1)));
+    rumors.add(MemberUpdate::own(record(&name("x"), 1)));
     let receiver = name("receiver");
     for sent in 0..4 {
         assert_eq!(rumors.iter().next().expect("still queued").sent, sent);
@@ -51,14 +51,14 @@ fn an_update_is_dropped_at_the_retransmit_limit() {
 fn the_least_sent_update_goes_first_and_newer_updates_replace_older() {
     let mut rumors = Rumors::default();
     for number in 0..30 {
-        rumors.add(Claim::own(record(&name(&format!("x{number:02}")), 1)));
+        rumors.add(MemberUpdate::own(record(&name(&format!("x{number:02}")), 1)));
     }
     let receiver = name("receiver");
     let first = rumors.take(&receiver, 8);
-    assert_eq!(first.len(), PIGGYBACK_CLAIMS_MAX);
+    assert_eq!(first.len(), PIGGYBACK_UPDATES_MAX);
     let second = rumors.take(&receiver, 8);
-    assert_eq!(second.iter().filter(|claim| !first.contains(claim)).count(), 14, "those that did not fit before");
-    rumors.add(Claim::own(record(&name("x05"), 2)));
+    assert_eq!(second.iter().filter(|update| !first.contains(update)).count(), 14, "those that did not fit before");
+    rumors.add(MemberUpdate::own(record(&name("x05"), 2)));
     let third = rumors.take(&receiver, 8);
     assert_eq!(third[0].member.incarnation, 2);
     assert_eq!(rumors.iter().filter(|rumor| rumor.claim.member.node == name("x05")).count(), 1);
@@ -69,7 +69,7 @@ fn messages_stay_small_and_the_largest_record_still_fits() {
     let tags: BTreeMap<_, _> = (0..16).map(|tag| (format!("{tag:0>128}"), "v".repeat(128))).collect();
     let mut rumors = Rumors::default();
     for number in 0..5 {
-        rumors.add(Claim::own(Member { tags: tags.clone(), ..record(&name(&format!("x{number}")), 1) }));
+        rumors.add(MemberUpdate::own(Member { tags: tags.clone(), ..record(&name(&format!("x{number}")), 1) }));
     }
     let mut travelled = 0;
     while !rumors.is_empty() {
@@ -90,12 +90,12 @@ fn the_estimate_of_a_size_is_an_upper_bound() {
     let tags = (0..16).map(|tag| (format!("{tag:0>128}"), "v".repeat(128))).collect();
     let tagged = Member { tags, ..numbers.clone() };
     for member in [plain, numbers, tagged] {
-        let claim = Claim { by: long.clone(), member: member.into() };
-        let bytes = postcard::to_allocvec(&claim).expect("serializes").len();
+        let update = MemberUpdate { by: long.clone(), member: member.into() };
+        let bytes = postcard::to_allocvec(&update).expect("serializes").len();
         assert!(
-            bytes <= claim.wire_bytes() && claim.wire_bytes() <= bytes + 64,
+            bytes <= update.wire_bytes() && update.wire_bytes() <= bytes + 64,
             "{bytes}, estimated {}",
-            claim.wire_bytes()
+            update.wire_bytes()
         );
     }
 }

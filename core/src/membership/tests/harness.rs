@@ -149,10 +149,10 @@ impl Simulator {
     pub(super) fn join(&mut self, place: usize, seed: usize) {
         let own = alloc::vec![self.membership(place).me().clone()];
         let joiner = self.processes[place].node.clone();
-        self.call(seed, |membership, now, out| membership.absorb(now, &joiner, own, out));
+        self.call(seed, |membership, now, out| membership.merge(now, &joiner, own, out));
         let list = self.membership(seed).push_pull_state();
         let seed = self.processes[seed].node.clone();
-        self.call(place, |membership, now, out| membership.absorb(now, &seed, list, out));
+        self.call(place, |membership, now, out| membership.merge(now, &seed, list, out));
     }
 
     /// Crashes a process.
@@ -228,7 +228,7 @@ impl Simulator {
 
     /// Returns the state of `of` as `observer` sees it.
     pub(super) fn state(&self, observer: usize, of: usize) -> Option<State> {
-        self.membership(observer).member(&self.processes[of].node).map(|known| known.member.state)
+        self.membership(observer).member(&self.processes[of].node).map(|entry| entry.member.state)
     }
 
     /// Returns whether every other running node sees `of` in `state`.
@@ -241,8 +241,8 @@ impl Simulator {
         self.running().all(|of| {
             let version = self.membership(of).me().version();
             self.running().all(|observer| {
-                let known = self.membership(observer).member(&self.processes[of].node);
-                known.is_some_and(|known| known.member.version() == version)
+                let entry = self.membership(observer).member(&self.processes[of].node);
+                entry.is_some_and(|entry| entry.member.version() == version)
             })
         })
     }
@@ -308,13 +308,13 @@ impl Simulator {
         let sender = self.processes[from].node.clone();
         assert_eq!(message.check(&sender), Ok(()), "every sent message is valid");
         assert!(message.claims().len() <= SYNC_MEMBERS_MAX);
-        for claim in message.claims() {
-            let advertised = self.advertised.get(&claim.member.node).copied();
+        for update in message.claims() {
+            let advertised = self.advertised.get(&update.member.node).copied();
             assert!(
-                advertised.is_none_or(|advertised| claim.member.incarnation <= advertised),
+                advertised.is_none_or(|advertised| update.member.incarnation <= advertised),
                 "{sender} raised the incarnation of {}: {:?}",
-                claim.member.node,
-                claim
+                update.member.node,
+                update
             );
         }
         if self.processes[from].blocked {

@@ -7,7 +7,9 @@ use std::println;
 
 use super::harness::{SECOND, Simulator, in_state, ms, name, record, wire_bytes};
 use crate::config::Timing;
-use crate::membership::{ChangeKind, Effects, Member, Membership, MembershipMessage, SYNC_MEMBERS_MAX, State, Why};
+use crate::membership::{
+    ChangeCause, ChangeKind, Effects, Member, Membership, MembershipMessage, SYNC_MEMBERS_MAX, State,
+};
 use crate::rng::Rng;
 use crate::time::Time;
 
@@ -124,7 +126,7 @@ fn a_node_restored_from_a_backup_overtakes_its_remembered_incarnation() {
     assert!(sim.run_until(5 * SECOND, Simulator::all_agree_alive).is_some());
     assert!(sim.membership(1).me().incarnation > remembered);
     let refuted = sim.changes_of(ChangeKind::Refuted).last().expect("it had to refute");
-    assert!(matches!(refuted.2.why, Why::OtherLife { .. } | Why::Accused { .. }), "{refuted:?}");
+    assert!(matches!(refuted.2.why, ChangeCause::OtherLife { .. } | ChangeCause::Accused { .. }), "{refuted:?}");
 }
 
 #[test]
@@ -133,12 +135,12 @@ fn a_graceful_shutdown_and_a_restart_spread_immediately() {
         let mut sim = Simulator::settled(count, 2);
         let node = sim.processes[0].node.clone();
         sim.stop(0);
-        let known = sim.run_until(ms(100), |sim| sim.all_see(0, State::Dead));
-        assert!(known.is_some(), "{count} nodes");
+        let entry = sim.run_until(ms(100), |sim| sim.all_see(0, State::Dead));
+        assert!(entry.is_some(), "{count} nodes");
         assert!(sim.running().all(|place| sim.membership(place).member(&node).expect("kept").member.stopped));
         let causes: BTreeSet<_> =
             sim.changes_of(ChangeKind::Died).map(|(_, _, change)| format!("{:?}", change.why)).collect();
-        assert_eq!(causes, BTreeSet::from([format!("{:?}", Why::Stopped)]));
+        assert_eq!(causes, BTreeSet::from([format!("{:?}", ChangeCause::Stopped)]));
         sim.run(20 * SECOND);
         sim.start(0);
         assert!(sim.run_until(3 * SECOND, Simulator::all_agree_alive).is_some(), "{count} nodes");
@@ -209,17 +211,17 @@ fn exchange(one: Vec<Member>, other: Vec<Member>) -> (Membership, Membership, Ve
 
 #[test]
 fn a_sync_transfers_only_differing_records() {
-    let known = |numbers: core::ops::Range<u64>| -> Vec<Member> {
+    let entry = |numbers: core::ops::Range<u64>| -> Vec<Member> {
         numbers.map(|number| record(&name(&format!("m{number:03}")), 1)).collect()
     };
-    let mut newer = known(0..50);
+    let mut newer = entry(0..50);
     newer[7] = record(&name("m007"), 5);
     newer.push(record(&name("new"), 1));
-    let (_, other, messages) = exchange(newer, known(0..50));
+    let (_, other, messages) = exchange(newer, entry(0..50));
     assert_eq!(other.member(&name("m007")).expect("known").member.incarnation, 5);
     assert!(other.member(&name("new")).is_some());
     let records: Vec<&str> =
-        messages.iter().flat_map(MembershipMessage::claims).map(|claim| claim.member.node.as_str()).collect();
+        messages.iter().flat_map(MembershipMessage::claims).map(|update| update.member.node.as_str()).collect();
     assert_eq!(records, ["b", "m007", "new"], "the other's own record, and what it lacked");
     let bytes: usize = messages.iter().map(wire_bytes).sum();
     assert!(bytes < 1_500, "{bytes} bytes for 52 members");
@@ -248,21 +250,21 @@ fn a_synced_death_is_forwarded_to_a_member_seen_directly() {
     let now = Time::from_ms(5);
     let mut node =
         Membership::new(record(&name("me"), 1), Timing::default(), Rng::labelled(2, "list"), Vec::<Member>::new());
-    node.absorb(now, &accuser, alloc::vec![record(&accuser, 1), record(&accused, 3)], &mut out);
+    node.merge(now, &accuser, alloc::vec![record(&accuser, 1), record(&accused, 3)], &mut out);
     let dead = in_state(&accused, 3, State::Dead);
     // Never seen directly: the death is applied.
     let mut unheard = node.clone();
-    unheard.absorb(now, &accuser, alloc::vec![dead.clone()], &mut out);
+    unheard.merge(now, &accuser, alloc::vec![dead.clone()], &mut out);
     assert_eq!(unheard.member(&accused).expect("known").member.state, State::Dead);
     // Seen directly: the death is forwarded for refutation.
     node.handle(now, &accused, MembershipMessage::Gossip { claims: Vec::new() }, &mut out).expect("a valid message");
     let mut out = Effects::default();
-    node.absorb(now, &accuser, alloc::vec![dead.clone()], &mut out);
+    node.merge(now, &accuser, alloc::vec![dead.clone()], &mut out);
     assert_eq!(node.member(&accused).expect("known").member.state, State::Alive);
     assert_eq!(out.changes, []);
     let forwarded = out
         .sends
         .iter()
-        .any(|(to, message)| *to == accused && message.claims().iter().any(|claim| *claim.member == dead));
+        .any(|(to, message)| *to == accused && message.claims().iter().any(|update| *update.member == dead));
     assert!(forwarded, "{:?}", out.sends);
 }

@@ -12,8 +12,8 @@ use crate::config::Timing;
 use crate::id::{ActorId, Address, NodeId, Zone};
 use crate::limits;
 use crate::membership::{
-    Claim, Digest, DigestEntry, Effects, Member, MemberError, Membership, MembershipMessage, MessageError,
-    PIGGYBACK_CLAIMS_MAX, SYNC_MEMBERS_MAX, State, Summary, Version,
+    Digest, DigestEntry, Effects, Member, MemberError, MemberUpdate, Membership, MembershipMessage, MessageError,
+    PIGGYBACK_UPDATES_MAX, SYNC_MEMBERS_MAX, State, Summary, Version,
 };
 use crate::rng::Rng;
 use crate::time::Time;
@@ -25,12 +25,13 @@ fn node() -> Membership {
 
 #[test]
 fn an_invalid_message_is_rejected_entirely() {
-    let good = Claim::own(record(&name("new"), 1));
-    let tagged =
-        |tags: Vec<(String, String)>| Claim::own(Member { tags: tags.into_iter().collect(), ..record(&name("x"), 1) });
+    let good = MemberUpdate::own(record(&name("new"), 1));
+    let tagged = |tags: Vec<(String, String)>| {
+        MemberUpdate::own(Member { tags: tags.into_iter().collect(), ..record(&name("x"), 1) })
+    };
     let many = (0..=limits::TAGS_MAX).map(|tag| (format!("{tag}"), String::new())).collect();
-    let alive_and_stopped = Claim::own(Member { stopped: true, ..record(&name("x"), 1) });
-    let gossip = |bad: Claim| MembershipMessage::Gossip { claims: alloc::vec![good.clone(), bad] };
+    let alive_and_stopped = MemberUpdate::own(Member { stopped: true, ..record(&name("x"), 1) });
+    let gossip = |bad: MemberUpdate| MembershipMessage::Gossip { claims: alloc::vec![good.clone(), bad] };
     let entry = |node: &str| DigestEntry { node: name(node), version: Version { incarnation: 1, state: State::Alive } };
     let digest = |sender: &str, entries| {
         MembershipMessage::Digest(Digest {
@@ -46,9 +47,9 @@ fn an_invalid_message_is_rejected_entirely() {
         (gossip(tagged(alloc::vec![(String::new(), String::new())])), "name of 0 bytes"),
         (gossip(tagged(alloc::vec![("k".into(), "v".repeat(129))])), "value of 129"),
         (gossip(alive_and_stopped), "only a dead member can be stopped"),
-        (gossip(Claim::own(record(&name("x"), u64::MAX))), "incarnation"),
-        (gossip(Claim { member: record(&name("x"), 1).into(), by: name("y") }), "only x itself"),
-        (MembershipMessage::Gossip { claims: alloc::vec![good.clone(); PIGGYBACK_CLAIMS_MAX + 2] }, "18 claims"),
+        (gossip(MemberUpdate::own(record(&name("x"), u64::MAX))), "incarnation"),
+        (gossip(MemberUpdate { member: record(&name("x"), 1).into(), by: name("y") }), "only x itself"),
+        (MembershipMessage::Gossip { claims: alloc::vec![good.clone(); PIGGYBACK_UPDATES_MAX + 2] }, "18 claims"),
         (
             MembershipMessage::Records { claims: Vec::new(), wanted: alloc::vec![name("x"); SYNC_MEMBERS_MAX + 1] },
             "257 wanted",
@@ -80,15 +81,15 @@ fn a_flood_of_names_fills_the_list_and_no_more() {
     let real = membership.member(&name("n0")).expect("known").member.clone();
     for number in 0..limits::MEMBERS_MAX + 1_000 {
         let member = record(&name(&format!("flood-{number}")), 1);
-        membership.absorb(Time::ZERO, &name("n1"), alloc::vec![member], &mut out);
+        membership.merge(Time::ZERO, &name("n1"), alloc::vec![member], &mut out);
     }
     assert_eq!(membership.members().count(), limits::MEMBERS_MAX);
     assert!(membership.rumors().count() <= limits::MEMBERS_MAX);
     assert_eq!(membership.member(&name("n0")).expect("kept").member, real);
     // One that has left makes room.
     let left = in_state(&name("flood-7"), 1, State::Left);
-    membership.absorb(Time::ZERO, &name("n1"), alloc::vec![left], &mut out);
-    membership.absorb(Time::ZERO, &name("n1"), alloc::vec![record(&name("late"), 1)], &mut out);
+    membership.merge(Time::ZERO, &name("n1"), alloc::vec![left], &mut out);
+    membership.merge(Time::ZERO, &name("n1"), alloc::vec![record(&name("late"), 1)], &mut out);
     assert!(membership.member(&name("late")).is_some());
     assert!(membership.member(&name("flood-7")).is_none());
     assert_eq!(membership.members().count(), limits::MEMBERS_MAX);
@@ -101,14 +102,15 @@ fn forged_confirmations_do_not_shorten_a_suspicion() {
     sim.kill(4);
     let member =
         Member { state: State::Suspect, ..Member::clone(&sim.membership(0).member(&victim).expect("known").member) };
-    let accusation =
-        |by: NodeId| MembershipMessage::Gossip { claims: alloc::vec![Claim { member: member.clone().into(), by }] };
+    let accusation = |by: NodeId| MembershipMessage::Gossip {
+        claims: alloc::vec![MemberUpdate { member: member.clone().into(), by }],
+    };
     for witness in [peer.clone(), name("ghost-1"), name("ghost-2"), victim.clone(), peer.clone()] {
         let message = accusation(witness);
         sim.call(0, |membership, now, out| membership.handle(now, &peer, message, out).expect("a valid message"));
     }
-    let known = sim.membership(0).suspicions.get(&victim).expect("suspected");
-    assert_eq!(known.accusers(), [peer]);
+    let entry = sim.membership(0).suspicions.get(&victim).expect("suspected");
+    assert_eq!(entry.accusers(), [peer]);
 }
 
 #[test]
@@ -148,16 +150,16 @@ fn helpers_respond_immediately_to_trivial_requests_and_bound_their_relays() {
 
 #[test]
 fn only_a_matching_ack_from_the_target_counts() {
-    for (responder, right_number, helpers_asked) in
+    for (responder, right_number, helpers_contacted) in
         [("n0", true, 0), ("n0", false, 3), ("n1", true, 3), ("ghost", true, 3)]
     {
         let (mut membership, mut out) = (node(), Effects::default());
         membership.note_failure(Time::ZERO, &name("n0"), &mut out);
-        let asked = out.sends.iter().find_map(|(to, message)| match message {
+        let request = out.sends.iter().find_map(|(to, message)| match message {
             MembershipMessage::Ping { sequence, .. } if *to == name("n0") => Some(*sequence),
             _ => None,
         });
-        let sequence = asked.expect("probed at once") + u64::from(!right_number);
+        let sequence = request.expect("probed at once") + u64::from(!right_number);
         let ack = MembershipMessage::Ack { sequence, claims: Vec::new() };
         membership.handle(Time::from_ms(1), &name(responder), ack, &mut out).expect("a valid message");
         let mut out = Effects::default();
@@ -165,7 +167,7 @@ fn only_a_matching_ack_from_the_target_counts() {
         let requests = out.sends.iter().filter(
             |(_, message)| matches!(message, MembershipMessage::PingRequest { target, .. } if *target == name("n0")),
         );
-        assert_eq!(requests.count(), helpers_asked, "{responder}, right number: {right_number}");
+        assert_eq!(requests.count(), helpers_contacted, "{responder}, right number: {right_number}");
     }
 }
 
@@ -194,9 +196,12 @@ fn members() -> impl Strategy<Value = Member> {
 
 fn messages() -> impl Strategy<Value = MembershipMessage> {
     let claims = || {
-        prop::collection::vec((members(), names()).prop_map(|(member, by)| Claim { member: member.into(), by }), 0..5)
+        prop::collection::vec(
+            (members(), names()).prop_map(|(member, by)| MemberUpdate { member: member.into(), by }),
+            0..5,
+        )
     };
-    let own_claims = || prop::collection::vec(members().prop_map(Claim::own), 0..5);
+    let own_claims = || prop::collection::vec(members().prop_map(MemberUpdate::own), 0..5);
     let sequences = || prop_oneof![0..4_u64, any::<u64>()];
     let entries = prop::collection::btree_map(names(), members().prop_map(|member| member.version()), 0..5);
     let digests = (members(), prop::option::of(names()), prop::option::of(names()), entries);

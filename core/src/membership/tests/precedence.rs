@@ -7,8 +7,8 @@ use proptest::prelude::*;
 use super::harness::{in_state, name, record};
 use crate::config::Timing;
 use crate::membership::{
-    ChangeKind, Claim, Digest, DigestEntry, Effects, INCARNATION_JUMP_MAX, INCARNATION_MAX, Member, Membership,
-    MembershipMessage, MessageError, State, Version, Why,
+    ChangeCause, ChangeKind, Digest, DigestEntry, Effects, INCARNATION_JUMP_MAX, INCARNATION_MAX, Member, MemberUpdate,
+    Membership, MembershipMessage, MessageError, State, Version,
 };
 use crate::rng::Rng;
 use crate::time::Time;
@@ -20,17 +20,17 @@ fn node(incarnation: u64) -> Membership {
     membership
 }
 
-fn deliver_gossip(membership: &mut Membership, claims: Vec<Claim>) -> Effects {
+fn deliver_gossip(membership: &mut Membership, claims: Vec<MemberUpdate>) -> Effects {
     let mut out = Effects::default();
     let from = name("teller");
     membership.handle(Time::ZERO, &from, MembershipMessage::Gossip { claims }, &mut out).expect("a valid message");
     out
 }
 
-fn claim(subject: &str, incarnation: u64, state: State) -> Claim {
+fn claim(subject: &str, incarnation: u64, state: State) -> MemberUpdate {
     let member = in_state(&name(subject), incarnation, state);
     let by = if state == State::Alive { name(subject) } else { name("accuser") };
-    Claim { member: member.into(), by }
+    MemberUpdate { member: member.into(), by }
 }
 
 #[test]
@@ -86,11 +86,11 @@ fn every_change_has_a_name() {
         assert_eq!(out.changes.first().map(|change| change.kind), expected, "{incarnation} {state:?}");
         for change in out.changes {
             assert_eq!((change.incarnation, change.by), (incarnation, update.by.clone()));
-            assert_eq!(change.why, Why::Told { teller: name("teller") });
+            assert_eq!(change.why, ChangeCause::Told { teller: name("teller") });
         }
     }
     let moved = Member { boot: 9, ..record(&name("x"), 6) };
-    let out = deliver_gossip(&mut membership, alloc::vec![Claim::own(moved)]);
+    let out = deliver_gossip(&mut membership, alloc::vec![MemberUpdate::own(moved)]);
     assert_eq!(out.changes.first().map(|change| change.kind), Some(Updated));
     assert!(!out.persist, "what happens to others is not this node's incarnation");
 }
@@ -106,14 +106,14 @@ fn a_refutation_raises_the_incarnation_and_requests_persistence() {
         assert!(out.persist);
         assert_eq!(out.changes.len(), 1);
         assert_eq!(out.changes[0].kind, ChangeKind::Refuted);
-        assert_eq!(out.changes[0].why, Why::Accused { state });
+        assert_eq!(out.changes[0].why, ChangeCause::Accused { state });
         assert_eq!(out.changes[0].by, name("accuser"));
         let queued = membership.rumors().find(|rumor| rumor.claim.member.node == name("me")).expect("it is gossiped");
         assert_eq!(queued.claim.member.incarnation, accusation + 1);
         assert_eq!(membership.local_health(), 1, "being suspected worsens local health");
         // A repeated accusation gets the same refutation, without a new incarnation.
         let out = deliver_gossip(&mut membership, alloc::vec![claim("me", accusation, State::Dead)]);
-        let refutation = MembershipMessage::Gossip { claims: alloc::vec![Claim::own(membership.me().clone())] };
+        let refutation = MembershipMessage::Gossip { claims: alloc::vec![MemberUpdate::own(membership.me().clone())] };
         assert_eq!(out, Effects { sends: alloc::vec![(name("teller"), refutation)], ..Effects::default() });
         assert_eq!(membership.me().incarnation, accusation + 1);
     }
@@ -139,9 +139,9 @@ fn a_stale_accusation_gets_the_refutation_in_response() {
 fn another_instance_under_the_same_name_is_refuted() {
     let mut membership = node(4);
     let other = Member { boot: 2, ..record(&name("me"), 4) };
-    let out = deliver_gossip(&mut membership, alloc::vec![Claim::own(other.clone())]);
+    let out = deliver_gossip(&mut membership, alloc::vec![MemberUpdate::own(other.clone())]);
     assert_eq!(membership.me().incarnation, 5);
-    assert_eq!(out.changes[0].why, Why::OtherLife { address: other.address, boot: 2 });
+    assert_eq!(out.changes[0].why, ChangeCause::OtherLife { address: other.address, boot: 2 });
     let mut out = Effects::default();
     let own_name =
         membership.handle(Time::ZERO, &name("me"), MembershipMessage::Gossip { claims: Vec::new() }, &mut out);
@@ -153,16 +153,16 @@ fn another_instance_under_the_same_name_is_refuted() {
 fn a_member_with_two_records_at_one_incarnation_is_notified_and_supersedes_both() {
     let (before, now) = (record(&name("x"), 2), Member { boot: 2, ..record(&name("x"), 2) });
     let mut membership = node(1);
-    deliver_gossip(&mut membership, alloc::vec![Claim::own(before.clone())]);
-    let out = deliver_gossip(&mut membership, alloc::vec![Claim::own(now.clone())]);
-    let notification = MembershipMessage::Gossip { claims: alloc::vec![Claim::own(before.clone())] };
+    deliver_gossip(&mut membership, alloc::vec![MemberUpdate::own(before.clone())]);
+    let out = deliver_gossip(&mut membership, alloc::vec![MemberUpdate::own(now.clone())]);
+    let notification = MembershipMessage::Gossip { claims: alloc::vec![MemberUpdate::own(before.clone())] };
     assert_eq!(out.sends, [(name("x"), notification)]);
     let mut x = Membership::new(now, Timing::default(), Rng::labelled(1, "x"), Vec::<Member>::new());
     x.on_timer(Time::ZERO, &mut Effects::default());
-    deliver_gossip(&mut x, alloc::vec![Claim::own(before)]);
-    deliver_gossip(&mut membership, alloc::vec![Claim::own(x.me().clone())]);
-    let known = &membership.member(&name("x")).expect("known").member;
-    assert_eq!((known.incarnation, known.boot), (3, 2));
+    deliver_gossip(&mut x, alloc::vec![MemberUpdate::own(before)]);
+    deliver_gossip(&mut membership, alloc::vec![MemberUpdate::own(x.me().clone())]);
+    let entry = &membership.member(&name("x")).expect("known").member;
+    assert_eq!((entry.incarnation, entry.boot), (3, 2));
 }
 
 #[test]
@@ -171,7 +171,7 @@ fn no_other_node_can_refute_or_stop_a_member() {
     deliver_gossip(&mut membership, alloc::vec![claim("x", 1, State::Dead)]);
     let stopped = Member { stopped: true, ..in_state(&name("x"), 2, State::Dead) };
     for member in [record(&name("x"), 2), stopped] {
-        let forged = Claim { member: member.into(), by: name("friend") };
+        let forged = MemberUpdate { member: member.into(), by: name("friend") };
         let mut out = Effects::default();
         let message = MembershipMessage::Gossip { claims: alloc::vec![forged] };
         let result = membership.handle(Time::ZERO, &name("friend"), message, &mut out);
@@ -219,7 +219,7 @@ fn a_digest_makes_a_returning_member_refute_its_death() {
     assert_eq!(membership.me().incarnation, 8);
     assert!(out.persist);
     let refutation = out.sends.iter().find_map(|(_, message)| match message {
-        MembershipMessage::Records { claims, .. } => claims.iter().find(|claim| claim.member.node == name("me")),
+        MembershipMessage::Records { claims, .. } => claims.iter().find(|update| update.member.node == name("me")),
         _ => None,
     });
     assert_eq!(refutation.expect("sent immediately").member.incarnation, 8);
@@ -251,20 +251,20 @@ proptest! {
         order in any::<u64>(),
     ) {
         // Each member starts alive, because a member first seen as left is not recorded.
-        let known: Vec<Claim> = ["x0", "x1", "x2"].map(|subject| claim(subject, 0, State::Alive)).into();
-        let claims: Vec<Claim> =
+        let entry: Vec<MemberUpdate> = ["x0", "x1", "x2"].map(|subject| claim(subject, 0, State::Alive)).into();
+        let claims: Vec<MemberUpdate> =
             updates.iter().map(|(n, at, state)| claim(&alloc::format!("x{n}"), *at, *state)).collect();
         let mut shuffled = claims.clone();
         Rng::labelled(order, "order").shuffle(&mut shuffled);
-        let versions = |claims: &[Claim]| {
+        let versions = |claims: &[MemberUpdate]| {
             let mut membership = node(1);
-            deliver_gossip(&mut membership, known.clone());
+            deliver_gossip(&mut membership, entry.clone());
             deliver_gossip(&mut membership, claims.to_vec());
             ["x0", "x1", "x2"].map(|subject| membership.member(&name(subject)).expect("known").member.version())
         };
         let oracle = ["x0", "x1", "x2"].map(|subject| {
-            let about = claims.iter().chain(&known).filter(|claim| claim.member.node == name(subject));
-            about.map(|claim| claim.member.version()).max().expect("known")
+            let about = claims.iter().chain(&entry).filter(|update| update.member.node == name(subject));
+            about.map(|update| update.member.version()).max().expect("known")
         });
         prop_assert_eq!(versions(&claims), oracle);
         prop_assert_eq!(versions(&shuffled), oracle);

@@ -1,7 +1,7 @@
 //! Runs the check of this store's identity, and passes a new actor to the member list, the layouts and the shards.
 
 use crate::id::{ActorId, NodeId};
-use crate::message::LifeVerdict;
+use crate::message::IdentityVerdict;
 use crate::node::Node;
 use crate::node::local_store::NewActor;
 use crate::node::routing::Routing;
@@ -15,7 +15,7 @@ impl<S: Storage> Node<S> {
         self.local_store.on_time(&mut self.context, self.membership.me(), self.layouts.history());
     }
 
-    pub(super) fn on_verdict(&mut self, from: NodeId, actor: ActorId, nonce: u64, verdict: LifeVerdict) {
+    pub(super) fn on_verdict(&mut self, from: NodeId, actor: ActorId, nonce: u64, verdict: IdentityVerdict) {
         // The response is for another process of this store, or for its previous actor.
         if actor != self.actor() || nonce != self.local_store.nonce() {
             return;

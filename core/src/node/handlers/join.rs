@@ -6,7 +6,7 @@ use alloc::string::String;
 use crate::event::EventKind;
 use crate::id::{Address, ClusterId, GroupId, NodeId};
 use crate::layout::{Change, History, Layout};
-use crate::message::{JoinRequest, NodeMessage, Welcome};
+use crate::message::{JoinRequest, JoinResponse, NodeMessage};
 use crate::node::context::Context;
 use crate::node::departure::Departure;
 use crate::node::layouts::Layouts;
@@ -22,20 +22,20 @@ impl<S: Storage> Node<S> {
         rng.fill(&mut secret);
         let (cluster, config) = (ClusterId(rng.u128()), &start.config);
         let role = role_of(self.membership.me());
-        let mut layout = Layout::founded_by(start.node.clone(), role, &config.cluster, config.speaks);
+        let mut layout = Layout::bootstrapped_by(start.node.clone(), role, &config.cluster, config.speaks);
         if config.strong_keys {
             layout = layout.with_group(GroupId(rng.u128()));
         }
         let history = History::begin(layout, &config.cluster);
         self.enter_cluster(Identity { cluster, secret }, history);
         self.context.effects.event_as_cause(|| EventKind::Founded { cluster });
-        self.context.notify_shards(ToShard::Founded(self.layouts.id()));
+        self.context.notify_shards(ToShard::Bootstrapped(self.layouts.id()));
     }
 
     fn enter_cluster(&mut self, identity: Identity, history: History) {
         let now = self.context.now();
         (self.layouts, self.departure) = (Layouts::new(history, now), Departure::default());
-        self.report_level();
+        self.report_cluster_version();
         self.context.enter_cluster(identity, self.layouts.history());
         self.user_events.announcements.announce_join(now, self.membership.me());
     }
@@ -50,7 +50,7 @@ impl<S: Storage> Node<S> {
         if let Ok(layout) = self.layouts.newest().with(&[readmit], &self.context.start.config.cluster) {
             self.layouts.follow(&self.context, layout);
             self.layout_changed();
-            self.context.notify_shards(ToShard::Founded(self.layouts.id()));
+            self.context.notify_shards(ToShard::Bootstrapped(self.layouts.id()));
         }
     }
 
@@ -71,14 +71,15 @@ impl<S: Storage> Node<S> {
             && let Some(Identity { cluster, secret }) = context.identity()
         {
             let address = join.member.address.clone();
-            self.update_membership(|list, now, out| list.absorb(now, from, alloc::vec![join.member], out));
-            let (members, layout) = (self.membership.push_pull_state(), self.layouts.history().news());
-            self.context.contact(address, NodeMessage::Welcome(Box::new(Welcome { cluster, secret, members, layout })));
+            self.update_membership(|list, now, out| list.merge(now, from, alloc::vec![join.member], out));
+            let (members, layout) = (self.membership.push_pull_state(), self.layouts.history().gossip());
+            self.context
+                .contact(address, NodeMessage::Welcome(Box::new(JoinResponse { cluster, secret, members, layout })));
         }
     }
 
-    pub(super) fn on_welcome(&mut self, from: &NodeId, welcome: Welcome) {
-        let Welcome { cluster, secret, members, layout } = welcome;
+    pub(super) fn on_welcome(&mut self, from: &NodeId, welcome: JoinResponse) {
+        let JoinResponse { cluster, secret, members, layout } = welcome;
         if !self.joining.accept_welcome(&self.context, &self.membership, cluster) {
             return self.context.reject(from.clone(), "an unsolicited welcome message");
         }
@@ -89,12 +90,12 @@ impl<S: Storage> Node<S> {
                 self.mint_actor(self.local_store.change_cluster());
             }
             self.local_store.enter_cluster(self.context.now());
-            let history = History::from_news(&layout, &self.context.start.config.cluster);
+            let history = History::from_gossip(&layout, &self.context.start.config.cluster);
             self.enter_cluster(Identity { cluster, secret }, history);
             self.context.effects.event_as_cause(|| EventKind::JoinedCluster { cluster, through: from.clone() });
             self.context.notify_shards(ToShard::Entered);
         }
-        self.update_membership(|list, now, out| list.absorb(now, from, members, out));
+        self.update_membership(|list, now, out| list.merge(now, from, members, out));
     }
 
     pub(super) fn on_refused(&mut self, from: &NodeId, reached_at: Option<&Address>, reason: String) {

@@ -3,28 +3,28 @@
 
 use crate::event::EventKind;
 use crate::id::NodeId;
-use crate::layout::{Layout, LayoutId, Learned, News};
+use crate::layout::{Layout, LayoutGossip, LayoutId, MergeOutcome};
 use crate::membership;
 use crate::node::{Node, Output};
 use crate::storage::Storage;
 
 impl<S: Storage> Node<S> {
-    pub(super) fn on_layout(&mut self, from: NodeId, news: &News) {
-        if !self.layouts.history().tells(news) {
+    pub(super) fn on_layout(&mut self, from: NodeId, gossip: &LayoutGossip) {
+        if !self.layouts.history().equals_gossip(gossip) {
             // Two operators have forced different layouts with the same version. All nodes pick the same one; the event
             // alerts the operators.
-            if let Some(version) = self.layouts.history().disagreement(news) {
+            if let Some(version) = self.layouts.history().disagreement(gossip) {
                 self.context.effects.event(|| EventKind::TwoLayouts { other: from.clone(), version });
             }
-            self.learn_layout(news);
-            self.layouts.update_if_behind(&self.context, from, news);
+            self.learn_layout(gossip);
+            self.layouts.update_if_behind(&self.context, from, gossip);
         }
         self.local_store.note_layout_received();
     }
 
-    pub(super) fn learn_layout(&mut self, news: &News) {
+    pub(super) fn learn_layout(&mut self, gossip: &LayoutGossip) {
         let was_alone = self.layouts.newest().len() == 1 && self.layouts.newest().is_owner(self.id());
-        let Learned { newer, changed } = self.layouts.learn(&self.context, news);
+        let MergeOutcome { newer, changed } = self.layouts.learn(&self.context, gossip);
         if newer {
             self.layout_changed();
             // A sole owner admits the next owner itself, durably. If it learns of other owners from a peer, its store
@@ -73,7 +73,7 @@ impl<S: Storage> Node<S> {
     }
 
     fn save_layout(&mut self) {
-        self.report_level();
+        self.report_cluster_version();
         self.layouts.save(&mut self.context);
     }
 

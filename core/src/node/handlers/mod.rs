@@ -37,8 +37,8 @@ impl<S: Storage> Node<S> {
         let Self { context, membership, .. } = self;
         match input {
             Input::Message { from, envelope } => self.on_message(from, envelope),
-            Input::Speaks { node, address, level } => {
-                self.versions.record(context.now(), membership, self.layouts.history(), node, address, level);
+            Input::Speaks { node, address, level: cluster_version } => {
+                self.versions.record(context.now(), membership, self.layouts.history(), node, address, cluster_version);
             }
             Input::Refused { node, address, reason } => self.on_refused(&node, Some(&address), reason),
             Input::Timer => {}
@@ -47,15 +47,15 @@ impl<S: Storage> Node<S> {
             Input::Introduce { token, address } => {
                 self.joining.introductions.begin(context, membership, token, address);
             }
-            Input::Wish { token, wish } => self.on_layout_request(token, wish),
+            Input::Wish { token, wish: request } => self.on_layout_request(token, request),
             Input::Leave { token } => self.on_leave_request(token),
             Input::Fire { token, name, payload } => self.user_events.fire(context, membership, token, name, payload),
-            Input::Ask { token, asked } => {
+            Input::Ask { token, asked: request } => {
                 self.user_events.set_health(self.health());
-                self.user_events.send_query(&mut self.context, &self.membership, token, asked);
+                self.user_events.send_query(&mut self.context, &self.membership, token, request);
             }
-            Input::Answer { token, asker, id, payload } => {
-                self.user_events.respond(context, token, &asker, id, payload);
+            Input::Answer { token, asker: requester, id, payload } => {
+                self.user_events.respond(context, token, &requester, id, payload);
             }
             Input::Stop => {
                 context.effects.event_as_cause(|| EventKind::Stopped);
@@ -96,7 +96,7 @@ impl<S: Storage> Node<S> {
                 self.context.reject(from, "the sender belongs to another cluster, or one side has none yet");
             }
             NodeMessage::Membership(message) => self.on_membership(from, message),
-            NodeMessage::Layout(news) => self.on_layout(from, &news),
+            NodeMessage::Layout(gossip) => self.on_layout(from, &gossip),
             NodeMessage::LayoutDigest(digest) => self.layouts.on_digest(&mut self.context, from, &digest),
             NodeMessage::Decision(decision) => self.on_decision(from, decision),
             NodeMessage::Life { actor, boot, nonce, tick } => {
@@ -146,7 +146,7 @@ impl<S: Storage> Node<S> {
             FromShard::GroupLeads { group, was_open } => self.group.on_leading_group(group, was_open),
             FromShard::GroupWanted(group) => self.group.on_wanted_group(group, self.context.now()),
             FromShard::Conflict { key, siblings } => self.user_events.announcements.announce_conflict(key, siblings),
-            FromShard::NoAnswer(peer) => self.update_membership(|list, now, out| list.note_failure(now, &peer, out)),
+            FromShard::NoResponse(peer) => self.update_membership(|list, now, out| list.note_failure(now, &peer, out)),
         }
     }
 
@@ -184,7 +184,7 @@ impl<S: Storage> Node<S> {
     }
 
     /// Reports the required cluster versions. Call it before anything of a newer version is stored or sent.
-    pub(super) fn report_level(&mut self) {
+    pub(super) fn report_cluster_version(&mut self) {
         let is_established = self.joining.is_established(&self.membership);
         self.versions.report(&mut self.context, self.layouts.history(), self.consensus.proposed(), is_established);
     }

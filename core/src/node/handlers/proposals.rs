@@ -4,23 +4,23 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use crate::id::{NodeId, Token};
-use crate::layout::{Change, ChangeError, Decision, Farewell, Layout, Step, Verdict};
+use crate::layout::{Change, ChangeError, ExclusionReason, Layout, PaxosMessage, PaxosPayload, Step};
 use crate::message::NodeMessage;
 use crate::node::layout_requests::respond;
-use crate::node::{Node, Wish, reconciler};
+use crate::node::{LayoutRequest, Node, reconciler};
 use crate::planted::planted;
 use crate::storage::Storage;
 
 impl<S: Storage> Node<S> {
     /// Handles an operator's layout request. A forced change applies immediately; others wait for the owners' decision.
-    pub(super) fn on_layout_request(&mut self, token: Token, wish: Wish) {
+    pub(super) fn on_layout_request(&mut self, token: Token, request: LayoutRequest) {
         if !self.context.has_cluster() || self.layouts.newest().is_empty() {
             respond(&mut self.context, token, Err(ChangeError::NoCluster));
-        } else if let Wish::Force { changes } = &wish {
+        } else if let LayoutRequest::Force { changes } = &request {
             let result = self.plan_force(changes).map(|layout| self.follow(layout));
             respond(&mut self.context, token, result);
         } else {
-            self.consensus.request(&mut self.context, token, wish);
+            self.consensus.request(&mut self.context, token, request);
         }
     }
 
@@ -34,8 +34,8 @@ impl<S: Storage> Node<S> {
             respond(&mut self.context, token, Ok(self.layouts.id()));
             self.leave_now();
         } else {
-            let changes = alloc::vec![Change::Remove { node, why: Farewell::Removed }];
-            self.on_layout_request(token, Wish::Changes { base: None, changes });
+            let changes = alloc::vec![Change::Remove { node, why: ExclusionReason::Removed }];
+            self.on_layout_request(token, LayoutRequest::Changes { base: None, changes });
         }
     }
 
@@ -56,7 +56,7 @@ impl<S: Storage> Node<S> {
             && let Some(next) = self.requested_layout().or_else(|| self.automatic_layout())
         {
             self.consensus.propose(&mut self.context, self.layouts.newest(), next);
-            self.report_level();
+            self.report_cluster_version();
             self.send_to_voters();
         }
     }
@@ -97,7 +97,7 @@ impl<S: Storage> Node<S> {
         }
     }
 
-    pub(super) fn on_decision(&mut self, from: NodeId, decision: Decision) {
+    pub(super) fn on_decision(&mut self, from: NodeId, decision: PaxosMessage) {
         if decision.base != self.layouts.id() {
             // One of the two nodes has missed a version.
             return self.layouts.compare(&mut self.context, from);
@@ -106,29 +106,31 @@ impl<S: Storage> Node<S> {
             return;
         }
         match decision.verdict {
-            Verdict::Prepare | Verdict::Accept { .. } => {
+            PaxosPayload::Prepare | PaxosPayload::Accept { .. } => {
                 if let Some(response) = self.vote(decision) {
                     self.context.send(from, NodeMessage::Decision(response));
                 }
             }
-            Verdict::Promise { .. } | Verdict::Accepted | Verdict::Outbid => self.on_vote(&from, decision),
+            PaxosPayload::Promise { .. } | PaxosPayload::Accepted | PaxosPayload::Outbid => {
+                self.on_vote(&from, decision)
+            }
         }
     }
 
     /// Votes on a ballot, unless this store must abstain. The vote is durable before it is sent.
-    fn vote(&mut self, request: Decision) -> Option<Decision> {
+    fn vote(&mut self, request: PaxosMessage) -> Option<PaxosMessage> {
         let may_vote = self.local_store.may_vote(self.membership.me(), self.layouts.newest());
         planted!(self.context.bugs(), VoteAfterLoss, may_vote = true);
         if !may_vote {
             return None;
         }
         let response = self.consensus.vote(&self.context, request)?;
-        self.report_level();
+        self.report_cluster_version();
         self.consensus.save_vote(&mut self.context);
         Some(response)
     }
 
-    fn on_vote(&mut self, from: &NodeId, response: Decision) {
+    fn on_vote(&mut self, from: &NodeId, response: PaxosMessage) {
         match self.consensus.on_vote(&mut self.context, from, response) {
             Step::Wait | Step::Outbid(_) => {}
             Step::AskToAccept => self.send_to_voters(),

@@ -23,13 +23,13 @@ use super::clocks;
 use super::interface::Output;
 use super::store::Context;
 use crate::causality::SiblingSet;
+use crate::cluster_version::ClusterVersion;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId, RequestId, Token};
-use crate::level::Level;
 use crate::limits;
 use crate::listing::{Detail, ListError, ListPage, ListRequest, ListedKey};
-use crate::message::{ListAnswer, ListMessage, ListPart, Refusal, ShardMessage, Wanted};
-use crate::node::{FromShard, Picture};
+use crate::message::{ListFilter, ListMessage, ListPart, ListResponse, Rejection, ShardMessage};
+use crate::node::{FromShard, RoutingSnapshot};
 use crate::planted::planted;
 use crate::sorted::SortedSet;
 use crate::storage::Storage;
@@ -64,7 +64,7 @@ enum State {
     Waiting,
     /// The owner cannot serve the query yet. It is retried later.
     Deferred,
-    Answered,
+    Responded,
     Failed,
 }
 
@@ -74,9 +74,9 @@ struct Listing {
     token: Token,
     request: ListRequest,
     parts: Vec<Part>,
-    asked: Vec<SentQuery>,
+    queries: Vec<SentQuery>,
     /// True once all owners are queried, not just the lead of each part.
-    asks_all: bool,
+    queries_all: bool,
     deadline: Time,
     /// The time after which the leads count as late.
     lead_deadline: Time,
@@ -98,9 +98,11 @@ impl Listings {
 
     /// Starts a page for a client.
     pub(super) fn begin<S: Storage>(&mut self, context: &mut Context<S>, token: Token, request: ListRequest) {
-        let error = match &context.picture {
+        let error = match &context.routing {
             None => Some(ListError::NotReady { reason: String::from("it is not a member of a cluster yet") }),
-            Some(picture) if picture.rings.layout().level() < Level::DEADLINES => Some(ListError::UpgradeUnfinished),
+            Some(routing) if routing.rings.layout().cluster_version() < ClusterVersion::DEADLINES => {
+                Some(ListError::UpgradeUnfinished)
+            }
             Some(_) if self.0.len() >= limits::LISTINGS_MAX => Some(ListError::Overloaded),
             Some(_) => None,
         };
@@ -113,8 +115,8 @@ impl Listings {
             token,
             request,
             parts: Vec::new(),
-            asked: Vec::new(),
-            asks_all: false,
+            queries: Vec::new(),
+            queries_all: false,
             deadline: now + timeout,
             lead_deadline: now,
             retry_at: now,
@@ -139,11 +141,11 @@ impl Listings {
                 serve(context, from, slice, &ListQuery { request, layout, under, wanted, parts });
             }
             ListMessage::Answer { request, result } => {
-                let is_it = |asked: &SentQuery| asked.name == request && asked.node == *from;
-                let found = self.0.iter().position(|listing| listing.asked.iter().any(is_it));
+                let is_it = |query: &SentQuery| query.name == request && query.node == *from;
+                let found = self.0.iter().position(|listing| listing.queries.iter().any(is_it));
                 let Some(index) = found else { return };
                 let mut listing = self.0.swap_remove(index);
-                listing.on_answer(context, from, request, result);
+                listing.on_response(context, from, request, result);
                 self.keep(context, listing);
             }
         }
@@ -158,7 +160,7 @@ impl Listings {
     }
 
     /// Restarts the pages of slices whose routing changed, and queries owners that have come back up.
-    pub(super) fn on_picture<S: Storage>(
+    pub(super) fn on_routing_change<S: Storage>(
         &mut self,
         context: &mut Context<S>,
         slices: &SortedSet<Slice>,
@@ -208,60 +210,60 @@ fn reply<S: Storage>(context: &mut Context<S>, token: Token, result: Result<List
 
 impl Listing {
     fn due(&self) -> Time {
-        let next = if self.asks_all { self.retry_at } else { self.retry_at.min(self.lead_deadline) };
+        let next = if self.queries_all { self.retry_at } else { self.retry_at.min(self.lead_deadline) };
         next.min(self.deadline)
     }
 
     /// Starts the page over with the current owners: queries the lead of each part, preferably this node.
     fn restart<S: Storage>(&mut self, context: &mut Context<S>) {
-        let (now, picture) = (context.effects.now, context.routing().clone());
-        self.parts = Part::all(&picture.rings, self.request.slice(), self.request.from);
-        self.asked.clear();
-        (self.asks_all, self.interval) = (false, RETRY_INTERVAL);
+        let (now, routing) = (context.effects.now, context.routing().clone());
+        self.parts = Part::all(&routing.rings, self.request.slice(), self.request.from);
+        self.queries.clear();
+        (self.queries_all, self.interval) = (false, RETRY_INTERVAL);
         // Values may take long on a slow link, and every other owner would send them too.
         let for_values =
             if self.request.detail == Detail::Values { self.deadline.since(now) / 2 } else { Duration::ZERO };
         (self.lead_deadline, self.retry_at) = (now + LEAD_TIMEOUT.max(for_values), now + RETRY_INTERVAL);
         context.flow.late_leads.retain(|_, at| now.since(*at) < LATE_LEAD_AVOIDED_FOR);
         let late = context.flow.late_leads.clone();
-        let leads = |node: &NodeId, part: &Part| lead_of(&picture, part, &late) == Some(node);
-        self.ask(context, &picture, leads);
+        let leads = |node: &NodeId, part: &Part| lead_of(&routing, part, &late) == Some(node);
+        self.send_queries(context, &routing, leads);
         self.advance(context);
     }
 
     /// Sends each owner one query for the selected parts that it has not been queried for yet.
-    fn ask<S: Storage>(
+    fn send_queries<S: Storage>(
         &mut self,
         context: &mut Context<S>,
-        picture: &Picture,
+        routing: &RoutingSnapshot,
         is_selected: impl Fn(&NodeId, &Part) -> bool,
     ) {
         let mut parts_by_node: BTreeMap<NodeId, Vec<usize>> = BTreeMap::new();
         for (index, part) in self.parts.iter().enumerate() {
-            let was_asked =
-                |node: &NodeId| self.asked.iter().any(|asked| asked.node == *node && asked.parts.contains(&index));
-            for node in part.owners.iter().filter(|node| is_up(picture, node) && is_selected(node, part)) {
-                if !was_asked(node) {
+            let was_queried =
+                |node: &NodeId| self.queries.iter().any(|query| query.node == *node && query.parts.contains(&index));
+            for node in part.owners.iter().filter(|node| is_up(routing, node) && is_selected(node, part)) {
+                if !was_queried(node) {
                     parts_by_node.entry(node.clone()).or_default().push(index);
                 }
             }
         }
         for (node, parts) in parts_by_node {
             let name = context.new_request();
-            let asked = SentQuery {
+            let query = SentQuery {
                 node,
                 name,
                 parts,
-                known: self.asks_all,
+                known: self.queries_all,
                 state: State::Waiting,
                 sent_at: context.effects.now,
             };
-            self.send(context, picture, &asked);
-            self.asked.push(asked);
+            self.send(context, routing, &query);
+            self.queries.push(query);
         }
     }
 
-    fn send<S: Storage>(&self, context: &mut Context<S>, picture: &Picture, asked: &SentQuery) {
+    fn send<S: Storage>(&self, context: &mut Context<S>, routing: &RoutingSnapshot, query: &SentQuery) {
         let slice = self.request.slice();
         let part = |index: &usize| {
             let part = self.parts.get(*index)?;
@@ -269,53 +271,53 @@ impl Listing {
             let has_dropped_value = part.has_dropped_value();
             planted!(context.bugs(), ListDroppedValues, has_dropped_value = false);
             let is_whole = |upto: Position| upto == part.last && !has_dropped_value;
-            let known = part.lead().filter(|(upto, _)| asked.known && is_whole(*upto)).map(|(_, sum)| sum);
+            let known = part.lead().filter(|(upto, _)| query.known && is_whole(*upto)).map(|(_, sum)| sum);
             Some(ListPart { first: part.first, last: part.last, known })
         };
-        let parts: Vec<ListPart> = asked.parts.iter().filter_map(part).collect();
+        let parts: Vec<ListPart> = query.parts.iter().filter_map(part).collect();
         if parts.is_empty() {
             return;
         }
-        let wanted = Wanted {
+        let wanted = ListFilter {
             prefix: self.request.prefix.clone(),
             values: self.request.detail == Detail::Values,
             rows_max: self.request.rows_max,
         };
-        let (layout, under) = (picture.rings.id, picture.rings.reads_under(slice));
-        let message = ListMessage::Ask { request: asked.name, layout, under, wanted, parts };
-        context.send(asked.node.clone(), slice, ShardMessage::List(message));
+        let (layout, under) = (routing.rings.id, routing.rings.reads_under(slice));
+        let message = ListMessage::Ask { request: query.name, layout, under, wanted, parts };
+        context.send(query.node.clone(), slice, ShardMessage::List(message));
     }
 
-    fn on_answer<S: Storage>(
+    fn on_response<S: Storage>(
         &mut self,
         context: &mut Context<S>,
         from: &NodeId,
         name: RequestId,
-        result: Result<ListAnswer, Refusal>,
+        result: Result<ListResponse, Rejection>,
     ) {
         let soon = context.effects.now + RETRY_SOON;
-        let Some(asked) = self.asked.iter_mut().find(|asked| asked.name == name) else { return };
-        if asked.state == State::Answered {
+        let Some(query) = self.queries.iter_mut().find(|query| query.name == name) else { return };
+        if query.state == State::Responded {
             return;
         }
         match result {
-            Ok(answer) => {
-                asked.state = State::Answered;
-                self.rows = self.rows.max(answer.rows);
-                self.bytes = self.bytes.max(answer.bytes);
-                for (index, listed) in asked.parts.iter().zip(answer.parts) {
+            Ok(response) => {
+                query.state = State::Responded;
+                self.rows = self.rows.max(response.rows);
+                self.bytes = self.bytes.max(response.bytes);
+                for (index, listed) in query.parts.iter().zip(response.parts) {
                     if let Some(part) = self.parts.get_mut(*index) {
                         part.take(from, listed);
                     }
                 }
             }
-            Err(Refusal::Layout) => {
-                asked.state = State::Deferred;
+            Err(Rejection::Layout) => {
+                query.state = State::Deferred;
                 self.retry_at = self.retry_at.min(soon);
             }
-            Err(Refusal::NotSynced) => asked.state = State::Deferred,
-            Err(Refusal::Storage(_) | Refusal::HintsFull | Refusal::Sealed | Refusal::CoveredDot(_)) => {
-                asked.state = State::Failed;
+            Err(Rejection::NotSynced) => query.state = State::Deferred,
+            Err(Rejection::Storage(_) | Rejection::HintsFull | Rejection::Sealed | Rejection::CoveredDot(_)) => {
+                query.state = State::Failed;
             }
         }
         self.advance(context);
@@ -323,30 +325,30 @@ impl Listing {
 
     /// Queries all owners once the leads have responded or are late.
     fn advance<S: Storage>(&mut self, context: &mut Context<S>) {
-        let picture = context.routing().clone();
-        let is_awaited = |asked: &SentQuery| asked.state == State::Waiting && is_up(&picture, &asked.node);
+        let routing = context.routing().clone();
+        let is_awaited = |query: &SentQuery| query.state == State::Waiting && is_up(&routing, &query.node);
         let is_late = context.effects.now >= self.lead_deadline;
-        if !self.asks_all && (is_late || !self.asked.iter().any(is_awaited)) {
-            let late = self.asked.iter().filter(|asked| is_awaited(asked) && self.request.detail == Detail::Values);
-            context.flow.late_leads.extend(late.map(|asked| (asked.node.clone(), context.effects.now)));
+        if !self.queries_all && (is_late || !self.queries.iter().any(is_awaited)) {
+            let late = self.queries.iter().filter(|query| is_awaited(query) && self.request.detail == Detail::Values);
+            context.flow.late_leads.extend(late.map(|query| (query.node.clone(), context.effects.now)));
             self.truncate_to_leads();
-            self.asks_all = true;
+            self.queries_all = true;
         }
-        if self.asks_all {
-            self.ask(context, &picture, |_, _| true);
+        if self.queries_all {
+            self.send_queries(context, &routing, |_, _| true);
         }
     }
 
     /// Truncates the page at the first position where a lead stopped scanning.
     fn truncate_to_leads(&mut self) {
         for index in 0..self.parts.len() {
-            let has_answered = |asked: &SentQuery| asked.state == State::Answered && asked.parts.contains(&index);
+            let has_responded = |query: &SentQuery| query.state == State::Responded && query.parts.contains(&index);
             match self.parts[index].lead() {
                 Some((upto, _)) if upto < self.parts[index].last => {
                     self.parts[index].last = upto;
                     return self.parts.truncate(index + 1);
                 }
-                None if index > 0 && self.asked.iter().any(has_answered) => return self.parts.truncate(index),
+                None if index > 0 && self.queries.iter().any(has_responded) => return self.parts.truncate(index),
                 _ => {}
             }
         }
@@ -355,22 +357,22 @@ impl Listing {
     fn on_time<S: Storage>(&mut self, context: &mut Context<S>) {
         let now = context.effects.now;
         if self.retry_at <= now {
-            let picture = context.routing().clone();
+            let routing = context.routing().clone();
             self.retry_at = now + self.interval;
             self.interval = (self.interval * 2).min(RETRY_INTERVAL_MAX);
-            for index in 0..self.asked.len() {
-                let asked = &mut self.asked[index];
-                if matches!(asked.state, State::Waiting | State::Deferred) && is_up(&picture, &asked.node) {
-                    if asked.state == State::Waiting {
-                        context.tell(FromShard::NoAnswer(asked.node.clone()));
-                        let is_bulk = self.request.detail == Detail::Values && asked.node != picture.me;
-                        if is_bulk && !context.is_request_lost(&asked.node, self.request.slice(), asked.sent_at) {
+            for index in 0..self.queries.len() {
+                let query = &mut self.queries[index];
+                if matches!(query.state, State::Waiting | State::Deferred) && is_up(&routing, &query.node) {
+                    if query.state == State::Waiting {
+                        context.notify_control_plane(FromShard::NoResponse(query.node.clone()));
+                        let is_bulk = self.request.detail == Detail::Values && query.node != routing.me;
+                        if is_bulk && !context.is_request_lost(&query.node, self.request.slice(), query.sent_at) {
                             continue;
                         }
                     }
-                    (asked.state, asked.sent_at) = (State::Waiting, now);
-                    let asked = self.asked[index].clone();
-                    self.send(context, &picture, &asked);
+                    (query.state, query.sent_at) = (State::Waiting, now);
+                    let query = self.queries[index].clone();
+                    self.send(context, &routing, &query);
                 }
             }
         }
@@ -379,21 +381,21 @@ impl Listing {
 
     /// Returns the response for the client, or `None` while the outcome may still improve.
     fn outcome<S: Storage>(&self, context: &Context<S>) -> Option<Result<ListPage, ListError>> {
-        let picture = context.routing();
-        let needed = picture.config.replication.r.get();
+        let routing = context.routing();
+        let needed = routing.config.replication.r.get();
         let timed_out = context.effects.now >= self.deadline;
-        let may_answer = |part: &Part, node: &NodeId| {
-            let failed = |asked: &SentQuery| {
+        let may_respond = |part: &Part, node: &NodeId| {
+            let failed = |query: &SentQuery| {
                 let is_about = self.parts.iter().position(|other| other.first == part.first);
-                let is_about = is_about.is_some_and(|index| asked.parts.contains(&index));
-                asked.node == *node && is_about && matches!(asked.state, State::Failed | State::Answered)
+                let is_about = is_about.is_some_and(|index| query.parts.contains(&index));
+                query.node == *node && is_about && matches!(query.state, State::Failed | State::Responded)
             };
-            !timed_out && is_up(picture, node) && !self.asked.iter().any(failed)
+            !timed_out && is_up(routing, node) && !self.queries.iter().any(failed)
         };
         let slice = self.request.slice();
         let now = listing_time(context);
         let lacks_value = |set: &SiblingSet| set.lacks_value(now.max(context.horizon_of(slice, [set])));
-        match evaluate(&self.parts, usize::from(needed), may_answer, lacks_value, context.bugs()) {
+        match evaluate(&self.parts, usize::from(needed), may_respond, lacks_value, context.bugs()) {
             Verdict::Open => None,
             Verdict::Missed { able, missing } => {
                 let able = u8::try_from(able).unwrap_or(u8::MAX);
@@ -439,16 +441,16 @@ fn listing_time<S: Storage>(context: &Context<S>) -> WallTime {
 /// Returns true if the local clock would expire a value on the page but has not been checked against other members yet.
 fn depends_on_unchecked_clock<'a, S: Storage>(context: &Context<S>, objects: impl Iterator<Item = &'a Object>) -> bool {
     let mut deadlines =
-        objects.flat_map(|object| object.set.live()).filter_map(|(_, version)| version.value.deadline());
+        objects.flat_map(|object| object.set.live()).filter_map(|(_, version)| version.value.expires_at());
     context.is_clock_unchecked() && deadlines.any(|deadline| deadline <= context.wall_now())
 }
 
-fn is_up(picture: &Picture, node: &NodeId) -> bool {
-    *node == picture.me || !picture.down.contains(node)
+fn is_up(routing: &RoutingSnapshot, node: &NodeId) -> bool {
+    *node == routing.me || !routing.down.contains(node)
 }
 
 /// Returns the lead of a part: this node if it is an owner, otherwise the first live owner that was not late.
-fn lead_of<'a>(picture: &'a Picture, part: &'a Part, late: &BTreeMap<NodeId, Time>) -> Option<&'a NodeId> {
-    let own = part.owners.iter().find(|node| **node == picture.me);
-    own.or_else(|| part.owners.iter().filter(|node| is_up(picture, node)).min_by_key(|node| late.get(*node)))
+fn lead_of<'a>(routing: &'a RoutingSnapshot, part: &'a Part, late: &BTreeMap<NodeId, Time>) -> Option<&'a NodeId> {
+    let own = part.owners.iter().find(|node| **node == routing.me);
+    own.or_else(|| part.owners.iter().filter(|node| is_up(routing, node)).min_by_key(|node| late.get(*node)))
 }

@@ -9,9 +9,9 @@ use crate::id::{Key, NodeId, RequestId};
 use crate::layout::LayoutId;
 use crate::limits;
 use crate::merkle::{Arcs, Sum, TreeNode};
-use crate::message::{ListAnswer, ListMessage, ListPart, Listed, Refusal, ShardMessage, Wanted};
+use crate::message::{ListFilter, ListMessage, ListPart, ListResponse, Listed, Rejection, ShardMessage};
 use crate::planted::planted;
-use crate::ring::Span;
+use crate::ring::PositionRange;
 use crate::storage::{PageLimit, Storage, StorageError};
 
 /// A query from a node that is listing keys.
@@ -23,40 +23,41 @@ pub(super) struct ListQuery {
     pub(super) layout: LayoutId,
     /// The layout version whose owners it reads from.
     pub(super) under: u64,
-    pub(super) wanted: Wanted,
+    pub(super) wanted: ListFilter,
     pub(super) parts: Vec<ListPart>,
 }
 
 /// Prefetches what [`serve`] reads for a message.
 pub(in crate::shard) fn prefetch<S: Storage>(context: &Context<S>, slice: Slice, message: &ListMessage) {
     let ListMessage::Ask { wanted, parts, .. } = message else { return };
-    let differs =
-        |part: &&ListPart| part.known.is_none_or(|known| known != context.prefetch_sums(slice, &Arcs::of(part.span())));
-    let spans = parts.iter().filter(differs).map(ListPart::span);
-    context.prefetch_spans(slice, spans, wanted.rows_max.clamp(1, limits::STEP_ROWS_MAX));
+    let differs = |part: &&ListPart| {
+        part.known.is_none_or(|known| known != context.prefetch_sums(slice, &Arcs::of(part.range())))
+    };
+    let ranges = parts.iter().filter(differs).map(ListPart::range);
+    context.prefetch_ranges(slice, ranges, wanted.rows_max.clamp(1, limits::STEP_ROWS_MAX));
 }
 
 /// Responds to a query once everything in the response is durable.
 pub(super) fn serve<S: Storage>(context: &mut Context<S>, from: &NodeId, slice: Slice, query: &ListQuery) {
     let (Some(first), Some(last)) = (query.parts.first(), query.parts.last()) else { return };
-    let span = Span { first: first.first, last: last.last };
-    let result = answer(context, from, slice, query);
+    let range = PositionRange { first: first.first, last: last.last };
+    let result = respond(context, from, slice, query);
     let response = ShardMessage::List(ListMessage::Answer { request: query.request, result });
-    context.send_range_once_durable(from.clone(), span, response);
+    context.send_range_once_durable(from.clone(), range, response);
 }
 
-fn answer<S: Storage>(
+fn respond<S: Storage>(
     context: &mut Context<S>,
     from: &NodeId,
     slice: Slice,
     query: &ListQuery,
-) -> Result<ListAnswer, Refusal> {
+) -> Result<ListResponse, Rejection> {
     context.check_layout(from, query.layout)?;
     context.check_reading(from, slice, query.under)?;
     let is_synced = context.is_synced_under(slice, query.under);
     planted!(context.bugs(), ListUnsynced, is_synced = true);
     if !is_synced {
-        return Err(Refusal::NotSynced);
+        return Err(Rejection::NotSynced);
     }
     let rows_left = query.wanted.rows_max.clamp(1, limits::STEP_ROWS_MAX);
     let mut reader = Reader { slice, wanted: &query.wanted, rows_left, rows: 0, bytes: 0 };
@@ -69,7 +70,7 @@ fn answer<S: Storage>(
             Ok(listed) => listed,
             // The preceding parts are valid, so the page ends here.
             Err(_) if !parts.is_empty() => break,
-            Err(error) => return Err(Refusal::Storage(error)),
+            Err(error) => return Err(Rejection::Storage(error)),
         };
         let is_complete = !matches!(&listed, Listed::Objects { upto, .. } if *upto < part.last);
         parts.push(listed);
@@ -77,13 +78,13 @@ fn answer<S: Storage>(
             break;
         }
     }
-    Ok(ListAnswer { parts, rows: reader.rows, bytes: reader.bytes })
+    Ok(ListResponse { parts, rows: reader.rows, bytes: reader.bytes })
 }
 
 /// A reader that tracks the rows and bytes read for one response.
 struct Reader<'a> {
     slice: Slice,
-    wanted: &'a Wanted,
+    wanted: &'a ListFilter,
     rows_left: u32,
     rows: u32,
     bytes: u32,
@@ -95,53 +96,57 @@ impl Reader<'_> {
     }
 
     fn read<S: Storage>(&mut self, context: &mut Context<S>, part: ListPart) -> Result<Listed, StorageError> {
-        if part.known.is_some() && self.sum_of(context, part.span())? == part.known {
+        if part.known.is_some() && self.sum_of(context, part.range())? == part.known {
             return Ok(Listed::Same);
         }
-        let listed = self.list(context, part.span())?;
+        let listed = self.list(context, part.range())?;
         let is_same = matches!(&listed, Listed::Objects { lost, upto, sum, .. }
             if lost.is_empty() && *upto == part.last && Some(*sum) == part.known);
         Ok(if is_same { Listed::Same } else { listed })
     }
 
     /// Returns the sum of a range from the Merkle tree, or `None` if its ends would require reading too many rows.
-    fn sum_of<S: Storage>(&mut self, context: &mut Context<S>, span: Span) -> Result<Option<Sum>, StorageError> {
+    fn sum_of<S: Storage>(
+        &mut self,
+        context: &mut Context<S>,
+        range: PositionRange,
+    ) -> Result<Option<Sum>, StorageError> {
         let tree = context.tree(self.slice);
-        let ends = [span.first, span.last].map(|at| tree.tree().sum(TreeNode::leaf_at(at)).count);
+        let ends = [range.first, range.last].map(|at| tree.tree().sum(TreeNode::leaf_at(at)).count);
         let rows = u32::try_from(ends.iter().sum::<u64>()).unwrap_or(u32::MAX);
         if !tree.is_whole() || rows > self.rows_left {
             return Ok(None);
         }
         self.rows_left -= rows;
         self.rows += rows;
-        Ok(context.sums_on(self.slice, &Arcs::of(span), [TreeNode::ROOT])?[0])
+        Ok(context.sums_on(self.slice, &Arcs::of(range), [TreeNode::ROOT])?[0])
     }
 
     /// Lists the objects of a range, within the remaining budget.
-    fn list<S: Storage>(&mut self, context: &mut Context<S>, span: Span) -> Result<Listed, StorageError> {
-        let (from, to) = rows::places(span);
+    fn list<S: Storage>(&mut self, context: &mut Context<S>, range: PositionRange) -> Result<Listed, StorageError> {
+        let (from, to) = rows::places(range);
         let limit = PageLimit { rows: self.rows_left.max(1), bytes: limits::PAGE_BYTES_MAX.saturating_sub(self.bytes) };
         let mut page = context.scan(&from, to.as_deref(), limit)?;
-        let mut upto = span.last;
+        let mut upto = range.last;
         if page.next.is_some()
             && let Some(last) = last_read(&page)
         {
             upto = last;
             self.complete(context, &mut page, last)?;
         }
-        let (mut lost, mut damaged) = (Vec::new(), None::<Position>);
-        for key in core::mem::take(&mut page.damaged) {
+        let (mut lost, mut corrupt) = (Vec::new(), None::<Position>);
+        for key in core::mem::take(&mut page.corrupt) {
             match context.surviving_versions(&key) {
                 Some(left) => lost.push((key, left)),
-                None => damaged = Some(damaged.unwrap_or(Position::MAX).min(Position::of(&key))),
+                None => corrupt = Some(corrupt.unwrap_or(Position::MAX).min(Position::of(&key))),
             }
         }
-        if let Some(damaged) = damaged {
+        if let Some(corrupt) = corrupt {
             // An unreadable object must not look absent. List what precedes it; other owners have the rest.
-            if damaged == span.first {
-                return Err(StorageError::Corrupt(alloc::format!("an object at {damaged:?}")));
+            if corrupt == range.first {
+                return Err(StorageError::Corrupt(alloc::format!("an object at {corrupt:?}")));
             }
-            upto = damaged.previous();
+            upto = corrupt.previous();
             page.found.retain(|object| object.at <= upto);
             lost.retain(|(key, _)| Position::of(key) <= upto);
         }
@@ -166,12 +171,12 @@ impl Reader<'_> {
         page: &mut rows::Objects,
         at: Position,
     ) -> Result<(), StorageError> {
-        let (_, to) = rows::places(Span { first: at, last: at });
+        let (_, to) = rows::places(PositionRange { first: at, last: at });
         while let Some(from) = page.next.take() {
             let limit = PageLimit { rows: self.rows_left.max(1), bytes: limits::PAGE_BYTES_MAX };
             let more = context.scan(&from, to.as_deref(), limit)?;
             page.found.extend(more.found);
-            page.damaged.extend(more.damaged);
+            page.corrupt.extend(more.corrupt);
             page.next = more.next;
         }
         Ok(())
@@ -188,6 +193,6 @@ impl Reader<'_> {
 
 /// Returns the position of a page's last object, readable or not.
 fn last_read(page: &rows::Objects) -> Option<Position> {
-    let damaged = page.damaged.iter().map(|key: &Key| Position::of(key));
-    page.found.last().map(|object| object.at).into_iter().chain(damaged).max()
+    let corrupt = page.corrupt.iter().map(|key: &Key| Position::of(key));
+    page.found.last().map(|object| object.at).into_iter().chain(corrupt).max()
 }

@@ -20,7 +20,7 @@ pub(super) struct Part {
     pub(super) first: Position,
     pub(super) last: Position,
     pub(super) owners: Vec<NodeId>,
-    answers: Vec<(NodeId, Listed)>,
+    responses: Vec<(NodeId, Listed)>,
 }
 
 /// The state of a page.
@@ -58,27 +58,27 @@ impl Part {
                     if parts.len() == limits::LIST_PARTS_MAX {
                         break;
                     }
-                    parts.push(Self { first, last, owners, answers: Vec::new() });
+                    parts.push(Self { first, last, owners, responses: Vec::new() });
                 }
             }
         }
         parts
     }
 
-    pub(super) fn has_answer_of(&self, node: &NodeId) -> bool {
-        self.answers.iter().any(|(from, _)| from == node)
+    pub(super) fn has_response_from(&self, node: &NodeId) -> bool {
+        self.responses.iter().any(|(from, _)| from == node)
     }
 
     /// Records an owner's response. Duplicates are ignored.
     pub(super) fn take(&mut self, from: &NodeId, listed: Listed) {
-        if !self.has_answer_of(from) {
-            self.answers.push((from.clone(), listed));
+        if !self.has_response_from(from) {
+            self.responses.push((from.clone(), listed));
         }
     }
 
     /// Returns how far the lead scanned, and the sum up to that position.
     pub(super) fn lead(&self) -> Option<(Position, Sum)> {
-        self.answers.iter().find_map(|(_, listed)| match listed {
+        self.responses.iter().find_map(|(_, listed)| match listed {
             Listed::Objects { upto, sum, .. } => Some((*upto, *sum)),
             Listed::Same => None,
         })
@@ -86,7 +86,7 @@ impl Part {
 
     /// Returns true if a responding owner has dropped a value that had expired by its own clock.
     pub(super) fn has_dropped_value(&self) -> bool {
-        self.answers.iter().any(|(_, listed)| match listed {
+        self.responses.iter().any(|(_, listed)| match listed {
             Listed::Objects { objects, .. } => objects.iter().any(|(_, set)| set.lacks_value(WallTime::default())),
             Listed::Same => false,
         })
@@ -94,7 +94,7 @@ impl Part {
 
     /// Returns the position at which the shortest response ends.
     fn end(&self, bugs: Planted) -> Position {
-        let ends = self.answers.iter().map(|(_, listed)| match listed {
+        let ends = self.responses.iter().map(|(_, listed)| match listed {
             Listed::Objects { upto, .. } => (*upto).min(self.last),
             Listed::Same => self.last,
         });
@@ -103,7 +103,7 @@ impl Part {
     }
 
     fn merge_into(&self, merged: &mut BTreeMap<(Position, Key), Object>, end: Position) {
-        for (_, listed) in &self.answers {
+        for (_, listed) in &self.responses {
             let Listed::Objects { objects, lost, .. } = listed else { continue };
             for ((key, set), is_lost) in
                 objects.iter().map(|one| (one, false)).chain(lost.iter().map(|one| (one, true)))
@@ -121,7 +121,7 @@ impl Part {
 }
 
 /// Evaluates the parts in order. The page ends where the shortest response for a part ends, because beyond that an
-/// owner may hold keys that the others lack. `needed` is the read quorum, and `may_answer` identifies the owners that
+/// owner may hold keys that the others lack. `needed` is the read quorum, and `may_respond` identifies the owners that
 /// can still respond.
 ///
 /// If the responses lack a value that an owner dropped too early, all owners are needed, since any of them may still
@@ -129,7 +129,7 @@ impl Part {
 pub(super) fn evaluate(
     parts: &[Part],
     needed: usize,
-    may_answer: impl Fn(&Part, &NodeId) -> bool,
+    may_respond: impl Fn(&Part, &NodeId) -> bool,
     lacks_value: impl Fn(&SiblingSet) -> bool,
     bugs: Planted,
 ) -> Verdict {
@@ -137,14 +137,14 @@ pub(super) fn evaluate(
     for part in parts {
         let (end, mut merged) = (part.end(bugs), BTreeMap::new());
         let mut needed = needed.min(part.owners.len());
-        if part.answers.len() >= needed {
+        if part.responses.len() >= needed {
             part.merge_into(&mut merged, end);
             if merged.values().any(|object| lacks_value(&object.set)) {
                 needed = part.owners.len();
             }
         }
-        if part.answers.len() < needed {
-            let is_missing = |owner: &&NodeId| !part.has_answer_of(owner) && !may_answer(part, owner);
+        if part.responses.len() < needed {
+            let is_missing = |owner: &&NodeId| !part.has_response_from(owner) && !may_respond(part, owner);
             let missing: Vec<NodeId> = part.owners.iter().filter(is_missing).cloned().collect();
             let able = part.owners.len() - missing.len();
             match upto {

@@ -15,7 +15,7 @@ use super::coordinator::Coordinator;
 use super::mint::{MintError, Minted};
 use super::operation::{AppliedChange, Coordination, Write};
 use crate::causality::{
-    Content, Counter, Dot, FreshDot, Latest, Part, RequestName, SiblingSet, Version, VersionVector,
+    Content, Counter, Dot, FreshDot, IdempotencyKey, Latest, Part, SiblingSet, Version, VersionVector,
 };
 use crate::change::{Change, Changed, Draft, Edit, Increment, NewVersion, Plan, Rules};
 use crate::error::RequestError;
@@ -65,7 +65,7 @@ impl<S: Storage> Coordinator<'_, S> {
     /// Applies the request's change, and those combined with it, to the local set merged with `seen`.
     pub(super) fn mint_changes(&mut self, seen: Option<&SiblingSet>) -> Result<Minted, MintError> {
         let is_rewrite = !self.operation.applied.is_empty();
-        if !self.picture.rings.will_own(&self.picture.me, self.at()) {
+        if !self.routing.rings.will_own(&self.routing.me, self.at()) {
             let reason = String::from("it no longer owns the key");
             return Err(RequestError::NotReady { reason }.into());
         }
@@ -97,7 +97,7 @@ impl<S: Storage> Coordinator<'_, S> {
             set = seen.into_owned();
             self.context.forget_requests(&mut set);
         }
-        self.observe_stamps(&set);
+        self.observe_timestamps(&set);
         Ok(Batch { rules: self.rules(&set), draft: Draft::of(set), minted: Vec::new(), incomplete_upto })
     }
 
@@ -179,13 +179,13 @@ impl<S: Storage> Coordinator<'_, S> {
         if let Some(increment) = plan.increment {
             let fresh = self.next_dot_of(batch)?;
             last = self.shared.clock.now(self.context.wall_now()).max(last.next());
-            let latest = batch.rules.has_scopes.then_some(Latest { created: increment.created, stamp: last });
+            let latest = batch.rules.has_scopes.then_some(Latest { created: increment.created, timestamp: last });
             let value = Content::Part(Part::Counter(self.incremented(increment, fresh, latest)?));
             versions.push((fresh, Version { stamp: last, value, request: None }, None));
         }
-        for NewVersion { content, scope, stamp } in plan.versions {
-            last = self.stamp(&content).max(last.next());
-            let version = Version { stamp: stamp.unwrap_or(last), value: content, request: None };
+        for NewVersion { content, scope, timestamp } in plan.versions {
+            last = self.timestamp(&content).max(last.next());
+            let version = Version { stamp: timestamp.unwrap_or(last), value: content, request: None };
             versions.push((self.next_dot_of(batch)?, version, scope));
         }
         let (dot, mut replaces) = (versions.first().map(|(fresh, ..)| fresh.dot()), VersionVector::new());
@@ -195,7 +195,7 @@ impl<S: Storage> Coordinator<'_, S> {
             _ = replaces.len() < limits::ACTORS_MAX && replaces.insert(dot);
         }
         for (fresh, version, scope) in versions {
-            let request = key.map(|key| RequestName::unique(key, fresh.dot()));
+            let request = key.map(|key| IdempotencyKey::unique(key, fresh.dot()));
             batch.draft.add(fresh, Version { request, ..version }, scope);
             batch.minted.push((fresh.dot(), mem::take(&mut replaces), key.take()));
         }
@@ -233,7 +233,7 @@ impl<S: Storage> Coordinator<'_, S> {
                 let copy = NewVersion {
                     content: version.value.clone(),
                     scope: set.scope(dot).cloned(),
-                    stamp: Some(version.stamp),
+                    timestamp: Some(version.stamp),
                 };
                 let plan = Plan { replaced: [dot].into(), versions: Vec::from([copy]), ..Plan::default() };
                 moved
@@ -274,7 +274,7 @@ impl<S: Storage> Coordinator<'_, S> {
             SendOnlyChangedParts,
             set = {
                 let mut set = set;
-                set.bury(|dot| !self.operation.written.contains(&dot));
+                set.supersede(|dot| !self.operation.written.contains(&dot));
                 set
             }
         );

@@ -36,7 +36,7 @@ impl<S: Storage> Coordinator<'_, S> {
             confirmed = if matches!(self.operation.confirmation, Confirmation::Complete(_)) { confirmed } else { now }
         );
         let confirmed = confirmed.max(context.horizon_of(slice, [set]));
-        let resolution = Resolution::of(&self.picture.config.strategies, &self.operation.request.key);
+        let resolution = Resolution::of(&self.routing.config.strategies, &self.operation.request.key);
         let now = if has_scopes { set.caught_up(now) } else { now };
         Rules { now, confirmed, resolution, has_scopes, bugs: context.bugs() }
     }
@@ -48,7 +48,10 @@ impl<S: Storage> Coordinator<'_, S> {
     /// Interrupts the write for a read of all owners if that would allow it to remove expired data.
     pub(super) fn confirm_expired(&self, set: &SiblingSet, rules: &Rules) -> Result<(), MintError> {
         let passed = self.passed_everywhere();
-        if Timeline::of(set).lives().any(|life| !life.is_live(passed) && life.is_live(rules.confirmed)) {
+        if Timeline::of(set)
+            .generation_states()
+            .any(|generation_state| !generation_state.is_live(passed) && generation_state.is_live(rules.confirmed))
+        {
             self.has_read_all_owners()?;
         }
         Ok(())
@@ -56,10 +59,10 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Returns whether the write has seen the replicas of all owners. Interrupts it if they are worth reading.
     pub(super) fn has_read_all_owners(&self) -> Result<bool, MintError> {
-        let (picture, slice, now) = (self.picture, self.at().slice(), self.context.effects.now);
-        let is_responsive = |owner| !picture.down.contains(owner) && !self.shared.is_unresponsive(owner, now);
+        let (routing, slice, now) = (self.routing, self.at().slice(), self.context.effects.now);
+        let is_responsive = |owner| !routing.down.contains(owner) && !self.shared.is_unresponsive(owner, now);
         let may_read = || {
-            picture.rings.ring().preference_list(self.at()).primaries().iter().all(is_responsive)
+            routing.rings.ring().preference_list(self.at()).primaries().iter().all(is_responsive)
                 && self.context.may_collect(slice)
                 && !self.context.is_clock_unchecked()
                 && !self.operation.may_be_stored
@@ -74,7 +77,7 @@ impl<S: Storage> Coordinator<'_, S> {
 
     pub(super) fn begin_confirming(&mut self, seen: Option<SiblingSet>) {
         self.operation.confirmation = Confirmation::Reading(seen.map(Box::new), self.passed_everywhere());
-        let (all, now) = (self.picture.config.replication.n.get(), self.context.effects.now);
+        let (all, now) = (self.routing.config.replication.n.get(), self.context.effects.now);
         let needs = Requirements { votes: all, primaries: all, kind: RoundKind::ReadToWrite, sloppy: false };
         self.begin_round(needs, Stage::Reading);
         // It ends when its first retry is due, which must leave time for the write.

@@ -16,7 +16,7 @@ use crate::config::Strategy;
 use crate::error::RequestError;
 use crate::hash::Position;
 use crate::limits;
-use crate::node::Picture;
+use crate::node::RoutingSnapshot;
 use crate::request::{Operation, Reply};
 use crate::shard::clocks;
 use crate::shard::load_queue::Waiter;
@@ -27,7 +27,7 @@ use crate::storage::Storage;
 pub(super) struct Coordinator<'a, S> {
     pub(super) context: &'a mut Context<S>,
     pub(super) shared: &'a mut SharedState,
-    pub(super) picture: &'a Picture,
+    pub(super) routing: &'a RoutingSnapshot,
     /// The routing state at the key's position.
     pub(super) view: View<'a>,
     pub(super) operation: &'a mut Coordination,
@@ -64,7 +64,7 @@ impl<S: Storage> Coordinator<'_, S> {
     fn clock_error(&self) -> Option<RequestError> {
         let off_ms = self.context.clock_off_ms().unsigned_abs();
         let is_off = Duration::from_millis(off_ms) > limits::CLOCK_DRIFT_MAX;
-        is_off.then(|| RequestError::ClockOff { node: self.picture.me.clone(), off_ms })
+        is_off.then(|| RequestError::ClockOff { node: self.routing.me.clone(), off_ms })
     }
 
     /// Returns true if the request may proceed with its expiry time. One that was set while this node was isolated is
@@ -83,12 +83,12 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Returns the error for a write that may be stored, but cannot be acknowledged.
     pub(super) fn unknown_outcome(&self) -> RequestError {
-        RequestError::Timeout { coordinator: self.picture.me.clone() }
+        RequestError::Timeout { coordinator: self.routing.me.clone() }
     }
 
     /// Coordinates the request if this node owns the key, and otherwise forwards it.
     pub(super) fn route(&mut self) {
-        if !self.picture.rings.will_own(&self.picture.me, self.at()) {
+        if !self.routing.rings.will_own(&self.routing.me, self.at()) {
             return self.forward_request();
         }
         let (request, context) = (&self.operation.request, &*self.context);
@@ -108,7 +108,7 @@ impl<S: Storage> Coordinator<'_, S> {
             // attempt.
             Operation::Write { request_key: None, .. }
                 if self.operation.context.is_some()
-                    && self.picture.config.strategies.of(&request.key) == Strategy::Siblings =>
+                    && self.routing.config.strategies.of(&request.key) == Strategy::Siblings =>
             {
                 self.begin_writing(None);
             }
@@ -230,7 +230,7 @@ impl<S: Storage> Coordinator<'_, S> {
         if let Stage::Reading(round) | Stage::Writing { round, .. } = &stage {
             self.shared.rounds.remove(&round.name);
         }
-        self.shared.answered.remove(&operation.id);
+        self.shared.replied.remove(&operation.id);
         self.shared.value_bytes -= operation.value_bytes;
         self.shared.timers.remove(&(operation.due, operation.id));
         self.dequeue();

@@ -65,7 +65,7 @@ pub(super) enum Lookup {
     /// It is in flight, or it has completed and its reply was evicted.
     Known,
     /// It has completed with this reply.
-    Answered(Arc<Reply>),
+    Completed(Arc<Reply>),
     /// It is a write that may have been executed, but this node has no record of it.
     Forgotten,
     /// It is unknown, and the table is full.
@@ -113,7 +113,7 @@ impl ForwardedWrites {
             Some(Known { reply: Some(reply), .. }) => {
                 let reply = reply.clone();
                 self.keep(&name, now);
-                Lookup::Answered(reply)
+                Lookup::Completed(reply)
             }
             Some(_) => Lookup::Known,
             None if may_have_run => Lookup::Forgotten,
@@ -144,7 +144,7 @@ impl ForwardedWrites {
     }
 
     /// Caches the reply to a request. A read is forgotten instead, because repeating it is harmless.
-    pub(super) fn answered(&mut self, from: &NodeId, request: RequestId, reply: &Reply, now: Time) {
+    pub(super) fn complete(&mut self, from: &NodeId, request: RequestId, reply: &Reply, now: Time) {
         let name = (from.clone(), request);
         let Some(known) = self.known.get_mut(&name) else { return };
         if known.repeated == Idempotence::Read {
@@ -249,8 +249,8 @@ mod tests {
         Arrival { again: true, ..write(request) }
     }
 
-    fn answered(forwards: &mut ForwardedWrites, request: u64, at: Time) {
-        forwards.answered(&node("A"), RequestId(request), &REPLY, at);
+    fn complete(forwards: &mut ForwardedWrites, request: u64, at: Time) {
+        forwards.complete(&node("A"), RequestId(request), &REPLY, at);
     }
 
     #[test]
@@ -260,11 +260,11 @@ mod tests {
         assert_eq!(forwards.look_up(again(1), OLD), Lookup::Known);
         let other = Arrival { from: node("B"), ..write(1) };
         assert_eq!(forwards.look_up(other, OLD), Lookup::New, "two nodes may use the same id");
-        answered(&mut forwards, 1, OLD);
+        complete(&mut forwards, 1, OLD);
         let mut at = OLD;
         for _ in 0..4 {
             at = at + QUIET / 2;
-            assert_eq!(forwards.look_up(again(1), at), Lookup::Answered(REPLY.into()), "cached while retries arrive");
+            assert_eq!(forwards.look_up(again(1), at), Lookup::Completed(REPLY.into()), "cached while retries arrive");
         }
         assert_eq!(forwards.look_up(again(1), at + QUIET), Lookup::Forgotten, "never executed again");
         assert_eq!(forwards.look_up(write(1), at + QUIET), Lookup::Forgotten, "even if it is not marked");
@@ -276,7 +276,7 @@ mod tests {
         let mut forwards = forwards();
         assert_eq!(forwards.look_up(write(1), OLD), Lookup::New);
         let resumed = OLD + Duration::from_secs(30);
-        answered(&mut forwards, 1, resumed);
+        complete(&mut forwards, 1, resumed);
         assert_eq!(forwards.look_up(again(1), resumed), Lookup::Forgotten);
         assert_eq!(forwards.look_up(write(2), resumed), Lookup::New);
     }
@@ -286,7 +286,7 @@ mod tests {
         let mut forwards = forwards();
         for request in [1, 3] {
             assert_eq!(forwards.look_up(write(request), OLD), Lookup::New);
-            answered(&mut forwards, request, OLD);
+            complete(&mut forwards, request, OLD);
         }
         assert_eq!(forwards.look_up(again(2), OLD + QUIET / 2), Lookup::New);
         assert_eq!(forwards.look_up(again(4), OLD + QUIET * 2), Lookup::New, "above all forgotten ids");
@@ -314,7 +314,7 @@ mod tests {
         let mut forwards = forwards();
         let read = || Arrival { repeated: Idempotence::Read, ..write(1) };
         assert_eq!((forwards.look_up(read(), OLD), forwards.look_up(read(), OLD)), (Lookup::New, Lookup::Known));
-        answered(&mut forwards, 1, OLD);
+        complete(&mut forwards, 1, OLD);
         assert!(forwards.known.is_empty() && forwards.by_end.is_empty() && forwards.replies.is_empty());
     }
 
@@ -324,12 +324,12 @@ mod tests {
         let all = u64::try_from(limits::FORWARDS_MAX).expect("a small number");
         for request in 0..all {
             assert_eq!(forwards.look_up(write(request), OLD), Lookup::New);
-            answered(&mut forwards, request, OLD);
+            complete(&mut forwards, request, OLD);
         }
         assert_eq!(forwards.look_up(write(all), OLD), Lookup::Full);
         assert!(forwards.reply_bytes <= limits::FORWARD_REPLY_BYTES_MAX);
         assert_eq!(forwards.look_up(again(0), OLD), Lookup::Known, "known, although its reply is evicted");
-        assert_eq!(forwards.look_up(again(all - 1), OLD), Lookup::Answered(REPLY.into()));
+        assert_eq!(forwards.look_up(again(all - 1), OLD), Lookup::Completed(REPLY.into()));
         assert_eq!(forwards.look_up(again(all), OLD + QUIET), Lookup::Forgotten, "it was rejected");
         assert_eq!(forwards.look_up(write(all + 1), OLD + QUIET), Lookup::New);
     }
@@ -342,7 +342,7 @@ mod tests {
             let at = OLD + Duration::from_micros(50) * u32::try_from(request).expect("small");
             let arrival = Arrival { timeout: limits::TIMEOUT_MAX, ..write(request) };
             assert_eq!(forwards.look_up(arrival, at), Lookup::New);
-            answered(&mut forwards, request, at);
+            complete(&mut forwards, request, at);
         }
         assert_eq!(forwards.forgotten.len(), 1);
     }
@@ -354,7 +354,7 @@ mod tests {
         for request in 0..1_000 {
             let at = OLD + QUIET / 100 * u32::try_from(request).expect("small");
             assert_eq!(forwards.look_up(write(request), at), Lookup::New);
-            answered(&mut forwards, request, at);
+            complete(&mut forwards, request, at);
             assert!(forwards.replies.len() <= 101, "{} replies", forwards.replies.len());
             assert_eq!(forwards.reply_bytes, forwards.replies.len() * REPLY_BYTES_MIN);
         }

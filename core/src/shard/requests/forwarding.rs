@@ -115,7 +115,7 @@ impl<S: Storage> Coordinator<'_, S> {
         self.context.send_for(body.trace, to, slice, ShardMessage::Forward { request, hops, body });
     }
 
-    pub(super) fn on_forward_answer(&mut self, from: &NodeId, reply: Reply) {
+    pub(super) fn on_forward_response(&mut self, from: &NodeId, reply: Reply) {
         let now = self.context.effects.now;
         let is_read = self.operation.request.kind() == OperationKind::Get;
         let Stage::Forwarded(forwarded) = &mut self.operation.stage else { return };
@@ -141,7 +141,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let Stage::Forwarded(forwarded) = &mut self.operation.stage else { return };
         if forwarded.retry.is_due(now, transfer_time) {
             for node in forwarded.to.clone() {
-                self.context.tell(FromShard::NoAnswer(node.clone()));
+                self.context.notify_control_plane(FromShard::NoResponse(node.clone()));
                 self.shared.silent.insert(node.clone(), now + UNRESPONSIVE_PENALTY);
                 self.send_forward(node, true);
             }
@@ -160,7 +160,7 @@ impl<S: Storage> Coordinator<'_, S> {
     /// Re-evaluates the request after the layout or the set of down nodes has changed. If its coordinator is down,
     /// fails over to another owner, unless that could duplicate a write.
     pub(super) fn review_forward(&mut self) {
-        let down = &self.picture.down;
+        let down = &self.routing.down;
         let Stage::Forwarded(forwarded) = &mut self.operation.stage else { return };
         let (lost, to): (Vec<NodeId>, Vec<NodeId>) = forwarded.to.drain(..).partition(|node| down.contains(node));
         forwarded.to = to;
@@ -177,7 +177,7 @@ impl<S: Storage> Coordinator<'_, S> {
     pub(super) fn forward_timed_out(&mut self) {
         let Stage::Forwarded(forwarded) = &self.operation.stage else { return };
         let (silent, error) = (forwarded.to.clone(), forwarded.failed.clone());
-        silent.iter().for_each(|node| self.context.tell(FromShard::NoAnswer(node.clone())));
+        silent.iter().for_each(|node| self.context.notify_control_plane(FromShard::NoResponse(node.clone())));
         let coordinator = silent.into_iter().next().expect("a pending request awaits at least one node");
         self.end(Err(error.unwrap_or(RequestError::Timeout { coordinator })));
     }
@@ -200,11 +200,11 @@ impl<S: Storage> Coordinator<'_, S> {
     /// Returns the first other owner that is up and has not been tried. The sender of the request, an owner that was
     /// recently unresponsive, or one whose clock is far ahead and would expire values early, is a last resort.
     fn next_owner(&self, tried: &SortedMap<NodeId, Time>) -> Option<NodeId> {
-        let (picture, now) = (self.picture, self.context.effects.now);
-        let primaries = picture.rings.ring().preference_list(self.at()).primaries();
+        let (routing, now) = (self.routing, self.context.effects.now);
+        let primaries = routing.rings.ring().preference_list(self.at()).primaries();
         let able = primaries
             .iter()
-            .filter(|node| **node != picture.me && !picture.down.contains(*node) && !tried.contains_key(node));
+            .filter(|node| **node != routing.me && !routing.down.contains(*node) && !tried.contains_key(node));
         let is_sender = |owner: &NodeId| matches!(&self.operation.origin, Origin::Peer { node, .. } if node == owner);
         let is_ahead = |node: &NodeId| self.context.clocks.is_ahead(node, now);
         able.min_by_key(|node| (is_sender(node), self.shared.is_unresponsive(node, now) || is_ahead(node))).cloned()
@@ -242,7 +242,7 @@ impl SharedState {
             // Either the request is in flight and will be replied to, or the reply was evicted and the outcome is
             // unknown.
             Lookup::Known => return false,
-            Lookup::Answered(reply) => Reply::clone(&reply),
+            Lookup::Completed(reply) => Reply::clone(&reply),
             Lookup::Forgotten => Err(RequestError::Timeout { coordinator: context.start.node.clone() }),
             Lookup::Full => Err(RequestError::Overloaded),
         };

@@ -9,7 +9,8 @@ use alloc::vec::Vec;
 use super::coordinator::Coordinator;
 use super::operation::Write;
 use crate::causality::{
-    Content, Counter, Dot, FreshDot, IssueError, RequestName, SiblingSet, Stamp, UpdateError, Version, VersionVector,
+    Content, Counter, Dot, FreshDot, IdempotencyKey, IssueError, SiblingSet, Timestamp, UpdateError, Version,
+    VersionVector,
 };
 use crate::change::{NewVersion, Overwrite, Resolution, tombstone_scope};
 use crate::config::Strategy;
@@ -76,7 +77,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let part_dots: Vec<FreshDot> =
             parts.iter().map(|_| self.next_dot(&set, &replaces)).collect::<Result<_, _>>()?;
         let version = self.version(&set, &replaces);
-        let stamp = version.stamp;
+        let timestamp = version.stamp;
         let unknown = self.operation.context.as_ref().map(|context| context.requests_unknown_to(&set, request_key));
         // The dots are above all covered ones, so this fails only if the context has more actors than a key may have.
         let invalid = |error: UpdateError| RequestError::InvalidContext(error.to_string());
@@ -92,7 +93,7 @@ impl<S: Storage> Coordinator<'_, S> {
         }
         self.note_minted(fresh.dot(), replaces, request_key);
         for (fresh, part) in part_dots.into_iter().zip(parts) {
-            let version = Version { stamp: part.stamp.unwrap_or(stamp), value: part.content, request: None };
+            let version = Version { stamp: part.timestamp.unwrap_or(timestamp), value: part.content, request: None };
             set.update(&VersionVector::new(), fresh, version).map_err(invalid)?;
             set.set_scope(fresh.dot(), part.scope);
             self.note_minted(fresh.dot(), VersionVector::new(), None);
@@ -112,20 +113,20 @@ impl<S: Storage> Coordinator<'_, S> {
         let Operation::Write { value, request_key, .. } = &self.operation.request.operation else {
             unreachable!("changes have their own versions");
         };
-        let (value, request) = (value.clone(), request_key.map(|name| RequestName::new(name, replaces)));
-        self.observe_stamps(set);
-        let mut stamp = self.stamp(&value);
+        let (value, request) = (value.clone(), request_key.map(|name| IdempotencyKey::new(name, replaces)));
+        self.observe_timestamps(set);
+        let mut timestamp = self.timestamp(&value);
         let expired_at = self.operation.context.as_ref().and_then(|context| context.expired_at);
         if set.has_parts() || expired_at.is_some() {
             // With a clock that is behind, the value would seem to overlap an expired counter, and extend it.
             let now = self.context.clocks.corrected(self.context.effects.now);
             let expired_at = expired_at.filter(|at| *at <= now.after(limits::CLOCK_DRIFT_MAX)).unwrap_or_default();
-            stamp.wall_ms = stamp.wall_ms.max(now.max(expired_at).0);
+            timestamp.wall_ms = timestamp.wall_ms.max(now.max(expired_at).0);
             // A TTL that stays must not apply to the value, however far ahead its writer's clock was.
             let left = set.live().filter(|(dot, version)| !replaces.covers(*dot) && version.value.is_ttl());
-            stamp = left.map(|(_, ttl)| ttl.stamp.next()).fold(stamp, Stamp::max);
+            timestamp = left.map(|(_, ttl)| ttl.stamp.next()).fold(timestamp, Timestamp::max);
         }
-        Version { stamp, value, request }
+        Version { stamp: timestamp, value, request }
     }
 
     /// Like [`Self::held_and_seen`], and first brings the store's records of its dots and idempotency keys up to date.
@@ -147,7 +148,7 @@ impl<S: Storage> Coordinator<'_, S> {
         })
     }
 
-    pub(super) fn observe_stamps(&mut self, set: &SiblingSet) {
+    pub(super) fn observe_timestamps(&mut self, set: &SiblingSet) {
         for (_, version) in set.live() {
             // A timestamp too far ahead comes from a broken clock and is ignored for ordering.
             let _ = self.shared.clock.observe(version.stamp, self.context.wall_now());
@@ -155,19 +156,19 @@ impl<S: Storage> Coordinator<'_, S> {
     }
 
     /// Returns the timestamp for a new version.
-    pub(super) fn stamp(&mut self, value: &Content) -> Stamp {
-        let mut stamp = self.shared.clock.now(self.context.wall_now());
+    pub(super) fn timestamp(&mut self, value: &Content) -> Timestamp {
+        let mut timestamp = self.shared.clock.now(self.context.wall_now());
         if *value == Content::Deleted {
             // With a clock that is behind, the tombstone would immediately be old enough for garbage collection.
-            stamp.wall_ms = stamp.wall_ms.max(self.context.clocks.corrected(self.context.effects.now).0);
+            timestamp.wall_ms = timestamp.wall_ms.max(self.context.clocks.corrected(self.context.effects.now).0);
         }
-        stamp
+        timestamp
     }
 
     pub(super) fn writes_scoped_tombstone(&self) -> bool {
         let request = &self.operation.request;
         request.kind() == OperationKind::Delete
-            && Resolution::of(&self.picture.config.strategies, &request.key) == Resolution::Newest
+            && Resolution::of(&self.routing.config.strategies, &request.key) == Resolution::Newest
             && self.context.has_scopes()
             && self.operation.proposal.is_none()
     }
@@ -192,7 +193,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let cleans_up = (is_put || !rules.has_scopes) && !is_rewrite && !self.may_hold_dead_versions();
         if cleans_up && leaves_expired {
             let mut left = set.clone();
-            left.bury(|dot| replaces.covers(dot) && !has_parts);
+            left.supersede(|dot| replaces.covers(dot) && !has_parts);
             self.confirm_expired(&left, &rules)?;
         }
         let increments = self.deleted_increments(set, replaces, replaces_all, is_rewrite)?;
@@ -207,10 +208,10 @@ impl<S: Storage> Coordinator<'_, S> {
         is_rewrite: bool,
     ) -> Result<Counter, RequestError> {
         let read = self.operation.context.as_ref().and_then(|context| context.counter.as_ref());
-        let (held, floor, mut deleted) =
-            (set.counter(), self.context.floor(self.at().slice()), read.cloned().unwrap_or_default());
+        let (held, watermark, mut deleted) =
+            (set.counter(), self.context.watermark(self.at().slice()), read.cloned().unwrap_or_default());
         // A run that has been collected must not come back shorter, or its store would continue it from there.
-        deleted.retain_runs(|first| held.has_run(first) || self.may_hold_dead_versions() || !floor.covers(first));
+        deleted.retain_runs(|first| held.has_run(first) || self.may_hold_dead_versions() || !watermark.covers(first));
         if !is_rewrite && (replaces_all || read.is_some_and(|read| read.runs() == 0)) {
             if !replaces_all && set.counters().any(|(dot, state)| !replaces.covers(dot) && !state.is_reset()) {
                 let reason =
@@ -259,11 +260,11 @@ impl<S: Storage> Coordinator<'_, S> {
         if let Some(proposal) = &self.operation.proposal {
             replaces.merge(&proposal.replaces);
         }
-        if self.picture.config.strategies.of(key) == Strategy::Lww {
+        if self.routing.config.strategies.of(key) == Strategy::Lww {
             // The last writer replaces every local version, regardless of its context and the timestamps.
             replaces.merge(set.context());
         }
-        if replaces.len() > limits::SPANS_GROWN {
+        if replaces.len() > limits::DOT_RANGES_GROWN {
             self.context.fold_context(at, set, &mut replaces);
         }
         replaces

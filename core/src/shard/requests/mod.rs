@@ -21,7 +21,7 @@ mod rounds;
 mod shared_state;
 
 #[cfg(test)]
-pub(super) use self::outcome::LATE_ANSWERS;
+pub(super) use self::outcome::LATE_RESPONSES;
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -38,7 +38,7 @@ use crate::event::EventKind;
 use crate::hash::{Position, Slice};
 use crate::id::{NodeId, RequestId, Token};
 use crate::limits;
-use crate::message::{Answer, Refusal};
+use crate::message::{Rejection, ReplicaResponse};
 use crate::request::{Reply, Request};
 use crate::sorted::SortedSet;
 use crate::storage::Storage;
@@ -110,7 +110,7 @@ impl Requests {
 
     fn has_capacity(&self, value_bytes: u64) -> bool {
         let value_bytes = self.shared.value_bytes.saturating_add(value_bytes);
-        self.operations.len() < limits::REQUESTS_MAX && value_bytes <= limits::VALUE_BYTES_UNDER_WAY_MAX
+        self.operations.len() < limits::REQUESTS_MAX && value_bytes <= limits::VALUE_BYTES_IN_FLIGHT_MAX
     }
 
     /// Frees capacity for a new request by finishing those that only wait for late responses, oldest first. While a
@@ -118,7 +118,7 @@ impl Requests {
     fn free_capacity<S: Storage>(&mut self, context: &mut Context<S>, value_bytes: u64) {
         let cause = context.effects.cause;
         while !self.has_capacity(value_bytes)
-            && let Some(&id) = self.shared.answered.first()
+            && let Some(&id) = self.shared.replied.first()
         {
             self.with(context, id, |coordinator| coordinator.finish_late());
         }
@@ -132,13 +132,13 @@ impl Requests {
         id: RequestId,
         work: impl FnOnce(&mut Coordinator<'_, S>),
     ) {
-        let unanswered = self.operations.len().saturating_sub(self.shared.answered.len());
-        let is_busy = u32::try_from(unanswered).is_ok_and(|count| count > context.start.config.busy_from);
+        let pending = self.operations.len().saturating_sub(self.shared.replied.len());
+        let is_busy = u32::try_from(pending).is_ok_and(|count| count > context.start.config.busy_from);
         let Some(operation) = self.operations.get_mut(&id) else { return };
-        let picture = context.routing().clone();
-        let view = View::new(&picture, Position::of(&operation.request.key));
+        let routing = context.routing().clone();
+        let view = View::new(&routing, Position::of(&operation.request.key));
         let shared = &mut self.shared;
-        work(&mut Coordinator { context, shared, picture: &picture, view, operation, is_busy, held: None });
+        work(&mut Coordinator { context, shared, routing: &routing, view, operation, is_busy, held: None });
         if matches!(operation.stage, Stage::Over) {
             self.operations.remove(&id);
         }
@@ -223,27 +223,27 @@ impl Requests {
     }
 
     /// Handles a response from a replica or fallback, possibly this node. Returns it if it belongs to no round.
-    pub(super) fn on_answer<S: Storage>(
+    pub(super) fn on_response<S: Storage>(
         &mut self,
         context: &mut Context<S>,
         from: &NodeId,
         round: RequestId,
-        result: Result<Answer, Refusal>,
-    ) -> Option<Result<Answer, Refusal>> {
+        result: Result<ReplicaResponse, Rejection>,
+    ) -> Option<Result<ReplicaResponse, Rejection>> {
         let Some(&id) = self.shared.rounds.get(&round) else { return Some(result) };
-        self.with(context, id, |coordinator| coordinator.on_answer(from, result));
+        self.with(context, id, |coordinator| coordinator.on_response(from, result));
         None
     }
 
     /// Handles the reply to a forwarded request.
-    pub(super) fn on_forward_answer<S: Storage>(
+    pub(super) fn on_forward_response<S: Storage>(
         &mut self,
         context: &mut Context<S>,
         from: &NodeId,
         id: RequestId,
         reply: Reply,
     ) {
-        self.with(context, id, |coordinator| coordinator.on_forward_answer(from, reply));
+        self.with(context, id, |coordinator| coordinator.on_forward_response(from, reply));
     }
 
     /// Resumes the writes that were waiting for another member's clock report.

@@ -9,7 +9,7 @@ use super::retry::Retry;
 use crate::causality::{ClientContext, Content, Dot, FreshDot, SiblingSet, VersionVector};
 use crate::change::Changed;
 use crate::config::Replication;
-use crate::error::{RequestError, StandIn};
+use crate::error::{FallbackNode, RequestError};
 use crate::event::{EventId, OperationKind};
 use crate::id::{NodeId, RequestId, Token};
 use crate::planted::{Planted, planted};
@@ -61,7 +61,7 @@ pub(super) struct Coordination {
     pub(super) may_be_stored: bool,
     pub(super) confirmation: Confirmation,
     /// The fallbacks that responded to the read before a write.
-    pub(super) read_fallbacks: Vec<StandIn>,
+    pub(super) read_fallbacks: Vec<FallbackNode>,
     /// The changes that share the rounds of this one.
     pub(super) combined: Vec<CombinedChange>,
     /// The result of this change and of each combined one, once they are applied.
@@ -221,8 +221,8 @@ impl Coordination {
             _ if self.context.is_some() => needs,
             Operation::Write { value: Content::Value(_), .. } => Requirements { primaries: 1, ..needs },
             Operation::Change { change, .. } if !change.replace => {
-                let asked = self.request.quorum.map_or(votes, |_| self.needs(replication).votes);
-                Requirements { votes: votes.min(asked), primaries: 1, ..needs }
+                let required = self.request.quorum.map_or(votes, |_| self.needs(replication).votes);
+                Requirements { votes: votes.min(required), primaries: 1, ..needs }
             }
             _ => Requirements { primaries: votes, sloppy: false, ..needs },
         }

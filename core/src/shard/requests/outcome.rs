@@ -18,13 +18,13 @@ use crate::event::{EventKind, OperationKind};
 use crate::hash::Position;
 use crate::id::NodeId;
 use crate::message::ShardMessage;
-use crate::node::Picture;
+use crate::node::RoutingSnapshot;
 use crate::planted::planted;
 use crate::request::Success;
 use crate::storage::{Storage, StorageError};
 
 /// The time after the reply during which late responses are still used for read repair.
-pub(in crate::shard) const LATE_ANSWERS: Duration = Duration::from_millis(500);
+pub(in crate::shard) const LATE_RESPONSES: Duration = Duration::from_millis(500);
 
 impl<S: Storage> Coordinator<'_, S> {
     pub(super) fn note_quorum(&mut self) {
@@ -37,7 +37,7 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Replies to a request whose quorum is met. Afterwards it only waits for late responses.
     pub(super) fn succeed(&mut self) {
-        let until = self.context.effects.now + LATE_ANSWERS;
+        let until = self.context.effects.now + LATE_RESPONSES;
         let written = match &self.operation.stage {
             Stage::Writing { write, .. } => Some(write.set.clone()),
             _ => None,
@@ -51,7 +51,7 @@ impl<S: Storage> Coordinator<'_, S> {
             written = written.or_else(|| round.set_of(round.voters().first()?).cloned())
         );
         let set = written.unwrap_or_else(|| round.merged());
-        self.shared.answered.insert(self.operation.id);
+        self.shared.replied.insert(self.operation.id);
         self.operation.deadline = until;
         if !lingered {
             self.note_quorum();
@@ -82,25 +82,25 @@ impl<S: Storage> Coordinator<'_, S> {
     }
 
     pub(super) fn success(&mut self, set: SiblingSet, context: String) -> Success {
-        let (picture, at, view) = (self.picture, self.at(), self.view);
-        let mut answers = self.operation.round().map(|round| round.answers(view)).unwrap_or_default();
+        let (routing, at, view) = (self.routing, self.at(), self.view);
+        let mut responders = self.operation.round().map(|round| round.responders(view)).unwrap_or_default();
         for pair in mem::take(&mut self.operation.read_fallbacks) {
-            if answers.stand_ins.iter().all(|other| other.fallback != pair.fallback) {
-                answers.stand_ins.push(pair);
+            if responders.stand_ins.iter().all(|other| other.fallback != pair.fallback) {
+                responders.stand_ins.push(pair);
             }
         }
         let request = &self.operation.request;
         let mut issuers = BTreeMap::new();
         let mut changed = self.operation.applied.iter().flatten().map(|applied| &applied.set);
-        for span in changed.next_back().unwrap_or(&set).context().iter() {
-            issuers.extend(picture.issuers.get(&span.actor).map(|node| (span.actor, node.clone())));
+        for range in changed.next_back().unwrap_or(&set).context().iter() {
+            issuers.extend(routing.issuers.get(&range.actor).map(|node| (range.actor, node.clone())));
         }
         Success {
             context,
-            coordinator: picture.me.clone(),
-            replicas: shown_owners(picture, at, request.kind()).to_vec(),
-            answers,
-            layout_version: picture.rings.id.version,
+            coordinator: routing.me.clone(),
+            replicas: shown_owners(routing, at, request.kind()).to_vec(),
+            answers: responders,
+            layout_version: routing.rings.id.version,
             issuers,
             set,
             changed: None,
@@ -109,30 +109,30 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Fails a request that can no longer meet its quorum or has timed out.
     pub(super) fn miss(&mut self) {
-        let (picture, at, view) = (self.picture, self.at(), self.view);
+        let (routing, at, view) = (self.routing, self.at(), self.view);
         let (operation, key) = (self.operation.request.kind(), self.operation.request.key.clone());
         let Some(round) = self.operation.round() else { return };
-        let (needed, answers) = (round.needed(view), round.answers(view));
+        let (needed, responders) = (round.needed(view), round.responders(view));
         // The read before a write needs one owner. Mention that in the error only if no owner responded.
         let is_implied = round.needs.kind == RoundKind::ReadToWrite
             && round.needs.primaries == 1
-            && answers.successful.len() > answers.stand_ins.len();
+            && responders.successful.len() > responders.stand_ins.len();
         let primaries = if is_implied { 0 } else { round.needs.primaries };
-        let by = answers.successful.clone();
+        let by = responders.successful.clone();
         self.context.effects.detail_as_cause(|| EventKind::QuorumMissed { operation, key, by, needed });
         let write = operation != OperationKind::Get;
         if write && self.operation.disk_full {
             return self.end(Err(RequestError::Storage(StorageError::Full)));
         }
-        let replicas = shown_owners(picture, at, operation).to_vec();
-        self.end(Err(RequestError::QuorumNotMet { write, needed, primaries, answers, replicas }));
+        let replicas = shown_owners(routing, at, operation).to_vec();
+        self.end(Err(RequestError::QuorumNotMet { write, needed, primaries, answers: responders, replicas }));
     }
 
     /// Performs read repair once all responses have arrived or the wait is over: sends the merged set to each stale
     /// owner. Fallbacks deliver their hints independently.
     pub(super) fn finish_late(&mut self) {
         let Stage::Reading(round) = self.close() else { return };
-        let (trace, layout, at) = (self.operation.request.trace, self.picture.rings.id, self.at());
+        let (trace, layout, at) = (self.operation.request.trace, self.routing.rings.id, self.at());
         let key = &self.operation.request.key;
         self.context.effects.cause = self.operation.cause;
         if round.is_unanimous() {
@@ -141,9 +141,9 @@ impl<S: Storage> Coordinator<'_, S> {
         let merged = round.merged();
         let now = self.context.reading_time(at.slice(), [&merged]);
         let without_expired = |set: &SiblingSet| {
-            let has_expired = |version: &Version| version.value.deadline().is_some_and(|deadline| deadline <= now);
+            let has_expired = |version: &Version| version.value.expires_at().is_some_and(|deadline| deadline <= now);
             let mut left = set.live().any(|(_, version)| has_expired(version)).then(|| set.clone());
-            left.iter_mut().for_each(|left| _ = left.end(now));
+            left.iter_mut().for_each(|left| _ = left.expire(now));
             left
         };
         let left = without_expired(&merged);
@@ -155,11 +155,11 @@ impl<S: Storage> Coordinator<'_, S> {
                 None => set.live().ne(merged.live()),
             };
             let is_behind = lacks || !self.context.is_known_by(at, &merged, &set);
-            if !is_behind || !self.picture.rings.owns(&replica, at) {
+            if !is_behind || !self.routing.rings.owns(&replica, at) {
                 continue;
             }
             self.context.effects.event(|| EventKind::Repaired { key: key.clone(), replica: replica.clone() });
-            if replica == self.picture.me {
+            if replica == self.routing.me {
                 self.context.serve_repair(&replica, layout, key, &merged);
             } else {
                 let repair = ShardMessage::Repair { layout, key: key.clone(), set: merged.clone() };
@@ -170,8 +170,8 @@ impl<S: Storage> Coordinator<'_, S> {
 }
 
 /// Returns the owners listed in a reply: those that serve reads, or for a write those of the newest layout.
-fn shown_owners(picture: &Picture, at: Position, kind: OperationKind) -> &[NodeId] {
-    let rings = &picture.rings;
+fn shown_owners(routing: &RoutingSnapshot, at: Position, kind: OperationKind) -> &[NodeId] {
+    let rings = &routing.rings;
     let ring = if kind == OperationKind::Get { &rings.reading(at.slice()).ring } else { rings.ring() };
     ring.preference_list(at).primaries()
 }

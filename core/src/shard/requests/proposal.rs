@@ -22,11 +22,11 @@ use super::coordinator::Coordinator;
 use super::mint::{MintError, Minted};
 use super::operation::{Proposal, Stage, Write};
 use crate::causality::SiblingSet;
+use crate::cluster_version::ClusterVersion;
 use crate::event::EventKind;
 use crate::id::NodeId;
-use crate::level::Level;
 use crate::limits;
-use crate::message::{Answer, Refusal};
+use crate::message::{Rejection, ReplicaResponse};
 use crate::request::Operation;
 use crate::shard::store::rows;
 use crate::storage::Storage;
@@ -46,16 +46,16 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Returns true if this node and any other owner form a read quorum and a majority, and all owners are up.
     fn may_propose(&self) -> bool {
-        let (picture, slice) = (self.picture, self.at().slice());
-        let owners = picture.rings.ring().preference_list(self.at()).primaries();
+        let (routing, slice) = (self.routing, self.at().slice());
+        let owners = routing.rings.ring().preference_list(self.at()).primaries();
         // The deduplication of retries relies on a write never changing what it replaces.
         matches!(self.operation.request.operation, Operation::Write { request_key: None, context: None, .. })
             && self.context.start.config.optimistic_writes
-            && picture.rings.layout().level() >= Level::PROPOSALS
-            && picture.config.replication.r.get() == 2
+            && routing.rings.layout().cluster_version() >= ClusterVersion::PROPOSALS
+            && routing.config.replication.r.get() == 2
             && (2..=3).contains(&owners.len())
-            && owners.iter().all(|owner| !picture.down.contains(owner))
-            && self.context.is_synced_under(slice, picture.rings.reads_under(slice))
+            && owners.iter().all(|owner| !routing.down.contains(owner))
+            && self.context.is_synced_under(slice, routing.rings.reads_under(slice))
             && self.context.takes_proposals(slice)
             && !self.operation.has_unchecked_expiry
             && !self.writes_scoped_tombstone()
@@ -69,30 +69,30 @@ impl<S: Storage> Coordinator<'_, S> {
     /// Returns true if the response to the client may wait for this node's fsync, which should then not have to wait
     /// for that of an acceptor.
     pub(super) fn awaits_own_vote(&self) -> bool {
-        let owners = self.picture.rings.ring().preference_list(self.at()).primaries().len();
-        let needs = self.operation.needs(self.picture.config.replication);
+        let owners = self.routing.rings.ring().preference_list(self.at()).primaries().len();
+        let needs = self.operation.needs(self.routing.config.replication);
         !self.is_busy || usize::from(needs.votes.max(needs.primaries)) >= owners
     }
 
     /// Handles a response to an undecided proposal.
-    pub(super) fn on_proposal_answer(&mut self, from: &NodeId, result: Result<Answer, Refusal>) {
+    pub(super) fn on_proposal_response(&mut self, from: &NodeId, result: Result<ReplicaResponse, Rejection>) {
         let (now, view) = (self.context.effects.now, self.view);
         let Some(round) = self.operation.round().filter(|round| round.includes(from)) else { return };
         let (took, peers) = (round.waited_for(from, now), round.waiting(view).count().saturating_sub(1));
         match result {
-            Ok(answer @ (Answer::Accepted | Answer::Written)) => {
-                if answer == Answer::Accepted {
+            Ok(response @ (ReplicaResponse::Accepted | ReplicaResponse::Written)) => {
+                if response == ReplicaResponse::Accepted {
                     took.into_iter().for_each(|took| self.shared.replica_latency.note(took));
                 }
                 let Some(proposal) = self.decide() else { return };
                 self.note_minted(proposal.fresh.dot(), proposal.replaces, None);
                 let mut missing = proposal.rejected_by;
-                missing.push(self.picture.me.clone());
+                missing.push(self.routing.me.clone());
                 self.send_requests(missing);
-                self.on_answer(from, Ok(answer));
+                self.on_response(from, Ok(response));
             }
-            Ok(Answer::Holds { set, synced: true }) => self.begin_writing(Some(set)),
-            Ok(Answer::Holds { synced: false, .. }) | Err(_) => {
+            Ok(ReplicaResponse::Holds { set, synced: true }) => self.begin_writing(Some(set)),
+            Ok(ReplicaResponse::Holds { synced: false, .. }) | Err(_) => {
                 let Some(proposal) = &mut self.operation.proposal else { return };
                 if !proposal.rejected_by.contains(from) {
                     proposal.rejected_by.push(from.clone());
@@ -117,7 +117,7 @@ impl<S: Storage> Coordinator<'_, S> {
         self.context.note_proposed(key, dot, set.context().clone());
         self.context.effects.event(|| EventKind::Proposed { key: key.clone(), dot, replaces: replaces.clone() });
         let write = Box::new(Write { seen: set.context().clone(), set, fresh: dot, again: false });
-        let under = self.picture.rings.reads_under(self.at().slice());
+        let under = self.routing.rings.reads_under(self.at().slice());
         Some(Proposal { fresh, write, replaces, under, at: self.context.effects.now, rejected_by: Vec::new() })
     }
 
@@ -126,12 +126,12 @@ impl<S: Storage> Coordinator<'_, S> {
         let proposal = self.operation.proposal.as_ref()?;
         let (slice, dot) = (self.at().slice(), proposal.fresh.dot());
         // Below the floor, a context covers dots that no owner has ever held.
-        if dot.counter <= self.context.floor(slice).get(dot.actor) && !read.contains(dot) {
+        if dot.counter <= self.context.watermark(slice).get(dot.actor) && !read.contains(dot) {
             return Some(Err(self.unknown_outcome().into()));
         }
         let is_accepted = read.context().covers(dot);
         // The majorities of different layouts need not intersect.
-        let may_widen = proposal.under == self.picture.rings.reads_under(slice)
+        let may_widen = proposal.under == self.routing.rings.reads_under(slice)
             && self.context.effects.now <= proposal.at + limits::PROPOSAL_AGE_MAX;
         if !is_accepted && may_widen {
             return None;

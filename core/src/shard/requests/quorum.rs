@@ -10,12 +10,12 @@ use core::{iter, mem};
 
 use super::retry::Retry;
 use crate::causality::SiblingSet;
-use crate::error::{Answers, StandIn};
+use crate::error::{FallbackNode, Responders};
 use crate::hash::Position;
 use crate::id::{NodeId, RequestId};
 use crate::layout::Rings;
 use crate::limits;
-use crate::node::Picture;
+use crate::node::RoutingSnapshot;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Time, WallTime};
 
@@ -55,7 +55,7 @@ pub(super) struct Round {
     /// The number of owners in `members`.
     owners: usize,
     /// The number of votes and rejections so far.
-    answers: u32,
+    response_count: u32,
     /// The wall-clock time against which responses are checked for expiry.
     pub(super) reading_time: WallTime,
     /// True if a response lacked a value that has not expired yet.
@@ -79,7 +79,7 @@ struct Member {
     /// True if a read under load contacts this owner only once the others cannot meet the quorum.
     is_reserve: bool,
     /// The time of the first request to it.
-    asked_at: Option<Time>,
+    requested_at: Option<Time>,
     state: State,
     /// True if it has reported a corrupt replica.
     is_corrupt: bool,
@@ -99,7 +99,7 @@ enum State {
 impl Member {
     fn new(node: &NodeId, target: Option<usize>) -> Self {
         let node = node.clone();
-        Self { node, target, is_reserve: false, asked_at: None, state: State::Open, is_corrupt: false, set: None }
+        Self { node, target, is_reserve: false, requested_at: None, state: State::Open, is_corrupt: false, set: None }
     }
 
     const fn has_voted(&self) -> bool {
@@ -137,10 +137,10 @@ pub(super) struct View<'a> {
 }
 
 impl<'a> View<'a> {
-    pub(super) fn new(picture: &'a Picture, at: Position) -> Self {
-        let rings = &*picture.rings;
+    pub(super) fn new(routing: &'a RoutingSnapshot, at: Position) -> Self {
+        let rings = &*routing.rings;
         let owners = rings.reading(at.slice()).ring.preference_list(at).primaries();
-        Self { rings, at, owners, down: &picture.down, me: &picture.me }
+        Self { rings, at, owners, down: &routing.down, me: &routing.me }
     }
 
     fn is_down(&self, node: &NodeId) -> bool {
@@ -168,7 +168,7 @@ impl Round {
             needs,
             owners: members.len(),
             members,
-            answers: 0,
+            response_count: 0,
             reading_time: WallTime::default(),
             lacks_value: false,
             hedge_delay,
@@ -187,7 +187,7 @@ impl Round {
     }
 
     /// Yields the fallbacks that were contacted for an owner.
-    fn stand_ins(&self, owner: &NodeId) -> impl Iterator<Item = &Member> {
+    fn fallbacks_for(&self, owner: &NodeId) -> impl Iterator<Item = &Member> {
         self.fallbacks().iter().filter(move |fallback| self.target(fallback) == Some(owner))
     }
 
@@ -228,9 +228,9 @@ impl Round {
     /// Releases the reserve if the contacted owners cannot meet the quorum or are late.
     pub(super) fn call_reserve(&mut self, view: View<'_>, now: Time) -> Vec<NodeId> {
         let is_viable = |owner: &&Member| {
-            let has_answered = owner.has_voted() && !self.has_dropped(owner);
-            let is_unanswered = || owner.set.is_none() && owner.is_awaited(view);
-            !owner.is_reserve && (has_answered || is_unanswered() && !self.is_late(owner, now))
+            let has_responded = owner.has_voted() && !self.has_dropped(owner);
+            let is_pending = || owner.set.is_none() && owner.is_awaited(view);
+            !owner.is_reserve && (has_responded || is_pending() && !self.is_late(owner, now))
         };
         if self.replied || !self.has_reserve() || self.owners().iter().filter(is_viable).count() >= self.owners_needed()
         {
@@ -243,7 +243,7 @@ impl Round {
     }
 
     fn is_late(&self, member: &Member, now: Time) -> bool {
-        member.asked_at.is_some_and(|at| now.since(at) >= self.hedge_delay)
+        member.requested_at.is_some_and(|at| now.since(at) >= self.hedge_delay)
     }
 
     /// Returns the number of owners that must respond for a read to meet its quorum without fallbacks.
@@ -279,23 +279,23 @@ impl Round {
     }
 
     /// Records the time of the first request to a node.
-    pub(super) fn note_asked(&mut self, node: &NodeId, now: Time) {
+    pub(super) fn record_request_time(&mut self, node: &NodeId, now: Time) {
         if let Some(member) = self.member_mut(node) {
-            member.asked_at.get_or_insert(now);
+            member.requested_at.get_or_insert(now);
         }
     }
 
     /// Returns the time since the first request to a node.
     pub(super) fn waited_for(&self, node: &NodeId, now: Time) -> Option<Duration> {
-        self.member(node)?.asked_at.map(|at| now.since(at))
+        self.member(node)?.requested_at.map(|at| now.since(at))
     }
 
     /// Counts a vote. Returns true if it is the node's first.
     pub(super) fn count(&mut self, from: &NodeId) -> bool {
-        let vote = State::Voted(self.answers);
+        let vote = State::Voted(self.response_count);
         let Some(member) = self.member_mut(from).filter(|member| !member.has_voted()) else { return false };
         member.state = vote;
-        self.answers += 1;
+        self.response_count += 1;
         true
     }
 
@@ -325,9 +325,9 @@ impl Round {
 
     /// Returns true if all responses are votes for the same set.
     pub(super) fn is_unanimous(&self) -> bool {
-        let mut answered = self.members.iter().filter(|member| member.set.is_some());
-        let Some(first) = answered.next() else { return true };
-        first.has_voted() && answered.all(|member| member.has_voted() && member.set == first.set)
+        let mut responded = self.members.iter().filter(|member| member.set.is_some());
+        let Some(first) = responded.next() else { return true };
+        first.has_voted() && responded.all(|member| member.has_voted() && member.set == first.set)
     }
 
     /// Records that a node's replica is corrupt.
@@ -351,10 +351,10 @@ impl Round {
 
     /// Records that a node has rejected the request.
     pub(super) fn refuse(&mut self, node: &NodeId) {
-        let refusal = State::Refused(self.answers);
+        let rejection = State::Refused(self.response_count);
         if let Some(member) = self.member_mut(node).filter(|member| member.state == State::Open) {
-            member.state = refusal;
-            self.answers += 1;
+            member.state = rejection;
+            self.response_count += 1;
         }
     }
 
@@ -371,7 +371,7 @@ impl Round {
 
     /// Returns true if the owner has a vote, its own or a fallback's.
     fn is_covered(&self, owner: &NodeId) -> bool {
-        self.has_voted(owner) || self.needs.sloppy && self.stand_ins(owner).any(Member::has_voted)
+        self.has_voted(owner) || self.needs.sloppy && self.fallbacks_for(owner).any(Member::has_voted)
     }
 
     /// Returns the number of votes among the owners that serve reads, for display.
@@ -399,26 +399,26 @@ impl Round {
     }
 
     fn quorum_state_among(&self, primaries: &[NodeId], view: View<'_>) -> QuorumState {
-        let (mut answered, mut may_answer, mut covered, mut may_be_covered) = (0, 0, 0, 0);
+        let (mut responded, mut may_respond, mut covered, mut may_be_covered) = (0, 0, 0, 0);
         for owner in primaries {
             let member = self.member(owner);
             let has_voted = member.is_some_and(Member::has_voted);
             let may_vote = has_voted || member.map_or_else(|| !view.is_down(owner), |member| member.is_awaited(view));
-            let stand_ins = || self.stand_ins(owner).filter(|_| self.needs.sloppy);
-            let is_covered = has_voted || stand_ins().any(Member::has_voted);
-            answered += usize::from(has_voted);
-            may_answer += usize::from(may_vote);
+            let fallbacks = || self.fallbacks_for(owner).filter(|_| self.needs.sloppy);
+            let is_covered = has_voted || fallbacks().any(Member::has_voted);
+            responded += usize::from(has_voted);
+            may_respond += usize::from(may_vote);
             covered += usize::from(is_covered);
-            may_be_covered += usize::from(is_covered || may_vote || stand_ins().any(|member| member.is_awaited(view)));
+            may_be_covered += usize::from(is_covered || may_vote || fallbacks().any(|member| member.is_awaited(view)));
         }
         for (_, substitute) in self.substitutes(primaries, view) {
             covered += usize::from(substitute.has_voted());
             may_be_covered += usize::from(substitute.has_voted() || substitute.is_awaited(view));
         }
         let (votes, owners) = (at_most(self.needs.votes, primaries), at_most(self.needs.primaries, primaries));
-        if covered >= votes && answered >= owners {
+        if covered >= votes && responded >= owners {
             QuorumState::Met
-        } else if may_be_covered < votes || may_answer < owners {
+        } else if may_be_covered < votes || may_respond < owners {
             QuorumState::Missed
         } else {
             QuorumState::Open
@@ -438,8 +438,9 @@ impl Round {
         let others =
             others.clone().filter(|other| other.has_voted()).chain(others.filter(move |other| other.is_awaited(view)));
         let serves = move |fallback: &Member| fallback.has_voted() || fallback.is_awaited(view);
-        let is_vacant =
-            move |owner: &&NodeId| view.is_down(owner) && !self.has_voted(owner) && !self.stand_ins(owner).any(serves);
+        let is_vacant = move |owner: &&NodeId| {
+            view.is_down(owner) && !self.has_voted(owner) && !self.fallbacks_for(owner).any(serves)
+        };
         others.zip(primaries.iter().filter(is_vacant)).map(|(other, owner)| (owner, other))
     }
 
@@ -463,9 +464,9 @@ impl Round {
     fn is_dropped_everywhere(&self, view: View<'_>) -> bool {
         let members = view.owners.iter().filter_map(|owner| self.member(owner));
         let dropped = members.filter(|owner| self.has_dropped(owner)).count();
-        let have_all_answered = view.owners.iter().all(|owner| self.has_voted(owner));
+        let have_all_responded = view.owners.iter().all(|owner| self.has_voted(owner));
         let is_complete = !self.has_reserve() && self.is_complete(view);
-        is_complete && (have_all_answered || 2 * dropped > view.owners.len())
+        is_complete && (have_all_responded || 2 * dropped > view.owners.len())
     }
 
     fn has_dropped(&self, member: &Member) -> bool {
@@ -494,21 +495,21 @@ impl Round {
         }
         let is_vacant = |owner: &&Member| {
             !serves(owner)
-                && !self.stand_ins(&owner.node).any(serves)
-                && self.stand_ins(&owner.node).count() < limits::STAND_INS_PER_OWNER_MAX
+                && !self.fallbacks_for(&owner.node).any(serves)
+                && self.fallbacks_for(&owner.node).count() < limits::FALLBACKS_PER_OWNER_MAX
         };
         self.owners().iter().filter(is_vacant).map(|owner| owner.node.clone()).collect()
     }
 
     /// Enlists the next fallbacks in the preference list that are up, have not been contacted, and do not own the key
     /// under any active layout.
-    pub(super) fn enlist(&mut self, vacancies: Vec<NodeId>, view: View<'_>) -> Vec<StandIn> {
+    pub(super) fn enlist(&mut self, vacancies: Vec<NodeId>, view: View<'_>) -> Vec<FallbackNode> {
         let list = view.rings.ring().preference_list(view.at);
         let is_free = |node: &&NodeId| !view.is_down(node) && !self.includes(node) && !view.rings.owns(node, view.at);
         let free = list.fallbacks().filter(is_free);
-        let pair = |(target, fallback): (NodeId, &NodeId)| StandIn { fallback: fallback.clone(), target };
-        let enlisted: Vec<StandIn> = vacancies.into_iter().zip(free).map(pair).collect();
-        for StandIn { fallback, target } in &enlisted {
+        let pair = |(target, fallback): (NodeId, &NodeId)| FallbackNode { fallback: fallback.clone(), target };
+        let enlisted: Vec<FallbackNode> = vacancies.into_iter().zip(free).map(pair).collect();
+        for FallbackNode { fallback, target } in &enlisted {
             let index = self.owners().iter().position(|owner| owner.node == *target).expect("a vacancy is an owner");
             self.members.push(Member::new(fallback, Some(index)));
         }
@@ -527,30 +528,33 @@ impl Round {
         if self.replied || self.linger_until.is_some() || !has_others() {
             return None;
         }
-        let asked = self.members.iter().filter(|member| member.is_awaited(view)).filter_map(|member| member.asked_at);
-        asked.map(|at| at + self.hedge_delay).filter(|late_at| *late_at > now).min()
+        let contacted =
+            self.members.iter().filter(|member| member.is_awaited(view)).filter_map(|member| member.requested_at);
+        contacted.map(|at| at + self.hedge_delay).filter(|late_at| *late_at > now).min()
     }
 
     /// Returns the fallbacks that have voted, each with its target owner.
-    pub(super) fn voting_fallbacks(&self) -> Vec<StandIn> {
-        let pair =
-            |member: &Member| Some(StandIn { fallback: member.node.clone(), target: self.target(member)?.clone() });
+    pub(super) fn voting_fallbacks(&self) -> Vec<FallbackNode> {
+        let pair = |member: &Member| {
+            Some(FallbackNode { fallback: member.node.clone(), target: self.target(member)?.clone() })
+        };
         self.fallbacks().iter().filter(|member| member.has_voted()).filter_map(pair).collect()
     }
 
     /// Returns the nodes that succeeded, those that failed, and the fallbacks used.
-    pub(super) fn answers(&self, view: View<'_>) -> Answers {
+    pub(super) fn responders(&self, view: View<'_>) -> Responders {
         let mut failed = self.in_order_of_arrival(|member| matches!(member.state, State::Refused(_)));
         let down = self.owners().iter().filter(|owner| owner.state == State::Open && view.is_down(&owner.node));
         failed.extend(down.map(|owner| owner.node.clone()));
-        let mut stand_ins = self.voting_fallbacks();
+        let mut fallbacks = self.voting_fallbacks();
         for owners in view.writing().filter(|_| self.is_write()) {
             let covered = owners.iter().filter(|owner| self.is_covered(owner)).count();
             let needed = self.substitutes(owners, view).take(at_most(self.needs.votes, owners).saturating_sub(covered));
             let voted = needed.filter(|(_, substitute)| substitute.has_voted());
-            stand_ins.extend(voted.map(|(owner, by)| StandIn { fallback: by.node.clone(), target: owner.clone() }));
+            fallbacks
+                .extend(voted.map(|(owner, by)| FallbackNode { fallback: by.node.clone(), target: owner.clone() }));
         }
-        Answers { successful: self.voters(), failed, stand_ins }
+        Responders { successful: self.voters(), failed, stand_ins: fallbacks }
     }
 
     /// Yields all read responses, whether or not they are votes.

@@ -13,11 +13,11 @@ use super::operation::{Coordination, Stage, Write};
 use super::quorum::{QuorumState, Requirements, Round, RoundKind};
 use super::retry::Retry;
 use crate::causality::SiblingSet;
-use crate::error::{RequestError, StandIn};
+use crate::error::{FallbackNode, RequestError};
 use crate::event::{EventKind, OperationKind};
 use crate::id::NodeId;
 use crate::layout::LayoutId;
-use crate::message::{Answer, Refusal, ShardMessage};
+use crate::message::{Rejection, ReplicaResponse, ShardMessage};
 use crate::node::FromShard;
 use crate::planted::planted;
 use crate::request::Operation;
@@ -40,7 +40,7 @@ const RETRY_SOON: Duration = Duration::from_millis(20);
 
 impl<S: Storage> Coordinator<'_, S> {
     pub(super) fn begin_reading(&mut self) {
-        let replication = self.picture.config.replication;
+        let replication = self.routing.config.replication;
         let needs = match self.operation.request.operation {
             Operation::Get => self.operation.needs(replication),
             Operation::Write { .. } | Operation::Change { .. } => {
@@ -87,7 +87,7 @@ impl<S: Storage> Coordinator<'_, S> {
 
     pub(super) fn replicate(&mut self, write: Box<Write>) {
         self.operation.may_be_stored = true;
-        let needs = self.operation.needs(self.picture.config.replication);
+        let needs = self.operation.needs(self.routing.config.replication);
         planted!(
             self.context.bugs(),
             AcknowledgeEarly,
@@ -116,7 +116,7 @@ impl<S: Storage> Coordinator<'_, S> {
         }
         self.enter(stage(Box::new(round)));
         self.shared.rounds.insert(name, self.operation.id);
-        self.ask();
+        self.send_round();
     }
 
     /// Moves the request to its next stage. Late responses to the previous round are ignored from then on.
@@ -129,7 +129,7 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Sends the request to every member that has not responded. The round is evaluated in a later task, after this
     /// node's own response.
-    fn ask(&mut self) {
+    fn send_round(&mut self) {
         let view = self.view;
         let Some(round) = self.operation.round() else { return };
         let (name, waiting) = (round.name, round.waiting(view).cloned().collect());
@@ -142,11 +142,11 @@ impl<S: Storage> Coordinator<'_, S> {
         let now = self.context.effects.now;
         self.context.effects.cause = self.operation.cause;
         let (slice, trace) = (self.at().slice(), self.operation.request.trace);
-        let rings = &self.picture.rings;
+        let rings = &self.routing.rings;
         let (layout, under) = (rings.id, rings.reads_under(slice));
         let (mut own, is_proposing) = (None, self.is_proposing());
         let early = is_proposing && self.awaits_own_vote();
-        for node in nodes.into_iter().filter(|node| !is_proposing || *node != self.picture.me) {
+        for node in nodes.into_iter().filter(|node| !is_proposing || *node != self.routing.me) {
             let Some(message) = self.operation.message_for(&node, (layout, under), now) else { continue };
             let message = match message {
                 ShardMessage::Write { request, layout, key, set, fresh } if is_proposing => {
@@ -154,14 +154,14 @@ impl<S: Storage> Coordinator<'_, S> {
                 }
                 message => message,
             };
-            if node == self.picture.me {
+            if node == self.routing.me {
                 own = Some(message);
             } else {
                 self.context.send_for(trace, node, slice, message);
             }
         }
         self.reschedule();
-        let from = &self.picture.me;
+        let from = &self.routing.me;
         let key = &self.operation.request.key;
         match own {
             Some(message @ ShardMessage::Read { .. })
@@ -182,17 +182,17 @@ impl<S: Storage> Coordinator<'_, S> {
     }
 
     /// Handles a response to the current round from a replica or fallback, possibly this node.
-    pub(super) fn on_answer(&mut self, from: &NodeId, result: Result<Answer, Refusal>) {
+    pub(super) fn on_response(&mut self, from: &NodeId, result: Result<ReplicaResponse, Rejection>) {
         if self.is_proposing() {
-            return self.on_proposal_answer(from, result);
+            return self.on_proposal_response(from, result);
         }
         let now = self.context.effects.now;
         let result = self.without_dead(from, result);
         let Some(round) = self.operation.round() else { return };
         round.reading_time = self.context.wall_now();
         match result {
-            Ok(Answer::Holds { set, synced }) if !round.is_write() => {
-                let took = round.waited_for(from, now).filter(|_| *from != self.picture.me);
+            Ok(ReplicaResponse::Holds { set, synced }) if !round.is_write() => {
+                let took = round.waited_for(from, now).filter(|_| *from != self.routing.me);
                 let value_bytes = if round.set_of(from).is_some() { 0 } else { set.value_bytes() };
                 let is_vote = round.take(from, set, synced);
                 let held = if round.set_of(from).is_some() { value_bytes } else { 0 };
@@ -202,48 +202,52 @@ impl<S: Storage> Coordinator<'_, S> {
                     self.note_vote(from);
                 }
             }
-            Ok(Answer::Written) if round.is_write() => {
+            Ok(ReplicaResponse::Written) if round.is_write() => {
                 if !round.count(from) {
                     return;
                 }
                 self.note_vote(from);
             }
             // It did not store the proposal, which another owner has accepted.
-            Ok(Answer::Holds { .. }) => return self.send_requests(vec![from.clone()]),
-            Ok(_) | Err(Refusal::NotSynced) => return,
-            Err(Refusal::Storage(error)) => {
+            Ok(ReplicaResponse::Holds { .. }) => return self.send_requests(vec![from.clone()]),
+            Ok(_) | Err(Rejection::NotSynced) => return,
+            Err(Rejection::Storage(error)) => {
                 round.refuse(from);
                 if let StorageError::Corrupt(_) = error {
                     round.note_corrupt(from);
                 }
                 self.operation.disk_full |= error == StorageError::Full;
             }
-            Err(Refusal::HintsFull) => round.refuse(from),
-            Err(Refusal::Sealed) => return self.on_sealed_dot(),
-            Err(Refusal::Layout) => {
+            Err(Rejection::HintsFull) => round.refuse(from),
+            Err(Rejection::Sealed) => return self.on_sealed_dot(),
+            Err(Rejection::Layout) => {
                 // The two control planes are about to exchange their layouts.
                 round.retry.hurry(now + RETRY_SOON);
                 return self.reschedule();
             }
-            Err(Refusal::CoveredDot(held)) => return self.on_covered_dot(from, &held),
+            Err(Rejection::CoveredDot(held)) => return self.on_covered_dot(from, &held),
         }
         self.advance();
     }
 
     /// Strips superseded versions from a fallback's response. A restored fallback may return hints that were delivered
     /// long ago. Unlike this node, it does not own the key and cannot detect which versions are superseded.
-    fn without_dead(&self, from: &NodeId, result: Result<Answer, Refusal>) -> Result<Answer, Refusal> {
-        let Ok(Answer::Holds { set, synced }) = result else { return result };
+    fn without_dead(
+        &self,
+        from: &NodeId,
+        result: Result<ReplicaResponse, Rejection>,
+    ) -> Result<ReplicaResponse, Rejection> {
+        let Ok(ReplicaResponse::Holds { set, synced }) = result else { return result };
         let at = self.at();
-        if self.picture.rings.owns(from, at) {
-            return Ok(Answer::Holds { set, synced });
+        if self.routing.rings.owns(from, at) {
+            return Ok(ReplicaResponse::Holds { set, synced });
         }
         if !self.context.is_key_loaded(&self.operation.request.key) {
             // The response is ignored, and the request retried.
-            return Err(Refusal::NotSynced);
+            return Err(Rejection::NotSynced);
         }
-        let held = self.context.peek(&self.operation.request.key).map_err(Refusal::Storage)?;
-        Ok(Answer::Holds { set: self.context.strip(at, &held, &set).into_owned(), synced })
+        let held = self.context.peek(&self.operation.request.key).map_err(Rejection::Storage)?;
+        Ok(ReplicaResponse::Holds { set: self.context.strip(at, &held, &set).into_owned(), synced })
     }
 
     fn note_vote(&mut self, from: &NodeId) {
@@ -357,7 +361,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let enlisted = round.enlist(vacancies, view);
         self.context.effects.cause = cause;
         let key = &self.operation.request.key;
-        for StandIn { fallback, target } in &enlisted {
+        for FallbackNode { fallback, target } in &enlisted {
             let (key, fallback, target) = (key.clone(), fallback.clone(), target.clone());
             let is_hedge = !is_write && late.contains(&target);
             self.context.effects.event(|| match is_hedge {
@@ -432,7 +436,7 @@ impl<S: Storage> Coordinator<'_, S> {
         if self.is_confirming() {
             return self.end_confirming(false);
         }
-        let replication = self.picture.config.replication;
+        let replication = self.routing.config.replication;
         match &mut self.operation.stage {
             Stage::Writing { .. } if self.operation.proposal.is_some() => self.begin_reading(),
             Stage::Reading(round) if !round.replied => self.begin_reading(),
@@ -456,7 +460,7 @@ impl<S: Storage> Coordinator<'_, S> {
         } else if let Some(round) = self.operation.round()
             && changed.iter().any(|node| round.includes(node))
         {
-            if self.is_proposing() { self.begin_reading() } else { self.ask() }
+            if self.is_proposing() { self.begin_reading() } else { self.send_round() }
         }
     }
 
@@ -467,8 +471,8 @@ impl<S: Storage> Coordinator<'_, S> {
         let Some(round) = self.operation.round() else { return };
         if round.retry.is_due(now, transfer_time) {
             let silent: Vec<NodeId> = round.waiting(view).cloned().collect();
-            silent.into_iter().for_each(|node| self.context.tell(FromShard::NoAnswer(node)));
-            return if self.is_confirming() { self.end_confirming(false) } else { self.ask() };
+            silent.into_iter().for_each(|node| self.context.notify_control_plane(FromShard::NoResponse(node)));
+            return if self.is_confirming() { self.end_confirming(false) } else { self.send_round() };
         }
         self.advance();
     }
@@ -480,11 +484,11 @@ impl Coordination {
         let key = self.request.key.clone();
         match &mut self.stage {
             Stage::Reading(round) => {
-                round.note_asked(node, now);
+                round.record_request_time(node, now);
                 Some(ShardMessage::Read { request: round.name, layout, under, key })
             }
             Stage::Writing { round, write } => {
-                round.note_asked(node, now);
+                round.record_request_time(node, now);
                 let (request, set, fresh) = (round.name, write.set.clone(), write.fresh);
                 Some(match round.target_of(node).cloned() {
                     Some(target) => ShardMessage::Hint { request, layout, target, key, set, fresh },

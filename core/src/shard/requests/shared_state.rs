@@ -9,11 +9,11 @@ use super::forwarded_writes::ForwardedWrites;
 use super::latency::Latency;
 use super::operation::{Coordination, Origin};
 use crate::causality::{ClientContext, HybridClock};
+use crate::cluster_version::ClusterVersion;
 use crate::error::RequestError;
 use crate::event::{EventKind, OperationKind};
 use crate::hash::Position;
 use crate::id::{Key, NodeId, RequestId};
-use crate::level::Level;
 use crate::limits;
 use crate::message::ShardMessage;
 use crate::planted::planted;
@@ -29,7 +29,7 @@ use crate::time::Time;
 #[derive(Clone, Debug, Default)]
 pub(super) struct SharedState {
     /// Requests that have been replied to and only wait for late responses.
-    pub(super) answered: BTreeSet<RequestId>,
+    pub(super) replied: BTreeSet<RequestId>,
     /// The value bytes held by all requests.
     pub(super) value_bytes: u64,
     pub(super) timers: BTreeSet<(Time, RequestId)>,
@@ -60,19 +60,19 @@ impl SharedState {
         request: &Request,
         has_capacity: bool,
     ) -> Result<Option<ClientContext>, RequestError> {
-        let Some(picture) = &context.picture else {
+        let Some(routing) = &context.routing else {
             let reason = String::from(
                 "it is not a member of a cluster yet, or is waiting for other members to confirm its store identity",
             );
             return Err(RequestError::NotReady { reason });
         };
-        request.validate(picture.config.replication.n.get(), context.start.config.value_bytes_max)?;
+        request.validate(routing.config.replication.n.get(), context.start.config.value_bytes_max)?;
         if !has_capacity {
             return Err(RequestError::Overloaded);
         }
         check_supported(context, origin, request)?;
         let Operation::Write { context: Some(context), .. } = &request.operation else { return Ok(None) };
-        let decoded = ClientContext::decode(&picture.secret, &request.key, context);
+        let decoded = ClientContext::decode(&routing.secret, &request.key, context);
         decoded.map(Some).map_err(|error| RequestError::InvalidContext(error.to_string()))
     }
 
@@ -134,7 +134,7 @@ impl SharedState {
                 context.effects.push(Output::Reply { token: *token, reply: Box::new(reply) });
             }
             Origin::Peer { node, request, .. } => {
-                self.forwarded.answered(node, *request, &reply, context.effects.now);
+                self.forwarded.complete(node, *request, &reply, context.effects.now);
                 context.send(node.clone(), Position::of(key).slice(), ShardMessage::reply_to(*request, reply));
             }
         }
@@ -146,14 +146,14 @@ fn check_supported<S: Storage>(context: &Context<S>, origin: &Origin, request: &
     let change = request.change();
     planted!(context.bugs(), ChangeBeforeUpgrade, change = None);
     let needed = match change {
-        Some(_) => Level::CRDTS,
-        _ if request.ttl().is_some() || request.deadline().is_some() => Level::DEADLINES,
+        Some(_) => ClusterVersion::CRDTS,
+        _ if request.ttl().is_some() || request.expires_at().is_some() => ClusterVersion::DEADLINES,
         _ => return Ok(()),
     };
-    let level = context.routing().rings.layout().level();
+    let cluster_version = context.routing().rings.layout().cluster_version();
     match origin {
-        _ if level >= needed => Ok(()),
-        Origin::Client(_) => Err(RequestError::UpgradeUnfinished { level, needed }),
+        _ if cluster_version >= needed => Ok(()),
+        Origin::Client(_) => Err(RequestError::UpgradeUnfinished { level: cluster_version, needed }),
         // The forwarding node has a newer layout, which this node is about to receive.
         Origin::Peer { .. } => Err(RequestError::NotReady {
             reason: String::from("it has not yet learned that the cluster upgrade is finished"),

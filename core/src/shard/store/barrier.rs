@@ -11,7 +11,7 @@ use super::marks::SyncMark;
 use crate::event::EventId;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId, RequestId};
-use crate::message::{Answer, Refusal, ShardMessage};
+use crate::message::{Rejection, ReplicaResponse, ShardMessage};
 use crate::storage::Seq;
 
 /// An action deferred until a batch is durable.
@@ -21,7 +21,7 @@ pub(in crate::shard) enum Deferred {
     /// Send this message.
     Send { to: NodeId, slice: Slice, message: ShardMessage },
     /// Count this node's own response.
-    Answer { request: RequestId, result: Result<Answer, Refusal> },
+    OwnResponse { request: RequestId, result: Result<ReplicaResponse, Rejection> },
     /// Issue dots up to this counter.
     Leased { slice: Slice, upto: u64 },
     /// Start serving this slice.

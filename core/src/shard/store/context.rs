@@ -19,8 +19,8 @@ use crate::effects::Effects;
 use crate::event::{EventId, EventKind};
 use crate::hash::{Slice, StableHasher};
 use crate::id::{Key, NodeId, RequestId, TraceId};
-use crate::message::{CollectionMessage, Envelope, Message, ShardMessage};
-use crate::node::{FromShard, NodeEvent, Picture, StartError};
+use crate::message::{Envelope, Message, ShardMessage, TombstoneGcMessage};
+use crate::node::{FromShard, NodeEvent, RoutingSnapshot, StartError};
 use crate::planted::{Planted, planted};
 use crate::prefetch::Prefetcher;
 use crate::shard::clocks::Clocks;
@@ -41,7 +41,7 @@ pub(in crate::shard) struct Context<S> {
     /// The tasks queued in this step, each with the event that caused it.
     pub(in crate::shard) tasks: VecDeque<(Option<EventId>, Task)>,
     /// The routing snapshot from the control plane; `None` until the node is a member of a cluster.
-    pub(in crate::shard) picture: Option<Arc<Picture>>,
+    pub(in crate::shard) routing: Option<Arc<RoutingSnapshot>>,
     /// Repair counters since start-up, for reporting.
     pub(in crate::shard) numbers: AntiEntropyView,
     /// The expired values awaiting garbage collection, for reporting.
@@ -91,7 +91,7 @@ impl<S: Storage> Context<S> {
         Ok(Self {
             effects,
             tasks: VecDeque::new(),
-            picture: None,
+            routing: None,
             numbers: AntiEntropyView::default(),
             waiting: Waiting::default(),
             clocks: Clocks::new(now),
@@ -121,8 +121,8 @@ impl<S: Storage> Context<S> {
     }
 
     /// Returns the routing snapshot, which always exists once a message or request has been admitted.
-    pub(in crate::shard) fn routing(&self) -> &Arc<Picture> {
-        self.picture.as_ref().expect("nothing is admitted without a routing snapshot")
+    pub(in crate::shard) fn routing(&self) -> &Arc<RoutingSnapshot> {
+        self.routing.as_ref().expect("nothing is admitted without a routing snapshot")
     }
 
     /// Returns true if the slice belongs to this shard.
@@ -148,9 +148,9 @@ impl<S: Storage> Context<S> {
 
     /// Returns true if other members are reachable, but too few of them have reported their clocks.
     pub(in crate::shard) fn is_clock_unchecked(&self) -> bool {
-        let picture = self.routing();
-        let is_reachable = |node: &&NodeId| **node != picture.me && !picture.down.contains(*node);
-        let reachable = picture.rings.layout().owners().filter(is_reachable).take(2).count();
+        let routing = self.routing();
+        let is_reachable = |node: &&NodeId| **node != routing.me && !routing.down.contains(*node);
+        let reachable = routing.rings.layout().owners().filter(is_reachable).take(2).count();
         planted!(self.bugs(), TrustOwnClock, return false);
         self.clocks.is_unchecked(self.effects.now, reachable)
     }
@@ -193,7 +193,7 @@ impl<S: Storage> Context<S> {
         slice: Slice,
         message: ShardMessage,
     ) {
-        let cluster = self.picture.as_ref().map(|picture| picture.cluster);
+        let cluster = self.routing.as_ref().map(|routing| routing.cluster);
         let message = Message::Shard(slice, message);
         let sent = || EventKind::Sent { to: to.clone(), message: message.kind(), key: message.key().cloned() };
         let cause = self.effects.detail(sent);
@@ -201,11 +201,11 @@ impl<S: Storage> Context<S> {
     }
 
     /// Sends a garbage collection message to a member, which may be this node.
-    pub(in crate::shard) fn post(&mut self, to: &NodeId, slice: Slice, message: CollectionMessage) {
+    pub(in crate::shard) fn post(&mut self, to: &NodeId, slice: Slice, message: TombstoneGcMessage) {
         self.send(to.clone(), slice, ShardMessage::Collection(message));
     }
 
-    pub(in crate::shard) fn tell(&mut self, event: FromShard) {
+    pub(in crate::shard) fn notify_control_plane(&mut self, event: FromShard) {
         self.effects.push(Output::Control(NodeEvent(event)));
     }
 

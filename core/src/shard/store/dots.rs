@@ -5,7 +5,7 @@ use alloc::borrow::Cow;
 
 use super::barrier::Deferred;
 use super::{Context, rows};
-use crate::causality::{Dot, Floor, FreshDot, IssueError, Issuer, SiblingSet, VersionVector};
+use crate::causality::{Dot, FreshDot, GcWatermark, IssueError, Issuer, SiblingSet, VersionVector};
 use crate::hash::{Position, Slice};
 use crate::id::{ActorId, Key};
 use crate::limits;
@@ -61,11 +61,11 @@ impl<S: Storage> Context<S> {
     }
 
     /// Returns true if a floor would cover the dot of an undecided proposal.
-    pub(in crate::shard) fn is_proposing_below(&self, slice: Slice, floor: &Floor) -> bool {
+    pub(in crate::shard) fn is_proposing_below(&self, slice: Slice, watermark: &GcWatermark) -> bool {
         let actor = self.start.actor;
         self.proposed
             .iter()
-            .any(|(key, context)| context.get(actor) <= floor.get(actor) && Position::of(key).slice() == slice)
+            .any(|(key, context)| context.get(actor) <= watermark.get(actor) && Position::of(key).slice() == slice)
     }
 
     /// Records that a proposed write is about to be stored, or was given up.
@@ -109,11 +109,11 @@ impl<S: Storage> Context<S> {
             self.notice_unstored();
         }
         let Some(issuer) = self.issuers.get_mut(slice) else { return };
-        let floor = self.marks.get(slice).map_or(0, |marks| marks.floor.get(issuer.actor()));
-        let floor = floor.max(self.incomplete.get(key).copied().unwrap_or(0));
+        let watermark = self.marks.get(slice).map_or(0, |marks| marks.watermark.get(issuer.actor()));
+        let watermark = watermark.max(self.incomplete.get(key).copied().unwrap_or(0));
         let mut known = Cow::Borrowed(held.context());
         self.proposed.get(key).into_iter().for_each(|proposed| _ = known.to_mut().merge(proposed));
-        issuer.observe(&known, set.context(), floor);
+        issuer.observe(&known, set.context(), watermark);
     }
 
     /// Notifies the control plane if a set contains dots of this store that it has no record of issuing. That means the
@@ -124,7 +124,7 @@ impl<S: Storage> Context<S> {
         let Some(issuer) = self.issuers.get(slice) else { return };
         let actor = issuer.actor();
         if set.context().get(actor) > issuer.issued() {
-            self.tell(FromShard::Forgotten { actor });
+            self.notify_control_plane(FromShard::Forgotten { actor });
         }
     }
 

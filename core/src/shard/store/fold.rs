@@ -10,10 +10,10 @@ use alloc::vec::Vec;
 
 use super::Context;
 use super::long_keys::Retired;
-use crate::causality::{Floor, SiblingSet, VersionVector};
+use crate::causality::{GcWatermark, SiblingSet, VersionVector};
 use crate::hash::{Position, Slice};
 use crate::id::{ActorId, Key};
-use crate::node::Picture;
+use crate::node::RoutingSnapshot;
 use crate::shard::task::Task;
 use crate::storage::Storage;
 
@@ -28,20 +28,20 @@ impl<S: Storage> Context<S> {
             return;
         }
         let at = Position::of(key);
-        if let Some(floor) = self.floor_at(at) {
-            set.fold(floor, self.start.actor, |actor| self.issues(actor));
+        if let Some(watermark) = self.watermark_at(at) {
+            set.fold(watermark, self.start.actor, |actor| self.issues(actor));
         }
         if !set.is_long() || !self.may_collect(at.slice()) {
             return;
         }
         if self.decides_alone(at.slice()) {
-            let mut floor = Floor::new();
-            floor.raise_above(set.context());
+            let mut watermark = GcWatermark::new();
+            watermark.raise_above(set.context());
             // This store keeps issuing dots, which must stay above the floor.
-            floor.forget(self.start.actor);
-            self.adopt_floor(at.slice(), &floor);
-            set.fold(&floor, self.start.actor, |actor| self.issues(actor));
-            set.forget(&set.ended(|actor| self.issues(actor)), &floor);
+            watermark.forget(self.start.actor);
+            self.adopt_watermark(at.slice(), &watermark);
+            set.fold(&watermark, self.start.actor, |actor| self.issues(actor));
+            set.forget(&set.retired_actors(|actor| self.issues(actor)), &watermark);
         } else {
             self.fold_with_agreement(key, set);
         }
@@ -50,8 +50,8 @@ impl<S: Storage> Context<S> {
     /// Drops actors that had retired before the floor was agreed, or requests a floor that allows dropping them.
     fn fold_with_agreement(&mut self, key: &Key, set: &mut SiblingSet) {
         let slice = Position::of(key).slice();
-        let floor = self.floor(slice);
-        if let Some(reached) = self.long_keys.get(key).filter(|retired| floor.descends(&retired.below)) {
+        let watermark = self.watermark(slice);
+        if let Some(reached) = self.long_keys.get(key).filter(|retired| watermark.descends(&retired.below)) {
             set.forget(&reached.actors, &reached.below);
             if !set.is_long() {
                 // Keep the entry: the other owners may still have those actors for a while and reintroduce them.
@@ -59,20 +59,20 @@ impl<S: Storage> Context<S> {
             }
             self.long_keys.remove(key);
         }
-        let mut below = Floor::new();
+        let mut below = GcWatermark::new();
         below.raise_above(set.context());
         if self.long_keys.get(key).is_none() {
-            let actors = set.ended(|actor| self.issues(actor));
+            let actors = set.retired_actors(|actor| self.issues(actor));
             self.long_keys.remember(key, Retired { below: below.clone(), actors });
         }
-        self.later(Task::WantFloor { slice, floor: below });
+        self.later(Task::WantWatermark { slice, watermark: below });
     }
 
     /// Folds the keys that were waiting for a slice's floor, since no request may ever read them. Returns false if
     /// they are not loaded yet.
     pub(in crate::shard) fn fold_waiting(&mut self, slice: Slice) -> bool {
-        let floor = self.floor(slice);
-        let keys: Vec<Key> = self.long_keys.reached_by(slice, &floor).take(FOLDED_MAX).cloned().collect();
+        let watermark = self.watermark(slice);
+        let keys: Vec<Key> = self.long_keys.reached_by(slice, &watermark).take(FOLDED_MAX).cloned().collect();
         if !self.is_loaded(|| self.prefetch_keys(&keys)) {
             return false;
         }
@@ -90,34 +90,35 @@ impl<S: Storage> Context<S> {
 
     /// Folds the context that a client sent with a write.
     pub(in crate::shard) fn fold_context(&self, at: Position, set: &SiblingSet, context: &mut VersionVector) {
-        if let Some(floor) = self.floor_at(at) {
-            set.fold_context(context, floor, |actor| self.issues(actor));
+        if let Some(watermark) = self.watermark_at(at) {
+            set.fold_context(context, watermark, |actor| self.issues(actor));
         }
     }
 
     /// Returns true if a replica's `set` lacks nothing from `merged` except dots that may be dropped. The caller must
     /// have checked that both have the same live versions.
     pub(in crate::shard) fn is_known_by(&self, at: Position, merged: &SiblingSet, set: &SiblingSet) -> bool {
-        let is_known = |floor: &Floor| merged.is_known_by(set, floor, |actor| self.issues(actor));
-        set.context().descends(merged.context()) || self.floor_at(at).is_some_and(is_known)
+        let is_known = |watermark: &GcWatermark| merged.is_known_by(set, watermark, |actor| self.issues(actor));
+        set.context().descends(merged.context()) || self.watermark_at(at).is_some_and(is_known)
     }
 
     /// Returns the slice's floor, or `None` if this store may have missed writes at that position.
-    fn floor_at(&self, at: Position) -> Option<&Floor> {
+    fn watermark_at(&self, at: Position) -> Option<&GcWatermark> {
         let marks = self.marks.get(at.slice()).filter(|_| self.has_seen_all(at));
-        marks.map(|marks| &marks.floor)
+        marks.map(|marks| &marks.watermark)
     }
 
     /// Returns true if a store in the layout issues dots as this actor.
     fn issues(&self, actor: ActorId) -> bool {
-        let is_in_layout = |picture: &Arc<Picture>| picture.rings.layout().roles().any(|(_, role)| role.store == actor);
-        actor == self.start.actor || self.picture.as_ref().is_some_and(is_in_layout)
+        let is_in_layout =
+            |routing: &Arc<RoutingSnapshot>| routing.rings.layout().roles().any(|(_, role)| role.store == actor);
+        actor == self.start.actor || self.routing.as_ref().is_some_and(is_in_layout)
     }
 
     /// Returns true if this node can set the floor without an agreement: it is the only owner, is synced and has no
     /// hints.
     pub(in crate::shard) fn decides_alone(&self, slice: Slice) -> bool {
-        let is_alone = self.picture.as_ref().is_some_and(|picture| picture.rings.layout().len() == 1);
+        let is_alone = self.routing.as_ref().is_some_and(|routing| routing.rings.layout().len() == 1);
         is_alone && self.may_collect(slice) && !self.hints.has_any_in(slice)
     }
 }

@@ -7,7 +7,7 @@ use crate::hash::Slice;
 use crate::id::NodeId;
 use crate::sorted::SortedMap;
 use crate::time::WallTime;
-use crate::view::{CollectionView, HeldUpView};
+use crate::view::{GcBlockerView, TombstoneGcView};
 
 /// The pause per collected key, which leaves nine tenths of a CPU to clients.
 const PAUSE_PER_KEY: Duration = Duration::from_micros(400);
@@ -18,7 +18,7 @@ const LARGE_BACKLOG: u64 = 1_000_000;
 #[derive(Clone, Debug, Default)]
 pub(in crate::shard) struct Waiting {
     /// The number of fully expired keys and the size of their values, as last counted.
-    ended: SortedMap<Slice, (u64, u64)>,
+    expired: SortedMap<Slice, (u64, u64)>,
     /// The node that blocks the floor agreement, and since when.
     held_up: SortedMap<Slice, (WallTime, NodeId)>,
 }
@@ -26,15 +26,15 @@ pub(in crate::shard) struct Waiting {
 impl Waiting {
     pub(in crate::shard) fn counted(&mut self, slice: Slice, keys: u64, bytes: u64) {
         if keys == 0 {
-            self.ended.remove(&slice);
+            self.expired.remove(&slice);
         } else {
-            self.ended.insert(slice, (keys, bytes));
+            self.expired.insert(slice, (keys, bytes));
         }
     }
 
     /// Returns how long collection pauses after writing or removing `keys` keys.
     pub(in crate::shard) fn pause_after(&self, keys: usize) -> Duration {
-        let waiting: u64 = self.ended.values().map(|(keys, _)| keys).sum();
+        let waiting: u64 = self.expired.values().map(|(keys, _)| keys).sum();
         let speedup = u32::try_from(1 + waiting / LARGE_BACKLOG).unwrap_or(u32::MAX);
         PAUSE_PER_KEY * u32::try_from(keys).unwrap_or(u32::MAX) / speedup
     }
@@ -49,11 +49,11 @@ impl Waiting {
         self.held_up.remove(&slice);
     }
 
-    pub(in crate::shard) fn view(&self) -> CollectionView {
-        let ended = self.ended.values();
-        let (ended_keys, ended_bytes) = ended.fold((0, 0), |(keys, bytes), (k, b)| (keys + k, bytes + b));
+    pub(in crate::shard) fn view(&self) -> TombstoneGcView {
+        let expired = self.expired.values();
+        let (expired_keys, expired_bytes) = expired.fold((0, 0), |(keys, bytes), (k, b)| (keys + k, bytes + b));
         let first = self.held_up.values().min_by_key(|(since, _)| *since);
-        let held_up = first.map(|(since, by)| HeldUpView { since: *since, by: by.clone() });
-        CollectionView { ended_keys, ended_bytes, held_up }
+        let held_up = first.map(|(since, by)| GcBlockerView { since: *since, by: by.clone() });
+        TombstoneGcView { ended_keys: expired_keys, ended_bytes: expired_bytes, held_up }
     }
 }

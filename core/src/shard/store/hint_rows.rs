@@ -154,11 +154,11 @@ pub(in crate::shard) fn place(target: &NodeId, key: &Key) -> Bytes {
 
 /// Parses the owner and key from a hint's storage key.
 pub(in crate::shard) fn read_place(place: &[u8]) -> Result<(NodeId, Key), StorageError> {
-    let damaged = || StorageError::Corrupt(String::from("the storage key of a hint"));
-    let named = place.get(1..).ok_or_else(damaged)?;
-    let end = named.iter().position(|byte| *byte == 0).ok_or_else(damaged)?;
+    let corrupt = || StorageError::Corrupt(String::from("the storage key of a hint"));
+    let named = place.get(1..).ok_or_else(corrupt)?;
+    let end = named.iter().position(|byte| *byte == 0).ok_or_else(corrupt)?;
     let (target, object) = named.split_at(end);
-    let target = core::str::from_utf8(target).ok().and_then(|text| NodeId::new(text).ok()).ok_or_else(damaged)?;
+    let target = core::str::from_utf8(target).ok().and_then(|text| NodeId::new(text).ok()).ok_or_else(corrupt)?;
     Ok((target, rows::key_in(&object[1..])?))
 }
 
@@ -193,8 +193,8 @@ mod tests {
             let place = place(&node(target), &key(number));
             assert_eq!(read_place(&place), Ok((node(target), key(number))));
         }
-        for damaged in [&b""[..], b"\x01", b"\x01node", b"\x01node\0", b"\x01\xff\0AAAAAAAAkey"] {
-            assert!(matches!(read_place(damaged), Err(StorageError::Corrupt(_))), "{damaged:?}");
+        for corrupt in [&b""[..], b"\x01", b"\x01node", b"\x01node\0", b"\x01\xff\0AAAAAAAAkey"] {
+            assert!(matches!(read_place(corrupt), Err(StorageError::Corrupt(_))), "{corrupt:?}");
         }
     }
 

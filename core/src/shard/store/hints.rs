@@ -15,7 +15,7 @@ use crate::causality::{Dot, SiblingSet};
 use crate::event::EventKind;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId};
-use crate::message::{Answer, Refusal};
+use crate::message::{Rejection, ReplicaResponse};
 use crate::planted::planted;
 use crate::shard::task::Task;
 use crate::storage::{Batch, Page, PageLimit, Seq, Space, Storage, StorageError};
@@ -30,33 +30,33 @@ impl<S: Storage> Context<S> {
         key: &Key,
         set: &SiblingSet,
         fresh: Dot,
-    ) -> Result<Answer, Refusal> {
+    ) -> Result<ReplicaResponse, Rejection> {
         let rings = &self.routing().rings;
         let slice = Position::of(key).slice();
         let owners = owners_hash(&rings.ring().preference_list(Position::of(key)));
-        let held = self.hint(target, key).map_err(Refusal::Storage)?;
+        let held = self.hint(target, key).map_err(Rejection::Storage)?;
         let is_new = held.is_none();
         let mut hint = held.unwrap_or(Hint { owners, set: SiblingSet::default() });
         if set.contains(fresh) && hint.set.is_covered(fresh) {
             self.effects.event(|| EventKind::DotRefused { key: key.clone() });
-            return Err(Refusal::CoveredDot(hint.set));
+            return Err(Rejection::CoveredDot(hint.set));
         }
         if set.contains(fresh) && !hint.set.contains(fresh) && self.is_sealed(slice, fresh) {
             self.effects.event(|| EventKind::DotRefused { key: key.clone() });
-            return Err(Refusal::Sealed);
+            return Err(Rejection::Sealed);
         }
         let kept = self.hints.by_target().get(target).copied().unwrap_or(0);
         if is_new && kept >= u64::from(self.start.config.repair.hints_max) {
             self.effects.event(|| EventKind::HintRefused { key: key.clone(), target: target.clone() });
-            return Err(Refusal::HintsFull);
+            return Err(Rejection::HintsFull);
         }
-        planted!(self.bugs(), ForgetHint, return Ok(Answer::Written));
-        if rows::merge(&mut hint.set, set).map_err(Refusal::Storage)? {
+        planted!(self.bugs(), ForgetHint, return Ok(ReplicaResponse::Written));
+        if rows::merge(&mut hint.set, set).map_err(Rejection::Storage)? {
             self.forget_requests(&mut hint.set);
             let mut batch = Batch::default();
             let place = place(target, key);
             batch.put(Space::Hints, place.clone(), rows::seal(&place, wire::encode(&hint)));
-            let seq = self.apply(batch).map_err(Refusal::Storage)?;
+            let seq = self.apply(batch).map_err(Rejection::Storage)?;
             self.barrier.wrote(RowName::of(&place), seq);
             if is_new {
                 self.hints.added(slice, target);
@@ -64,7 +64,7 @@ impl<S: Storage> Context<S> {
             }
             self.effects.event(|| EventKind::HintStored { key: key.clone(), target: target.clone() });
         }
-        Ok(Answer::Written)
+        Ok(ReplicaResponse::Written)
     }
 
     pub(in crate::shard) const fn hints(&self) -> &Hints {

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::by_slice::BySlice;
 use super::marks::Marks;
-use crate::causality::Floor;
+use crate::causality::GcWatermark;
 use crate::hash::Slice;
 use crate::node::StartError;
 use crate::storage::{Batch, Space, Storage};
@@ -16,26 +16,31 @@ use crate::{limits, wire};
 
 /// The horizons of one slice that are not implied by another, oldest first. There is usually just one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Horizons(Vec<(Floor, WallTime)>);
+pub(super) struct Horizons(Vec<(GcWatermark, WallTime)>);
 
 impl Horizons {
     /// Returns each horizon with its floor.
-    pub(super) fn pairs(&self) -> &[(Floor, WallTime)] {
+    pub(super) fn pairs(&self) -> &[(GcWatermark, WallTime)] {
         &self.0
     }
 
     /// Returns the latest horizon whose floor is high enough, or the epoch if there is none.
-    pub(super) fn latest(&self, is_high_enough: impl Fn(&Floor) -> bool) -> WallTime {
-        self.0.iter().filter(|(floor, _)| is_high_enough(floor)).map(|(_, time)| *time).max().unwrap_or_default()
+    pub(super) fn latest(&self, is_high_enough: impl Fn(&GcWatermark) -> bool) -> WallTime {
+        self.0
+            .iter()
+            .filter(|(watermark, _)| is_high_enough(watermark))
+            .map(|(_, time)| *time)
+            .max()
+            .unwrap_or_default()
     }
 
     /// Adds a horizon. Returns false if it expires nothing new.
-    pub(super) fn add(&mut self, floor: &Floor, time: WallTime) -> bool {
-        if floor.is_empty() || time <= self.latest(|own| own.descends(floor)) {
+    pub(super) fn add(&mut self, watermark: &GcWatermark, time: WallTime) -> bool {
+        if watermark.is_empty() || time <= self.latest(|own| own.descends(watermark)) {
             return false;
         }
-        self.0.retain(|(own, at)| time < *at || !floor.descends(own));
-        self.0.push((floor.clone(), time));
+        self.0.retain(|(own, at)| time < *at || !watermark.descends(own));
+        self.0.push((watermark.clone(), time));
         if self.0.len() > limits::HORIZONS_MAX {
             // Its versions were swept long ago.
             self.0.remove(0);
@@ -68,8 +73,9 @@ pub(super) fn read<S: Storage>(
         let mut horizons: Option<Horizons> =
             row.map(|row| postcard::from_bytes(&row)).transpose().map_err(malformed)?;
         if let Some(row) = storage.get(Space::Meta, &old_row_key(slice))? {
-            let (horizons, floor) = (horizons.get_or_insert_default(), marks.get(slice).map(|marks| &marks.floor));
-            horizons.add(floor.unwrap_or(&Floor::new()), postcard::from_bytes(&row).map_err(malformed)?);
+            let (horizons, watermark) =
+                (horizons.get_or_insert_default(), marks.get(slice).map(|marks| &marks.watermark));
+            horizons.add(watermark.unwrap_or(&GcWatermark::new()), postcard::from_bytes(&row).map_err(malformed)?);
             converted.put(Space::Meta, row_key(slice), wire::encode(horizons));
             converted.remove(Space::Meta, old_row_key(slice));
         }
@@ -88,18 +94,18 @@ mod tests {
     use crate::id::ActorId;
     use crate::storage::MemoryStore;
 
-    fn floor(counter: u64) -> Floor {
-        Floor::try_from(Vec::from([(ActorId(1), counter)])).expect("a valid floor")
+    fn watermark(counter: u64) -> GcWatermark {
+        GcWatermark::try_from(Vec::from([(ActorId(1), counter)])).expect("a valid floor")
     }
 
     fn horizons(added: &[(u64, u64)]) -> Horizons {
         let mut horizons = Horizons::default();
-        added.iter().for_each(|(counter, time)| _ = horizons.add(&floor(*counter), WallTime(*time)));
+        added.iter().for_each(|(counter, time)| _ = horizons.add(&watermark(*counter), WallTime(*time)));
         horizons
     }
 
     #[test]
-    fn a_horizon_holds_only_below_its_own_floor() {
+    fn a_horizon_holds_only_below_its_own_watermark() {
         for (added, kept, by_counter) in [
             (&[(10, 100), (20, 200)][..], 1, [200, 200, 0]),
             (&[(20, 200), (10, 100)], 1, [200, 200, 0]),
@@ -109,20 +115,20 @@ mod tests {
             (&[(10, 9), (11, 8), (12, 7), (13, 6), (30, 5)], limits::HORIZONS_MAX, [8, 5, 5]),
         ] {
             let horizons = horizons(added);
-            let of = |counter| horizons.latest(|floor| floor.covers(Dot { actor: ActorId(1), counter })).0;
+            let of = |counter| horizons.latest(|watermark| watermark.covers(Dot { actor: ActorId(1), counter })).0;
             assert_eq!((horizons.0.len(), [10, 20, 30].map(of)), (kept, by_counter), "{added:?}");
         }
     }
 
     #[test]
-    fn the_horizon_of_an_older_release_is_bound_to_the_floor_of_the_first_start() {
+    fn the_horizon_of_an_older_release_is_bound_to_the_watermark_of_the_first_start() {
         let (slice, mut store, mut batch) =
             (Slice::all().next().expect("64"), MemoryStore::default(), Batch::default());
         batch.put(Space::Meta, old_row_key(slice), wire::encode(&WallTime(9_000)));
         store.apply(batch).expect("memory does not fail");
         for counter in [10, 20] {
             let mut marks = BySlice::new();
-            marks.insert(slice, Marks { floor: floor(counter), ..Marks::default() });
+            marks.insert(slice, Marks { watermark: watermark(counter), ..Marks::default() });
             let read = read(&mut store, &[slice], &marks).expect("intact rows");
             assert_eq!(read.get(slice), Some(&horizons(&[(10, 9_000)])));
         }

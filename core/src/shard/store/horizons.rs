@@ -8,10 +8,10 @@ use alloc::vec::Vec;
 
 use super::Context;
 use super::horizon_rows::{Horizons, row_key};
-use crate::causality::{Dot, Floor, SiblingSet};
+use crate::causality::{Dot, GcWatermark, SiblingSet};
+use crate::cluster_version::ClusterVersion;
 use crate::hash::Slice;
-use crate::level::Level;
-use crate::message::CollectionMessage;
+use crate::message::TombstoneGcMessage;
 use crate::planted::planted;
 use crate::shard::task::Task;
 use crate::storage::{Batch, Seq, Space, Storage};
@@ -19,20 +19,20 @@ use crate::time::WallTime;
 use crate::wire;
 
 impl<S: Storage> Context<S> {
-    fn horizon_where(&self, slice: Slice, is_high_enough: impl Fn(&Floor) -> bool) -> WallTime {
+    fn horizon_where(&self, slice: Slice, is_high_enough: impl Fn(&GcWatermark) -> bool) -> WallTime {
         let Some(horizons) = self.horizons.get(slice) else { return WallTime::default() };
         planted!(self.bugs(), HorizonExpiresNewWrites, return horizons.latest(|_| true));
         horizons.latest(is_high_enough)
     }
 
     /// Returns the horizon for everything below a floor, or the epoch if none has been agreed.
-    pub(in crate::shard) fn horizon_below(&self, slice: Slice, floor: &Floor) -> WallTime {
-        self.horizon_where(slice, |agreed| agreed.descends(floor))
+    pub(in crate::shard) fn horizon_below(&self, slice: Slice, watermark: &GcWatermark) -> WallTime {
+        self.horizon_where(slice, |agreed| agreed.descends(watermark))
     }
 
     /// Returns the horizon for one version.
     pub(in crate::shard) fn horizon_at(&self, slice: Slice, dot: Dot) -> WallTime {
-        self.horizon_where(slice, |floor| floor.covers(dot))
+        self.horizon_where(slice, |watermark| watermark.covers(dot))
     }
 
     /// Returns the horizon that applies to all versions with a TTL in these sets.
@@ -42,7 +42,7 @@ impl<S: Storage> Context<S> {
         sets: impl IntoIterator<Item = &'a SiblingSet>,
     ) -> WallTime {
         let expiring =
-            sets.into_iter().flat_map(SiblingSet::live).filter(|(_, version)| version.value.deadline().is_some());
+            sets.into_iter().flat_map(SiblingSet::live).filter(|(_, version)| version.value.expires_at().is_some());
         expiring.map(|(dot, _)| self.horizon_at(slice, dot)).min().unwrap_or_default()
     }
 
@@ -63,13 +63,20 @@ impl<S: Storage> Context<S> {
 
     /// Returns true if the cluster version supports expiry.
     pub(in crate::shard) fn supports_expiry(&self) -> bool {
-        self.picture.as_ref().is_some_and(|picture| picture.rings.layout().level() >= Level::DEADLINES)
+        self.routing
+            .as_ref()
+            .is_some_and(|routing| routing.rings.layout().cluster_version() >= ClusterVersion::DEADLINES)
     }
 
     /// Stores a horizon that was agreed together with a floor. Returns the batch, if one was written.
-    pub(in crate::shard) fn adopt_horizon(&mut self, slice: Slice, floor: &Floor, horizon: WallTime) -> Option<Seq> {
+    pub(in crate::shard) fn adopt_horizon(
+        &mut self,
+        slice: Slice,
+        watermark: &GcWatermark,
+        horizon: WallTime,
+    ) -> Option<Seq> {
         let mut horizons = self.horizons.get(slice).cloned().unwrap_or_default();
-        if !horizons.add(floor, horizon) {
+        if !horizons.add(watermark, horizon) {
             return None;
         }
         let mut batch = Batch::default();
@@ -87,15 +94,18 @@ impl<S: Storage> Context<S> {
     }
 
     /// Builds the messages that announce a slice's agreed state: the floor, and each horizon with its own floor.
-    pub(in crate::shard) fn agreed(&self, slice: Slice) -> Vec<CollectionMessage> {
-        let floor = self.floor(slice);
+    pub(in crate::shard) fn agreed(&self, slice: Slice) -> Vec<TombstoneGcMessage> {
+        let watermark = self.watermark(slice);
         if !self.supports_expiry() {
-            return Vec::from([CollectionMessage::Raised { floor }]);
+            return Vec::from([TombstoneGcMessage::Raised { floor: watermark }]);
         }
         let mut pairs = self.horizons.get(slice).map(|horizons| horizons.pairs().to_vec()).unwrap_or_default();
-        if !pairs.iter().any(|(agreed, _)| agreed.descends(&floor)) {
-            pairs.push((floor, WallTime::default()));
+        if !pairs.iter().any(|(agreed, _)| agreed.descends(&watermark)) {
+            pairs.push((watermark, WallTime::default()));
         }
-        pairs.into_iter().map(|(floor, horizon)| CollectionMessage::RaisedTo { floor, horizon }).collect()
+        pairs
+            .into_iter()
+            .map(|(watermark, horizon)| TombstoneGcMessage::RaisedTo { floor: watermark, horizon })
+            .collect()
     }
 }

@@ -3,7 +3,7 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use crate::causality::Floor;
+use crate::causality::GcWatermark;
 use crate::hash::{Position, Slice};
 use crate::id::{ActorId, Key};
 
@@ -19,7 +19,7 @@ pub(super) struct LongKeys(BTreeMap<Key, Retired>);
 #[derive(Clone, Debug)]
 pub(super) struct Retired {
     /// The key's context at that point. Once the floor covers it, no owner returns any of those versions.
-    pub(super) below: Floor,
+    pub(super) below: GcWatermark,
     pub(super) actors: Vec<ActorId>,
 }
 
@@ -32,10 +32,10 @@ impl LongKeys {
         self.0.remove(key);
     }
 
-    /// Yields the keys of a slice whose retired actors `floor` allows to drop.
-    pub(super) fn reached_by(&self, slice: Slice, floor: &Floor) -> impl Iterator<Item = &Key> {
+    /// Yields the keys of a slice whose retired actors `watermark` allows to drop.
+    pub(super) fn reached_by(&self, slice: Slice, watermark: &GcWatermark) -> impl Iterator<Item = &Key> {
         let of_slice = self.0.iter().filter(move |(key, _)| Position::of(key).slice() == slice);
-        of_slice.filter(|(_, retired)| floor.descends(&retired.below)).map(|(key, _)| key)
+        of_slice.filter(|(_, retired)| watermark.descends(&retired.below)).map(|(key, _)| key)
     }
 
     /// Records the retired actors of a key. If the list is full, evicts the next key in order, which is recorded again

@@ -14,11 +14,11 @@ use crate::storage::{Storage, StorageError};
 impl<S: Storage> Context<S> {
     /// Returns the other owners of a key, under every layout that writes require.
     pub(in crate::shard) fn other_owners(&self, key: &Key) -> SortedSet<NodeId> {
-        let Some(picture) = &self.picture else { return SortedSet::new() };
+        let Some(routing) = &self.routing else { return SortedSet::new() };
         let at = Position::of(key);
-        let rings = picture.rings.writing(at.slice());
+        let rings = routing.rings.writing(at.slice());
         let owners = rings.iter().flat_map(|active| active.ring.preference_list(at).primaries());
-        owners.filter(|node| **node != picture.me).cloned().collect()
+        owners.filter(|node| **node != routing.me).cloned().collect()
     }
 
     /// Like [`Self::load`], for a client's write. For a lost object, returns the surviving versions. An error does not
@@ -45,7 +45,7 @@ impl<S: Storage> Context<S> {
 
     /// Records that no owner has a readable replica of a key, apart from the versions in `left`.
     pub(in crate::shard) fn note_unreadable(&mut self, key: &Key, left: SiblingSet) {
-        if self.lost.len() >= limits::HEALS_MAX && !self.lost.contains_key(key) {
+        if self.lost.len() >= limits::CORRUPTION_REPAIRS_MAX && !self.lost.contains_key(key) {
             // The evicted key is detected again on its next write.
             let other = self.lost.keys().next().cloned();
             other.into_iter().for_each(|other| _ = self.lost.remove(&other));

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::causality::Floor;
+use crate::causality::GcWatermark;
 use crate::layout::LayoutId;
 
 /// A sync mark: the layouts under which this store holds all of the node's data in a slice.
@@ -44,9 +44,9 @@ impl SyncMark {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::shard) struct Marks {
     /// The seal: below it, this store accepts no fresh write that it does not already hold. Never lower than the floor.
-    pub(in crate::shard) sealed: Floor,
+    pub(in crate::shard) sealed: GcWatermark,
     /// The GC watermark: this store has seen every write below it.
-    pub(in crate::shard) floor: Floor,
+    pub(in crate::shard) watermark: GcWatermark,
 }
 
 #[cfg(test)]

@@ -4,11 +4,11 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::{Context, rows};
-use crate::causality::{self, ClientContext, CrdtType, Life, SiblingSet, Timeline, VersionVector};
+use crate::causality::{self, ClientContext, CrdtType, GenerationState, SiblingSet, Timeline, VersionVector};
+use crate::cluster_version::ClusterVersion;
 use crate::config::Strategy;
 use crate::hash::{Position, Slice};
 use crate::id::Key;
-use crate::level::Level;
 use crate::limits;
 use crate::node::FromShard;
 use crate::planted::planted;
@@ -50,7 +50,7 @@ impl<S: Storage> Context<S> {
         limit: PageLimit,
     ) -> Result<rows::Objects, StorageError> {
         let page = rows::scan(&self.storage, from, to, limit)?;
-        page.damaged.iter().for_each(|key| self.later(Task::Repair(key.clone())));
+        page.corrupt.iter().for_each(|key| self.later(Task::Repair(key.clone())));
         Ok(page)
     }
 
@@ -150,7 +150,7 @@ impl<S: Storage> Context<S> {
     /// Removes a key's expiry index row if the object has a different expiry time. Such a row is left over from a
     /// corrupt object.
     pub(in crate::shard) fn unlist(&mut self, key: &Key, set: &SiblingSet, at: WallTime) -> Result<(), StorageError> {
-        if set.ends_at() == Some(at) {
+        if set.expires_at() == Some(at) {
             return Ok(());
         }
         let mut batch = Batch::default();
@@ -215,7 +215,7 @@ impl<S: Storage> Context<S> {
     /// Returns true if every node recognises a deleted write by the idempotency key in the delete's context.
     fn has_keys_in_contexts(&self) -> bool {
         planted!(self.bugs(), ContextWithoutKeys, return false);
-        self.routing().rings.layout().level() >= Level::RECOVERY
+        self.routing().rings.layout().cluster_version() >= ClusterVersion::RECOVERY
     }
 
     /// Encodes the context for a client that has seen these versions of a set.
@@ -233,11 +233,13 @@ impl<S: Storage> Context<S> {
         key: &Key,
         set: &SiblingSet,
         now: WallTime,
-        is_shown: impl Fn(&Life, &Timeline) -> bool,
+        is_shown: impl Fn(&GenerationState, &Timeline) -> bool,
     ) -> String {
         let timeline = Timeline::of(set);
-        let (seen, counter) = set.coverage(&timeline, |life| is_shown(life, &timeline), self.has_scopes());
-        let expiries = timeline.of_type(Some(CrdtType::Counter)).filter_map(|life| life.lifetime.expiry());
+        let (seen, counter) =
+            set.coverage(&timeline, |generation_state| is_shown(generation_state, &timeline), self.has_scopes());
+        let expiries =
+            timeline.of_type(Some(CrdtType::Counter)).filter_map(|generation_state| generation_state.lifetime.expiry());
         match (counter, expiries.filter(|at| *at <= now && self.has_scopes()).max()) {
             (None, None) => self.context_text(key, set, &seen),
             (counter, expired_at) => {
@@ -248,14 +250,15 @@ impl<S: Storage> Context<S> {
 
     /// Returns true if the cluster version supports the scopes of versions.
     pub(in crate::shard) fn has_scopes(&self) -> bool {
-        self.routing().rings.layout().level() >= Level::GENERATIONS
+        self.routing().rings.layout().cluster_version() >= ClusterVersion::GENERATIONS
     }
 
     /// Returns a reader's view of a set at time `now`, and its context.
     pub(in crate::shard) fn resolve(&self, key: &Key, set: SiblingSet, now: WallTime) -> (SiblingSet, String) {
         let now = if set.has_parts() { set.caught_up(now) } else { now };
         // Earlier releases remove an expired sibling only if a context covers it.
-        let is_shown = |life: &Life, _: &Timeline| life.is_live(now) || !self.has_scopes();
+        let is_shown =
+            |generation_state: &GenerationState, _: &Timeline| generation_state.is_live(now) || !self.has_scopes();
         let context = (!set.is_plain_and_live(now)).then(|| self.shown_context(key, &set, now, is_shown));
         let set = self.resolve_values(key, set, now);
         let context = context.unwrap_or_else(|| self.context_text(key, &set, set.context()));
@@ -268,8 +271,8 @@ impl<S: Storage> Context<S> {
         let newest = resolved.values().first().copied();
         let crdt = newest.and_then(|(dot, version)| Some((dot, CrdtType::of(&version.value.value()?.content_type)?)));
         let view = (now, self.routing().config.strategies.of(key) == Strategy::Lww);
-        let is_shown = |life: &Life, timeline: &Timeline| {
-            crdt.is_some_and(|(dot, kind)| set.is_part_of(life, (dot, Some(kind)), timeline, view))
+        let is_shown = |generation_state: &GenerationState, timeline: &Timeline| {
+            crdt.is_some_and(|(dot, kind)| set.is_part_of(generation_state, (dot, Some(kind)), timeline, view))
         };
         (resolved, self.shown_context(key, set, now, is_shown))
     }
@@ -286,8 +289,8 @@ impl<S: Storage> Context<S> {
     pub(in crate::shard) fn resolve_values(&self, key: &Key, mut set: SiblingSet, now: WallTime) -> SiblingSet {
         self.drop_deleted_duplicates(&mut set);
         planted!(self.bugs(), JudgeBeforeNewest, {
-            let expired: Vec<_> = set.live().filter(|(_, one)| one.value.is_over(now)).map(|(dot, _)| dot).collect();
-            set.bury(|dot| expired.contains(&dot));
+            let expired: Vec<_> = set.live().filter(|(_, one)| one.value.is_expired(now)).map(|(dot, _)| dot).collect();
+            set.supersede(|dot| expired.contains(&dot));
         });
         set.resolved(now, self.routing().config.strategies.of(key) == Strategy::Lww)
     }
@@ -322,13 +325,13 @@ impl<S: Storage> Context<S> {
         if before.live().count() != 1 || merged.live().count() < 2 {
             return;
         }
-        let picture = self.routing();
+        let routing = self.routing();
         let siblings = self.sibling_count(merged);
-        let primaries = picture.rings.ring().preference_list(Position::of(key)).primaries();
-        let reporter = primaries.iter().find(|owner| !picture.down.contains(*owner));
-        if siblings > 1 && reporter == Some(&self.start.node) && picture.config.strategies.of(key) == Strategy::Siblings
+        let primaries = routing.rings.ring().preference_list(Position::of(key)).primaries();
+        let reporter = primaries.iter().find(|owner| !routing.down.contains(*owner));
+        if siblings > 1 && reporter == Some(&self.start.node) && routing.config.strategies.of(key) == Strategy::Siblings
         {
-            self.tell(FromShard::Conflict { key: key.clone(), siblings });
+            self.notify_control_plane(FromShard::Conflict { key: key.clone(), siblings });
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId};
 use crate::limits;
 use crate::merkle::{Arcs, Sum, TreeNode};
-use crate::ring::Span;
+use crate::ring::PositionRange;
 use crate::shard::load_queue::Waiter;
 use crate::storage::{Page, PageLimit, Space, Storage};
 use crate::time::WallTime;
@@ -64,13 +64,18 @@ impl<S: Storage> Context<S> {
     }
 
     /// Prefetches ranges of one slice in turn, up to a number of rows.
-    pub(in crate::shard) fn prefetch_spans(&self, slice: Slice, spans: impl IntoIterator<Item = Span>, mut left: u32) {
-        for span in spans {
-            let (from, to) = rows::places(span);
+    pub(in crate::shard) fn prefetch_ranges(
+        &self,
+        slice: Slice,
+        ranges: impl IntoIterator<Item = PositionRange>,
+        mut left: u32,
+    ) {
+        for range in ranges {
+            let (from, to) = rows::places(range);
             let page = self.prefetch_page(&from, to.as_deref(), left);
             // After a miss, the tree gives a lower bound.
             let count = match page.rows.len() as u64 {
-                0 => self.tree_sum(slice, &Arcs::of(span), |_| Sum::EMPTY).count,
+                0 => self.tree_sum(slice, &Arcs::of(range), |_| Sum::EMPTY).count,
                 count => count,
             };
             left = left.saturating_sub(u32::try_from(count).unwrap_or(u32::MAX));
@@ -84,7 +89,7 @@ impl<S: Storage> Context<S> {
     pub(in crate::shard) fn prefetch_positions(&self, positions: impl Iterator<Item = Position>) {
         let mut bytes = 0;
         for at in positions.take(limits::STEP_WRITES_MAX as usize) {
-            let (from, to) = rows::places(Span { first: at, last: at });
+            let (from, to) = rows::places(PositionRange { first: at, last: at });
             let page = self.prefetch_page(&from, to.as_deref(), limits::PAGE_ROWS_MAX);
             bytes += page.rows.iter().map(|(_, row)| row.len()).sum::<usize>();
             if bytes > limits::PAGE_BYTES_MAX as usize {
@@ -98,7 +103,7 @@ impl<S: Storage> Context<S> {
         self.tree_sum(slice, arcs, |part| self.peek_sum_of_part(slice, part))
     }
 
-    fn tree_sum(&self, slice: Slice, arcs: &Arcs, of_part: impl Fn(Span) -> Sum) -> Sum {
+    fn tree_sum(&self, slice: Slice, arcs: &Arcs, of_part: impl Fn(PositionRange) -> Sum) -> Sum {
         let mut of_part = |part| Ok::<_, Infallible>(of_part(part));
         let Ok(sum) = self.tree(slice).tree().sum_on(TreeNode::ROOT, slice, arcs, &mut of_part);
         sum
@@ -108,7 +113,7 @@ impl<S: Storage> Context<S> {
     pub(in crate::shard) fn prefetch_for_write(&self, key: &Key) {
         if rows::with_object_key(key, |place| self.storage.get(Space::Objects, place)).is_err() {
             let at = Position::of(key);
-            self.prefetch_spans(at.slice(), [TreeNode::leaf_at(at).span(at.slice())], limits::PAGE_ROWS_MAX);
+            self.prefetch_ranges(at.slice(), [TreeNode::leaf_at(at).range(at.slice())], limits::PAGE_ROWS_MAX);
         }
     }
 

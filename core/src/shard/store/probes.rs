@@ -26,7 +26,7 @@ impl<S: Storage> Context<S> {
         let (now, path) = (self.effects.now, (peer.clone(), slice));
         let last = self.flow.probes.get(&path).cloned();
         let drained_before = last.as_ref().map_or(Time::ZERO, |last| last.drained_before);
-        if sent_at < drained_before || self.picture.as_ref().is_none_or(|picture| picture.down.contains(peer)) {
+        if sent_at < drained_before || self.routing.as_ref().is_none_or(|routing| routing.down.contains(peer)) {
             return true;
         }
         let probe = match last.filter(|last| last.first_sent_at > sent_at) {

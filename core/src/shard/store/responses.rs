@@ -7,17 +7,17 @@ use crate::event::EventKind;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId, RequestId};
 use crate::layout::LayoutId;
-use crate::message::{Answer, Refusal, ShardMessage};
+use crate::message::{Rejection, ReplicaResponse, ShardMessage};
 use crate::node::FromShard;
 use crate::planted::planted;
-use crate::ring::Span;
+use crate::ring::PositionRange;
 use crate::shard::task::Task;
 use crate::storage::{Seq, Storage};
 
 impl<S: Storage> Context<S> {
     /// Fences writes and repairs: rejects a request made under a different layout. Otherwise a coordinator could
     /// collect votes under an older layout after this node has acknowledged the next one.
-    pub(in crate::shard) fn check_layout(&mut self, from: &NodeId, named: LayoutId) -> Result<(), Refusal> {
+    pub(in crate::shard) fn check_layout(&mut self, from: &NodeId, named: LayoutId) -> Result<(), Rejection> {
         let rings = &self.routing().rings;
         let is_current = rings.id == named;
         planted!(self.bugs(), FenceLate, is_current = is_current || rings.knows(named));
@@ -30,7 +30,7 @@ impl<S: Storage> Context<S> {
 
     /// Fences reads: rejects a read under layout version `under` if this node already reads the slice under a newer
     /// one.
-    pub(in crate::shard) fn check_reading(&mut self, from: &NodeId, slice: Slice, under: u64) -> Result<(), Refusal> {
+    pub(in crate::shard) fn check_reading(&mut self, from: &NodeId, slice: Slice, under: u64) -> Result<(), Rejection> {
         let own = self.routing().rings.reads_under(slice);
         planted!(self.bugs(), FenceLate, return Ok(()));
         if under >= own {
@@ -39,10 +39,10 @@ impl<S: Storage> Context<S> {
         self.refuse_layout(from, under, own)
     }
 
-    fn refuse_layout(&mut self, from: &NodeId, named: u64, own: u64) -> Result<(), Refusal> {
+    fn refuse_layout(&mut self, from: &NodeId, named: u64, own: u64) -> Result<(), Rejection> {
         self.effects.event(|| EventKind::LayoutRefused { named, own });
-        self.tell(FromShard::LayoutDiffers(from.clone()));
-        Err(Refusal::Layout)
+        self.notify_control_plane(FromShard::LayoutDiffers(from.clone()));
+        Err(Rejection::Layout)
     }
 
     /// Returns true if the key's row is not durable yet.
@@ -51,26 +51,26 @@ impl<S: Storage> Context<S> {
     }
 
     /// Responds to a request for a key once the key's row is durable.
-    pub(in crate::shard) fn answer(
+    pub(in crate::shard) fn respond(
         &mut self,
         to: &NodeId,
         request: RequestId,
         key: &Key,
-        result: Result<Answer, Refusal>,
+        result: Result<ReplicaResponse, Rejection>,
     ) {
         let shown = self.barrier.shown_by(RowName::of_object(key));
-        self.answer_after(shown, to, request, key, result);
+        self.respond_after(shown, to, request, key, result);
     }
 
     /// Responds to a request for a key once batch `shown` is durable. A response to this node itself is queued as a
     /// task.
-    pub(in crate::shard) fn answer_after(
+    pub(in crate::shard) fn respond_after(
         &mut self,
         shown: Option<Seq>,
         to: &NodeId,
         request: RequestId,
         key: &Key,
-        result: Result<Answer, Refusal>,
+        result: Result<ReplicaResponse, Rejection>,
     ) {
         let slice = Position::of(key).slice();
         let own = *to == self.start.node;
@@ -78,13 +78,13 @@ impl<S: Storage> Context<S> {
         match shown {
             Some(seq) => {
                 let then = if own {
-                    Deferred::Answer { request, result }
+                    Deferred::OwnResponse { request, result }
                 } else {
                     Deferred::Send { to: to.clone(), slice, message: ShardMessage::Answer { request, result } }
                 };
                 self.barrier.wait(seq, self.effects.cause, then);
             }
-            None if own => self.later(Task::Answer { request, result }),
+            None if own => self.later(Task::OwnResponse { request, result }),
             None => self.send(to.clone(), slice, ShardMessage::Answer { request, result }),
         }
     }
@@ -100,9 +100,14 @@ impl<S: Storage> Context<S> {
     }
 
     /// Sends a message that exposes a range of objects, once they are durable.
-    pub(in crate::shard) fn send_range_once_durable(&mut self, to: NodeId, span: Span, message: ShardMessage) {
-        let (from, until) = rows::places(span);
-        self.send_after(self.barrier.shown_between(&from, until.as_deref()), to, span.first.slice(), message);
+    pub(in crate::shard) fn send_range_once_durable(
+        &mut self,
+        to: NodeId,
+        range: PositionRange,
+        message: ShardMessage,
+    ) {
+        let (from, until) = rows::places(range);
+        self.send_after(self.barrier.shown_between(&from, until.as_deref()), to, range.first.slice(), message);
     }
 
     /// Sends a message once batch `shown` is durable.

@@ -13,13 +13,13 @@ use xxhash_rust::xxh64::xxh64;
 
 use super::marks::{Marks, SyncMark};
 #[cfg(feature = "sim")]
-use crate::causality::Floor;
+use crate::causality::GcWatermark;
 use crate::causality::{Content, Issuer, SiblingSet};
 use crate::hash::{Position, Slice, StableHasher};
 use crate::id::{ActorId, Key};
 use crate::merkle::Sum;
 use crate::node::StartError;
-use crate::ring::Span;
+use crate::ring::PositionRange;
 use crate::storage::{Batch, PageLimit, Space, Storage, StorageError};
 use crate::time::WallTime;
 use crate::wire;
@@ -94,9 +94,9 @@ pub(in crate::shard) fn marks_key(slice: Slice) -> Vec<u8> {
 
 /// Reads the floor of a slice, which is empty if none has been agreed.
 #[cfg(feature = "sim")]
-pub(crate) fn floor_of<S: Storage>(storage: &S, slice: Slice) -> Floor {
+pub(crate) fn watermark_of<S: Storage>(storage: &S, slice: Slice) -> GcWatermark {
     let row = storage.get(Space::Meta, &marks_key(slice)).ok().flatten();
-    row.and_then(|row| postcard::from_bytes::<Marks>(&row).ok()).map(|marks| marks.floor).unwrap_or_default()
+    row.and_then(|row| postcard::from_bytes::<Marks>(&row).ok()).map(|marks| marks.watermark).unwrap_or_default()
 }
 
 pub(in crate::shard) fn put_marks(batch: &mut Batch, slice: Slice, marks: &Marks) {
@@ -150,7 +150,7 @@ pub(in crate::shard) fn remove_expiry(batch: &mut Batch, key: &Key, at: WallTime
 
 /// Updates a key's expiry index entry if it differs between `before` and `after`.
 pub(in crate::shard) fn put_expiry(batch: &mut Batch, key: &Key, before: &SiblingSet, after: Option<&SiblingSet>) {
-    let listed = |set: &SiblingSet| set.ends_at().map(|at| (at, set.value_bytes()));
+    let listed = |set: &SiblingSet| set.expires_at().map(|at| (at, set.value_bytes()));
     let (old, new) = (listed(before), after.and_then(listed));
     if old == new {
         return;
@@ -219,9 +219,9 @@ pub(in crate::shard) fn bounds(slice: Slice) -> ([u8; 8], Option<[u8; 8]>) {
 }
 
 /// Returns the first storage key of a position range and its exclusive end, which is `None` at the end of the ring.
-pub(in crate::shard) fn places(span: Span) -> (Vec<u8>, Option<Vec<u8>>) {
-    let after = span.last.0.checked_add(1);
-    (span.first.0.to_be_bytes().to_vec(), after.map(|at| at.to_be_bytes().to_vec()))
+pub(in crate::shard) fn places(range: PositionRange) -> (Vec<u8>, Option<Vec<u8>>) {
+    let after = range.last.0.checked_add(1);
+    (range.first.0.to_be_bytes().to_vec(), after.map(|at| at.to_be_bytes().to_vec()))
 }
 
 /// Parses the position and key from an object's storage key.
@@ -312,7 +312,7 @@ pub(in crate::shard) fn put_object(batch: &mut Batch, place: Bytes, set: &Siblin
 pub(in crate::shard) struct Objects {
     pub(in crate::shard) found: Vec<Object>,
     /// Keys of objects with a checksum mismatch: they exist, but their content is unknown.
-    pub(in crate::shard) damaged: Vec<Key>,
+    pub(in crate::shard) corrupt: Vec<Key>,
     /// The storage key at which to continue, or `None` if this is the last page.
     pub(in crate::shard) next: Option<Vec<u8>>,
 }
@@ -347,7 +347,7 @@ pub(in crate::shard) fn scan<S: Storage>(
         let Some((at, key)) = placed_at(place) else { continue };
         match decode(place, row) {
             Ok(set) => objects.found.push(Object { at, key, set, bytes: place.len() + row.len() }),
-            Err(_) => objects.damaged.push(key),
+            Err(_) => objects.corrupt.push(key),
         }
     }
     objects.next = page.rows.last().filter(|_| page.more).map(|(place, _)| place_after(place));
@@ -408,8 +408,8 @@ pub(in crate::shard) fn put_broken(batch: &mut Batch, slice: Slice) {
 mod tests {
     use super::super::hint_rows::Hint;
     use super::*;
-    use crate::causality::{Issuer, Stamp, Version};
-    use crate::storage::Room;
+    use crate::causality::{Issuer, Timestamp, Version};
+    use crate::storage::SpaceClass;
     use crate::value::Value;
     use crate::wire::tests::check;
 
@@ -429,7 +429,7 @@ mod tests {
         let mut issuer = Issuer::new(ActorId(1));
         issuer.extended(1);
         let mut set = SiblingSet::default();
-        let version = Version { stamp: Stamp::default(), value: value.into(), request: None };
+        let version = Version { stamp: Timestamp::default(), value: value.into(), request: None };
         set.update(&Default::default(), issuer.next(0).expect("leased"), version).expect("the first one");
         let mut batch = Batch::default();
         put_object(&mut batch, object_key(key), &set);
@@ -448,17 +448,17 @@ mod tests {
             batch
         };
         let empty = Batch::default();
-        for (batch, is_promise, room) in [
-            (empty.clone(), false, Room::None),
-            (deleted.clone(), false, Room::Tombstones),
-            (written.clone(), false, Room::Values),
-            (with(&deleted, &|batch| put_lease(batch, slice, ActorId(1), 7)), true, Room::Tombstones),
-            (with(&deleted, &|batch| batch.put(Space::Hints, "hint", "row")), false, Room::Values),
-            (with(&empty, &|batch| batch.put(Space::Tree, "leaf", "row")), false, Room::None),
-            (with(&empty, &|batch| batch.remove(Space::Objects, "object")), false, Room::None),
-            (with(&empty, &|batch| remove_marks(batch, slice)), true, Room::None),
+        for (batch, is_promise, space_class) in [
+            (empty.clone(), false, SpaceClass::None),
+            (deleted.clone(), false, SpaceClass::Tombstones),
+            (written.clone(), false, SpaceClass::Values),
+            (with(&deleted, &|batch| put_lease(batch, slice, ActorId(1), 7)), true, SpaceClass::Tombstones),
+            (with(&deleted, &|batch| batch.put(Space::Hints, "hint", "row")), false, SpaceClass::Values),
+            (with(&empty, &|batch| batch.put(Space::Tree, "leaf", "row")), false, SpaceClass::None),
+            (with(&empty, &|batch| batch.remove(Space::Objects, "object")), false, SpaceClass::None),
+            (with(&empty, &|batch| remove_marks(batch, slice)), true, SpaceClass::None),
         ] {
-            assert_eq!((batch.is_promise, batch.room), (is_promise, room), "{batch:?}");
+            assert_eq!((batch.is_promise, batch.room), (is_promise, space_class), "{batch:?}");
         }
     }
 

@@ -8,13 +8,13 @@ use super::rows;
 use crate::hash::Slice;
 use crate::limits;
 use crate::merkle::{Sum, Tree, TreeNode};
-use crate::ring::Span;
+use crate::ring::PositionRange;
 use crate::storage::{PageLimit, Space, Storage, StorageError};
 use crate::time::Time;
 
 /// The page size for summing or listing objects.
 pub(in crate::shard) const PAGE: PageLimit =
-    PageLimit { rows: limits::EXCHANGE_ENTRIES_MAX, bytes: limits::PAGE_BYTES_MAX };
+    PageLimit { rows: limits::ANTI_ENTROPY_ENTRIES_MAX, bytes: limits::PAGE_BYTES_MAX };
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::shard) struct SliceTree {
@@ -23,7 +23,7 @@ pub(in crate::shard) struct SliceTree {
     pub(super) rebuild: Option<Box<Rebuild>>,
     /// Cached sums for parts of leaves, as (sum of the whole leaf at the time, sum of the part). An entry is valid
     /// while the leaf's sum is unchanged.
-    pub(super) cut: BTreeMap<Span, (Sum, Sum)>,
+    pub(super) cut: BTreeMap<PositionRange, (Sum, Sum)>,
 }
 
 /// A tree that is being rebuilt.

@@ -19,32 +19,32 @@ impl<S: Storage> Context<S> {
 
     /// Returns true if the slice is synced under the newest layout.
     pub(in crate::shard) fn is_whole(&self, slice: Slice) -> bool {
-        let newest = self.picture.as_ref().map(|picture| picture.rings.id);
+        let newest = self.routing.as_ref().map(|routing| routing.rings.id);
         self.synced.get(slice).is_some_and(|whole| Some(whole.at) == newest)
     }
 
     /// Returns true if the slice was synced under this layout version, and the store has missed nothing since.
     pub(in crate::shard) fn is_synced_under(&self, slice: Slice, version: u64) -> bool {
-        let Some(picture) = &self.picture else { return false };
-        self.synced.get(slice).is_some_and(|whole| whole.spans(version) && picture.rings.knows(whole.at))
+        let Some(routing) = &self.routing else { return false };
+        self.synced.get(slice).is_some_and(|whole| whole.spans(version) && routing.rings.knows(whole.at))
     }
 
     /// Returns true if the node owns the position and this store has held all its data ever since it synced. At a
     /// position that the node no longer owns, the store may hold one late write and lack others.
     pub(in crate::shard) fn has_seen_all(&self, at: Position) -> bool {
-        let (Some(picture), Some(whole)) = (&self.picture, self.synced.get(at.slice())) else { return false };
-        picture.rings.keeps(&picture.me, whole.at, at)
+        let (Some(routing), Some(whole)) = (&self.routing, self.synced.get(at.slice())) else { return false };
+        routing.rings.keeps(&routing.me, whole.at, at)
     }
 
     /// Returns true if this node keeps a part of the ring. Otherwise it is leaving, and no node will come back for its
     /// hints.
     pub(in crate::shard) fn stays(&self) -> bool {
-        self.picture.as_ref().is_none_or(|picture| picture.rings.layout().exclusion(&picture.me).is_none())
+        self.routing.as_ref().is_none_or(|routing| routing.rings.layout().exclusion(&routing.me).is_none())
     }
 
     /// Returns true if garbage collection may run for a slice: its layout is settled, and this store is synced.
     pub(in crate::shard) fn may_collect(&self, slice: Slice) -> bool {
-        self.is_whole(slice) && self.picture.as_ref().is_some_and(|picture| picture.rings.is_settled(slice))
+        self.is_whole(slice) && self.routing.as_ref().is_some_and(|routing| routing.rings.is_settled(slice))
     }
 
     /// Marks a slice as synced, optionally with new GC bounds. Returns false if the disk rejected the write; the
@@ -65,7 +65,7 @@ impl<S: Storage> Context<S> {
         self.barrier.wait(seq, self.effects.cause, Deferred::Synced { slice, whole, objects });
         if let Some(marks) = marks {
             self.marks.insert(slice, marks);
-            self.later(Task::FloorRaised(slice));
+            self.later(Task::WatermarkRaised(slice));
         }
         true
     }
@@ -87,16 +87,16 @@ impl<S: Storage> Context<S> {
     /// Reports a synced slice to the control plane. Does nothing before the first routing snapshot, which identifies
     /// the cluster.
     fn report_synced(&mut self, slice: Slice, whole: SyncMark, objects: u64) {
-        if let Some(cluster) = self.picture.as_ref().map(|picture| picture.cluster) {
+        if let Some(cluster) = self.routing.as_ref().map(|routing| routing.cluster) {
             let (actor, layout) = (self.start.actor, whole.at);
-            self.tell(FromShard::Synced { cluster, actor, slice, layout, objects });
+            self.notify_control_plane(FromShard::Synced { cluster, actor, slice, layout, objects });
         }
     }
 
     /// Reports the store's existing data and sync marks to a control plane that has just started.
     pub(in crate::shard) fn report_stored_state(&mut self) {
         if self.holds_data {
-            self.tell(FromShard::HoldsData);
+            self.notify_control_plane(FromShard::HoldsData);
         }
         for (slice, &whole) in self.synced.clone().iter() {
             self.report_synced(slice, whole, 0);
@@ -122,7 +122,7 @@ impl<S: Storage> Context<S> {
             rows::remove_synced(&mut batch, slice);
             rows::remove_marks(&mut batch, slice);
         }
-        self.picture = None;
+        self.routing = None;
         self.marks.clear();
         self.forget_horizons(&mut batch);
         self.waiting = Default::default();

@@ -25,7 +25,7 @@ use crate::merkle::{Arcs, Sum, Tree, TreeNode};
 use crate::node::FromShard;
 use crate::planted::planted;
 use crate::prefetch::POLL_INTERVAL;
-use crate::ring::Span;
+use crate::ring::PositionRange;
 use crate::shard::task::Task;
 use crate::storage::{Batch, Page, PageLimit, Seq, Space, Storage, StorageError};
 use crate::time::Time;
@@ -118,7 +118,7 @@ impl<S: Storage> Context<S> {
         self.effects.detail(|| EventKind::Stored { key: key.clone() });
         if !self.holds_data {
             self.holds_data = true;
-            self.tell(FromShard::HoldsData);
+            self.notify_control_plane(FromShard::HoldsData);
         }
     }
 
@@ -138,7 +138,7 @@ impl<S: Storage> Context<S> {
         let at = Position::of(key);
         let (slice, leaf) = (at.slice(), TreeNode::leaf_at(at));
         let place = rows::placed(at, key);
-        let (from, to) = rows::places(leaf.span(slice));
+        let (from, to) = rows::places(leaf.range(slice));
         let others = self.sum_of_others(key, &from, to.as_deref())?;
         let now = self.effects.now;
         self.lost_rows_at = Some(now);
@@ -170,7 +170,7 @@ impl<S: Storage> Context<S> {
     fn sum_of_others(&self, key: &Key, from: &[u8], to: Option<&[u8]>) -> Result<Option<Sum>, StorageError> {
         let page = rows::scan(&self.storage, from, to, PAGE);
         planted!(self.bugs(), KeepCorruptRow, {
-            if page.as_ref().is_ok_and(|page| page.damaged.contains(key)) {
+            if page.as_ref().is_ok_and(|page| page.corrupt.contains(key)) {
                 return Err(StorageError::Corrupt("an object of the leaf".into()));
             }
         });
@@ -192,8 +192,8 @@ impl<S: Storage> Context<S> {
     ) -> Result<Vec<Option<Sum>>, StorageError> {
         let state = self.trees.get_mut(slice).expect("a slice of this shard");
         let (storage, tree, cut) = (&self.storage, &state.tree, &mut state.cut);
-        let mut damaged = Vec::new();
-        let mut rows = |part: Span| sum_of_part(storage, tree, cut, part, &mut damaged);
+        let mut corrupt = Vec::new();
+        let mut rows = |part: PositionRange| sum_of_part(storage, tree, cut, part, &mut corrupt);
         let mut sums = Vec::new();
         for node in nodes {
             sums.push(match tree.sum_on(node, slice, arcs, &mut rows) {
@@ -202,12 +202,12 @@ impl<S: Storage> Context<S> {
                 Err(Uncounted::Storage(error)) => return Err(error),
             });
         }
-        damaged.into_iter().for_each(|key| self.later(Task::Repair(key)));
+        corrupt.into_iter().for_each(|key| self.later(Task::Repair(key)));
         Ok(sums)
     }
 
     /// Sums part of a leaf in a dry run.
-    pub(super) fn peek_sum_of_part(&self, slice: Slice, part: Span) -> Sum {
+    pub(super) fn peek_sum_of_part(&self, slice: Slice, part: PositionRange) -> Sum {
         let state = &self.trees[slice];
         let mut cached = state.cut.get(&part).map(|sums| (part, *sums)).into_iter().collect();
         sum_of_part(&self.storage, &state.tree, &mut cached, part, &mut Vec::new()).unwrap_or(Sum::EMPTY)
@@ -304,7 +304,7 @@ impl<S: Storage> Context<S> {
         }
         let finished = page.next.is_none();
         rebuild.from = page.next;
-        page.damaged.into_iter().for_each(|key| self.later(Task::Repair(key)));
+        page.corrupt.into_iter().for_each(|key| self.later(Task::Repair(key)));
         if finished { self.finish_rebuild(slice) } else { Ok(()) }
     }
 
@@ -335,9 +335,9 @@ impl<S: Storage> Context<S> {
 fn sum_of_part<S: Storage>(
     storage: &S,
     tree: &Tree,
-    cut: &mut BTreeMap<Span, (Sum, Sum)>,
-    part: Span,
-    damaged: &mut Vec<Key>,
+    cut: &mut BTreeMap<PositionRange, (Sum, Sum)>,
+    part: PositionRange,
+    corrupt: &mut Vec<Key>,
 ) -> Result<Sum, Uncounted> {
     let leaf = tree.sum(TreeNode::leaf_at(part.first));
     if let Some((whole, sum)) = cut.get(&part)
@@ -352,12 +352,12 @@ fn sum_of_part<S: Storage>(
         return Err(Uncounted::TooFull);
     }
     let sum = page.found.iter().map(rows::Object::sum).sum();
-    if page.damaged.is_empty() {
+    if page.corrupt.is_empty() {
         if cut.len() >= limits::CUT_LEAVES_MAX {
             cut.clear();
         }
         cut.insert(part, (leaf, sum));
     }
-    damaged.extend(page.damaged);
+    corrupt.extend(page.corrupt);
     Ok(sum)
 }

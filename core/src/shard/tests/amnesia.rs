@@ -19,7 +19,7 @@ fn describe_quorum(reply: &Reply) -> String {
 
 #[track_caller]
 fn write(cluster: &mut Cluster, at: &str, request: Request, by: &str) {
-    let reply = cluster.ask(at, of(2, request));
+    let reply = cluster.send_request(at, of(2, request));
     assert!(describe_quorum(&reply).ends_with(&format!(" by {by}")), "{}", describe(&reply));
     cluster.run(1_000);
 }
@@ -33,7 +33,7 @@ fn settled(cluster: &mut Cluster, key: &Key, owners: &[&str]) -> Vec<String> {
     cluster.run(10_000);
     assert!(FIVE.iter().all(|name| cluster.hints(name).is_empty()), "all hints are delivered");
     let all = u8::try_from(owners.len()).expect("few");
-    let shown = cluster.ask("a", by_owners(all, get(key))).expect("all owners are up").set;
+    let shown = cluster.send_request("a", by_owners(all, get(key))).expect("all owners are up").set;
     cluster.run(1_000);
     let mut values = texts(&shown);
     values.sort();
@@ -62,7 +62,7 @@ fn kv679_dataloss() {
 #[test]
 fn kv679_dataloss_by_a_writer_that_has_seen_no_version() {
     let (mut cluster, key) = start(&FIVE);
-    let reply = cluster.ask("a", get(&key));
+    let reply = cluster.send_request("a", get(&key));
     let nothing = Some(reply.expect("it is absent").context);
     for number in 1..=4 {
         write(&mut cluster, "a", put(&key, &number.to_string()), "a, b, c");
@@ -87,7 +87,7 @@ fn kv679_dataloss_fb() {
     }
     forget(&mut cluster, "a", &key);
     cluster.down(&["b", "c"]);
-    let reply = cluster.ask("a", get(&key));
+    let reply = cluster.send_request("a", get(&key));
     assert_eq!(describe_quorum(&reply), "1 by a, d for b", "a stale read that meets its quorum");
     cluster.run(1_000);
     assert_eq!(cluster.holds("a", &key), ["1"], "the read has repaired it");
@@ -105,7 +105,7 @@ fn kv679_dataloss_fb2() {
     let (mut cluster, key) = start_with(&FIVE, config);
     cluster.loses = is_hand_off;
     cluster.down(&["b"]);
-    let first = cluster.ask("a", put(&key, "1"));
+    let first = cluster.send_request("a", put(&key, "1"));
     assert_eq!(describe_quorum(&first), "1 by a, c for b");
     let seen = Some(first.expect("it is written").context);
     let informed = |value: &str| Request::write(key.clone(), Some(Value::json(String::from(value))), seen.clone());

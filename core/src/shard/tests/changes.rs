@@ -58,12 +58,12 @@ fn run(cluster: &mut Cluster, key: &Key, script: &str) -> String {
             Some((name, request)) => {
                 let (name, request) = (name.trim_end_matches(':'), parse(key, request));
                 let request = if cluster.silent.contains(&node(name)) { of(1, request) } else { request };
-                cluster.ask(name, request).unwrap_or_else(|error| panic!("{line}: {error}"));
+                cluster.send_request(name, request).unwrap_or_else(|error| panic!("{line}: {error}"));
                 cluster.run(10);
             }
         }
     }
-    shown(&cluster.ask("a", of(3, get(key))))
+    shown(&cluster.send_request("a", of(3, get(key))))
 }
 
 #[test]
@@ -106,7 +106,7 @@ fn concurrent_changes_merge() {
 fn concurrent_types_are_siblings_until_a_plain_write() {
     let (mut cluster, key) = start(&THREE);
     assert_eq!(run(&mut cluster, &key, "isolate b; a: add 1; b: insert x; heal"), r#"["x"] | 1"#);
-    assert_eq!(shown(&cluster.ask("a", parse(&key, "add 1"))), "wrong_type");
+    assert_eq!(shown(&cluster.send_request("a", parse(&key, "add 1"))), "wrong_type");
     assert_eq!(run(&mut cluster, &key, "a: put true"), "true");
 }
 
@@ -190,7 +190,7 @@ fn one_client_sees_what_a_single_server_would_show() {
             }
             let line = *rng.pick(&LINES).expect("lines");
             let words: Vec<&str> = line.split(' ').collect();
-            let reply = cluster.ask(rng.pick(&FIVE).expect("nodes"), parse(&key, line));
+            let reply = cluster.send_request(rng.pick(&FIVE).expect("nodes"), parse(&key, line));
             let Some((after, changed)) = Model::after(model.clone(), &words) else {
                 assert_eq!(shown(&reply), "wrong_type", "seed {seed}: {line} on {model:?}");
                 continue;
@@ -202,7 +202,7 @@ fn one_client_sees_what_a_single_server_would_show() {
             assert_eq!(shown(&reply), model.as_ref().map(Model::json).unwrap_or_default(), "seed {seed}: {line}");
             let success = reply.expect("it succeeded");
             assert!(success.changed.is_none_or(|own| own.count == u32::from(changed)), "seed {seed}: {line}");
-            assert!(model.is_none() || success.set.ends_at().is_some() == expires, "seed {seed}: {line}");
+            assert!(model.is_none() || success.set.expires_at().is_some() == expires, "seed {seed}: {line}");
         }
     }
 }
@@ -212,7 +212,7 @@ fn an_increment_that_its_coordinator_lost_in_a_crash_is_not_overwritten() {
     let (mut cluster, key) = start(&THREE);
     run(&mut cluster, &key, "a: add 1");
     cluster.disk("a").stuck = true;
-    assert_eq!(shown(&cluster.ask("a", parse(&key, "add 10"))), "11");
+    assert_eq!(shown(&cluster.send_request("a", parse(&key, "add 10"))), "11");
     cluster.run(1_000);
     cluster.restart("a");
     cluster.unstick("a");
@@ -223,7 +223,7 @@ fn an_increment_that_its_coordinator_lost_in_a_crash_is_not_overwritten() {
 fn clean_restarts_do_not_grow_a_counter() {
     let (mut cluster, key) = start(&THREE);
     for name in THREE.into_iter().cycle().take(100) {
-        cluster.ask(name, parse(&key, "add 1000000")).expect("a quorum responds");
+        cluster.send_request(name, parse(&key, "add 1000000")).expect("a quorum responds");
         cluster.step(name, Input::Stop);
         cluster.run(10);
         cluster.restart(name);
@@ -266,7 +266,7 @@ fn a_retry_with_the_same_idempotency_key_counts_once() {
     for (name, request, expected) in
         [("a", &named, "1"), ("b", &parse(&key, "add 1"), "2"), ("e", &named, "2"), ("c", &named, "2")]
     {
-        assert_eq!(shown(&cluster.ask(name, request.clone())), expected);
+        assert_eq!(shown(&cluster.send_request(name, request.clone())), expected);
     }
 }
 
@@ -281,7 +281,7 @@ fn a_coordinator_with_a_full_disk_forwards_its_changes() {
     assert_eq!(run(&mut cluster, &key, "b: add 10"), "16");
     for name in ["b", "c"] {
         cluster.disk(name).full = true;
-        assert_eq!(shown(&cluster.ask("a", parse(&key, "add 1"))), "disk_full");
+        assert_eq!(shown(&cluster.send_request("a", parse(&key, "add 1"))), "disk_full");
     }
 }
 
@@ -294,10 +294,10 @@ fn expired_data_is_bounded_while_an_owner_is_unreachable_and_removed_afterwards(
     let (mut cluster, key) = start(&THREE);
     run(&mut cluster, &key, "a: add 1000 ttl 2");
     cluster.silent(&["c"]);
-    cluster.ask("c", of(1, parse(&key, "persist"))).expect("one response is enough");
+    cluster.send_request("c", of(1, parse(&key, "persist"))).expect("one response is enough");
     for _ in 0..30 {
         cluster.run(4_000);
-        assert_eq!(shown(&cluster.ask("a", parse(&key, "add 1 ttl 2"))), "1");
+        assert_eq!(shown(&cluster.send_request("a", parse(&key, "add 1 ttl 2"))), "1");
         assert!(stored(&cluster, &key).len() <= 2 * (limits::UNCONFIRMED_EXPIRIES_MAX + 2));
     }
     assert_eq!(run(&mut cluster, &key, "heal; wait 4; a: add 1"), "1001");
@@ -310,9 +310,9 @@ fn refilling_an_expired_key_with_the_context_of_the_miss_leaves_no_siblings() {
         let (mut cluster, key) = start(&THREE);
         cluster.down(down);
         for number in (0..20).map(|number| number.to_string()) {
-            let context = cluster.ask("a", get(&key)).expect("a quorum responds").context;
+            let context = cluster.send_request("a", get(&key)).expect("a quorum responds").context;
             let refill = Request::write(key.clone(), Some(Value::json(number.clone())), Some(context));
-            assert_eq!(shown(&cluster.ask("a", with_ttl(1, refill))), number);
+            assert_eq!(shown(&cluster.send_request("a", with_ttl(1, refill))), number);
             assert!(stored(&cluster, &key).len() <= versions_max);
             cluster.run(3_000);
         }
@@ -324,14 +324,18 @@ fn refilling_an_expired_key_with_the_context_of_the_miss_leaves_no_siblings() {
 fn restarts_leave_a_counter_small_and_its_contexts_exact() {
     for names in [&THREE[..], &["a"]] {
         let (mut cluster, key) = start(names);
-        let mut context = cluster.ask("a", parse(&key, "add 10")).expect("a quorum responds").context;
+        let mut context = cluster.send_request("a", parse(&key, "add 10")).expect("a quorum responds").context;
         for boot in 2..60 {
             cluster.run(1_000);
             cluster.restart("a");
             cluster.run(1_000);
-            cluster.ask("a", parse(&key, "add 1")).expect("a quorum responds");
-            assert_eq!(shown(&cluster.ask("a", Request::write(key.clone(), None, Some(context)))), "1", "{boot}");
-            context = cluster.ask("a", parse(&key, "add 10")).expect("a quorum responds").context;
+            cluster.send_request("a", parse(&key, "add 1")).expect("a quorum responds");
+            assert_eq!(
+                shown(&cluster.send_request("a", Request::write(key.clone(), None, Some(context)))),
+                "1",
+                "{boot}"
+            );
+            context = cluster.send_request("a", parse(&key, "add 10")).expect("a quorum responds").context;
         }
         assert_eq!(stored(&cluster, &key).counter().runs(), limits::COUNTER_RUNS_GROWN);
     }
@@ -344,8 +348,10 @@ fn a_clock_that_is_slightly_behind_revives_nothing() {
         cluster.step("b", Input::Wall(WallTime(990_000)));
         run(&mut cluster, &key, "wait 70; a: add 1000 ttl 2; wait 2");
         if script.is_none() {
-            let context = cluster.ask("a", get(&key)).expect("a quorum responds").context;
-            cluster.ask("b", Request::write(key.clone(), Some(Value::json("1")), Some(context))).expect("a quorum");
+            let context = cluster.send_request("a", get(&key)).expect("a quorum responds").context;
+            cluster
+                .send_request("b", Request::write(key.clone(), Some(Value::json("1")), Some(context)))
+                .expect("a quorum");
         }
         assert_eq!(run(&mut cluster, &key, script.unwrap_or("wait 20")), "1");
     }
@@ -372,8 +378,8 @@ fn a_counter_counts_from_the_newest_integer_that_no_newer_value_has_hidden() {
 fn the_context_of_a_ttl_change_covers_no_plain_value() {
     let (mut cluster, key) = start(&THREE);
     run(&mut cluster, &key, "a: put 1");
-    let context = cluster.ask("a", parse(&key, "expire 60")).expect("a quorum responds").context;
-    assert_eq!(shown(&cluster.ask("b", Request::write(key, Some(Value::json("2")), Some(context)))), "2 | 1");
+    let context = cluster.send_request("a", parse(&key, "expire 60")).expect("a quorum responds").context;
+    assert_eq!(shown(&cluster.send_request("b", Request::write(key, Some(Value::json("2")), Some(context)))), "2 | 1");
 }
 
 #[test]
@@ -422,7 +428,7 @@ fn a_full_set_rejects_additions_and_allows_removals() {
         ("insert a1", Ok(0)),
         (&large, Err("too_large")),
     ] {
-        let reply = cluster.ask("c", parse(&key, line));
+        let reply = cluster.send_request("c", parse(&key, line));
         let count = reply.map(|success| success.changed.map_or(u32::MAX, |Changed { count, .. }| count));
         assert_eq!(count.map_err(|error| error.code()), expected, "{line:.20}");
     }
@@ -442,9 +448,9 @@ fn a_write_with_a_context_replaces_what_was_read() {
     ] {
         let (mut cluster, key) = start(&THREE);
         run(&mut cluster, &key, before);
-        let context = cluster.ask("c", get(&key)).expect("a quorum responds").context;
+        let context = cluster.send_request("c", get(&key)).expect("a quorum responds").context;
         run(&mut cluster, &key, meanwhile);
-        cluster.ask("c", Request::write(key.clone(), None, Some(context))).expect("a quorum responds");
+        cluster.send_request("c", Request::write(key.clone(), None, Some(context))).expect("a quorum responds");
         assert_eq!(run(&mut cluster, &key, "wait 1"), expected, "{before}");
     }
 }
@@ -454,12 +460,12 @@ fn a_change_that_is_in_effect_already_needs_its_write_quorum() {
     let (mut cluster, key) = start(&THREE);
     run(&mut cluster, &key, "a: insert x y");
     cluster.down(&["b", "c"]);
-    cluster.ask("a", of(1, parse(&key, "remove x"))).expect("one response is enough");
+    cluster.send_request("a", of(1, parse(&key, "remove x"))).expect("one response is enough");
     cluster.down(&["c"]);
-    assert_eq!(shown(&cluster.ask("a", of(3, parse(&key, "remove x")))), "quorum_not_met");
-    assert_eq!(shown(&cluster.ask("a", parse(&key, "remove x"))), r#"["y"]"#);
+    assert_eq!(shown(&cluster.send_request("a", of(3, parse(&key, "remove x")))), "quorum_not_met");
+    assert_eq!(shown(&cluster.send_request("a", parse(&key, "remove x"))), r#"["y"]"#);
     cluster.down(&["a"]);
-    assert_eq!(shown(&cluster.ask("b", get(&key))), r#"["y"]"#);
+    assert_eq!(shown(&cluster.send_request("b", get(&key))), r#"["y"]"#);
 }
 
 #[test]
@@ -467,9 +473,9 @@ fn a_change_does_not_overwrite_a_corrupt_key() {
     let (mut cluster, key) = start(&THREE);
     run(&mut cluster, &key, "a: add 40");
     cluster.corrupt(&THREE, &key);
-    assert_eq!(shown(&cluster.ask("a", parse(&key, "add 1"))), "quorum_not_met");
+    assert_eq!(shown(&cluster.send_request("a", parse(&key, "add 1"))), "quorum_not_met");
     cluster.run(5_000);
-    assert_eq!(shown(&cluster.ask("a", parse(&key, "add 1"))), "quorum_not_met");
+    assert_eq!(shown(&cluster.send_request("a", parse(&key, "add 1"))), "quorum_not_met");
     assert_eq!(run(&mut cluster, &key, "a: restore 40"), "40");
 }
 
@@ -480,7 +486,7 @@ fn only_a_deleted_crdt_may_use_the_reserve_of_a_full_disk() {
         run(&mut cluster, &key, script);
         let (mut batch, set) = (Batch::default(), cluster.shards[&node("a")].peek(&key).expect("it can be read"));
         rows::put_object(&mut batch, rows::object_key(&key), &set);
-        assert_eq!(batch.room == crate::storage::Room::Tombstones, is_tombstone, "{script}");
+        assert_eq!(batch.room == crate::storage::SpaceClass::Tombstones, is_tombstone, "{script}");
     }
 }
 
@@ -494,10 +500,10 @@ fn invalid_changes_are_rejected() {
         Request::write(key.clone(), Some(forged), None),
         parse(&key, "expire 0"),
     ] {
-        assert_eq!(shown(&cluster.ask("a", request.clone())), "invalid_argument", "{request:?}");
+        assert_eq!(shown(&cluster.send_request("a", request.clone())), "invalid_argument", "{request:?}");
     }
     for number in ["05", "+5", "5.0", "\"5\"", "-0", "9223372036854775808"] {
-        cluster.ask("a", put(&key, number)).expect("a quorum responds");
-        assert_eq!(shown(&cluster.ask("a", parse(&key, "add 1"))), "wrong_type", "{number}");
+        cluster.send_request("a", put(&key, number)).expect("a quorum responds");
+        assert_eq!(shown(&cluster.send_request("a", parse(&key, "add 1"))), "wrong_type", "{number}");
     }
 }

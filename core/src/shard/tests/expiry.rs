@@ -21,7 +21,7 @@ fn set_clock(cluster: &mut Cluster, name: &str, ahead_ms: i64) {
 
 #[track_caller]
 fn check(cluster: &mut Cluster, at: &str, request: Request, expected: &str) {
-    let reply = cluster.ask(at, request.clone());
+    let reply = cluster.send_request(at, request.clone());
     let described = describe(&reply);
     let (what, _) = described.split_once(" by ").unwrap_or((&described, ""));
     assert_eq!(what, expected, "{at} {request:?}");
@@ -47,7 +47,7 @@ fn the_context_of_an_absent_key_covers_the_expired_value() {
     let (mut cluster, key) = with_strategy(Strategy::Siblings);
     check(&mut cluster, "a", with_ttl(1, put(&key, "1")), "1");
     cluster.run(2_000);
-    let context = cluster.ask("b", get(&key)).expect("a quorum responds").context;
+    let context = cluster.send_request("b", get(&key)).expect("a quorum responds").context;
     let next = Request::write(key.clone(), Some(Value::json("2")), Some(context));
     check(&mut cluster, "b", next, "2");
     assert_eq!(cluster.holds("a", &key), ["2"]);
@@ -74,7 +74,7 @@ fn under_last_writer_wins_no_older_value_reappears_after_expiry() {
 #[test]
 fn an_expired_sibling_does_not_affect_the_others() {
     let (mut cluster, key) = with_strategy(Strategy::Siblings);
-    let context = cluster.ask("a", get(&key)).expect("a quorum responds").context;
+    let context = cluster.send_request("a", get(&key)).expect("a quorum responds").context;
     let blind =
         |value: &str| Request::write(key.clone(), Some(Value::json(String::from(value))), Some(context.clone()));
     check(&mut cluster, "a", with_ttl(5, blind("1")), "1");
@@ -88,8 +88,8 @@ fn the_receiving_node_sets_the_expiry_time_by_its_own_clock() {
     let (mut cluster, key) = with_strategy(Strategy::Siblings);
     set_clock(&mut cluster, "d", -30_000);
     let now = BEGIN + cluster.now.as_ms();
-    let written = cluster.ask("d", with_ttl(60, put(&key, "1"))).expect("an owner coordinates it");
-    let deadline = written.set.live().next().and_then(|(_, version)| version.value.deadline());
+    let written = cluster.send_request("d", with_ttl(60, put(&key, "1"))).expect("an owner coordinates it");
+    let deadline = written.set.live().next().and_then(|(_, version)| version.value.expires_at());
     let deadline = deadline.expect("it is forwarded with the request").0;
     assert!((now + 30_000..now + 30_100).contains(&deadline), "{deadline} at {now}");
 }
@@ -124,7 +124,8 @@ fn a_node_with_a_skewed_clock_sets_no_expiry_time() {
 #[test]
 fn a_ttl_is_rejected_until_the_upgrade_is_finished() {
     let (mut cluster, key) = start(&["a"]);
-    let older = Layout::founded_by(node("a"), Role::plain("a"), &cluster.config.cluster, Level::LAYOUT_TERMS);
+    let older =
+        Layout::bootstrapped_by(node("a"), Role::plain("a"), &cluster.config.cluster, ClusterVersion::LAYOUT_TERMS);
     cluster.rings = Rings::settled(older, &cluster.config.cluster);
     cluster.publish_routing_to_all();
     check(&mut cluster, "a", with_ttl(60, put(&key, "1")), "upgrade_unfinished");

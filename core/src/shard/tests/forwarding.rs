@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::id::RequestId;
-use crate::message::Refusal;
+use crate::message::Rejection;
 
 fn is_forward(message: &ShardMessage) -> bool {
     matches!(message, ShardMessage::Forward { .. })
@@ -61,7 +61,7 @@ fn a_forwarded_write_is_not_executed_again_by_a_restarted_coordinator() {
         let token = cluster.request("d", request(&key, "1"));
         cluster.run(100);
         cluster.restart("a");
-        cluster.ask("b", put(&key, "2")).expect("it is written");
+        cluster.send_request("b", put(&key, "2")).expect("it is written");
         cluster.loses = |_| false;
         cluster.run(1_000);
         assert!(describe(&cluster.replies[&token]).starts_with(expected), "{}", describe(&cluster.replies[&token]));
@@ -89,12 +89,12 @@ fn a_forwarded_write_is_not_forwarded_again_by_a_restarted_node() {
 fn a_write_is_never_forwarded_to_two_owners() {
     let (mut cluster, key) = start(&FIVE);
     cluster.silent(&["a"]);
-    let reply = cluster.ask("d", put(&key, "1"));
+    let reply = cluster.send_request("d", put(&key, "1"));
     assert_eq!(describe(&reply), "timeout");
     assert!(reply.expect_err("it failed").to_string().contains("may still appear later"));
-    let asked: BTreeSet<NodeId> =
+    let contacted: BTreeSet<NodeId> =
         cluster.sent.iter().filter(|(_, _, message)| is_forward(message)).map(|(_, to, _)| to.clone()).collect();
-    assert_eq!(asked, [node("a")].into());
+    assert_eq!(contacted, [node("a")].into());
     // The same holds if the owner is declared down after its unresponsiveness has been forgotten.
     cluster.run(3_000);
     let token = cluster.request("d", put(&key, "2"));
@@ -105,13 +105,13 @@ fn a_write_is_never_forwarded_to_two_owners() {
 #[test]
 fn a_slow_read_is_hedged_to_another_owner() {
     let (mut cluster, key) = start(&FIVE);
-    cluster.ask("a", put(&key, "1")).expect("it is written");
+    cluster.send_request("a", put(&key, "1")).expect("it is written");
     for _ in 0..20 {
-        cluster.ask("d", get(&key)).expect("it is there");
+        cluster.send_request("d", get(&key)).expect("it is there");
     }
     cluster.silent(&["a"]);
     let begin = cluster.now;
-    assert_eq!(describe(&cluster.ask("d", get(&key))), "1 by b, c");
+    assert_eq!(describe(&cluster.send_request("d", get(&key))), "1 by b, c");
     let took = cluster.now.since(begin).as_millis();
     assert!((10..100).contains(&took), "{took} ms: slower than nearly all other reads, but still fast");
     assert!(cluster.count(|kind| matches!(kind, EventKind::Hedged { to, .. } if *to == node("b"))) == 1);
@@ -120,16 +120,16 @@ fn a_slow_read_is_hedged_to_another_owner() {
 #[test]
 fn an_unresponsive_owner_does_not_inflate_the_hedge_delay() {
     let (mut cluster, key) = start(&FIVE);
-    cluster.ask("a", put(&key, "1")).expect("it is written");
+    cluster.send_request("a", put(&key, "1")).expect("it is written");
     for _ in 0..20 {
-        cluster.ask("d", get(&key)).expect("it is there");
+        cluster.send_request("d", get(&key)).expect("it is there");
     }
     cluster.silent(&["a"]);
     for _ in 0..100 {
-        cluster.ask("d", get(&key)).expect("another owner has it");
+        cluster.send_request("d", get(&key)).expect("another owner has it");
     }
     let begin = cluster.now;
-    cluster.ask("d", get(&key)).expect("another owner has it");
+    cluster.send_request("d", get(&key)).expect("another owner has it");
     let took = cluster.now.since(begin).as_millis();
     assert!(took < 50, "{took} ms, after a hundred reads that the second owner served at once");
 }
@@ -137,7 +137,7 @@ fn an_unresponsive_owner_does_not_inflate_the_hedge_delay() {
 #[test]
 fn a_read_whose_owner_goes_down_fails_over_to_another_one() {
     let (mut cluster, key) = start(&FIVE);
-    cluster.ask("a", put(&key, "1")).expect("it is written");
+    cluster.send_request("a", put(&key, "1")).expect("it is written");
     cluster.silent(&["a"]);
     let token = cluster.request("d", get(&key));
     cluster.down(&["a"]);
@@ -149,12 +149,12 @@ fn a_read_whose_owner_goes_down_fails_over_to_another_one() {
 fn a_slow_read_is_hedged_to_a_fallback() {
     let (mut cluster, key) = start(&FIVE);
     cluster.down(&["b", "c"]);
-    assert_eq!(describe(&cluster.ask("a", put(&key, "1"))), "1 by a, d for b, e for c; failed b, c");
+    assert_eq!(describe(&cluster.send_request("a", put(&key, "1"))), "1 by a, d for b, e for c; failed b, c");
     // b and c are up again, but hang before any hint is delivered.
     cluster.down(&[]);
     cluster.silent(&["b", "c"]);
     let begin = cluster.now;
-    assert_eq!(describe(&cluster.ask("a", get(&key))), "1 by a, d for b");
+    assert_eq!(describe(&cluster.send_request("a", get(&key))), "1 by a, d for b");
     let took = cluster.now.since(begin).as_millis();
     assert!((500..600).contains(&took), "{took} ms: with too few samples the hedge delay is the maximum");
     assert!(cluster.count(|kind| matches!(kind, EventKind::Hedged { .. })) > 0);
@@ -193,7 +193,7 @@ fn an_unresponsive_owner_is_briefly_deprioritised() {
     cluster.silent(&[]);
     cluster.run(5_000);
     cluster.sent.clear();
-    cluster.ask("d", put(&key, "3")).expect("it is written");
+    cluster.send_request("d", put(&key, "3")).expect("it is written");
     assert!(cluster.sent.iter().any(|(_, to, message)| is_forward(message) && *to == node("a")));
 }
 
@@ -211,11 +211,11 @@ fn a_write_that_needs_a_new_dot_is_not_repeated_if_another_owner_has_executed_it
             ShardMessage::Write { request, .. } if *from == node(first) => Some(*request),
             _ => None,
         });
-        cluster.ask(other, idempotent(&key, "1", 7)).expect("two owners hold it");
+        cluster.send_request(other, idempotent(&key, "1", 7)).expect("two owners hold it");
         cluster.silent(&[]);
-        cluster.ask("c", get(&key)).expect("all owners respond");
+        cluster.send_request("c", get(&key)).expect("all owners respond");
         cluster.run(100);
-        let sealed = ShardMessage::Answer { request: in_flight.expect("it waits"), result: Err(Refusal::Sealed) };
+        let sealed = ShardMessage::Answer { request: in_flight.expect("it waits"), result: Err(Rejection::Sealed) };
         cluster.step(first, Input::Message { from: node(other), envelope: envelope(&key, sealed) });
         cluster.run(1_000);
         assert!(describe(&cluster.replies[&token]).starts_with("1 by"), "{}", describe(&cluster.replies[&token]));

@@ -1,7 +1,7 @@
 //! Tests of hinted handoff: what fallbacks store, for how long, and how it reaches the owners.
 
 use super::*;
-use crate::message::CollectionMessage::{AskTime, TellTime};
+use crate::message::TombstoneGcMessage::{AskTime, TellTime};
 
 /// Writes `count` keys with the same owners through `a` while `b` is down, so that `d` stores a hint for each.
 fn with_hints(count: usize, config: Config) -> (Cluster, Vec<Key>) {
@@ -52,7 +52,7 @@ fn without_hints_nothing_is_sent_and_no_timer_runs() {
     assert_eq!(cluster.count_sent(|message| !is_clock_poll(message)), 0);
     // Other jobs are due much later.
     let soon = cluster.now + Duration::from_secs(10);
-    assert!(cluster.shards.values().all(|shard| shard.upkeep.due(&shard.context) > Some(soon)));
+    assert!(cluster.shards.values().all(|shard| shard.jobs.due(&shard.context) > Some(soon)));
 }
 
 #[test]
@@ -69,14 +69,17 @@ fn a_full_fallback_rejects_a_hint_and_the_write_succeeds_at_others() {
         "1 by a, c, e for b; failed b, d",
         "1 by a, c; failed b, d, e",
     ]) {
-        assert_eq!(describe(&cluster.ask("a", put(key, "1"))), expected);
+        assert_eq!(describe(&cluster.send_request("a", put(key, "1"))), expected);
     }
     assert_eq!((cluster.hints("d"), cluster.hints("e")), (String::from("b: 2"), String::from("b: 2")));
     assert_eq!(cluster.count(|kind| matches!(kind, EventKind::HintRefused { .. })), 4);
     // An existing hint accepts further writes to its key.
-    assert_eq!(describe(&cluster.ask("a", put(&keys[0], "2"))), "2 by a, c, d for b; failed b");
+    assert_eq!(describe(&cluster.send_request("a", put(&keys[0], "2"))), "2 by a, c, d for b; failed b");
     // A rejected hint is not a vote, so without another fallback the quorum is missed.
-    assert_eq!(describe(&cluster.ask("a", of(3, put(&keys[4], "2")))), "quorum_not_met by a, c; failed b, d, e");
+    assert_eq!(
+        describe(&cluster.send_request("a", of(3, put(&keys[4], "2")))),
+        "quorum_not_met by a, c; failed b, d, e"
+    );
 }
 
 #[test]
@@ -95,7 +98,7 @@ fn a_fallback_votes_once_its_hint_is_durable_and_not_with_a_full_disk() {
     let mut cluster = Cluster::new(&FIVE);
     cluster.down(&["b"]);
     cluster.disk("d").full = true;
-    assert_eq!(describe(&cluster.ask("a", of(3, put(&key, "1")))), "1 by a, c, e for b; failed b, d");
+    assert_eq!(describe(&cluster.send_request("a", of(3, put(&key, "1")))), "1 by a, c, e for b; failed b, d");
 }
 
 #[test]
@@ -129,7 +132,7 @@ fn a_hint_that_has_grown_since_it_was_sent_is_resent() {
     cluster.run(500);
     cluster.down.insert(node("b"));
     cluster.publish_routing("a");
-    assert_eq!(describe(&cluster.ask("a", put(&keys[0], "2"))), "2 by a, c, d for b; failed b");
+    assert_eq!(describe(&cluster.send_request("a", put(&keys[0], "2"))), "2 by a, c, d for b; failed b");
     cluster.down.clear();
     cluster.publish_routing("a");
     cluster.unstick("b");
@@ -194,14 +197,14 @@ fn a_corrupt_hint_is_dropped_and_can_be_written_again() {
     }
     cluster.disk("d").rows.apply(batch).expect("memory does not fail");
     // Write to the first hint again: its corrupt content is lost, and the new write is kept.
-    let damaged = hint_rows::read_place(&rows[0].0).expect("a storage key").1;
-    assert_eq!(describe(&cluster.ask("a", of(3, put(&damaged, "2")))), "2 by a, c, d for b; failed b");
+    let corrupt = hint_rows::read_place(&rows[0].0).expect("a storage key").1;
+    assert_eq!(describe(&cluster.send_request("a", of(3, put(&corrupt, "2")))), "2 by a, c, d for b; failed b");
     assert_eq!(cluster.hints("d"), "b: 3");
     cluster.down(&[]);
     cluster.run(2_000);
     assert_eq!(cluster.hints("d"), "");
     assert_eq!(cluster.count(|kind| matches!(kind, EventKind::Damaged { .. })), 2);
-    assert_eq!(cluster.holds("b", &damaged), ["2"]);
+    assert_eq!(cluster.holds("b", &corrupt), ["2"]);
     assert_eq!(keys.iter().filter(|key| cluster.holds("b", key).is_empty()).count(), 1);
 }
 
@@ -209,7 +212,7 @@ fn a_corrupt_hint_is_dropped_and_can_be_written_again() {
 fn a_hint_sent_to_an_owner_or_for_a_non_owner_is_rejected() {
     let (mut cluster, key) = start(&FIVE);
     cluster.down(&["b"]);
-    cluster.ask("a", put(&key, "1")).expect("it is written");
+    cluster.send_request("a", put(&key, "1")).expect("it is written");
     let sent = cluster.sent.iter().find(|(_, _, message)| matches!(message, ShardMessage::Hint { .. }));
     let (_, _, hint) = sent.expect("d received a hint").clone();
     let mut deliver = |to: &str, message: ShardMessage| {

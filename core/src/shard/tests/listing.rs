@@ -10,7 +10,7 @@ fn filled(names: &[&str], count: usize) -> (Cluster, Vec<Key>) {
     let mut cluster = Cluster::new(names);
     let mut written: Vec<Key> = (0..count).map(|number| Key::new(&format!("key {number}")).expect("valid")).collect();
     for key in &written {
-        cluster.ask(names[0], of(3, put(key, "1"))).expect("it is written");
+        cluster.send_request(names[0], of(3, put(key, "1"))).expect("it is written");
     }
     written.sort_by_key(Position::of);
     (cluster, written)
@@ -64,8 +64,8 @@ fn identical_replicas_are_listed_by_one_owner_only() {
     assert_eq!(cluster.walk(&["a"], &by(256)).expect("all live"), keys);
     assert_eq!(cluster.queries_sent(), 2 * 64, "the two others, once in each slice");
     let listed = |message: &ShardMessage| match message {
-        ShardMessage::List(ListMessage::Answer { result: Ok(answer), .. }) => {
-            answer.parts.iter().any(|part| matches!(part, Listed::Objects { .. }))
+        ShardMessage::List(ListMessage::Answer { result: Ok(response), .. }) => {
+            response.parts.iter().any(|part| matches!(part, Listed::Objects { .. }))
         }
         _ => false,
     };
@@ -82,7 +82,7 @@ fn a_page_ends_where_the_shortest_response_ends() {
     // `a` misses every second key.
     for (index, key) in keys.iter().enumerate() {
         cluster.silent(if index % 2 == 0 { &["a"] } else { &[] });
-        cluster.ask("b", of(2, put(key, "1"))).expect("it is written");
+        cluster.send_request("b", of(2, put(key, "1"))).expect("it is written");
         cluster.run(1_000);
     }
     cluster.silent(&[]);
@@ -96,7 +96,7 @@ fn a_deleted_key_is_not_listed_even_if_an_owner_missed_the_delete() {
     let (mut cluster, keys) = filled(&["a", "b", "c"], 10);
     cluster.silent(&["a"]);
     for key in &keys[..5] {
-        cluster.ask("b", of(2, delete(key))).expect("it is deleted");
+        cluster.send_request("b", of(2, delete(key))).expect("it is deleted");
     }
     cluster.silent(&[]);
     assert_eq!(cluster.walk(&["a"], &by(256)).expect("all live"), keys[5..]);
@@ -152,7 +152,7 @@ fn a_lost_object_is_listed_and_blocks_no_other_key() {
     let page = cluster.page("a", ListRequest { from, detail: Detail::Contexts, ..by(1) }).expect("it is up");
     assert!(page.found[0].is_lost);
     let replaced = Request::write(keys[4].clone(), None, Some(page.found[0].context.clone()));
-    cluster.ask("a", replaced).expect("the context is valid");
+    cluster.send_request("a", replaced).expect("the context is valid");
     assert_eq!(cluster.walk(&["a"], &by(256)).expect("it is up").len(), 8);
 }
 
@@ -172,7 +172,7 @@ fn values_and_contexts_are_returned_only_on_request() {
     assert_eq!(value, "");
     assert_eq!(listed(Detail::Values), (String::from("1"), context.clone()));
     let replaced = Request::write(key.clone(), None, Some(context));
-    cluster.ask("b", replaced).expect("the context is valid");
+    cluster.send_request("b", replaced).expect("the context is valid");
     assert_eq!(cluster.walk(&["a"], &by(256)), Ok(Vec::new()));
 }
 
@@ -180,7 +180,7 @@ fn values_and_contexts_are_returned_only_on_request() {
 fn a_prefix_is_any_text() {
     let mut cluster = Cluster::new(&["a", "b", "c"]);
     for text in ["ä/1", "ä/2", "a/1", "%2F", "ä"] {
-        cluster.ask("a", put(&Key::new(text).expect("valid"), "1")).expect("it is written");
+        cluster.send_request("a", put(&Key::new(text).expect("valid"), "1")).expect("it is written");
     }
     for (prefix, count) in [("", 5), ("ä", 3), ("ä/", 2), ("a", 1), ("%", 1), ("z", 0)] {
         let request = ListRequest { prefix: String::from(prefix), ..ListRequest::all() };
@@ -226,7 +226,8 @@ fn a_response_ends_when_its_read_budget_is_spent() {
 #[test]
 fn listing_is_rejected_until_the_upgrade_is_finished() {
     let mut cluster = Cluster::new(&["a", "b", "c"]);
-    let older = Layout::founded_by(node("a"), Role::plain("a"), &cluster.config.cluster, Level::LAYOUT_TERMS);
+    let older =
+        Layout::bootstrapped_by(node("a"), Role::plain("a"), &cluster.config.cluster, ClusterVersion::LAYOUT_TERMS);
     cluster.rings = Rings::settled(older, &cluster.config.cluster);
     cluster.publish_routing_to_all();
     cluster.sent.clear();

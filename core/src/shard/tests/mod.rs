@@ -3,7 +3,6 @@
 
 mod amnesia;
 mod changes;
-mod collection;
 mod conflicts;
 mod expiry;
 mod forwarding;
@@ -12,6 +11,7 @@ mod listing;
 mod lost;
 mod proposals;
 mod quorum;
+mod tombstone_gc;
 mod transfer;
 
 use alloc::boxed::Box;
@@ -27,16 +27,16 @@ use bytes::Bytes;
 use super::store::{hint_rows, rows};
 use super::{Input, Operation, Output, Quorum, Reply, Request, Shard, Start};
 use crate::causality::{ContextSecret, SiblingSet};
+use crate::cluster_version::ClusterVersion;
 use crate::config::{ClusterConfig, Config, Strategies, Strategy};
 use crate::error::RequestError;
 use crate::event::{Event, EventKind};
 use crate::hash::{Position, Slice};
 use crate::id::{ActorId, ClusterId, Key, NodeId, RequestKey, Token};
 use crate::layout::{Change, Layout, Rings, Role};
-use crate::level::Level;
 use crate::listing::{ListError, ListPage};
 use crate::message::{Envelope, Message, ShardMessage};
-use crate::node::{FromShard, NodeEvent, Picture, ShardEvent, ToShard};
+use crate::node::{FromShard, NodeEvent, RoutingSnapshot, ShardEvent, ToShard};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::{Batch, MemoryStore, Page, PageLimit, Seq, Space, Storage, StorageError};
 use crate::time::{Time, WallTime};
@@ -114,13 +114,13 @@ fn layout_of(names: &[&str], cluster: &ClusterConfig) -> Layout {
 
 fn layout_with(names: &[&str], cluster: &ClusterConfig, role: fn(&str) -> Role) -> Layout {
     let changes: Vec<Change> = names.iter().map(|name| Change::Admit { node: node(name), role: role(name) }).collect();
-    let first = Layout::founded_by(node(names[0]), role(names[0]), cluster, Level::NEWEST);
+    let first = Layout::bootstrapped_by(node(names[0]), role(names[0]), cluster, ClusterVersion::NEWEST);
     if names.len() > 1 { first.with(&changes, cluster).expect("they are not owners yet") } else { first }
 }
 
 /// Returns the event that gives a node its routing snapshot.
 fn routing(name: &str, config: &Config, rings: &Arc<Rings>, down: SortedSet<NodeId>) -> ToShard {
-    ToShard::Picture(Arc::new(Picture {
+    ToShard::RoutingSnapshot(Arc::new(RoutingSnapshot {
         me: node(name),
         cluster: ClusterId(7),
         secret: ContextSecret::new([7; 32]),
@@ -230,7 +230,7 @@ impl Cluster {
         };
         for name in names {
             cluster.start(name, Disk::default());
-            cluster.tell(name, ToShard::Founded(first_layout));
+            cluster.notify(name, ToShard::Bootstrapped(first_layout));
         }
         cluster.run(100);
         cluster.sent.clear();
@@ -280,7 +280,7 @@ impl Cluster {
     /// Corrupts the replicas of a key on these nodes.
     fn corrupt(&mut self, names: &[&str], key: &Key) {
         for name in names {
-            self.disk(name).rows.damage(Space::Objects, &rows::object_key(key), Bytes::from_static(b"rot"));
+            self.disk(name).rows.corrupt(Space::Objects, &rows::object_key(key), Bytes::from_static(b"rot"));
         }
     }
 
@@ -295,7 +295,7 @@ impl Cluster {
     }
 
     fn publish_routing(&mut self, name: &str) {
-        self.tell(name, routing(name, &self.config, &self.rings, self.down.clone()));
+        self.notify(name, routing(name, &self.config, &self.rings, self.down.clone()));
     }
 
     fn publish_routing_to_all(&mut self) {
@@ -332,7 +332,7 @@ impl Cluster {
         self.publish_routing_to_all();
     }
 
-    fn tell(&mut self, name: &str, event: ToShard) {
+    fn notify(&mut self, name: &str, event: ToShard) {
         self.step(name, Input::Control(ShardEvent(event)));
     }
 
@@ -412,7 +412,7 @@ impl Cluster {
 
     /// Sends a request and waits for its reply.
     #[track_caller]
-    fn ask(&mut self, at: &str, request: Request) -> Reply {
+    fn send_request(&mut self, at: &str, request: Request) -> Reply {
         let token = self.request(at, request);
         self.wait_for(|cluster| cluster.replies.remove(&token))
     }
@@ -460,22 +460,24 @@ fn text(value: &Value) -> String {
 /// Describes a reply in one line: the values or error, the nodes that responded, and the owner that each fallback
 /// replaced.
 fn describe(reply: &Reply) -> String {
-    let (what, answers) = match reply {
+    let (what, responders) = match reply {
         Ok(success) => {
             let texts = texts(&success.set);
             (if texts.is_empty() { String::from("absent") } else { texts.join(",") }, success.answers.clone())
         }
-        Err(RequestError::QuorumNotMet { answers, .. }) => (String::from("quorum_not_met"), answers.clone()),
+        Err(RequestError::QuorumNotMet { answers: responders, .. }) => {
+            (String::from("quorum_not_met"), responders.clone())
+        }
         Err(error) => return String::from(error.code()),
     };
-    let mut by: Vec<String> = answers.successful.iter().map(ToString::to_string).collect();
+    let mut by: Vec<String> = responders.successful.iter().map(ToString::to_string).collect();
     by.sort();
-    for pair in &answers.stand_ins {
+    for pair in &responders.stand_ins {
         if let Some(place) = by.iter().position(|name| *name == pair.fallback.to_string()) {
             by[place] = format!("{} for {}", pair.fallback, pair.target);
         }
     }
-    let mut failed: Vec<String> = answers.failed.iter().map(ToString::to_string).collect();
+    let mut failed: Vec<String> = responders.failed.iter().map(ToString::to_string).collect();
     failed.sort();
     let failed = if failed.is_empty() { String::new() } else { format!("; failed {}", failed.join(", ")) };
     format!("{what} by {}{failed}", by.join(", "))

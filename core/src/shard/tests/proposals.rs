@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::change::{Change as Crdt, Edit};
-use crate::message::Answer;
+use crate::message::ReplicaResponse;
 
 const THREE: [&str; 3] = ["a", "b", "c"];
 
@@ -10,7 +10,7 @@ fn optimistic(names: &[&str]) -> (Cluster, Key) {
     let (mut cluster, key) = start_with(names, Config { optimistic_writes: true, ..Config::default() });
     // The first write of each node waits for a lease of dots.
     for name in THREE {
-        cluster.ask(name, put(&key, "0")).expect("it is written");
+        cluster.send_request(name, put(&key, "0")).expect("it is written");
     }
     cluster.run(100);
     cluster.sent.clear();
@@ -31,7 +31,7 @@ fn sent(cluster: &mut Cluster) -> [usize; 3] {
 /// Completes a write through `b` that `a` misses.
 fn behind_the_back_of_a(cluster: &mut Cluster, request: Request) {
     cluster.silent(&["a"]);
-    cluster.ask("b", request).expect("two owners are a quorum");
+    cluster.send_request("b", request).expect("two owners are a quorum");
     cluster.run(1_000);
     cluster.silent(&[]);
     cluster.sent.clear();
@@ -61,7 +61,7 @@ fn only_an_unnamed_write_among_live_owners_skips_the_read() {
     for (what, request, down, expected) in cases {
         let (mut cluster, key) = optimistic(&THREE);
         cluster.down(down);
-        let success = cluster.ask("a", request(&key)).expect(what);
+        let success = cluster.send_request("a", request(&key)).expect(what);
         assert_eq!(success.answers.successful.len(), 3 - down.len(), "{what}");
         assert_eq!(sent(&mut cluster), expected, "{what}");
     }
@@ -76,10 +76,10 @@ fn a_stale_coordinator_replaces_what_it_missed_in_a_second_round() {
             let (mut cluster, key) = optimistic(&THREE);
             behind_the_back_of_a(&mut cluster, missed(&key));
             cluster.silent(silent);
-            cluster.ask("a", request(&key)).expect("it is written");
+            cluster.send_request("a", request(&key)).expect("it is written");
             assert_eq!(sent(&mut cluster), [0, 2, 2]);
             cluster.silent(&[]);
-            assert_eq!(describe(&cluster.ask("c", of(3, get(&key)))), format!("{expected} by a, b, c"));
+            assert_eq!(describe(&cluster.send_request("c", of(3, get(&key)))), format!("{expected} by a, b, c"));
         }
     }
 }
@@ -88,21 +88,26 @@ fn a_stale_coordinator_replaces_what_it_missed_in_a_second_round() {
 fn a_stale_owner_accepts_and_one_that_holds_more_gets_an_ordinary_write() {
     let (mut cluster, key) = optimistic(&THREE);
     behind_the_back_of_a(&mut cluster, put(&key, "1"));
-    assert_eq!(describe(&cluster.ask("c", put(&key, "2"))), "2 by a, b, c");
+    assert_eq!(describe(&cluster.send_request("c", put(&key, "2"))), "2 by a, b, c");
     assert_eq!(sent(&mut cluster), [0, 2, 0]);
-    let context = cluster.ask("c", get(&key)).expect("it is read").context;
+    let context = cluster.send_request("c", get(&key)).expect("it is read").context;
     cluster.silent(&["c"]);
     cluster.request("c", with_context(context, put(&key, "alone")));
     cluster.run(10);
     cluster.silent(&[]);
-    assert_eq!(describe(&cluster.ask("a", of(3, put(&key, "3")))), "3 by a, b, c");
+    assert_eq!(describe(&cluster.send_request("a", of(3, put(&key, "3")))), "3 by a, b, c");
 }
 
 #[test]
 fn simultaneous_writes_never_replace_each_other() {
     let losses: [fn(&ShardMessage) -> bool; 2] = [
         |_| false,
-        |message| matches!(message, ShardMessage::Answer { result: Ok(Answer::Accepted | Answer::Written), .. }),
+        |message| {
+            matches!(
+                message,
+                ShardMessage::Answer { result: Ok(ReplicaResponse::Accepted | ReplicaResponse::Written), .. }
+            )
+        },
     ];
     for loses in losses {
         for (gaps, order) in (0..25).flat_map(|gaps| [(gaps, THREE), (gaps, ["c", "b", "a"])]) {
@@ -117,7 +122,7 @@ fn simultaneous_writes_never_replace_each_other() {
             cluster.loses = |_| false;
             cluster.run(2_000);
             assert!(tokens.iter().all(|token| cluster.replies[token].is_ok()), "{gaps} {order:?}");
-            let left = texts(&cluster.ask("a", of(3, get(&key))).expect("it is read").set);
+            let left = texts(&cluster.send_request("a", of(3, get(&key))).expect("it is read").set);
             assert!(!left.is_empty() && !left.contains(&"0".into()), "{gaps} {order:?}: {left:?}");
         }
     }
@@ -133,13 +138,13 @@ fn a_proposal_that_was_accepted_and_deleted_unnoticed_does_not_return() {
     cluster.loses = |_| false;
     behind_the_back_of_a(&mut cluster, delete(&key));
     assert!(cluster.wait_for(|cluster| cluster.replies.remove(&token)).is_ok());
-    assert_eq!(describe(&cluster.ask("a", of(3, get(&key)))), "absent by a, b, c");
+    assert_eq!(describe(&cluster.send_request("a", of(3, get(&key)))), "absent by a, b, c");
 }
 
 #[test]
 fn a_write_with_a_context_does_not_cover_an_undecided_proposal() {
     let (mut cluster, key) = optimistic(&THREE);
-    let context = cluster.ask("a", get(&key)).expect("it is read").context;
+    let context = cluster.send_request("a", get(&key)).expect("it is read").context;
     cluster.request("a", put(&key, "proposed"));
     cluster.request("a", with_context(context, put(&key, "informed")));
     assert_eq!(everywhere(&mut cluster, &key), ["informed,proposed"; 3]);
@@ -151,7 +156,7 @@ fn a_write_with_a_context_does_not_cover_an_undecided_proposal() {
 fn fallbacks_keep_a_key_writable_while_both_other_owners_are_silent() {
     let (mut cluster, key) = optimistic(&FIVE);
     cluster.silent(&["b", "c"]);
-    assert!(describe(&cluster.ask("a", put(&key, "1"))).starts_with("1 by a, d for b"));
-    assert!(describe(&cluster.ask("a", delete(&key))).starts_with("quorum_not_met"));
+    assert!(describe(&cluster.send_request("a", put(&key, "1"))).starts_with("1 by a, d for b"));
+    assert!(describe(&cluster.send_request("a", delete(&key))).starts_with("quorum_not_met"));
     assert_eq!(cluster.holds("a", &key), ["1"], "a delete needs a read quorum of owners");
 }

@@ -2,12 +2,12 @@
 
 use super::*;
 use crate::limits;
-use crate::shard::requests::LATE_ANSWERS;
+use crate::shard::requests::LATE_RESPONSES;
 
 /// Sends a request through `a` and checks the reply.
 #[track_caller]
 fn check(cluster: &mut Cluster, request: Request, expected: &str) {
-    let reply = cluster.ask("a", request.clone());
+    let reply = cluster.send_request("a", request.clone());
     assert_eq!(describe(&reply), expected, "{request:?}");
 }
 
@@ -30,9 +30,9 @@ fn a_busy_node_contacts_another_owner_only_if_one_fails() {
     let reads_by = |cluster: &mut Cluster| {
         let sent = core::mem::take(&mut cluster.sent);
         let reads = sent.iter().filter(|(_, _, message)| matches!(message, ShardMessage::Read { .. }));
-        let mut asked: Vec<&str> = reads.map(|(_, to, _)| to.as_str()).collect();
-        asked.sort_unstable();
-        asked.concat()
+        let mut contacted: Vec<&str> = reads.map(|(_, to, _)| to.as_str()).collect();
+        contacted.sort_unstable();
+        contacted.concat()
     };
     reads_by(&mut cluster);
     for _ in 0..8 {
@@ -45,7 +45,7 @@ fn a_busy_node_contacts_another_owner_only_if_one_fails() {
         [("silent", (|cluster| cluster.silent(&["b"])) as fn(&mut Cluster)), ("down", |cluster| cluster.down(&["b"]))]
     {
         fail(&mut cluster);
-        let reply = cluster.ask("a", get(&key));
+        let reply = cluster.send_request("a", get(&key));
         assert!(describe(&reply).starts_with("1 by a, c"), "{what}: {}", describe(&reply));
         assert!(!reads_by(&mut cluster).contains('d'), "{what}: no fallback is needed");
     }
@@ -97,18 +97,18 @@ fn a_key_that_a_fallback_lacks_is_unknown_and_never_absent() {
     let (mut cluster, key) = start(&FIVE);
     check(&mut cluster, put(&key, "1"), "1 by a, b, c");
     cluster.run(1_000);
-    let context = cluster.ask("a", get(&key)).expect("it is there").context;
+    let context = cluster.send_request("a", get(&key)).expect("it is there").context;
     // The only reachable owner has lost its disk and has no owner to pull from. The fallbacks hold nothing.
     drop(cluster.crash("b"));
     cluster.down(&["a", "c"]);
     cluster.start("b", Disk::default());
-    let reply = cluster.ask("b", of(1, get(&key)));
+    let reply = cluster.send_request("b", of(1, get(&key)));
     assert_eq!(describe(&reply), "quorum_not_met by ; failed a, c");
     // Once a fallback holds a version, its response counts.
-    assert_eq!(describe(&cluster.ask("b", put(&key, "2"))), "quorum_not_met by d for a, e for c; failed a, c");
-    let reply = cluster.ask("b", Request::write(key.clone(), Some(Value::json("2")), Some(context)));
+    assert_eq!(describe(&cluster.send_request("b", put(&key, "2"))), "quorum_not_met by d for a, e for c; failed a, c");
+    let reply = cluster.send_request("b", Request::write(key.clone(), Some(Value::json("2")), Some(context)));
     assert_eq!(describe(&reply), "2 by d for a, e for c; failed a, c");
-    let reply = cluster.ask("b", of(1, get(&key)));
+    let reply = cluster.send_request("b", of(1, get(&key)));
     assert_eq!(describe(&reply), "2 by d for a; failed a, c");
 }
 
@@ -119,7 +119,7 @@ fn only_a_quorum_of_owners_can_establish_that_a_key_is_absent() {
     let mut key = || some.next().expect("there are many keys");
     let (never, deleted, written) = (key(), key(), key());
     check(&mut cluster, get(&never), "absent by a, b");
-    let context = cluster.ask("a", put(&deleted, "1")).expect("it is written").context;
+    let context = cluster.send_request("a", put(&deleted, "1")).expect("it is written").context;
     cluster.run(1_000);
     cluster.down(&["b", "c"]);
     let informed = Request::write(deleted.clone(), None, Some(context));
@@ -156,10 +156,10 @@ fn a_partially_failed_write_warns_that_it_may_still_appear_and_it_does() {
     let (mut cluster, key) = start(&["a", "b", "c"]);
     check(&mut cluster, put(&key, "1"), "1 by a, b, c");
     cluster.run(1_000);
-    let context = Some(cluster.ask("a", get(&key)).expect("it is there").context);
+    let context = Some(cluster.send_request("a", get(&key)).expect("it is there").context);
     cluster.run(1_000);
     cluster.silent(&["b", "c"]);
-    let reply = cluster.ask("a", Request::write(key.clone(), Some(Value::json("2")), context));
+    let reply = cluster.send_request("a", Request::write(key.clone(), Some(Value::json("2")), context));
     assert_eq!(describe(&reply), "quorum_not_met by a");
     let error = reply.expect_err("it failed");
     assert!(error.to_string().contains("may still appear later") && error.is_retryable(), "{error}");
@@ -222,7 +222,7 @@ fn an_unresponsive_fallback_is_replaced_by_the_next() {
 #[test]
 fn two_fallbacks_for_one_owner_are_one_vote() {
     let (mut cluster, key) = start(&FIVE);
-    let context = Some(cluster.ask("a", get(&key)).expect("it is absent").context);
+    let context = Some(cluster.send_request("a", get(&key)).expect("it is absent").context);
     cluster.down(&["b"]);
     cluster.disk("d").stuck = true;
     cluster.silent(&["b", "c"]);
@@ -240,7 +240,7 @@ fn two_fallbacks_for_one_owner_are_one_vote() {
 fn with_only_a_stale_owner() -> (Cluster, Key) {
     let (mut cluster, key) = start(&FIVE);
     cluster.silent(&["a"]);
-    assert_eq!(describe(&cluster.ask("b", put(&key, "old"))), "old by b, c");
+    assert_eq!(describe(&cluster.send_request("b", put(&key, "old"))), "old by b, c");
     cluster.run(5_000);
     cluster.down(&["b", "c"]);
     (cluster, key)
@@ -251,11 +251,11 @@ fn a_delete_or_a_ttl_without_a_context_needs_a_read_quorum_of_owners() {
     let (mut cluster, key) = with_only_a_stale_owner();
     let expiring = Request { ttl_s: Some(1), ..put(&key, "new") };
     for request in [delete(&key), of(1, delete(&key)), expiring] {
-        assert!(describe(&cluster.ask("a", request.clone())).starts_with("quorum_not_met"), "{request:?}");
+        assert!(describe(&cluster.send_request("a", request.clone())).starts_with("quorum_not_met"), "{request:?}");
     }
     // A fallback that holds a newer value does not reveal the old one either.
     check(&mut cluster, put(&key, "new"), "new by a, d for b, e for c; failed b, c");
-    assert!(describe(&cluster.ask("a", delete(&key))).starts_with("quorum_not_met"));
+    assert!(describe(&cluster.send_request("a", delete(&key))).starts_with("quorum_not_met"));
     cluster.down(&["c"]);
     check(&mut cluster, delete(&key), "absent by a, b, d for c; failed c");
     cluster.down(&[]);
@@ -272,9 +272,9 @@ fn a_reply_lists_a_fallback_that_served_only_the_read_before_the_write() {
     }
     cluster.silent(&[]);
     cluster.run(1_000);
-    let answers = cluster.replies.remove(&token).expect("there is a reply").expect("it is written").answers;
-    assert!(!answers.successful.contains(&node("d")), "{answers:?}");
-    assert_eq!(answers.stand_ins.first().map(|pair| pair.fallback.as_str()), Some("d"));
+    let responders = cluster.replies.remove(&token).expect("there is a reply").expect("it is written").answers;
+    assert!(!responders.successful.contains(&node("d")), "{responders:?}");
+    assert_eq!(responders.stand_ins.first().map(|pair| pair.fallback.as_str()), Some("d"));
 }
 
 #[test]
@@ -286,12 +286,12 @@ fn a_node_that_joins_makes_no_write_fail() {
         cluster.start("f", Disk::default());
         cluster.down(&down);
         for key in &keys {
-            let success = cluster.ask("a", put(key, "1")).unwrap_or_else(|error| panic!("{key:?}: {error}"));
+            let success = cluster.send_request("a", put(key, "1")).unwrap_or_else(|error| panic!("{key:?}: {error}"));
             let by = &success.answers.successful;
             assert!(by.len() >= 2, "{key:?}: {by:?}");
             let is_strict = success.replicas.iter().filter(|owner| by.contains(owner)).count() >= 2;
             assert!(is_strict || !success.answers.stand_ins.is_empty(), "{key:?}: {:?}", success.answers);
-            assert!(describe(&cluster.ask("b", get(key))).starts_with("1 by"), "{key:?}");
+            assert!(describe(&cluster.send_request("b", get(key))).starts_with("1 by"), "{key:?}");
         }
         cluster.down(&[]);
         cluster.run(10_000);
@@ -327,20 +327,20 @@ fn a_response_to_an_earlier_round_is_not_a_vote() {
 fn requests_that_only_wait_for_late_responses_are_evicted_for_new_ones() {
     let (mut cluster, key) = start(&FIVE);
     let large = "1".repeat(limits::VALUE_BYTES_DEFAULT);
-    cluster.ask("a", put(&key, &large)).expect("it is written");
+    cluster.send_request("a", put(&key, &large)).expect("it is written");
     cluster.silent(&["b"]);
     let begun = cluster.now;
     for number in 0..100 {
-        let reply = cluster.ask("a", get(&key));
+        let reply = cluster.send_request("a", get(&key));
         assert!(reply.is_ok(), "read {number}: {}", describe(&reply));
     }
-    assert!(cluster.now.since(begun) < LATE_ANSWERS, "all of them would still be waiting for late responses");
+    assert!(cluster.now.since(begun) < LATE_RESPONSES, "all of them would still be waiting for late responses");
 }
 
 /// Sends a request through a node on one side of a partition.
 fn on_one_side(cluster: &mut Cluster, at: &str, request: Request) -> String {
     cluster.down(if at == "a" { &["b", "c", "e"] } else { &["a", "d"] });
-    cluster.ask(at, request).expect("two nodes respond").context
+    cluster.send_request(at, request).expect("two nodes respond").context
 }
 
 #[test]
@@ -387,9 +387,9 @@ fn a_key_that_is_corrupt_at_two_owners_can_be_replaced_while_the_third_has_a_new
             cluster.corrupt(&["a", "b"], &key);
             cluster.wipe("c");
             cluster.run(3_000);
-            let first = cluster.ask(at, request(&key, "2"));
+            let first = cluster.send_request(at, request(&key, "2"));
             cluster.run(2_000);
-            let reply = first.or_else(|_| cluster.ask(at, request(&key, "2")));
+            let reply = first.or_else(|_| cluster.send_request(at, request(&key, "2")));
             assert!(reply.is_ok(), "at {at} of {names:?}: {}", describe(&reply));
         }
     }

@@ -13,7 +13,7 @@ fn before_a_joins(others: &[&str], config: Config) -> (Cluster, Key, Layout) {
     let key = keys(&cluster).next().expect("there are many");
     cluster.rings = before;
     let all = u8::try_from(others.len()).expect("few");
-    cluster.ask(others[0], of(all, put(&key, "1"))).expect("it is written");
+    cluster.send_request(others[0], of(all, put(&key, "1"))).expect("it is written");
     cluster.run(1_000);
     (cluster, key, after)
 }
@@ -97,17 +97,17 @@ fn a_store_is_synced_once_its_disk_accepts_the_sync_mark() {
 #[test]
 fn in_flight_requests_get_a_reply_when_a_store_joins_another_cluster() {
     let (mut cluster, key) = start(&["a"]);
-    cluster.ask("a", put(&key, "0")).expect("it is written");
+    cluster.send_request("a", put(&key, "0")).expect("it is written");
     cluster.disk("a").stuck = true;
     let tokens = [put(&key, "1"), put(&key, "2"), get(&key)].map(|request| cluster.request("a", request));
     cluster.run(10);
     assert!(tokens.iter().all(|token| !cluster.replies.contains_key(token)), "they wait for the disk");
-    cluster.tell("a", ToShard::Entered);
+    cluster.notify("a", ToShard::Entered);
     // The second write has not started, because it is queued behind the first.
     for (token, code) in tokens.iter().zip(["quorum_not_met", "not_ready", "quorum_not_met"]) {
         assert!(describe(&cluster.replies[token]).starts_with(code), "{}", describe(&cluster.replies[token]));
     }
     cluster.unstick("a");
     cluster.run(10_000);
-    assert_eq!(cluster.shards[&node("a")].requests_under_way(), 0);
+    assert_eq!(cluster.shards[&node("a")].requests_in_flight(), 0);
 }

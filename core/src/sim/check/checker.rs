@@ -14,7 +14,7 @@ use super::loss_budget::Losses;
 use super::oracle::Oracle;
 use super::rejections::Rejections;
 use super::sessions::Sessions;
-use super::verdict::{Fault, Mark, Tally, Violation};
+use super::verdict::{CoverageMark, Fault, Tally, Violation};
 use crate::config::Replication;
 use crate::id::{ActorId, NodeId};
 use crate::layout::LayoutId;
@@ -80,7 +80,7 @@ impl Checker {
         *self.tally.faults.entry(fault).or_default() += 1;
     }
 
-    pub(super) fn mark(&mut self, mark: Mark) {
+    pub(super) fn mark(&mut self, mark: CoverageMark) {
         *self.tally.marks.entry(mark).or_default() += 1;
     }
 

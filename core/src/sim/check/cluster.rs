@@ -8,7 +8,7 @@ use core::time::Duration;
 use super::checker::Checker;
 use super::invariant::Invariant;
 use super::preference_lists;
-use super::verdict::Mark;
+use super::verdict::CoverageMark;
 use crate::causality::Dot;
 use crate::config::Strategy;
 use crate::event::{Event, EventKind, MessageKind};
@@ -16,7 +16,7 @@ use crate::hash::Position;
 use crate::id::{Key, NodeId};
 use crate::layout::{LayoutId, Rings, Role};
 use crate::limits;
-use crate::membership::{Change, ChangeKind, State, Why};
+use crate::membership::{Change, ChangeCause, ChangeKind, State};
 use crate::shard::{self, Shard};
 use crate::sim::world::{Cluster, Host, HostIndex, StepCost};
 use crate::sorted::SortedSet;
@@ -27,7 +27,7 @@ const STEP_ROWS_MAX: usize = 1_024;
 /// The maximum stack usage of one step: a small fraction of a thread's stack.
 const STEP_STACK_BYTES_MAX: usize = 256 * 1_024;
 /// The fault-free time after which declaring a live node dead is a violation.
-const CALM_AFTER: Duration = Duration::from_secs(30);
+const STABLE_AFTER: Duration = Duration::from_secs(30);
 /// The number of probe intervals within which a resumed process has refuted all suspicions.
 const REFUTED_WITHIN_PROBES: u32 = 2;
 /// The time within which a dead member must be detected, at any simulated cluster size.
@@ -56,31 +56,31 @@ impl Checker {
                 self.breaks(Invariant::LiveAreNotBuried, cluster.now, detail);
                 None
             }
-            EventKind::TombstoneCollected { .. } => Some(Mark::TombstoneCollected),
+            EventKind::TombstoneCollected { .. } => Some(CoverageMark::TombstoneCollected),
             EventKind::ActorMinted { actor, .. } => {
                 let first = !self.actors.iter().any(|(node, _)| *node == event.node);
                 self.actors.insert((event.node.clone(), *actor));
-                (!first).then_some(Mark::ActorMinted)
+                (!first).then_some(CoverageMark::ActorMinted)
             }
             EventKind::Repaired { .. } => {
                 self.repairs += 1;
-                Some(if exchange { Mark::ExchangeRepaired } else { Mark::ReadRepaired })
+                Some(if exchange { CoverageMark::ExchangeRepaired } else { CoverageMark::ReadRepaired })
             }
-            EventKind::HintStored { .. } => Some(Mark::HintStored),
-            EventKind::HintRefused { .. } => Some(Mark::HintRefused),
-            EventKind::HintDelivered { .. } => Some(Mark::HintDelivered),
+            EventKind::HintStored { .. } => Some(CoverageMark::HintStored),
+            EventKind::HintRefused { .. } => Some(CoverageMark::HintRefused),
+            EventKind::HintDelivered { .. } => Some(CoverageMark::HintDelivered),
             EventKind::DotRefused { key } => {
                 self.crdts.refuse(key);
-                Some(Mark::DotRefused)
+                Some(CoverageMark::DotRefused)
             }
-            EventKind::Conflict { .. } => Some(Mark::Conflict),
-            EventKind::TreeRebuilt { .. } => Some(Mark::TreeRebuilt),
-            EventKind::Healed { .. } => Some(Mark::Healed),
-            EventKind::Synced { .. } => Some(Mark::Synced),
-            EventKind::Hedged { .. } => Some(Mark::Hedged),
-            EventKind::SlicePassed { .. } => Some(Mark::SlicePassed),
-            EventKind::LeftoverDropped { .. } => Some(Mark::LeftoverDropped),
-            EventKind::Left => Some(Mark::Left),
+            EventKind::Conflict { .. } => Some(CoverageMark::Conflict),
+            EventKind::TreeRebuilt { .. } => Some(CoverageMark::TreeRebuilt),
+            EventKind::Healed { .. } => Some(CoverageMark::Healed),
+            EventKind::Synced { .. } => Some(CoverageMark::Synced),
+            EventKind::Hedged { .. } => Some(CoverageMark::Hedged),
+            EventKind::SlicePassed { .. } => Some(CoverageMark::SlicePassed),
+            EventKind::LeftoverDropped { .. } => Some(CoverageMark::LeftoverDropped),
+            EventKind::Left => Some(CoverageMark::Left),
             _ => None,
         };
         if let Some(mark) = mark {
@@ -97,7 +97,7 @@ impl Checker {
         if *self.contents.entry((epoch, version)).or_insert(hash) != hash {
             self.breaks(Invariant::OneContent, cluster.now, format!("two different layouts have version {version}"));
         }
-        self.mark(Mark::LayoutDecided);
+        self.mark(CoverageMark::LayoutDecided);
         if let Some(detail) = preference_lists::departure(rings.ring()) {
             self.breaks(Invariant::ListsFollowTokens, cluster.now, detail);
         }
@@ -179,7 +179,7 @@ impl Checker {
         for host in &cluster.hosts {
             let shards = u64::try_from(host.shards().len()).expect("few shards");
             let hints = u64::from(cluster.setting.repair.hints_max).saturating_mul(members * shards.max(1));
-            let in_flight: usize = host.shards().iter().map(Shard::requests_under_way).sum();
+            let in_flight: usize = host.shards().iter().map(Shard::requests_in_flight).sum();
             let in_flight = u64::try_from(in_flight).expect("a count fits 64 bits");
             let requests_max = u64::try_from(limits::REQUESTS_MAX).expect("a count fits 64 bits") * shards;
             for (what, (found, max)) in [
@@ -227,11 +227,11 @@ impl Checker {
 fn is_false_positive(cluster: &Cluster, change: &Change) -> bool {
     let is_awake =
         cluster.has_lasted(cluster.moving_since, cluster.setting.timing.probe_interval * REFUTED_WITHIN_PROBES);
-    let is_responding = is_awake && cluster.has_lasted(cluster.quick_since, CALM_AFTER);
-    let is_calm = cluster.has_lasted(cluster.well_since, CALM_AFTER);
+    let is_responding = is_awake && cluster.has_lasted(cluster.quick_since, STABLE_AFTER);
+    let is_calm = cluster.has_lasted(cluster.well_since, STABLE_AFTER);
     let is_running = |host: HostIndex| cluster.hosts[host].is_quick() && !cluster.hosts[host].paused;
-    (is_calm || is_responding && matches!(change.why, Why::SuspicionTimeout { .. }))
+    (is_calm || is_responding && matches!(change.why, ChangeCause::SuspicionTimeout { .. }))
         && change.kind == ChangeKind::Died
-        && change.why != Why::Stopped
+        && change.why != ChangeCause::Stopped
         && cluster.index(&change.node).is_some_and(is_running)
 }

@@ -88,7 +88,7 @@ pub(crate) fn membership_disagreement(cluster: &Cluster) -> Option<String> {
     let all: Vec<&NodeId> = cluster.present().map(|host| &host.node).collect();
     cluster.present().find_map(|host| {
         let members = host.control()?.membership();
-        let alive = |known: &&crate::membership::Known| known.member.state == State::Alive;
+        let alive = |known: &&crate::membership::MemberEntry| known.member.state == State::Alive;
         let believed: Vec<&NodeId> = members.members().filter(alive).map(|known| &known.member.node).collect();
         (believed != all).then(|| format!("{} considers {believed:?} alive", host.node))
     })

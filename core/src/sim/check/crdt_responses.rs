@@ -34,12 +34,12 @@ impl Checker {
 
     /// Checks that a full set rejects no removal, and that a single full disk fails no change.
     pub(super) fn check_crdt_error(&mut self, cluster: &Cluster, open: &Attempt, error: &RequestError) {
-        let ClientOperation::Change { key, change } = &open.asked.operation else { return };
+        let ClientOperation::Change { key, change } = &open.call.operation else { return };
         if matches!((&change.edit, error), (Edit::Remove(_), RequestError::CrdtFull { .. })) {
             self.breaks(Invariant::FullSetsShrink, cluster.now, format!("a removal from {key:?} failed: {error}"));
         }
         let faults = self.tally.faults.iter().filter(|(fault, _)| **fault != Fault::Reordering);
-        let quorum = usize::from(open.asked.options.quorum.unwrap_or_else(|| self.replication.w.get()));
+        let quorum = usize::from(open.call.options.quorum.unwrap_or_else(|| self.replication.w.get()));
         if *error == RequestError::Storage(StorageError::Full)
             && faults.eq([(&Fault::DiskFull, &1)])
             && quorum < cluster.owners_of(key).len()
@@ -51,8 +51,8 @@ impl Checker {
 
     /// Checks a change that was acknowledged without a write. It must not be a TTL change of a key that exists.
     pub(super) fn check_unwritten_change(&mut self, now: Time, open: &Attempt, success: &Success) {
-        if changes_expiry(&open.asked) && !success.set.values().is_empty() {
-            let detail = format!("a change of the TTL of {:?} was acknowledged, but not written", open.asked.key());
+        if changes_expiry(&open.call) && !success.set.values().is_empty() {
+            let detail = format!("a change of the TTL of {:?} was acknowledged, but not written", open.call.key());
             self.breaks(Invariant::AcknowledgedIsKept, now, detail);
         }
     }
@@ -65,8 +65,8 @@ impl Checker {
         success: &Success,
         (dot, is_strict): (Dot, bool),
     ) {
-        let (key, seen) = (open.asked.key(), success.set.context().clone());
-        let routing = cluster.hosts[open.host].shards().iter().find_map(Shard::picture);
+        let (key, seen) = (open.call.key(), success.set.context().clone());
+        let routing = cluster.hosts[open.host].shards().iter().find_map(Shard::routing);
         // A retry that finds its earlier attempt changes nothing, whatever it sees.
         let is_retry = self.oracle.minted_at(key, dot).is_some_and(|at| at < open.began);
         let mut replaced = match (&success.changed, routing) {
@@ -78,7 +78,7 @@ impl Checker {
         replaced.insert(dot);
         let strict_order = (is_strict && self.overlapping()).then(|| self.oracle.acknowledgements());
         let written_after = if is_retry { Time::ZERO } else { open.began };
-        let expiry = success.set.ends_at().filter(|_| !is_retry);
+        let expiry = success.set.expires_at().filter(|_| !is_retry);
         let acknowledgement =
             Acknowledgement { dot, seen, replaced, expiry, strict_order, written_after, at: cluster.now };
         self.crdts

@@ -4,7 +4,7 @@ use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::vec::Vec;
 
-use super::guarantee::{Finding, Guarantee, Judgement};
+use super::guarantee::{Finding, Guarantee, GuaranteeStatus};
 use super::sessions::{CurrentWrite, Sessions};
 use crate::causality::Dot;
 use crate::hash::Position;
@@ -47,21 +47,21 @@ pub(crate) fn are_writes_kept(cluster: &Cluster, sessions: &Sessions) -> Finding
             }
             let Some(host) = cluster.hosts().find(has) else {
                 let detail = format!("An acknowledged write of {key} is no longer on any disk.");
-                return Finding::new(guarantee, Judgement::Broken, &detail).about(key, Some(write));
+                return Finding::new(guarantee, GuaranteeStatus::Broken, &detail).about(key, Some(write));
             };
             away.get_or_insert((key, write, &host.node));
         }
     }
     if let Some((key, write, node)) = away {
         let detail = format!("A write of {key} exists only on the disk of {node}, which is down.");
-        return Finding::new(guarantee, Judgement::Unknown, &detail).about(key, Some(write));
+        return Finding::new(guarantee, GuaranteeStatus::Unknown, &detail).about(key, Some(write));
     }
     match writes {
-        0 => Finding::new(guarantee, Judgement::Unknown, "Nothing has been written yet."),
-        1 => Finding::new(guarantee, Judgement::Holds, "The only current write is stored on a running node."),
+        0 => Finding::new(guarantee, GuaranteeStatus::Unknown, "Nothing has been written yet."),
+        1 => Finding::new(guarantee, GuaranteeStatus::Holds, "The only current write is stored on a running node."),
         _ => Finding::new(
             guarantee,
-            Judgement::Holds,
+            GuaranteeStatus::Holds,
             &format!("All {writes} current writes are stored on running nodes."),
         ),
     }
@@ -79,11 +79,11 @@ pub(crate) fn has_converged(cluster: &Cluster, sessions: &Sessions) -> Finding {
         if let Some((other, _)) = held.iter().find(|(_, others)| others != dots) {
             let detail =
                 format!("The replicas of {key} on {first} and {other} differ: repair is in progress or pending.");
-            return Finding::new(guarantee, Judgement::Unknown, &detail).about(key, standing.last());
+            return Finding::new(guarantee, GuaranteeStatus::Unknown, &detail).about(key, standing.last());
         }
     }
     match keys {
-        0 => Finding::new(guarantee, Judgement::Unknown, "Nothing has been written yet."),
-        _ => Finding::new(guarantee, Judgement::Holds, "The replicas of every key are equal."),
+        0 => Finding::new(guarantee, GuaranteeStatus::Unknown, "Nothing has been written yet."),
+        _ => Finding::new(guarantee, GuaranteeStatus::Holds, "The replicas of every key are equal."),
     }
 }

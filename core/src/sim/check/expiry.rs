@@ -66,7 +66,7 @@ impl Checker {
             let detail = format!(
                 "{} set the expiry time of {:?} by a wrong clock",
                 cluster.host_name(open.host),
-                open.asked.key()
+                open.call.key()
             );
             self.breaks(Invariant::DeadlinesAreKept, cluster.now, detail);
         }
@@ -108,21 +108,21 @@ impl Checker {
         let has_jumped = !cluster.hosts[coordinator].clock_is_right(open.began, cluster.now, Duration::MAX);
         // If the clocks of most owners are ahead, they may already have dropped the value. Such an owner counts as
         // having lost it.
-        let owners = cluster.owners_of(open.asked.key());
+        let owners = cluster.owners_of(open.call.key());
         let is_passed = |dot: Dot, deadline: WallTime| {
-            let written = self.oracle.minted_at(open.asked.key(), dot).unwrap_or(Time::ZERO);
+            let written = self.oracle.minted_at(open.call.key(), dot).unwrap_or(Time::ZERO);
             let has_passed = |host: HostIndex| self.latest_since(cluster, host, written) >= deadline;
             let ahead = owners.iter().filter(|owner| has_passed(**owner)).count();
             2 * ahead > owners.len()
                 // It has really expired, and was dropped before an owner with a slow clock could pull it.
                 || (ahead > 0 && deadline <= true_wall(cluster.now).before(cluster.setting.repair.collect_after))
                 // A write that failed may have reached only one owner.
-                || (ahead > 0 && !self.oracle.is_acknowledged(open.asked.key(), dot))
-                || self.losses.is_beyond(open.asked.key(), dot, has_passed)
+                || (ahead > 0 && !self.oracle.is_acknowledged(open.call.key(), dot))
+                || self.losses.is_beyond(open.call.key(), dot, has_passed)
         };
         let mut found = Vec::new();
         for (dot, version) in success.set.live() {
-            let Some(deadline) = self.oracle.deadline(open.asked.key(), dot) else { continue };
+            let Some(deadline) = self.oracle.deadline(open.call.key(), dot) else { continue };
             let (detail, is_skewed) = match &version.value {
                 Content::Value(_) | Content::Until(..) if deadline <= began => {
                     ("is returned after its expiry time", has_jumped)
@@ -132,14 +132,14 @@ impl Checker {
                 }
                 _ => continue,
             };
-            let (key, dot) = (Some(open.asked.key().clone()), Some(dot));
-            let detail = format!("a value of {:?} {detail}", open.asked.key());
+            let (key, dot) = (Some(open.call.key().clone()), Some(dot));
+            let detail = format!("a value of {:?} {detail}", open.call.key());
             found.push((
                 Violation { invariant: Invariant::DeadlinesAreKept, at: cluster.now, key, dot, detail },
                 is_skewed,
             ));
         }
-        found.retain(|(_, is_skewed)| !self.excuses.excuse(open.asked.key(), &[(Exemption::ClockSkew, *is_skewed)]));
+        found.retain(|(_, is_skewed)| !self.excuses.excuse(open.call.key(), &[(Exemption::ClockSkew, *is_skewed)]));
         self.report(found.into_iter().map(|(violation, _)| violation));
     }
 
@@ -152,9 +152,9 @@ impl Checker {
                 let held = shard::held(host.store_of(slice).memory(), key);
                 // A tombstone from a node whose clock was ahead counts as old only once all clocks have caught up.
                 let over_since =
-                    |version: &Version| version.value.deadline().unwrap_or(WallTime(version.stamp.wall_ms));
+                    |version: &Version| version.value.expires_at().unwrap_or(WallTime(version.stamp.wall_ms));
                 let is_over = |set: &SiblingSet| set.live().all(|(_, version)| over_since(version) <= by);
-                let ends = held.is_ok_and(|set| set.ends_at().is_some() && is_over(&set));
+                let ends = held.is_ok_and(|set| set.expires_at().is_some() && is_over(&set));
                 host.is_running() && ends
             };
             let host = cluster.owners_of(key).into_iter().find(has_row)?;

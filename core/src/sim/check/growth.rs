@@ -67,7 +67,7 @@ impl Growth {
     ) -> Option<Violation> {
         let Self { keys, unstored, handed_off } = self;
         let causes = keys.entry(key.clone()).or_default();
-        causes.writers.insert((dot.actor, host.life, causes.collections));
+        causes.writers.insert((dot.actor, host.boot, causes.collections));
         let own = || causes.writers.iter().filter(|(actor, ..)| *actor == dot.actor);
         let has_lost_write = host.forgot_writes
             || handed_off.contains(&(host.node.clone(), Position::of(key).slice()))
@@ -75,11 +75,12 @@ impl Growth {
             || unstored.contains(&(dot.actor, key.clone()))
             || oracle.has_undecided(key, dot.actor);
         let exemptions = [
-            (Exemption::Restart, own().any(|(_, life, _)| *life != host.life)),
+            (Exemption::Restart, own().any(|(_, generation_state, _)| *generation_state != host.boot)),
             (Exemption::Collected, oracle.is_collected(key)),
             (Exemption::LostWrite, has_lost_write),
         ];
-        let spans = oracle.check_spans(now, key, dot, set, own().count()).filter(|_| !excuses.excuse(key, &exemptions));
+        let ranges =
+            oracle.check_ranges(now, key, dot, set, own().count()).filter(|_| !excuses.excuse(key, &exemptions));
         causes.extra_runs += usize::from(has_lost_write);
         let counter = set.counter();
         causes.generations.extend(counter.generations().map(|(_, created, _)| created));
@@ -90,6 +91,6 @@ impl Growth {
             let detail = format!("its counter has {runs} runs, but restarts and generations explain only {expected}");
             violation(Invariant::OneSpanEach, now, key, dot, &detail)
         });
-        spans.or(runs)
+        ranges.or(runs)
     }
 }

@@ -48,8 +48,7 @@ impl Guarantee {
 /// The status of a guarantee.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[doc(alias = "status")]
-pub enum Judgement {
+pub enum GuaranteeStatus {
     /// It held whenever it was exercised.
     Holds,
     /// It has not been exercised, or the deciding state cannot be observed right now.
@@ -64,7 +63,7 @@ pub struct Finding {
     /// The guarantee.
     pub guarantee: Guarantee,
     /// Its status.
-    pub judgement: Judgement,
+    pub judgement: GuaranteeStatus,
     /// True if the cluster guarantees it with any quorums.
     pub promised: bool,
     /// The time of the violation, if there is a single one.
@@ -78,7 +77,7 @@ pub struct Finding {
 }
 
 impl Finding {
-    pub(crate) fn new(guarantee: Guarantee, judgement: Judgement, detail: &str) -> Self {
+    pub(crate) fn new(guarantee: Guarantee, judgement: GuaranteeStatus, detail: &str) -> Self {
         let promised = guarantee.is_promised();
         Self { guarantee, judgement, promised, at: None, operation: None, key: None, detail: detail.into() }
     }

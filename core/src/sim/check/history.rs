@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use super::exemption::Excuses;
 use super::oracle::{Oracle, ReadResult, WRITES_MAX};
-use crate::causality::{Content, Dot, SiblingSet, Stamp, Version, VersionVector};
+use crate::causality::{Content, Dot, SiblingSet, Timestamp, Version, VersionVector};
 use crate::id::Key;
 use crate::sim::Violation;
 use crate::time::{Time, WallTime};
@@ -100,13 +100,13 @@ impl History {
 
 fn set_of(seen: &Seen) -> SiblingSet {
     let version =
-        |value: &Value| Version { stamp: Stamp::default(), value: Content::Value(value.clone()), request: None };
+        |value: &Value| Version { stamp: Timestamp::default(), value: Content::Value(value.clone()), request: None };
     SiblingSet::shown(seen.context.clone(), seen.values.iter().map(|(dot, value)| (*dot, version(value))))
 }
 
 /// Returns the number of dots that the vector covers.
 fn covered(vector: &VersionVector) -> u64 {
-    vector.iter().map(|span| span.upto - span.after).sum()
+    vector.iter().map(|range| range.upto - range.after).sum()
 }
 
 #[cfg(test)]
@@ -148,9 +148,9 @@ mod tests {
         let two = history(&[put(2, &[1]), put(1, &[])], &[1, 2]);
         assert_eq!(kinds(&two.end(Time::ZERO, &seen(&[2], &[1]))), []);
         assert_eq!(kinds(&two.end(Time::ZERO, &seen(&[], &[1, 2]))), [Invariant::AcknowledgedIsKept; 2]);
-        let unanswered = history(&[put(1, &[]), put(2, &[1])], &[1]);
-        assert_eq!(kinds(&unanswered.end(Time::ZERO, &seen(&[2], &[1]))), [], "superseded by an unacknowledged write");
-        let gone = unanswered.end(Time::ZERO, &seen(&[], &[1, 2]));
+        let pending = history(&[put(1, &[]), put(2, &[1])], &[1]);
+        assert_eq!(kinds(&pending.end(Time::ZERO, &seen(&[2], &[1]))), [], "superseded by an unacknowledged write");
+        let gone = pending.end(Time::ZERO, &seen(&[], &[1, 2]));
         assert_eq!(kinds(&gone), [Invariant::AcknowledgedIsKept], "an unacknowledged put is not a delete");
     }
 
@@ -160,9 +160,9 @@ mod tests {
         assert_eq!(kinds(&deleted.end(Time::ZERO, &seen(&[], &[1, 2]))), []);
         assert_eq!(kinds(&deleted.end(Time::ZERO, &seen(&[], &[]))), [], "collected everywhere");
         assert_eq!(kinds(&deleted.end(Time::ZERO, &seen(&[1], &[]))), [Invariant::DeletedStaysDeleted]);
-        let unanswered = history(&[put(1, &[]), delete(2, &[1])], &[1]);
+        let pending = history(&[put(1, &[]), delete(2, &[1])], &[1]);
         for live in [&[1][..], &[]] {
-            assert_eq!(kinds(&unanswered.end(Time::ZERO, &seen(live, &[]))), [], "it may have happened, or not");
+            assert_eq!(kinds(&pending.end(Time::ZERO, &seen(live, &[]))), [], "it may have happened, or not");
         }
     }
 

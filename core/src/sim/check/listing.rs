@@ -7,7 +7,7 @@ use super::checker::Checker;
 use super::exemption::Exemption;
 use super::invariant::Invariant;
 use super::oracle::ReadResult;
-use super::verdict::Mark;
+use super::verdict::CoverageMark;
 use crate::causality::SiblingSet;
 use crate::config::Strategy;
 use crate::hash::Position;
@@ -34,7 +34,7 @@ impl Checker {
 
     /// Checks that a finished listing is complete and correct.
     pub(crate) fn check_listing(&mut self, cluster: &Cluster, listing: &OpenListing) {
-        self.mark(Mark::Listed);
+        self.mark(CoverageMark::Listed);
         let place = |(key, _): &(Key, SiblingSet)| (Position::of(key), key.clone());
         let twice = listing.found.windows(2).find(|pair| place(&pair[0]) >= place(&pair[1]));
         let mut broken: Vec<_> =

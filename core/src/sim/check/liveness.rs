@@ -47,7 +47,7 @@ fn is_idle_among(cluster: &Cluster, nodes: &[HostIndex]) -> bool {
     let Some(rings) = cluster.rings() else { return false };
     let is_idle = |control: &Node<_>| {
         let has_vote = rings.layout().last_store(control.id()) == Some(control.actor());
-        has_vote && control.rings().id == rings.id && control.outlook().laggards().is_empty()
+        has_vote && control.rings().id == rings.id && control.layout_snapshot().laggards().is_empty()
     };
     rings.layout().len() == cluster.hosts.len()
         && unsettled_among(cluster, nodes).is_none()
@@ -58,8 +58,8 @@ fn is_idle_among(cluster: &Cluster, nodes: &[HostIndex]) -> bool {
 /// every write quorum and every read quorum.
 pub(crate) fn can_pull_among(cluster: &Cluster, nodes: &[HostIndex]) -> bool {
     let Replication { n, r, w } = cluster.setting.replication;
-    let asked = usize::from(n.get() + 1 - r.min(w).get());
-    Slice::all().all(|slice| are_synced_among(cluster, nodes, slice, asked))
+    let required = usize::from(n.get() + 1 - r.min(w).get());
+    Slice::all().all(|slice| are_synced_among(cluster, nodes, slice, required))
 }
 
 /// Returns true if, for every key in a slice, `needed` of the owners that serve reads are among these nodes and

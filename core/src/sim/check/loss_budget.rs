@@ -51,7 +51,7 @@ pub(crate) struct Losses {
     /// Stores that lost all data and have not been seen recovered since.
     pulling: SortedSet<HostIndex>,
     /// Rows that were corrupted and have not been seen repaired since.
-    damaged: BTreeSet<(HostIndex, Key)>,
+    corrupt: BTreeSet<(HostIndex, Key)>,
 }
 
 /// The extent of a data loss.
@@ -77,7 +77,7 @@ impl Losses {
             promises: BTreeMap::new(),
             open: SortedMap::new(),
             pulling: SortedSet::new(),
-            damaged: BTreeSet::new(),
+            corrupt: BTreeSet::new(),
         }
     }
 
@@ -159,15 +159,15 @@ impl Losses {
     }
 
     /// Forgets the corrupted rows that have been repaired.
-    pub(crate) fn retain_corrupt(&mut self, is_damaged: impl Fn(HostIndex, &Key) -> bool) {
-        self.damaged.retain(|(store, key)| is_damaged(*store, key));
+    pub(crate) fn retain_corrupt(&mut self, is_corrupt: impl Fn(HostIndex, &Key) -> bool) {
+        self.corrupt.retain(|(store, key)| is_corrupt(*store, key));
     }
 
     /// Returns the stores that are missing data within `scope`.
     fn incomplete(&self, scope: &Scope) -> SortedSet<HostIndex> {
         let touches = |key: &Key| !matches!(scope, Scope::Key(only) if only != key);
-        let damaged = self.damaged.iter().filter(|(_, key)| touches(key)).map(|(store, _)| *store);
-        damaged.chain(self.pulling.iter().copied()).collect()
+        let corrupt = self.corrupt.iter().filter(|(_, key)| touches(key)).map(|(store, _)| *store);
+        corrupt.chain(self.pulling.iter().copied()).collect()
     }
 
     /// Returns true if a store may lose the data in `scope`, and if so records the loss. `owners` returns the owners of
@@ -209,7 +209,7 @@ impl Losses {
             broken.for_each(|promise| _ = promise.lost.insert(store));
         }
         match scope {
-            Scope::Key(key) => _ = self.damaged.insert((store, key.clone())),
+            Scope::Key(key) => _ = self.corrupt.insert((store, key.clone())),
             Scope::Some => {}
             Scope::Store => _ = self.pulling.insert(store),
         }

@@ -100,7 +100,7 @@ impl Rejections {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::causality::{Stamp, Version};
+    use crate::causality::{Timestamp, Version};
     use crate::id::Token;
     use crate::sim::check::Checker;
     use crate::sim::check::fixtures::{cart, dot, vector};
@@ -112,7 +112,7 @@ mod tests {
         let rejected = Outcome::Rejected("not_ready");
         for operation in [put, ClientOperation::Delete { key: cart(), informed: false }] {
             let call = ClientCall { client: "alice".into(), operation, options: RequestOptions::default() };
-            let version = Version { stamp: Stamp::default(), value: call.value().into(), request: None };
+            let version = Version { stamp: Timestamp::default(), value: call.value().into(), request: None };
             let set = SiblingSet::shown(vector(&[1]), [(dot(1), version)]);
             for (other, violations) in [(rejected, 1), (Outcome::Unknown, 0), (Outcome::Acknowledged, 0)] {
                 let (mut checker, now) = (Checker::new(Setting::default().replication, false), Time::from_ms(1));

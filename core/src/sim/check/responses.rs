@@ -8,7 +8,7 @@ use super::invariant::Invariant;
 use super::oracle::ReadResult;
 use super::rejections::Outcome;
 use super::sessions::Facts;
-use super::verdict::{Mark, Violation};
+use super::verdict::{CoverageMark, Violation};
 use crate::causality::{self, Dot, SiblingSet};
 use crate::config::Strategy;
 use crate::event::OperationKind;
@@ -46,12 +46,12 @@ impl Checker {
     /// Checks that a delete, or a write with a TTL, without a context has seen what a strict read would see. A value
     /// that it missed would never be removed.
     fn check_removal(&mut self, cluster: &Cluster, open: &Attempt, success: &Success) {
-        let removes = match open.asked.operation {
+        let removes = match open.call.operation {
             ClientOperation::Delete { informed, .. } => !informed,
-            ClientOperation::Put { informed, .. } => !informed && open.asked.options.ttl_s.is_some(),
+            ClientOperation::Put { informed, .. } => !informed && open.call.options.ttl_s.is_some(),
             ClientOperation::Get { .. } | ClientOperation::Change { .. } => false,
         };
-        let (key, strict) = (open.asked.key(), removes && self.overlapping());
+        let (key, strict) = (open.call.key(), removes && self.overlapping());
         let shown = ReadResult { key, set: &success.set, strict, before: open.before };
         let slice = Position::of(key).slice();
         if let Some(missed) = self.oracle.check_read(cluster.now, shown, |dot| cluster.has_forgotten(slice, dot)) {
@@ -63,15 +63,15 @@ impl Checker {
     /// Checks that a write without a context or fallbacks has replaced every strict write acknowledged before it began.
     fn check_replacement(&mut self, cluster: &Cluster, open: &Attempt, success: &Success) {
         let is_blind = matches!(
-            open.asked.operation,
+            open.call.operation,
             ClientOperation::Delete { informed: false, .. } | ClientOperation::Put { informed: false, .. }
         );
         let exemptions = [
             (Exemption::SloppyQuorum, !success.answers.stand_ins.is_empty()),
             // The response may be that of an earlier attempt.
-            (Exemption::Retry, open.asked.options.request_key.is_some()),
+            (Exemption::Retry, open.call.options.request_key.is_some()),
         ];
-        let (key, strict) = (open.asked.key(), is_blind && self.overlapping());
+        let (key, strict) = (open.call.key(), is_blind && self.overlapping());
         let shown = ReadResult { key, set: &success.set, strict, before: open.before };
         let slice = Position::of(key).slice();
         let missed = self.oracle.check_read(cluster.now, shown, |dot| cluster.has_forgotten(slice, dot));
@@ -87,7 +87,7 @@ impl Checker {
     pub(crate) fn check_reply(&mut self, cluster: &Cluster, token: Token, open: &Attempt, reply: &Reply) {
         self.end_write(
             token,
-            &open.asked,
+            &open.call,
             reply.as_ref().map_or_else(Outcome::of, |_| Outcome::Acknowledged),
             cluster.now,
         );
@@ -98,35 +98,35 @@ impl Checker {
                 return self.count(error.code());
             }
         };
-        let kind = open.asked.kind();
+        let kind = open.call.kind();
         self.count(match kind {
             OperationKind::Get if success.set.values().is_empty() => "absent",
             OperationKind::Get => "found",
             OperationKind::Put | OperationKind::Delete => "written",
         });
-        self.report(self.oracle.check_set(cluster.now, open.asked.key(), &success.set));
-        self.check_rejections(cluster.now, open.asked.key(), &success.set);
-        self.crdts.note_context(&open.asked, &success.set);
+        self.report(self.oracle.check_set(cluster.now, open.call.key(), &success.set));
+        self.check_rejections(cluster.now, open.call.key(), &success.set);
+        self.crdts.note_context(&open.call, &success.set);
         if kind == OperationKind::Get {
             self.check_read(cluster, token, open, success);
             return self.check_expiry(cluster, open, success);
         }
         if success.changed.is_some_and(|changed| changed.dot.is_none()) {
             self.check_unwritten_change(cluster.now, open, success);
-            self.crdts.cancel(open.asked.key(), token);
+            self.crdts.cancel(open.call.key(), token);
             return self.losses.give_up(token);
         }
         self.check_removal(cluster, open, success);
         self.check_replacement(cluster, open, success);
         self.note_write(cluster, token, open, success);
-        if kind == OperationKind::Put && open.asked.options.ttl_s.is_some() {
+        if kind == OperationKind::Put && open.call.options.ttl_s.is_some() {
             self.check_ttl_clock(cluster, open, success);
         }
     }
 
     /// Checks a read against the history of its key, and against the client's session.
     pub(super) fn check_read(&mut self, cluster: &Cluster, token: Token, open: &Attempt, success: &Success) {
-        let (now, key) = (cluster.now, open.asked.key());
+        let (now, key) = (cluster.now, open.call.key());
         let slice = Position::of(key).slice();
         let forgotten = |dot| cluster.has_forgotten(slice, dot);
         let strict = self.overlapping() && has_quorum(success, self.replication.r.get());
@@ -147,14 +147,14 @@ impl Checker {
     /// Returns the dot of an acknowledged write: the version with the client's idempotency key, or else the only live
     /// version that the returned context covers. A CRDT or a newer value may hide that version from the response.
     fn dot_of(&self, open: &Attempt, success: &Success) -> Option<Dot> {
-        let (key, named) = (open.asked.key(), open.asked.options.request_key);
+        let (key, named) = (open.call.key(), open.call.options.request_key);
         if let Some(changed) = success.changed {
             return changed.dot;
         }
         if let Some(dot) = named.and_then(|named| success.set.find_request(named)) {
             return Some(dot);
         }
-        let seen = causality::unproven(&success.context).ok()?;
+        let seen = causality::decode_unverified(&success.context).ok()?;
         let mut fresh = success.set.live().map(|(dot, _)| dot).filter(|dot| seen.covers(*dot));
         let is_recent = |dot: &Dot| named.is_some() || self.oracle.minted_at(key, *dot) >= Some(open.began);
         fresh
@@ -165,7 +165,7 @@ impl Checker {
 
     /// Records an acknowledged write, and the stores that must keep it.
     fn note_write(&mut self, cluster: &Cluster, token: Token, open: &Attempt, success: &Success) {
-        let (now, key) = (cluster.now, open.asked.key());
+        let (now, key) = (cluster.now, open.call.key());
         let slice = Position::of(key).slice();
         let dot = self.dot_of(open, success);
         let Some(dot) = dot else {
@@ -173,7 +173,7 @@ impl Checker {
             return self.losses.give_up(token);
         };
         if open.tries > 0 && self.oracle.minted_at(key, dot).is_some_and(|at| at < open.began) {
-            self.mark(Mark::RetryRecognised);
+            self.mark(CoverageMark::RetryRecognised);
         }
         if let Some(sessions) = self.sessions.as_mut().filter(|_| !self.crdts.has(key)) {
             let facts = Facts { key, oracle: &self.oracle, forgotten: &|dot| cluster.has_forgotten(slice, dot) };
@@ -183,12 +183,12 @@ impl Checker {
         let rings = cluster.index(&success.coordinator).and_then(|host| cluster.hosts[host].control()).map(Node::rings);
         let is_settled =
             rings.is_some_and(|rings| rings.id.version == success.layout_version && rings.is_settled(slice));
-        let is_sloppy = !is_settled && !open.asked.options.strict && !success.answers.stand_ins.is_empty();
+        let is_sloppy = !is_settled && !open.call.options.strict && !success.answers.stand_ins.is_empty();
         let strict = has_quorum(success, self.replication.w.get()) && !is_sloppy;
         let written = success.set.live().find(|(live, _)| *live == dot);
         written.into_iter().for_each(|(_, version)| self.oracle.know_version(key, dot, version));
         // Use the value that the client sent, not the one in the response: a retry may find the write superseded.
-        self.oracle.acknowledge(now, key, dot, open.asked.value().as_ref(), strict);
+        self.oracle.acknowledge(now, key, dot, open.call.value().as_ref(), strict);
         if self.crdts.has(key) {
             self.note_crdt_write(cluster, (token, open), success, (dot, strict));
         }
@@ -202,6 +202,6 @@ impl Checker {
 /// Returns true if `needed` owners have responded, or all of them if there are fewer.
 fn has_quorum(success: &Success, needed: u8) -> bool {
     let owners = &success.replicas;
-    let answered = success.answers.successful.iter().filter(|node| owners.contains(node)).count();
-    answered >= usize::from(needed).min(owners.len())
+    let responded = success.answers.successful.iter().filter(|node| owners.contains(node)).count();
+    responded >= usize::from(needed).min(owners.len())
 }

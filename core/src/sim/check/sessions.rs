@@ -11,7 +11,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::guarantee::{Finding, Guarantee, Judgement};
+use super::guarantee::{Finding, Guarantee, GuaranteeStatus};
 use super::oracle::Oracle;
 use crate::causality::{Dot, SiblingSet};
 use crate::event::OperationKind;
@@ -116,16 +116,16 @@ impl Sessions {
             return broken.clone();
         }
         match self.tried.get(&guarantee) {
-            None => Finding::new(guarantee, Judgement::Unknown, "No response has tested it yet."),
-            Some(1) => Finding::new(guarantee, Judgement::Holds, "It held in the only check so far."),
-            Some(times) => Finding::new(guarantee, Judgement::Holds, &format!("It held in all {times} checks.")),
+            None => Finding::new(guarantee, GuaranteeStatus::Unknown, "No response has tested it yet."),
+            Some(1) => Finding::new(guarantee, GuaranteeStatus::Holds, "It held in the only check so far."),
+            Some(times) => Finding::new(guarantee, GuaranteeStatus::Holds, &format!("It held in all {times} checks.")),
         }
     }
 
     /// Records an acknowledged write.
     pub(super) fn wrote(&mut self, now: Time, token: Token, open: &Attempt, dot: Dot, facts: &Facts<'_>) {
         let write = CurrentWrite { dot, operation: token.0, at: now };
-        let register = self.register(now, open.asked.key());
+        let register = self.register(now, open.call.key());
         let keep = |writes: &mut Vec<CurrentWrite>| {
             writes.retain(|older| older.dot != dot && !facts.is_past(older.dot, dot));
             if writes.len() == WRITES_MAX {
@@ -134,9 +134,9 @@ impl Sessions {
             writes.push(write);
         };
         keep(&mut register.standing);
-        keep(&mut register.clients.entry(open.asked.client.clone()).or_default().written);
+        keep(&mut register.clients.entry(open.call.client.clone()).or_default().written);
         // A retried write may have been read earlier under another dot.
-        if open.asked.options.request_key.is_none() {
+        if open.call.options.request_key.is_none() {
             let fits = register.extend(Some(dot), open.began, now);
             self.check_order(now, token, open, fits);
         }
@@ -144,8 +144,8 @@ impl Sessions {
 
     /// Records and checks the result of a read.
     pub(crate) fn read(&mut self, now: Time, token: Token, open: &Attempt, set: &SiblingSet, facts: &Facts<'_>) {
-        let register = self.register(now, open.asked.key());
-        let client = register.clients.entry(open.asked.client.clone()).or_default();
+        let register = self.register(now, open.call.key());
+        let client = register.clients.entry(open.call.client.clone()).or_default();
         let mut written = client.written.iter().filter(|write| write.at <= open.began).peekable();
         let own = written.peek().is_some().then(|| written.any(|write| facts.is_missing(set, write.dot)));
         let follows = client.read_at.is_some_and(|at| at <= open.began) && !client.read.is_empty();
@@ -153,8 +153,8 @@ impl Sessions {
         client.read = set.live().map(|(dot, _)| dot).take(WRITES_MAX).collect();
         client.read_at = Some(now);
 
-        let who = &open.asked.client;
-        let key = open.asked.key();
+        let who = &open.call.client;
+        let key = open.call.key();
         if let Some(is_broken) = own {
             let detail = format!("{who} read {key} and did not see their own earlier write.");
             self.judge(Guarantee::ReadYourWrites, now, token, open, is_broken.then_some(detail));
@@ -179,13 +179,13 @@ impl Sessions {
                 _ => return,
             },
             several => {
-                let (who, key) = (&open.asked.client, open.asked.key());
+                let (who, key) = (&open.call.client, open.call.key());
                 let detail =
                     format!("{who} read {} siblings of {key}, but a register has only one value.", several.len());
                 return self.judge(Guarantee::Linearizable, now, token, open, Some(detail));
             }
         };
-        let register = self.register(now, open.asked.key());
+        let register = self.register(now, open.call.key());
         let is_older =
             |dot: Dot| facts.oracle.minted_at(facts.key, dot).is_some_and(|at| Some(at) <= register.forgotten);
         if !register.zones.contains_key(&shown) && shown.is_some_and(is_older) {
@@ -196,8 +196,8 @@ impl Sessions {
     }
 
     fn check_order(&mut self, now: Time, token: Token, open: &Attempt, fits: bool) {
-        let (who, key) = (&open.asked.client, open.asked.key());
-        let detail = match open.asked.kind() {
+        let (who, key) = (&open.call.client, open.call.key());
+        let detail = match open.call.kind() {
             OperationKind::Get => {
                 format!("{who} got a stale read of {key}: the value had been overwritten before the read began.")
             }
@@ -214,8 +214,8 @@ impl Sessions {
             self.broken.entry(guarantee).or_insert_with(|| Finding {
                 at: Some(now),
                 operation: Some(token.0),
-                key: Some(open.asked.key().clone()),
-                ..Finding::new(guarantee, Judgement::Broken, &detail)
+                key: Some(open.call.key().clone()),
+                ..Finding::new(guarantee, GuaranteeStatus::Broken, &detail)
             });
         }
     }

@@ -22,7 +22,7 @@ const VIOLATIONS_MAX: usize = 100;
 /// The state of one request.
 #[derive(Clone, Debug, Default)]
 struct Request {
-    is_answered: bool,
+    has_response: bool,
     /// The most votes counted in one round, and the number needed.
     votes: Option<(u8, u8)>,
     has_quorum: bool,
@@ -30,20 +30,19 @@ struct Request {
 
 /// The trace checker. It accepts events in any order in which causes precede their effects.
 #[derive(Clone, Debug, Default)]
-#[doc(alias = "TraceChecker")]
-pub struct Judge {
+pub struct TraceChecker {
     seen: BTreeSet<EventId>,
     follower: Follower,
     requests: BTreeMap<u64, Request>,
     began: u64,
-    answered: u64,
+    responded: u64,
     dots: BTreeSet<(Slice, Dot)>,
     /// The number of owners in each layout version, and the node that reported it.
     layouts: BTreeMap<u64, (u32, NodeId)>,
     violations: Vec<Violation>,
 }
 
-impl Judge {
+impl TraceChecker {
     /// Checks one event.
     pub fn see(&mut self, event: &Event) {
         if self.seen.len() >= TRACKED_MAX * 10 || !self.seen.insert(event.id) {
@@ -82,18 +81,18 @@ impl Judge {
     /// Checks a whole recording.
     #[must_use]
     pub fn of<'a>(messages: impl Iterator<Item = &'a LiveMessage>) -> Self {
-        let (mut judge, mut order) = (Self::default(), Order::default());
+        let (mut checker, mut order) = (Self::default(), Order::default());
         for message in messages {
-            order.sort(message.events.clone(), message.now).iter().for_each(|event| judge.see(event));
+            order.sort(message.events.clone(), message.now).iter().for_each(|event| checker.see(event));
         }
-        order.flush().iter().for_each(|event| judge.see(event));
-        judge
+        order.flush().iter().for_each(|event| checker.see(event));
+        checker
     }
 
     /// Returns the number of traced requests, and the number of those that were traced to their response.
     #[must_use]
     pub const fn requests(&self) -> (u64, u64) {
-        (self.began, self.answered)
+        (self.began, self.responded)
     }
 
     /// Returns the violations, in the order of their detection.
@@ -117,12 +116,12 @@ impl Judge {
             EventKind::VoteCounted { votes, needed, .. } => request.votes = Some((*votes, *needed)),
             EventKind::QuorumMet { .. } => request.has_quorum = true,
             EventKind::Replied { operation, key, error } => {
-                let (was_answered, votes) = (request.is_answered, request.votes);
+                let (had_response, votes) = (request.has_response, request.votes);
                 let is_acknowledged = error.is_none() && *operation != OperationKind::Get;
                 let has_too_few = !request.has_quorum && votes.is_some_and(|(votes, needed)| votes < needed);
-                request.is_answered = true;
-                self.answered += u64::from(!was_answered);
-                if was_answered {
+                request.has_response = true;
+                self.responded += u64::from(!had_response);
+                if had_response {
                     let detail = format!("{} responded twice", event.node);
                     self.breaks(Invariant::OneReply, event.at, Some((key, None)), detail);
                 }
@@ -156,13 +155,13 @@ mod tests {
     /// Returns the violations in a trace. Events are numbered from one, and each is given with the number of its cause,
     /// or 0 for none.
     fn violations_in(events: Vec<(u32, EventKind)>) -> Vec<Invariant> {
-        let mut judge = Judge::default();
+        let mut checker = TraceChecker::default();
         let id = |number| EventId { origin: 1, number };
         for (number, (cause, kind)) in (1..).zip(events) {
             let (cause, node) = ((cause > 0).then(|| id(cause)), NodeId::new("a").expect("a valid name"));
-            judge.see(&Event { id: id(number), cause, at: Time::ZERO, node, kind });
+            checker.see(&Event { id: id(number), cause, at: Time::ZERO, node, kind });
         }
-        judge.violations().iter().map(|violation| violation.invariant).collect()
+        checker.violations().iter().map(|violation| violation.invariant).collect()
     }
 
     fn requested() -> (u32, EventKind) {

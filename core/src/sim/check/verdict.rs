@@ -137,8 +137,7 @@ impl Fault {
 /// A coverage mark: a behaviour that a sweep of runs must exercise to be meaningful.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[doc(alias = "coverage")]
-pub enum Mark {
+pub enum CoverageMark {
     /// A fallback stored a hint for an owner.
     HintStored,
     /// A fallback rejected a hint because it had reached its limit.
@@ -179,7 +178,7 @@ pub enum Mark {
     Listed,
 }
 
-impl Mark {
+impl CoverageMark {
     /// All marks.
     pub const ALL: [Self; 19] = [
         Self::HintStored,
@@ -212,7 +211,7 @@ pub struct Tally {
     /// The number of injected faults, by kind.
     pub faults: BTreeMap<Fault, u64>,
     /// The number of times that each coverage mark was hit.
-    pub marks: BTreeMap<Mark, u64>,
+    pub marks: BTreeMap<CoverageMark, u64>,
     /// The number of client operations by outcome: `written`, `found`, `absent`, or an error code.
     pub outcomes: BTreeMap<String, u64>,
 }

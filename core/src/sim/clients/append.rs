@@ -3,7 +3,7 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::transaction::{Done, Found, Outcome, Stored, StrongAnswer, StrongKey};
+use crate::transaction::{OpResult, Outcome, ResponsePayload, Stored, StrongKey, StrongResponse};
 
 /// The number of compare-and-swap attempts after which a client gives up.
 const WRITES_MAX: u32 = 4;
@@ -29,11 +29,11 @@ impl Appended {
 }
 
 /// Returns the list's row from a read or a failed compare-and-swap; `None` after a successful write.
-pub(crate) fn list_row(answer: &StrongAnswer) -> Option<Option<&Stored>> {
-    match &answer.found {
-        Found::Key(stored) => Some(stored.as_ref()),
-        Found::Outcome(Outcome { results, .. }) => match results.first()? {
-            Done::Found(stored) => Some(stored.as_ref()),
+pub(crate) fn list_row(response: &StrongResponse) -> Option<Option<&Stored>> {
+    match &response.found {
+        ResponsePayload::Key(stored) => Some(stored.as_ref()),
+        ResponsePayload::Outcome(Outcome { results, .. }) => match results.first()? {
+            OpResult::Found(stored) => Some(stored.as_ref()),
             _ => None,
         },
         _ => None,

@@ -7,7 +7,7 @@ use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use crate::causality::unproven;
+use crate::causality::decode_unverified;
 use crate::event::{Event, EventId, OperationKind};
 use crate::id::{Key, NodeId, Token};
 use crate::request::{Quorum, Success};
@@ -17,12 +17,12 @@ use crate::sim::{ClientOperation, RequestOptions};
 use crate::sorted::SortedMap;
 use crate::time::{Time, WallTime};
 use crate::value::Value;
-use crate::view::{AbsenceView, DeadlineView, Follower, OPERATIONS_MAX, OperationView, OutcomeView, value_text};
+use crate::view::{AbsenceView, ExpiryView, Follower, OPERATIONS_MAX, OperationView, OutcomeView, value_text};
 
 /// An in-flight client request.
 #[derive(Clone, Debug)]
 pub(crate) struct ClientRequest {
-    pub(crate) asked: Arc<ClientCall>,
+    pub(crate) call: Arc<ClientCall>,
     pub(crate) host: HostIndex,
     pub(crate) token: Token,
     pub(crate) request: Request,
@@ -32,7 +32,7 @@ pub(crate) struct ClientRequest {
 /// An in-flight response to a client.
 #[derive(Clone, Debug)]
 pub(crate) struct ClientReply {
-    pub(crate) asked: Option<Arc<ClientCall>>,
+    pub(crate) call: Option<Arc<ClientCall>>,
     pub(crate) host: HostIndex,
     pub(crate) token: Token,
     pub(crate) reply: Box<Reply>,
@@ -73,7 +73,7 @@ impl ClientCall {
 /// An attempt that is awaiting its response.
 #[derive(Clone, Debug)]
 pub(crate) struct Attempt {
-    pub(crate) asked: Arc<ClientCall>,
+    pub(crate) call: Arc<ClientCall>,
     /// The host that it was sent to.
     pub(crate) host: HostIndex,
     /// The number of earlier attempts.
@@ -95,9 +95,9 @@ pub(crate) struct Clock {
 }
 
 impl Clock {
-    const fn deadline_view(self, deadline: WallTime) -> DeadlineView {
+    const fn deadline_view(self, deadline: WallTime) -> ExpiryView {
         let clock_ms = self.wall.0.saturating_add_signed(self.ahead_ms);
-        DeadlineView { deadline_ms: deadline.0, clock_ms, clock_ahead_ms: self.ahead_ms }
+        ExpiryView { deadline_ms: deadline.0, clock_ms, clock_ahead_ms: self.ahead_ms }
     }
 }
 
@@ -129,31 +129,31 @@ impl Clients {
     pub(crate) fn begin(&mut self, now: Time, node: &NodeId, open: Attempt) -> (Token, Request) {
         let token = Token(self.next);
         self.next += 1;
-        let asked = open.asked.clone();
+        let call = open.call.clone();
         let context = |informed: bool| {
-            let remembered = self.contexts.get(asked.key()).filter(|_| informed)?.get(&asked.client);
+            let remembered = self.contexts.get(call.key()).filter(|_| informed)?.get(&call.client);
             remembered.cloned()
         };
-        let (mut request, value) = match &asked.operation {
+        let (mut request, value) = match &call.operation {
             ClientOperation::Get { key } => (Request::get(key.clone()), None),
             ClientOperation::Put { key, value, informed } => {
-                (Request::write(key.clone(), asked.value(), context(*informed)), Some(value.clone()))
+                (Request::write(key.clone(), call.value(), context(*informed)), Some(value.clone()))
             }
             ClientOperation::Delete { key, informed } => (Request::write(key.clone(), None, context(*informed)), None),
             ClientOperation::Change { key, change } => {
                 (Request::change_of(key.clone(), change.clone()), self.recording.then(|| change.to_string()))
             }
         };
-        request.ttl_s = asked.options.ttl_s.filter(|_| asked.kind() == OperationKind::Put);
-        request.sloppy = !(asked.options.strict || self.strict);
-        request.quorum = asked.options.quorum.map(Quorum::Count);
+        request.ttl_s = call.options.ttl_s.filter(|_| call.kind() == OperationKind::Put);
+        request.sloppy = !(call.options.strict || self.strict);
+        request.quorum = call.options.quorum.map(Quorum::Count);
         if let Operation::Write { request_key, .. } | Operation::Change { request_key, .. } = &mut request.operation {
-            *request_key = asked.options.request_key;
+            *request_key = call.options.request_key;
         }
         if self.recording {
-            let operation = (asked.kind(), request.key.clone(), value);
-            let view = OperationView::begun(now, token.0, &asked.client, node.clone(), operation);
-            self.show(OperationView { quorum: asked.options.quorum, is_change: request.change().is_some(), ..view });
+            let operation = (call.kind(), request.key.clone(), value);
+            let view = OperationView::begun(now, token.0, &call.client, node.clone(), operation);
+            self.show(OperationView { quorum: call.options.quorum, is_change: request.change().is_some(), ..view });
         }
         self.open.insert(token, open);
         (token, request)
@@ -231,17 +231,17 @@ impl Clients {
         let open = self.open.remove(&token)?;
         if let Ok(success) = reply {
             self.last_success = Some(token);
-            let contexts = self.contexts.entry(open.asked.key().clone()).or_default();
-            match contexts.get_mut(&open.asked.client) {
+            let contexts = self.contexts.entry(open.call.key().clone()).or_default();
+            match contexts.get_mut(&open.call.client) {
                 Some(context) => context.clone_from(&success.context),
-                None => _ = contexts.insert(open.asked.client.clone(), success.context.clone()),
+                None => _ = contexts.insert(open.call.client.clone(), success.context.clone()),
             }
         }
         let view = self.finish_view(now, token, |kind| outcome(kind, reply));
         if let (Some(operation), Ok(success)) = (view, reply) {
             operation.absence = (operation.operation == OperationKind::Get).then(|| absence(success)).flatten();
-            operation.deadline = success.set.ends_at().map(|deadline| clock.deadline_view(deadline));
-            operation.context = unproven(&success.context).ok();
+            operation.deadline = success.set.expires_at().map(|deadline| clock.deadline_view(deadline));
+            operation.context = decode_unverified(&success.context).ok();
             operation.note_crdt(&success.set);
         }
         Some(open)
@@ -310,7 +310,7 @@ impl Clients {
 fn absence(success: &Success) -> Option<AbsenceView> {
     let set = &success.set;
     let is_shown = !set.values().is_empty();
-    (!is_shown).then(|| match (set.ends_at(), set.live().next()) {
+    (!is_shown).then(|| match (set.expires_at(), set.live().next()) {
         (Some(_), _) => AbsenceView::Ended,
         (None, Some(_)) => AbsenceView::Deleted,
         (None, None) => AbsenceView::Unknown,

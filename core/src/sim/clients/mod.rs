@@ -14,7 +14,7 @@ pub(super) use self::eventual::{Attempt, ClientCall, ClientReply, ClientRequest,
 pub(super) use self::listing::{ListingOptions, Listings, OpenListing, PageReply, PageRequest};
 pub(super) use self::response::KeptResponses;
 pub(super) use self::strong::{
-    Sent, StrongArrival, StrongClients, StrongInFlight, StrongResponse, is_rejection, put, reads_the_past,
+    Sent, StrongArrival, StrongClients, StrongInFlight, StrongReplyInFlight, is_rejection, put, reads_the_past,
 };
 pub(super) use self::watch::{WATCH_TIMEOUT, resumed, watched};
 pub(super) use self::workload::WorkloadDriver;

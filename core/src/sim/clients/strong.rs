@@ -17,8 +17,8 @@ use crate::sim::StrongOperation;
 use crate::sim::world::{HostIndex, Script};
 use crate::time::Time;
 use crate::transaction::{
-    Condition, Found, KeyRange, Moment, Op, Outcome, Revision, Stored, StrongAnswer, StrongError, StrongKey,
-    StrongQuery, StrongReply, StrongRequest, Test, Transaction, TransactionName, Watched,
+    Compare, Condition, KeyRange, Op, Outcome, ReadConsistency, ResponsePayload, Revision, Stored, StrongError,
+    StrongIdempotencyKey, StrongKey, StrongQuery, StrongReply, StrongRequest, StrongResponse, Transaction, Watched,
 };
 use crate::value::Value;
 
@@ -60,7 +60,7 @@ pub(crate) struct StrongArrival {
 
 /// A reply that arrives at a client.
 #[derive(Clone, Debug)]
-pub(crate) struct StrongResponse {
+pub(crate) struct StrongReplyInFlight {
     pub(crate) token: Token,
     pub(crate) reply: StrongReply,
     pub(crate) sent_at: Time,
@@ -97,7 +97,7 @@ pub(crate) struct StrongClients {
     pub(crate) last_success: Option<Token>,
     pub(crate) revisions: SeenRevisions,
     /// The idempotency key of each client's last acknowledged write, and its time.
-    last_writes: BTreeMap<String, (TransactionName, Time)>,
+    last_writes: BTreeMap<String, (StrongIdempotencyKey, Time)>,
     /// The keys that each client watches, and the last entry that any node had applied when it received them.
     watched: BTreeMap<String, (Vec<Watched>, Index)>,
 }
@@ -105,55 +105,56 @@ pub(crate) struct StrongClients {
 impl StrongClients {
     /// Returns true if a read is in flight.
     pub(crate) fn is_reading(&self) -> bool {
-        self.open.values().any(|(_, asked)| matches!(asked.query, StrongQuery::Get { .. }))
+        self.open.values().any(|(_, request)| matches!(request.query, StrongQuery::Get { .. }))
     }
 
-    pub(crate) fn new_name(&mut self) -> TransactionName {
+    pub(crate) fn new_name(&mut self) -> StrongIdempotencyKey {
         self.next += 1;
-        TransactionName { id: RequestKey(u128::from(self.next) << 64), number: 1 }
+        StrongIdempotencyKey { id: RequestKey(u128::from(self.next) << 64), number: 1 }
     }
 
     /// Ends a request that has succeeded, and remembers what its response showed.
-    pub(crate) fn learn(&mut self, now: Time, token: Token, asked: &StrongInFlight, answer: &StrongAnswer) {
+    pub(crate) fn learn(&mut self, now: Time, token: Token, request: &StrongInFlight, response: &StrongResponse) {
         self.open.remove(&token);
         self.last_success = Some(token);
-        if asked.epoch != self.epoch {
+        if request.epoch != self.epoch {
             return;
         }
-        self.known = self.known.max(answer.revision);
-        self.revisions.note(now, &asked.client, answer.revision);
-        if let StrongQuery::Transact { name: Some(name), transaction } = &asked.query
-            && !asked.sent.reuses
+        self.known = self.known.max(response.revision);
+        self.revisions.note(now, &request.client, response.revision);
+        if let StrongQuery::Transact { name: Some(name), transaction } = &request.query
+            && !request.sent.reuses
             && !transaction.is_read()
         {
-            self.last_writes.insert(asked.client.clone(), (*name, now));
+            self.last_writes.insert(request.client.clone(), (*name, now));
         }
-        let stored = match (&asked.query, &answer.found) {
-            (StrongQuery::Get { key, .. }, Found::Key(stored)) => {
+        let stored = match (&request.query, &response.found) {
+            (StrongQuery::Get { key, .. }, ResponsePayload::Key(stored)) => {
                 Some((key, stored.as_ref().map_or(Revision(0), |stored| stored.revision)))
             }
-            (StrongQuery::Transact { transaction, .. }, Found::Outcome(Outcome { succeeded: true, revision, .. })) => {
-                transaction.then.first().map(|step| (step.key(), *revision))
-            }
+            (
+                StrongQuery::Transact { transaction, .. },
+                ResponsePayload::Outcome(Outcome { succeeded: true, revision, .. }),
+            ) => transaction.then.first().map(|step| (step.key(), *revision)),
             _ => None,
         };
         if let Some((key, revision)) = stored {
             let name = String::from_utf8_lossy(key.as_bytes()).into_owned();
-            self.seen.insert((asked.client.clone(), name), revision);
+            self.seen.insert((request.client.clone(), name), revision);
         }
     }
 
     /// Remembers the response to a read of several keys as the client's watched keys.
-    pub(crate) fn note_watched(&mut self, asked: &StrongInFlight, answer: &StrongAnswer, applied: Index) {
-        if let (StrongQuery::Read { keys, .. }, Found::Values(values)) = (&asked.query, &answer.found)
-            && asked.epoch == self.epoch
+    pub(crate) fn note_watched(&mut self, request: &StrongInFlight, response: &StrongResponse, applied: Index) {
+        if let (StrongQuery::Read { keys, .. }, ResponsePayload::Values(values)) = (&request.query, &response.found)
+            && request.epoch == self.epoch
         {
             let watched = |(key, stored): (&StrongKey, &Option<Stored>)| Watched {
                 key: key.clone(),
-                at: answer.revision,
+                at: response.revision,
                 version: stored.as_ref().map(Stored::version),
             };
-            self.watched.insert(asked.client.clone(), (keys.iter().zip(values).map(watched).collect(), applied));
+            self.watched.insert(request.client.clone(), (keys.iter().zip(values).map(watched).collect(), applied));
         }
     }
 
@@ -173,7 +174,7 @@ impl StrongClients {
     }
 
     /// Returns an idempotency key that this client has used, and that the nodes must still remember.
-    pub(crate) fn used_name(&self, client: &str, now: Time) -> Option<TransactionName> {
+    pub(crate) fn used_name(&self, client: &str, now: Time) -> Option<StrongIdempotencyKey> {
         self.last_writes.get(client).filter(|(_, at)| now.since(*at) < REUSED_WITHIN).map(|(name, _)| *name)
     }
 
@@ -186,9 +187,9 @@ impl StrongClients {
         let add = |name: &str, amount| Op::Add { key: key(name), amount };
         match operation {
             StrongOperation::Get { key: name } | StrongOperation::Append { key: name, .. } => {
-                StrongQuery::Get { key: key(name), at: Moment::Now }
+                StrongQuery::Get { key: key(name), at: ReadConsistency::Now }
             }
-            StrongOperation::List => StrongQuery::List { range: keys(""), at: Moment::Now, limit: 200 },
+            StrongOperation::List => StrongQuery::List { range: keys(""), at: ReadConsistency::Now, limit: 200 },
             StrongOperation::Watch => StrongQuery::Watch { range: keys(""), since: None },
             StrongOperation::Follow { prefix, .. } => match self.revisions.last_of(client) {
                 Some(since) => StrongQuery::Events { range: keys(prefix), since, values: true },
@@ -274,7 +275,7 @@ impl StrongOperation {
 
 /// Returns true for a stale or historical read, which need not reflect acknowledged writes.
 pub(crate) const fn reads_the_past(query: &StrongQuery) -> bool {
-    matches!(query, StrongQuery::Get { at, .. } | StrongQuery::List { at, .. } if !matches!(at, Moment::Now))
+    matches!(query, StrongQuery::Get { at, .. } | StrongQuery::List { at, .. } if !matches!(at, ReadConsistency::Now))
 }
 
 /// Returns true if an error guarantees that nothing was changed.
@@ -290,8 +291,8 @@ pub(crate) fn key(name: &str) -> StrongKey {
 /// the key.
 pub(crate) fn put(key: StrongKey, json: String, seen: Option<Revision>, ttl_ms: Option<u64>) -> Transaction {
     let test = |revision| match revision {
-        Revision(0) => Test::Exists(false),
-        revision => Test::Revision(revision),
+        Revision(0) => Compare::Exists(false),
+        revision => Compare::Revision(revision),
     };
     let conditions = seen.map(|seen| Condition { key: key.clone(), test: test(seen) }).into_iter().collect();
     let put = Op::Put { key: key.clone(), value: Value::json(json), ttl_ms };

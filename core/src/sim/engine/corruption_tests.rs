@@ -9,7 +9,7 @@ use bytes::Bytes;
 use crate::sim::check::corrupt_strong_replica;
 use crate::sim::schedule::strong_operation::StrongOperation;
 use crate::sim::world::disk::{Corruption, CorruptionTarget};
-use crate::sim::{Action, DiskFate, Setting, World, node_name};
+use crate::sim::{Action, CrashEffect, Setting, World, node_name};
 use crate::storage::Space;
 use crate::view::OutcomeView;
 
@@ -22,7 +22,7 @@ fn request(world: &mut World, at: u8, operation: StrongOperation) -> String {
     world.apply(&Action::Strong { client: "alice".into(), node: node_name(at), operation, retry: Vec::new() });
     for _ in 0..60 {
         world.run_until(world.now() + Duration::from_millis(100));
-        match world.view().operations.last().and_then(|asked| asked.outcome.clone()) {
+        match world.view().operations.last().and_then(|operation| operation.outcome.clone()) {
             Some(OutcomeView::Found(values)) => return values.concat(),
             Some(OutcomeView::Failed { code, .. }) => return code,
             Some(_) => return "ok".into(),
@@ -90,7 +90,7 @@ fn without_an_intact_replica_other_keys_are_served_and_a_write_replaces_the_corr
             run(&mut world, 20);
             for at in 0..nodes {
                 let responses =
-                    [get("bad"), put("good", "16"), get("good")].map(|asked| request(&mut world, at, asked));
+                    [get("bad"), put("good", "16"), get("good")].map(|submitted| request(&mut world, at, submitted));
                 assert_eq!(responses, ["storage_failed", "ok", "16"], "at {at} of {nodes}");
             }
             assert_eq!(request(&mut world, nodes - 1, operation), "ok");
@@ -106,12 +106,15 @@ fn a_corrupt_key_does_not_keep_new_nodes_from_voting() {
     (0..2).for_each(|_| grown.apply(&Action::Add));
     let mut replaced = cluster(3);
     (0..2).for_each(|host| corrupt_key(&mut replaced, host, "bad"));
-    replaced.apply(&Action::Crash { node: node_name(2), disk: DiskFate::Lost });
+    replaced.apply(&Action::Crash { node: node_name(2), disk: CrashEffect::Lost });
     replaced.apply(&Action::Restart { node: node_name(2) });
     for mut world in [grown, replaced] {
         run(&mut world, 40);
         assert_eq!(world.strong_states().filter(|(_, status)| status.votes).count(), 3);
-        assert_eq!([get("bad"), get("good")].map(|asked| request(&mut world, 2, asked)), ["storage_failed", "15"]);
+        assert_eq!(
+            [get("bad"), get("good")].map(|operation| request(&mut world, 2, operation)),
+            ["storage_failed", "15"]
+        );
     }
 }
 
@@ -119,14 +122,17 @@ fn a_corrupt_key_does_not_keep_new_nodes_from_voting() {
 fn a_node_starts_with_a_corrupt_end_of_its_log() {
     for nodes in [1, 3] {
         let mut world = cluster(nodes);
-        world.apply(&Action::Crash { node: node_name(0), disk: DiskFate::Kept });
+        world.apply(&Action::Crash { node: node_name(0), disk: CrashEffect::Kept });
         corrupt_row(&mut world, 0, Space::Meta, |row| row.starts_with(b"strong/log/"));
         for value in ["16", "17"] {
             world.apply(&Action::Restart { node: node_name(0) });
             run(&mut world, 20);
             assert!(world.strong_states().all(|(_, status)| status.votes && status.corruption.is_none()));
-            assert_eq!([get("bad"), put("good", value)].map(|asked| request(&mut world, 0, asked)), ["1", "ok"]);
-            world.apply(&Action::Crash { node: node_name(0), disk: DiskFate::Kept });
+            assert_eq!(
+                [get("bad"), put("good", value)].map(|operation| request(&mut world, 0, operation)),
+                ["1", "ok"]
+            );
+            world.apply(&Action::Crash { node: node_name(0), disk: CrashEffect::Kept });
         }
     }
 }
@@ -141,10 +147,10 @@ fn a_leader_that_cannot_apply_its_first_entry_lets_reads_wait() {
     followers.iter().for_each(|host| corrupt_key(&mut world, *host, "bad"));
     let (client, operation) = ("bob".into(), put("bad", "2"));
     world.apply(&Action::Strong { client, node: node_name(leader), operation, retry: Vec::new() });
-    while world.view().operations.last().is_none_or(|asked| asked.outcome.is_none()) {
+    while world.view().operations.last().is_none_or(|operation| operation.outcome.is_none()) {
         world.run_until(world.now() + Duration::from_millis(1));
     }
-    world.apply(&Action::Crash { node: node_name(leader), disk: DiskFate::Kept });
+    world.apply(&Action::Crash { node: node_name(leader), disk: CrashEffect::Kept });
     for at in followers.repeat(2) {
         assert_eq!(request(&mut world, at, get("good")), "quorum_not_met");
     }

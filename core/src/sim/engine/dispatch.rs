@@ -52,22 +52,22 @@ impl World {
             Item::List(wanted) => self.reach(wanted.host, Item::List(wanted)),
             Item::Strong(arrival) => self.reach(arrival.host, Item::Strong(arrival)),
             Item::StrongResponse(reply) => self.strong_reply_arrives(&reply),
-            Item::StrongRetry(asked, host) => _ = self.send_strong_request(host, StrongInFlight::clone(&asked)),
+            Item::StrongRetry(request, host) => _ = self.send_strong_request(host, StrongInFlight::clone(&request)),
             Item::Durable { host, .. } | Item::Wake { host, .. } | Item::Evaluated { host, .. } => {
                 self.reach(host, item);
             }
             Item::Late(item) => self.take(*item),
             Item::Reply(reply) => self.reply_arrives(&reply),
             Item::Listed(reply) => self.page_arrives(&reply),
-            Item::Retry(asked, tries) => self.retry_on_next_node(asked, tries),
+            Item::Retry(request, tries) => self.retry_on_next_node(request, tries),
             Item::WorkloadDriver(number) => self.send_workload_request(number),
-            Item::End { host, life } => {
-                if self.cluster.runs(host, life) {
+            Item::End { host, boot } => {
+                if self.cluster.runs(host, boot) {
                     self.end_process(host, ProcessState::Stopped);
                 }
             }
-            Item::Supervise { host, life } => {
-                if self.cluster.hosts[host].life == life && !self.cluster.hosts[host].is_running() {
+            Item::Supervise { host, boot } => {
+                if self.cluster.hosts[host].boot == boot && !self.cluster.hosts[host].is_running() {
                     self.start(host);
                 }
             }
@@ -113,16 +113,16 @@ impl World {
             Item::Request(request) => self.request_arrives(&request),
             Item::List(wanted) => self.page_request_arrives(&wanted),
             Item::Strong(arrival) => self.strong_request_arrives(&arrival),
-            Item::Durable { host, life, part, upto } if self.cluster.runs(host, life) => {
+            Item::Durable { host, boot, part, upto } if self.cluster.runs(host, boot) => {
                 let outputs = self.cluster.hosts[host].durable(self.cluster.now, part, upto);
                 self.execute_outputs(host, outputs);
             }
-            Item::Evaluated { host, life, result } if self.cluster.runs(host, life) => {
+            Item::Evaluated { host, boot, result } if self.cluster.runs(host, boot) => {
                 let outputs = self.cluster.hosts[host].evaluated(self.cluster.now, Arc::unwrap_or_clone(result));
                 self.execute_outputs(host, outputs);
             }
-            Item::Wake { host, life, part, at }
-                if self.cluster.runs(host, life) && self.cluster.hosts[host].is_waking(part, at) =>
+            Item::Wake { host, boot, part, at }
+                if self.cluster.runs(host, boot) && self.cluster.hosts[host].is_waking(part, at) =>
             {
                 self.count_wake();
                 let outputs = self.cluster.hosts[host].wake(self.cluster.now, part);

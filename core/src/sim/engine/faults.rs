@@ -9,18 +9,18 @@ use core::time::Duration;
 use super::World;
 use super::queue::Item;
 use crate::causality::Dot;
+use crate::cluster_version::ClusterVersion;
 use crate::event::EventKind;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId};
-use crate::layout::{Change, Farewell};
-use crate::level::Level;
-use crate::node::Wish;
+use crate::layout::{Change, ExclusionReason};
+use crate::node::LayoutRequest;
 use crate::shard;
 use crate::sim::check::Scope;
 use crate::sim::clients::ListingOptions;
 use crate::sim::schedule::action::LeaderFault;
 use crate::sim::world::{Host, HostIndex, Link, Release};
-use crate::sim::{Action, Corruption, DiskFate, DiskFault, Fault, LayoutChange};
+use crate::sim::{Action, Corruption, CrashEffect, DiskFault, Fault, LayoutChange};
 use crate::sorted::SortedSet;
 use crate::storage::Space;
 use crate::view::ProcessState;
@@ -72,7 +72,7 @@ impl World {
                     self.set_link(from, to, link);
                 }
             }
-            Action::Message { sending, fate } => self.manipulate_message(*sending, *fate),
+            Action::Message { sending, fate: fault } => self.manipulate_message(*sending, *fault),
             Action::Heal => self.cluster.network.heal(),
             Action::PowerFailure => self.fail_power(),
             Action::HealCore { core } => self.heal_core(core),
@@ -114,8 +114,8 @@ impl World {
         let Some((_, host)) = self.cluster.hosts.iter().enumerate().filter_map(leads).max() else { return };
         match fault {
             LeaderFault::Restart { after } => {
-                self.crash(host, DiskFate::Kept);
-                self.put(self.cluster.now + *after, Item::Supervise { host, life: self.cluster.hosts[host].life });
+                self.crash(host, CrashEffect::Kept);
+                self.put(self.cluster.now + *after, Item::Supervise { host, boot: self.cluster.hosts[host].boot });
             }
             LeaderFault::CutOff { with } => {
                 let side = with.iter().chain([&self.cluster.hosts[host].node]).cloned().collect();
@@ -165,21 +165,21 @@ impl World {
         }
     }
 
-    pub(super) fn crash(&mut self, host: HostIndex, disk: DiskFate) {
-        if disk != DiskFate::Kept && !self.may_lose_disk(host, disk) {
+    pub(super) fn crash(&mut self, host: HostIndex, disk: CrashEffect) {
+        if disk != CrashEffect::Kept && !self.may_lose_disk(host, disk) {
             return;
         }
         self.checker.note(Fault::Crash);
         self.own_event(host, None, EventKind::Crashed);
         self.end_process(host, ProcessState::Crashed);
         let (fault, what) = match disk {
-            DiskFate::Kept => return,
-            DiskFate::Lost => {
+            CrashEffect::Kept => return,
+            CrashEffect::Lost => {
                 self.cluster.hosts[host].lose_disks();
                 self.strong_checker.conditions.note_lost_disk(host);
                 (Fault::DiskLost, "all data is lost")
             }
-            DiskFate::RolledBack => {
+            CrashEffect::RolledBack => {
                 self.cluster.hosts[host].roll_back();
                 self.strong_checker.conditions.excuse_replica(&self.cluster, host);
                 (Fault::DiskRolledBack, "restored from an old backup")
@@ -191,14 +191,14 @@ impl World {
 
     /// Returns true if the disk may be lost or rolled back. Only nodes that have seen a store's later progress can
     /// detect a rollback.
-    fn may_lose_disk(&mut self, host: HostIndex, disk: DiskFate) -> bool {
+    fn may_lose_disk(&mut self, host: HostIndex, disk: CrashEffect) -> bool {
         if self.cluster.setting.unsparing {
-            return disk != DiskFate::RolledBack || self.cluster.hosts[host].backed_up_at().is_some();
+            return disk != CrashEffect::RolledBack || self.cluster.hosts[host].backed_up_at().is_some();
         }
         if self.cluster.setting.strong && !self.strong_checker.log.may_lose_replica(&self.cluster, host) {
             return false;
         }
-        if disk == DiskFate::RolledBack && !self.has_progressed_since_backup(host) {
+        if disk == CrashEffect::RolledBack && !self.has_progressed_since_backup(host) {
             return false;
         }
         if self.checker.losses.is_awaited() && self.has_few_replicas() {
@@ -286,15 +286,15 @@ impl World {
 
     fn stop(&mut self, host: HostIndex) {
         self.checker.note(Fault::Stop);
-        let (outputs, life) = (self.cluster.hosts[host].shut_down(self.cluster.now), self.cluster.hosts[host].life);
+        let (outputs, boot) = (self.cluster.hosts[host].shut_down(self.cluster.now), self.cluster.hosts[host].boot);
         self.execute_outputs(host, outputs);
-        self.end_soon(host, life);
+        self.end_soon(host, boot);
     }
 
     /// Schedules the exit of a process that is shutting down, once its last messages are out.
-    pub(super) fn end_soon(&mut self, host: HostIndex, life: u64) {
+    pub(super) fn end_soon(&mut self, host: HostIndex, boot: u64) {
         self.cluster.hosts[host].ending = true;
-        self.put(self.cluster.now + SHUTDOWN_DELAY, Item::End { host, life });
+        self.put(self.cluster.now + SHUTDOWN_DELAY, Item::End { host, boot });
     }
 
     /// Requests a layout change, unless it would leave too few owners for all replicas of a key.
@@ -333,9 +333,9 @@ impl World {
             let gone = self.cluster.hosts.iter().map(|host| &host.node).filter(|node| goes(node)).cloned();
             self.removals.extend(gone.map(|node| (node, self.cluster.now)).collect::<Vec<_>>());
         }
-        let changes = |changes: Vec<Change>| Wish::Changes { base: None, changes };
-        let remove = |node: &NodeId| Change::Remove { node: node.clone(), why: Farewell::Removed };
-        let (fault, wish) = match change {
+        let changes = |changes: Vec<Change>| LayoutRequest::Changes { base: None, changes };
+        let remove = |node: &NodeId| Change::Remove { node: node.clone(), why: ExclusionReason::Removed };
+        let (fault, request) = match change {
             LayoutChange::Leave => {
                 self.checker.note(Fault::Leave);
                 let outputs = self.cluster.hosts[host].leave(self.cluster.now);
@@ -351,16 +351,18 @@ impl World {
                 let change = Change::Adjust { node: node.clone(), zone: None, weight: Some(*weight) };
                 (Fault::Weigh, changes([change].into()))
             }
-            LayoutChange::Raise => (Fault::Raise, changes([Change::Raise { level: Level::NEWEST }].into())),
+            LayoutChange::Raise => (Fault::Raise, changes([Change::Raise { level: ClusterVersion::NEWEST }].into())),
             LayoutChange::Strategy { prefix, strategy } => {
                 let change = Change::Strategy { prefix: prefix.clone(), strategy: *strategy };
                 (Fault::Strategy, changes([change].into()))
             }
-            LayoutChange::Revert => (Fault::Revert, Wish::Revert),
-            LayoutChange::Force { lost } => (Fault::Force, Wish::Force { changes: lost.iter().map(remove).collect() }),
+            LayoutChange::Revert => (Fault::Revert, LayoutRequest::Revert),
+            LayoutChange::Force { lost } => {
+                (Fault::Force, LayoutRequest::Force { changes: lost.iter().map(remove).collect() })
+            }
         };
         self.checker.note(fault);
-        let outputs = self.cluster.hosts[host].wish(self.cluster.now, wish);
+        let outputs = self.cluster.hosts[host].request_layout_change(self.cluster.now, request);
         self.execute_outputs(host, outputs);
     }
 
@@ -426,7 +428,7 @@ impl World {
     fn rot_strong(&mut self, host: HostIndex) {
         let Some((disk, rotting)) = self.cluster.hosts[host].choose_strong_rot() else { return };
         if self.cluster.setting.unsparing
-            || self.strong_checker.log.seats.voters().count() >= 3
+            || self.strong_checker.log.configuration.voters().count() >= 3
                 && self.strong_checker.log.may_lose_replica(&self.cluster, host)
         {
             self.strong_checker.conditions.excuse_replica(&self.cluster, host);

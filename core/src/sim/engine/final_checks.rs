@@ -8,9 +8,9 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::World;
+use crate::cluster_version::ClusterVersion;
 use crate::id::{Key, NodeId};
 use crate::layout::{Group, Layout};
-use crate::level::Level;
 use crate::node::Node;
 use crate::sim::check::{
     corrupt_replica, corrupt_strong_replica, diverged_replicas, hints_left, layout_disagreement,
@@ -26,7 +26,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The time limit for rediscovering a Raft group that a forced layout did not know.
 const REDISCOVERED_WITHIN: Duration = Duration::from_secs(20);
 /// The time limit for a healed cluster to agree on membership and layout, with every node serving.
-pub(super) const CALM_WITHIN: Duration = Duration::from_secs(300);
+pub(super) const STABLE_WITHIN: Duration = Duration::from_secs(300);
 /// The time limit for handing off the remaining hints, in addition to a few handoff intervals.
 const HINTS_WITHIN: Duration = Duration::from_secs(120);
 /// The time limit for replicas to converge, in addition to a few anti-entropy intervals.
@@ -48,7 +48,7 @@ impl World {
             // Raft members cannot leave until there is a leader to remove them.
             self.recover_strong_keys();
         }
-        let is_calm = self.wait_for_calm();
+        let is_calm = self.wait_until_stable();
         if is_calm && self.cluster.setting.strong {
             self.require_strong_responses();
         }
@@ -92,28 +92,30 @@ impl World {
 
     /// Checks that every node serves the strong keys, and that all their replicas are equal.
     fn require_strong_responses(&mut self) {
-        let Some(level) = self.cluster.present().filter_map(|host| host.control()).map(Node::level).max() else {
+        let Some(cluster_version) =
+            self.cluster.present().filter_map(|host| host.control()).map(Node::cluster_version).max()
+        else {
             return;
         };
-        if level < Level::STRONG_KEYS {
+        if cluster_version < ClusterVersion::STRONG_KEYS {
             return;
         }
         for host in self.present_hosts() {
             let until = self.cluster.now + RESPONSE_TIMEOUT;
             let (key, value) = (String::from("end"), format!("{}", self.cluster.now.0));
             let put = StrongOperation::Put { key, value, informed: false, ttl_ms: None };
-            let mut is_answered = false;
-            while !is_answered && self.cluster.now < until {
+            let mut has_response = false;
+            while !has_response && self.cluster.now < until {
                 let token = self.send_strong_client_request("checker", host, &put, &[]);
                 while self.strong.open.contains_key(&token) && self.next_at().is_some_and(|next| next <= until) {
                     self.step();
                 }
-                is_answered = self.strong.last_success == Some(token);
-                if !is_answered {
+                has_response = self.strong.last_success == Some(token);
+                if !has_response {
                     self.run_until(self.cluster.now + STRIDE);
                 }
             }
-            if !is_answered {
+            if !has_response {
                 let node = self.cluster.host_name(host);
                 let detail = format!("{node} failed to write a strong key within {RESPONSE_TIMEOUT:?}");
                 return self.checker.breaks(Invariant::StrongKeysAnswer, self.cluster.now, detail);
@@ -165,7 +167,7 @@ impl World {
     }
 
     fn heal_everything(&mut self) {
-        self.cluster.network.calm();
+        self.cluster.network.stop_message_faults();
         let stays = |host: &HostIndex| !self.cluster.hosts[*host].left || self.was_called_back(*host);
         let staying: Vec<HostIndex> = (0..self.cluster.hosts.len()).filter(stays).collect();
         staying.into_iter().for_each(|host| self.clear_faults(host));
@@ -222,10 +224,10 @@ impl World {
         hints_left(&self.cluster).is_none() && diverged_replicas(&self.cluster, &self.checker).is_none()
     }
 
-    fn wait_for_calm(&mut self) -> bool {
-        self.wait_for(Invariant::OneLayout, CALM_WITHIN, |world| layout_disagreement(&world.cluster))
-            && self.wait_for(Invariant::HealedCoreProgresses, CALM_WITHIN, |world| not_ready(&world.cluster))
-            && self.wait_for(Invariant::OneMembership, CALM_WITHIN, |world| membership_disagreement(&world.cluster))
+    fn wait_until_stable(&mut self) -> bool {
+        self.wait_for(Invariant::OneLayout, STABLE_WITHIN, |world| layout_disagreement(&world.cluster))
+            && self.wait_for(Invariant::HealedCoreProgresses, STABLE_WITHIN, |world| not_ready(&world.cluster))
+            && self.wait_for(Invariant::OneMembership, STABLE_WITHIN, |world| membership_disagreement(&world.cluster))
     }
 
     /// Checks that an idle, converged cluster performs no repairs.

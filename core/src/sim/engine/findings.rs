@@ -22,7 +22,7 @@ impl World {
             Guarantee::WritesAreKept => are_writes_kept(&self.cluster, sessions),
             Guarantee::Converged => has_converged(&self.cluster, sessions),
             Guarantee::StrongAnswers => return self.strong_finding(),
-            of_answers => sessions.finding(of_answers),
+            of_responses => sessions.finding(of_responses),
         })
     }
 }
@@ -32,7 +32,7 @@ mod tests {
     use super::*;
     use crate::config::Replication;
     use crate::id::{Key, NodeId};
-    use crate::sim::{Action, ClientOperation, DiskFate, Judgement, RequestOptions, Schedule, Setting};
+    use crate::sim::{Action, ClientOperation, CrashEffect, GuaranteeStatus, RequestOptions, Schedule, Setting};
     use crate::time::Time;
     use core::time::Duration;
 
@@ -46,7 +46,7 @@ mod tests {
         (world, key, owners)
     }
 
-    fn ask(world: &mut World, client: &str, node: &NodeId, operation: ClientOperation) {
+    fn send_request(world: &mut World, client: &str, node: &NodeId, operation: ClientOperation) {
         let (client, node) = (client.into(), node.clone());
         world.apply(&Action::Client { client, node, operation, options: RequestOptions::default() });
         world.run_until(world.now() + Duration::from_millis(200));
@@ -56,7 +56,7 @@ mod tests {
         ClientOperation::Put { key: key.clone(), value: value.into(), informed: false }
     }
 
-    fn status(world: &World, guarantee: Guarantee) -> (Judgement, Option<u64>) {
+    fn status(world: &World, guarantee: Guarantee) -> (GuaranteeStatus, Option<u64>) {
         let finding = world.finding(guarantee).expect("every guarantee has a finding");
         (finding.judgement, finding.operation)
     }
@@ -65,35 +65,35 @@ mod tests {
     fn a_write_is_kept_while_a_running_node_has_it_and_lost_when_no_disk_does() {
         let (mut world, key, owners) = world(1, 1);
         let kept = |world: &World| status(world, Guarantee::WritesAreKept);
-        assert_eq!(kept(&world), (Judgement::Unknown, None), "nothing was written");
+        assert_eq!(kept(&world), (GuaranteeStatus::Unknown, None), "nothing was written");
         let first = [owners[0].clone()];
         world.apply(&Action::Partition { groups: [first.to_vec()].into() });
-        ask(&mut world, "alice", &owners[0], put(&key, "milk"));
-        assert_eq!(kept(&world), (Judgement::Holds, None));
+        send_request(&mut world, "alice", &owners[0], put(&key, "milk"));
+        assert_eq!(kept(&world), (GuaranteeStatus::Holds, None));
         let crash = |disk| Action::Crash { node: owners[0].clone(), disk };
-        world.apply(&crash(DiskFate::Kept));
-        assert_eq!(kept(&world), (Judgement::Unknown, Some(0)), "on a node that is down");
+        world.apply(&crash(CrashEffect::Kept));
+        assert_eq!(kept(&world), (GuaranteeStatus::Unknown, Some(0)), "on a node that is down");
         world.apply(&Action::Restart { node: owners[0].clone() });
-        assert_eq!(kept(&world).0, Judgement::Holds);
-        world.apply(&crash(DiskFate::Lost));
-        assert_eq!(kept(&world), (Judgement::Broken, Some(0)));
+        assert_eq!(kept(&world).0, GuaranteeStatus::Holds);
+        world.apply(&crash(CrashEffect::Lost));
+        assert_eq!(kept(&world), (GuaranteeStatus::Broken, Some(0)));
     }
 
     #[test]
     fn a_stale_replica_breaks_session_guarantees_with_small_quorums() {
         let (mut world, key, owners) = world(1, 1);
-        ask(&mut world, "alice", &owners[0], put(&key, "milk"));
-        ask(&mut world, "alice", &owners[0], ClientOperation::Get { key: key.clone() });
+        send_request(&mut world, "alice", &owners[0], put(&key, "milk"));
+        send_request(&mut world, "alice", &owners[0], ClientOperation::Get { key: key.clone() });
         for guarantee in [Guarantee::ReadYourWrites, Guarantee::Linearizable, Guarantee::Converged] {
-            assert_eq!(status(&world, guarantee), (Judgement::Holds, None), "{guarantee:?}");
+            assert_eq!(status(&world, guarantee), (GuaranteeStatus::Holds, None), "{guarantee:?}");
         }
         world.apply(&Action::Partition { groups: [[owners[2].clone()].into()].into() });
-        ask(&mut world, "alice", &owners[0], put(&key, "eggs"));
-        assert_eq!(status(&world, Guarantee::Converged), (Judgement::Unknown, Some(2)));
-        ask(&mut world, "alice", &owners[0], ClientOperation::Get { key: key.clone() });
-        ask(&mut world, "alice", &owners[2], ClientOperation::Get { key: key.clone() });
+        send_request(&mut world, "alice", &owners[0], put(&key, "eggs"));
+        assert_eq!(status(&world, Guarantee::Converged), (GuaranteeStatus::Unknown, Some(2)));
+        send_request(&mut world, "alice", &owners[0], ClientOperation::Get { key: key.clone() });
+        send_request(&mut world, "alice", &owners[2], ClientOperation::Get { key: key.clone() });
         for guarantee in [Guarantee::ReadYourWrites, Guarantee::MonotonicReads, Guarantee::Linearizable] {
-            assert_eq!(status(&world, guarantee), (Judgement::Broken, Some(4)), "{guarantee:?}");
+            assert_eq!(status(&world, guarantee), (GuaranteeStatus::Broken, Some(4)), "{guarantee:?}");
         }
     }
 
@@ -104,7 +104,7 @@ mod tests {
             let verdict = world.conclude();
             assert_eq!(verdict.violations, []);
             for finding in world.findings().into_iter().filter(|finding| finding.promised) {
-                assert_eq!(finding.judgement, Judgement::Holds, "seed {seed}: {finding:?}");
+                assert_eq!(finding.judgement, GuaranteeStatus::Holds, "seed {seed}: {finding:?}");
             }
         }
     }

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::World;
-use super::final_checks::CALM_WITHIN;
+use super::final_checks::STABLE_WITHIN;
 use crate::config::Replication;
 use crate::hash::Position;
 use crate::id::{Key, NodeId};
@@ -79,7 +79,7 @@ impl World {
         let is_promised =
             was_idle && (were_others_down && has_removed || self.tally().faults.contains_key(&Fault::Force));
         if can_settle || is_promised {
-            self.wait_for(Invariant::ChangesEnd, CALM_WITHIN, |world| unsettled_among(&world.cluster, &nodes));
+            self.wait_for(Invariant::ChangesEnd, STABLE_WITHIN, |world| unsettled_among(&world.cluster, &nodes));
         }
         if was_idle && were_others_down && !has_removed {
             self.require_sloppy_writes(&nodes);

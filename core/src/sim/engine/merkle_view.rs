@@ -34,7 +34,7 @@ impl World {
             ComparisonView {
                 all_keys_bytes: wire::encode(&objects[usize::from(other < one)]).len() as u64,
                 keys: compare_keys(objects),
-                exchange: self.exchange_log.between(first, second, slice).cloned(),
+                exchange: self.anti_entropy_log.between(first, second, slice).cloned(),
                 // Under a workload, writes in flight make some trees differ at any time.
                 differing_pair: (!differs && self.driver.is_none()).then(|| self.differing_pair()).flatten(),
             }

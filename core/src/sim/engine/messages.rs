@@ -8,15 +8,15 @@ use xxhash_rust::xxh64::xxh64;
 
 use super::queue::{Flight, Item};
 use super::{HELD_FOR, World};
+use crate::cluster_version::ClusterVersion;
 use crate::event::{EventId, EventKind, LossReason, MessageKind};
 use crate::id::NodeId;
-use crate::level::Level;
 use crate::message::{Envelope, Message, NodeMessage};
 use crate::sim::check::check_message;
 use crate::sim::clients::ClientCall;
 use crate::sim::world::bandwidth::{Bandwidth, Downlinks};
-use crate::sim::world::{Fate, HostIndex};
-use crate::sim::{Fault, Invariant, MessageFate};
+use crate::sim::world::{DeliveryOutcome, HostIndex};
+use crate::sim::{Fault, Invariant, MessageFault};
 use crate::time::Time;
 use crate::view::{Endpoint, MessageView, OperationView};
 use crate::{strong, wire};
@@ -74,14 +74,17 @@ impl World {
         // The receiver gets the decoded wire form, as in production.
         let envelope = Envelope::decode(&flight.bytes).expect("an encoded envelope decodes");
         let from = self.cluster.hosts[flight.from].node.clone();
-        let (speaks, reads) = (self.cluster.hosts[flight.from].speaks(), self.cluster.hosts[flight.to].speaks());
-        if reads < Level::NEWEST && wire::level_of(&envelope) > reads {
+        let (max_cluster_version, reads) = (
+            self.cluster.hosts[flight.from].max_cluster_version(),
+            self.cluster.hosts[flight.to].max_cluster_version(),
+        );
+        if reads < ClusterVersion::NEWEST && wire::required_version(&envelope) > reads {
             let to = &self.cluster.hosts[flight.to].node;
             let detail = alloc::format!("{from} sent {to} a message that its release cannot decode: {:?}", flight.kind);
             self.checker.breaks(Invariant::OldProgramsRead, self.cluster.now, detail);
         }
         let uncommitted = self.observe_raft_arrival(flight, &envelope);
-        let outputs = self.cluster.hosts[flight.to].deliver(self.cluster.now, from, speaks, envelope);
+        let outputs = self.cluster.hosts[flight.to].deliver(self.cluster.now, from, max_cluster_version, envelope);
         if !uncommitted.is_empty() {
             self.observe_raft_overwrite(flight.to, uncommitted);
         }
@@ -101,13 +104,13 @@ impl World {
             // The futile polls of a dead seed would only clutter the trace.
             return;
         }
-        let mut fate = if from == to {
-            Fate { due_at: self.cluster.now, lost: None, again_at: None }
+        let mut fault = if from == to {
+            DeliveryOutcome { due_at: self.cluster.now, lost: None, again_at: None }
         } else {
             self.cluster.network.send(self.cluster.now, from, to)
         };
         let bytes = envelope.encode();
-        self.cluster.network.throttle(&mut fate, (from, to, envelope.message.lane()), bytes.len());
+        self.cluster.network.throttle(&mut fault, (from, to, envelope.message.lane()), bytes.len());
         let mut flight = Flight {
             id: self.counter,
             from,
@@ -117,8 +120,8 @@ impl World {
             kind: envelope.message.kind(),
             key: envelope.message.key().cloned().or_else(|| strong::key_of(&envelope.message)),
             sent_at: self.cluster.now,
-            due_at: fate.due_at,
-            lost: fate.lost,
+            due_at: fault.due_at,
+            lost: fault.lost,
         };
         if matches!(envelope.message, Message::Strong(_)) {
             check_message(&self.cluster, &mut self.checker, from, flight.bytes.len());
@@ -127,21 +130,21 @@ impl World {
         if from != to && flight.kind.is_for_repair() {
             self.cluster.network.count_repair(from, to, flight.bytes.len());
             if self.recording {
-                self.exchange_log.record(&flight, &self.cluster.hosts[to].node, &envelope.message);
+                self.anti_entropy_log.record(&flight, &self.cluster.hosts[to].node, &envelope.message);
             }
         }
-        if let Some(again_at) = fate.again_at {
+        if let Some(again_at) = fault.again_at {
             self.checker.note(Fault::Duplication);
             let second = Flight { due_at: again_at, ..flight.clone() };
             self.put(again_at, Item::Message(Arc::new(second)));
             flight.id = self.counter;
         }
-        let at = fate.lost.map_or(fate.due_at, |(at, _)| at);
+        let at = fault.lost.map_or(fault.due_at, |(at, _)| at);
         self.put(at, Item::Message(Arc::new(flight)));
     }
 
     /// Manipulates an in-flight message between two nodes. Has no effect on one that is already bound to be lost.
-    pub(super) fn manipulate_message(&mut self, sending: EventId, fate: MessageFate) {
+    pub(super) fn manipulate_message(&mut self, sending: EventId, fault: MessageFault) {
         let is_it =
             |flight: &Flight| flight.cause == Some(sending) && flight.lost.is_none() && flight.from != flight.to;
         let found = self.queue.iter().find_map(|(place, item)| match item {
@@ -149,20 +152,20 @@ impl World {
             _ => None,
         });
         let Some((place, mut flight)) = found else { return };
-        let due_at = match fate {
-            MessageFate::Drop => {
+        let due_at = match fault {
+            MessageFault::Drop => {
                 self.queue.remove(&place);
                 return self.lose(&flight, LossReason::Loss);
             }
-            MessageFate::Duplicate => {
+            MessageFault::Duplicate => {
                 self.checker.note(Fault::Duplication);
                 self.cluster.network.add_in_flight(flight.from, flight.to);
                 (flight.id, flight.due_at) = (self.counter, flight.due_at + SECOND_AFTER);
                 return self.put(flight.due_at, Item::Message(Arc::new(flight)));
             }
-            MessageFate::Hold => flight.due_at + HELD_FOR,
-            MessageFate::Release => Time(flight.due_at.0.saturating_sub((Time::ZERO + HELD_FOR).0)),
-            MessageFate::Deliver => self.cluster.now,
+            MessageFault::Hold => flight.due_at + HELD_FOR,
+            MessageFault::Release => Time(flight.due_at.0.saturating_sub((Time::ZERO + HELD_FOR).0)),
+            MessageFault::Deliver => self.cluster.now,
         };
         self.queue.remove(&place);
         flight.due_at = due_at.max(self.cluster.now);
@@ -179,7 +182,7 @@ impl World {
 
     fn message_view(&self, at: Time, item: &Item) -> Option<MessageView> {
         let node = |host: HostIndex| Endpoint::Node(self.cluster.host_name(host).clone());
-        let client = |asked: &ClientCall| Endpoint::Client(asked.client.clone());
+        let client = |call: &ClientCall| Endpoint::Client(call.client.clone());
         match item {
             Item::Message(flight) if self.raft_trace.was_heartbeat(flight.cause) => None,
             Item::Message(flight) => Some(MessageView {
@@ -195,7 +198,7 @@ impl World {
             }),
             Item::Request(request) => Some(MessageView {
                 id: OperationView::messages(request.token.0)[0],
-                from: client(&request.asked),
+                from: client(&request.call),
                 to: node(request.host),
                 kind: MessageKind::Client,
                 key: Some(request.request.key.clone()),
@@ -207,7 +210,7 @@ impl World {
             Item::Reply(reply) => Some(MessageView {
                 id: OperationView::messages(reply.token.0)[1],
                 from: node(reply.host),
-                to: client(reply.asked.as_ref()?),
+                to: client(reply.call.as_ref()?),
                 kind: MessageKind::ClientAnswer,
                 key: None,
                 sent_at: reply.sent_at,
@@ -216,7 +219,7 @@ impl World {
                 cause: None,
             }),
             Item::Strong(arrival) => self.strong_message_view(arrival.token, at, None),
-            Item::StrongResponse(answer) => self.strong_message_view(answer.token, at, Some(answer.sent_at)),
+            Item::StrongResponse(response) => self.strong_message_view(response.token, at, Some(response.sent_at)),
             Item::Late(item) => self.message_view(at, item),
             Item::Retry(..)
             | Item::WorkloadDriver(_)

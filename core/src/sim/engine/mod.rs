@@ -2,11 +2,11 @@
 //! time order. The files here move requests and messages between these parts; what the parts hold and decide belongs in
 //! `world`, `clients` and `check`.
 
+mod anti_entropy_log;
 #[cfg(test)]
 mod corruption_tests;
 mod dispatch;
 pub(super) mod distribution;
-mod exchange_log;
 mod faults;
 mod final_checks;
 mod findings;
@@ -30,14 +30,14 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use self::exchange_log::ExchangeLog;
+use self::anti_entropy_log::AntiEntropyLog;
 use self::queue::Item;
 use self::raft_activity::RaftActivity;
 use self::raft_trace::RaftTrace;
+use crate::cluster_version::ClusterVersion;
 use crate::event::{Event, MessageKind};
 use crate::hash::StableHasher;
 use crate::id::NodeId;
-use crate::level::Level;
 use crate::node::Node;
 use crate::sim::check::{Checker, HealedCore, StrongChecker};
 use crate::sim::clients::{Clients, KeptResponses, Listings, StrongClients, WorkloadDriver};
@@ -83,7 +83,7 @@ pub struct World {
     own_events: u32,
     raft_trace: RaftTrace,
     raft_activity: RaftActivity,
-    exchange_log: ExchangeLog,
+    anti_entropy_log: AntiEntropyLog,
     hasher: StableHasher,
 }
 
@@ -134,7 +134,7 @@ impl World {
             own_events: 0,
             raft_trace: RaftTrace::default(),
             raft_activity: RaftActivity::default(),
-            exchange_log: ExchangeLog::default(),
+            anti_entropy_log: AntiEntropyLog::default(),
             hasher: StableHasher::new(),
         };
         for _ in 0..setting.nodes.clamp(1, Schedule::NODES_MAX) {
@@ -203,16 +203,15 @@ impl World {
 
     /// Returns the cluster version as a running node sees it.
     #[must_use]
-    #[doc(alias = "cluster_version")]
-    pub fn level(&self, node: &NodeId) -> Option<Level> {
-        self.cluster.hosts[self.cluster.index(node)?].control().map(Node::level)
+    pub fn cluster_version(&self, node: &NodeId) -> Option<ClusterVersion> {
+        self.cluster.hosts[self.cluster.index(node)?].control().map(Node::cluster_version)
     }
 
     /// Returns the highest cluster version that a running node's release supports.
     #[must_use]
-    pub fn speaks(&self, node: &NodeId) -> Option<Level> {
+    pub fn max_cluster_version(&self, node: &NodeId) -> Option<ClusterVersion> {
         let host = &self.cluster.hosts[self.cluster.index(node)?];
-        host.control().map(|_| host.speaks())
+        host.control().map(|_| host.max_cluster_version())
     }
 
     /// Returns the anti-entropy statistics of a running node.
@@ -229,7 +228,7 @@ impl World {
         hasher.u64(self.cluster.now.0);
         for host in self.cluster.hosts() {
             hasher.bytes(host.node.as_str().as_bytes());
-            hasher.u64(host.life);
+            hasher.u64(host.boot);
             host.stores().into_iter().for_each(|store| store.memory().hash_into(&mut hasher));
         }
         hasher.finish()

@@ -6,9 +6,9 @@ use core::time::Duration;
 
 use super::World;
 use super::queue::Item;
+use crate::cluster_version::ClusterVersion;
 use crate::event::{EventKind, LossReason};
 use crate::id::{Address, NodeId};
-use crate::level::Level;
 use crate::sim::world::{HostIndex, HostOutput, Release, address_of};
 use crate::sim::{Fault, Invariant, Schedule};
 use crate::strong::Strong;
@@ -44,8 +44,8 @@ impl World {
     pub(super) fn start(&mut self, host: HostIndex) {
         let restored = self.cluster.hosts[host].restored;
         if !self.cluster.hosts[host].can_start() || (restored && !self.cluster.others_are_reachable(host)) {
-            let life = self.cluster.hosts[host].life;
-            return self.put(self.cluster.now + RESTART_AFTER, Item::Supervise { host, life });
+            let boot = self.cluster.hosts[host].boot;
+            return self.put(self.cluster.now + RESTART_AFTER, Item::Supervise { host, boot });
         }
         if self.cluster.hosts[host].refuses_disks() {
             // The process reports the error, and the operator reinstalls the newer release.
@@ -68,11 +68,11 @@ impl World {
 
     /// Counts an upgrade or downgrade if the starting process runs a different release than the previous one.
     fn note_release(&mut self, host: HostIndex) {
-        let (before, after) = (self.cluster.hosts[host].speaks(), self.cluster.hosts[host].installed);
+        let (before, after) = (self.cluster.hosts[host].max_cluster_version(), self.cluster.hosts[host].installed);
         match after {
-            _ if self.cluster.hosts[host].life == 0 => {}
-            Release::Newest if before < Level::NEWEST => self.checker.note(Fault::Upgrade),
-            Release::Older if before == Level::NEWEST => self.checker.note(Fault::Downgrade),
+            _ if self.cluster.hosts[host].boot == 0 => {}
+            Release::Newest if before < ClusterVersion::NEWEST => self.checker.note(Fault::Upgrade),
+            Release::Older if before == ClusterVersion::NEWEST => self.checker.note(Fault::Downgrade),
             Release::Newest | Release::Older => {}
         }
     }
@@ -102,7 +102,7 @@ impl World {
 
     /// Executes the outputs of a process.
     pub(super) fn execute_outputs(&mut self, host: HostIndex, mut outputs: Vec<HostOutput>) {
-        let life = self.cluster.hosts[host].life;
+        let boot = self.cluster.hosts[host].boot;
         for output in outputs.drain(..) {
             match output {
                 HostOutput::Send { to, envelope } => self.send(host, &to, &envelope),
@@ -115,16 +115,16 @@ impl World {
                 HostOutput::StrongReply { token, reply } => self.send_strong_reply(token, *reply),
                 HostOutput::Sync { part, upto } => {
                     let at = self.cluster.now + self.cluster.hosts[host].sync_takes();
-                    self.put(at, Item::Durable { host, life, part, upto });
+                    self.put(at, Item::Durable { host, boot, part, upto });
                 }
                 HostOutput::Wake { part, at } => {
                     if self.cluster.hosts[host].wants_waking(part, at) {
-                        self.put(at, Item::Wake { host, life, part, at });
+                        self.put(at, Item::Wake { host, boot, part, at });
                     }
                 }
                 HostOutput::Evaluate(evaluation) => {
                     let (result, delay) = self.cluster.hosts[host].evaluator.evaluate(self.cluster.now, *evaluation);
-                    self.put(self.cluster.now + delay, Item::Evaluated { host, life, result: Arc::new(result) });
+                    self.put(self.cluster.now + delay, Item::Evaluated { host, boot, result: Arc::new(result) });
                 }
                 HostOutput::Event(event) => self.note(host, *event),
                 HostOutput::Routed(rings) => {
@@ -139,7 +139,7 @@ impl World {
                     (self.cluster.hosts[host].left, self.cluster.hosts[host].has_left) = (true, true);
                     self.strong_checker.log.check_voter_departure(&self.cluster, &mut self.checker, host);
                     self.checker.note_departure(&self.cluster, host);
-                    self.end_soon(host, life);
+                    self.end_soon(host, boot);
                 }
                 HostOutput::Failed(error) => {
                     self.own_event(host, None, EventKind::StorageFailed { reason: alloc::format!("{error}") });
@@ -149,7 +149,7 @@ impl World {
                     }
                     self.end_process(host, ProcessState::Crashed);
                     self.cluster.note_health();
-                    return self.put(self.cluster.now + RESTART_AFTER, Item::Supervise { host, life });
+                    return self.put(self.cluster.now + RESTART_AFTER, Item::Supervise { host, boot });
                 }
             }
         }

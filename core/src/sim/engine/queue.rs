@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use crate::event::{EventId, LossReason, MessageKind};
 use crate::id::Key;
 use crate::sim::clients::{
-    ClientCall, ClientReply, ClientRequest, PageReply, PageRequest, StrongArrival, StrongInFlight, StrongResponse,
+    ClientCall, ClientReply, ClientRequest, PageReply, PageRequest, StrongArrival, StrongInFlight, StrongReplyInFlight,
 };
 use crate::sim::world::{HostIndex, Part};
 use crate::storage::Seq;
@@ -30,7 +30,7 @@ pub(super) enum Item {
     /// A request for strong keys arrives at a node.
     Strong(Arc<StrongArrival>),
     /// A reply about strong keys arrives at a client.
-    StrongResponse(Arc<StrongResponse>),
+    StrongResponse(Arc<StrongReplyInFlight>),
     /// A client retries a request for strong keys on the next node.
     StrongRetry(Arc<StrongInFlight>, HostIndex),
     /// A request for a page of keys arrives at a node.
@@ -38,15 +38,15 @@ pub(super) enum Item {
     /// A page of keys arrives at a client.
     Listed(Arc<PageReply>),
     /// An fsync completes.
-    Durable { host: HostIndex, life: u64, part: Part, upto: Seq },
+    Durable { host: HostIndex, boot: u64, part: Part, upto: Seq },
     /// An evaluation of programs completes.
-    Evaluated { host: HostIndex, life: u64, result: Arc<Evaluated> },
+    Evaluated { host: HostIndex, boot: u64, result: Arc<Evaluated> },
     /// A timer of a state machine fires.
-    Wake { host: HostIndex, life: u64, part: Part, at: Time },
+    Wake { host: HostIndex, boot: u64, part: Part, at: Time },
     /// A graceful shutdown completes.
-    End { host: HostIndex, life: u64 },
+    End { host: HostIndex, boot: u64 },
     /// The supervisor restarts a failed process.
-    Supervise { host: HostIndex, life: u64 },
+    Supervise { host: HostIndex, boot: u64 },
     /// A delayed input of a slow process.
     Late(Box<Self>),
 }

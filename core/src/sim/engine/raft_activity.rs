@@ -7,15 +7,15 @@ use alloc::vec::Vec;
 use super::World;
 use super::queue::{Flight, Item};
 use crate::event::MessageKind;
-use crate::id::{NodeId, SeatId};
+use crate::id::{NodeId, RaftMemberId};
 use crate::message::{Envelope, Message, StrongMessage};
-use crate::raft::{self, Index, Point, RequestVote, Stage, Term};
+use crate::raft::{self, ElectionStage, Index, LogId, RequestVote, Term};
 use crate::sim::world::HostIndex;
 use crate::strong::Strong;
 use crate::time::Time;
 use crate::view::{
-    BallotView, CampaignView, ElectionTimerView, EntryView, OverwrittenView, RaftActivityView, RaftMessageContent,
-    RaftMessageView, SeatView,
+    BallotView, CampaignView, ElectionTimerView, EntryView, OverwrittenView, RaftActivityView, RaftMemberView,
+    RaftMessageContent, RaftMessageView,
 };
 
 /// The number of campaigns that are kept.
@@ -34,14 +34,14 @@ pub(super) struct RaftActivity {
     /// The latest `AppendEntries` by sender, receiver and whether it is a heartbeat.
     appends: BTreeMap<(HostIndex, HostIndex, bool), RaftMessageView>,
     /// The durable state of each member when its process ended.
-    pub(super) down: BTreeMap<HostIndex, SeatView>,
+    pub(super) down: BTreeMap<HostIndex, RaftMemberView>,
     overwritten: Vec<OverwrittenView>,
 }
 
 impl RaftActivity {
     /// Adds a ballot. A candidate sends all requests of a campaign at the same instant.
     fn note_request(&mut self, now: Time, candidate: &NodeId, voter: &NodeId, request: RequestVote) {
-        let (term, is_pre_vote) = (request.term.0, request.stage == Stage::Trial);
+        let (term, is_pre_vote) = (request.term.0, request.stage == ElectionStage::Trial);
         let ballot = BallotView { voter: voter.clone(), decision: None, is_received: false };
         let is_same =
             |old: &CampaignView| (&old.candidate, old.term, old.is_pre_vote) == (candidate, term, is_pre_vote);
@@ -62,11 +62,11 @@ impl RaftActivity {
         &mut self,
         candidate: &NodeId,
         voter: &NodeId,
-        stage: Stage,
+        stage: ElectionStage,
         term: Option<Term>,
     ) -> Option<&mut BallotView> {
         let campaign = self.campaigns.iter_mut().rfind(|campaign| {
-            (&campaign.candidate, campaign.is_pre_vote) == (candidate, stage == Stage::Trial)
+            (&campaign.candidate, campaign.is_pre_vote) == (candidate, stage == ElectionStage::Trial)
                 && term.is_none_or(|term| term.0 == campaign.term)
         })?;
         campaign.ballots.iter_mut().find(|ballot| ballot.voter == *voter)
@@ -92,7 +92,7 @@ impl World {
     /// Keeps the durable state of a member whose process is about to end.
     pub(super) fn observe_raft_exit(&mut self, host: HostIndex) {
         let strong = self.cluster.hosts[host].strong().filter(|_| self.recording);
-        let Some(mut member) = strong.and_then(|strong| strong.seat_view(None)) else { return };
+        let Some(mut member) = strong.and_then(|strong| strong.member_view(None)) else { return };
         member.last = member.saved;
         member.log.retain(|entry| entry.index <= member.saved);
         member.log.iter_mut().for_each(|entry| entry.wait = None);
@@ -139,7 +139,7 @@ impl World {
     /// Records which of these entries a member no longer has.
     pub(super) fn observe_raft_overwrite(&mut self, host: HostIndex, mut entries: Vec<EntryView>) {
         let Some(raft) = self.cluster.hosts[host].strong().and_then(Strong::raft) else { return };
-        entries.retain(|entry| !raft.log().has(Point { term: Term(entry.term), index: Index(entry.index) }));
+        entries.retain(|entry| !raft.log().has(LogId { term: Term(entry.term), index: Index(entry.index) }));
         let (node, at) = (self.cluster.host_name(host), self.cluster.now);
         let overwritten = &mut self.raft_activity.overwritten;
         overwritten.extend(entries.into_iter().map(|entry| OverwrittenView { node: node.clone(), entry, at }));
@@ -213,7 +213,7 @@ impl World {
 }
 
 /// Returns the sender, the receiver and the Raft message in an envelope.
-fn raft_message(envelope: &Envelope) -> Option<(SeatId, SeatId, &raft::Message)> {
+fn raft_message(envelope: &Envelope) -> Option<(RaftMemberId, RaftMemberId, &raft::Message)> {
     let Message::Strong(message) = &envelope.message else { return None };
     let StrongMessage::Raft { from, to, message, .. } = &**message else { return None };
     Some((*from, *to, message))

@@ -33,37 +33,37 @@ impl World {
         operation: &ClientOperation,
         options: &RequestOptions,
     ) -> Token {
-        let asked = ClientCall { client: client.into(), operation: operation.clone(), options: options.clone() };
-        self.send_attempt(Arc::new(asked), host, 0)
+        let call = ClientCall { client: client.into(), operation: operation.clone(), options: options.clone() };
+        self.send_attempt(Arc::new(call), host, 0)
     }
 
-    pub(super) fn retry_on_next_node(&mut self, asked: Arc<ClientCall>, tries: usize) {
-        let next = asked.options.retry.get(tries - 1).and_then(|node| self.cluster.index(node));
+    pub(super) fn retry_on_next_node(&mut self, call: Arc<ClientCall>, tries: usize) {
+        let next = call.options.retry.get(tries - 1).and_then(|node| self.cluster.index(node));
         if let Some(host) = next {
-            self.send_attempt(asked, host, tries);
+            self.send_attempt(call, host, tries);
         }
     }
 
-    fn send_attempt(&mut self, asked: Arc<ClientCall>, host: HostIndex, tries: usize) -> Token {
+    fn send_attempt(&mut self, call: Arc<ClientCall>, host: HostIndex, tries: usize) -> Token {
         let before = self.checker.oracle.acknowledgements();
-        let open = Attempt { asked: asked.clone(), host, tries, began: self.cluster.now, before, replied: false };
+        let open = Attempt { call: call.clone(), host, tries, began: self.cluster.now, before, replied: false };
         let (token, request) = self.clients.begin(self.cluster.now, &self.cluster.hosts[host].node, open);
-        if !matches!(asked.operation, ClientOperation::Get { .. }) {
-            self.checker.begin_write(token, &asked, &request, self.cluster.now);
-            if asked.options.request_key.is_none() {
+        if !matches!(call.operation, ClientOperation::Get { .. }) {
+            self.checker.begin_write(token, &call, &request, self.cluster.now);
+            if call.options.request_key.is_none() {
                 // A client with retries may send the write once per attempt.
-                let sent = 1 + asked.options.retry.len();
-                self.checker.oracle.request(self.cluster.now, asked.key(), asked.value().as_ref(), sent);
+                let sent = 1 + call.options.retry.len();
+                self.checker.oracle.request(self.cluster.now, call.key(), call.value().as_ref(), sent);
             }
         }
         let at = self.cluster.now + self.cluster.network.client_latency();
-        let request = ClientRequest { asked, host, token, request, sent_at: self.cluster.now };
+        let request = ClientRequest { call, host, token, request, sent_at: self.cluster.now };
         self.put(at, Item::Request(Arc::new(request)));
         token
     }
 
     pub(super) fn request_arrives(&mut self, arrived: &ClientRequest) {
-        self.hasher.bytes(arrived.asked.client.as_bytes());
+        self.hasher.bytes(arrived.call.client.as_bytes());
         let ClientRequest { host, token, .. } = *arrived;
         if self.clients.open(token).is_none() {
             // The process that it was sent to has exited meanwhile, which closed its connections.
@@ -104,25 +104,25 @@ impl World {
 
     fn fail_with(&mut self, token: Token, outcome: Outcome, message: &str) {
         let Some(open) = self.clients.fail(self.cluster.now, token, message) else { return };
-        self.checker.end_write(token, &open.asked, outcome, self.cluster.now);
+        self.checker.end_write(token, &open.call, outcome, self.cluster.now);
         self.checker.count("unreachable");
         self.schedule_retry(open);
     }
 
     fn schedule_retry(&mut self, open: Attempt) {
-        if open.tries < open.asked.options.retry.len() {
-            self.put(self.cluster.now + RETRY_AFTER, Item::Retry(open.asked, open.tries + 1));
+        if open.tries < open.call.options.retry.len() {
+            self.put(self.cluster.now + RETRY_AFTER, Item::Retry(open.call, open.tries + 1));
         }
     }
 
     pub(super) fn reply(&mut self, host: HostIndex, token: Token, reply: Box<Reply>) {
-        let asked = self.clients.open(token).map(|open| open.asked.clone());
+        let call = self.clients.open(token).map(|open| open.call.clone());
         if self.clients.reply(token) {
             let detail = alloc::format!("{} responded to request {} twice", self.cluster.hosts[host].node, token.0);
             self.checker.breaks(Invariant::OneReply, self.cluster.now, detail);
         }
         let at = self.cluster.now + self.cluster.network.client_latency();
-        self.put(at, Item::Reply(Arc::new(ClientReply { asked, host, token, reply, sent_at: self.cluster.now })));
+        self.put(at, Item::Reply(Arc::new(ClientReply { call, host, token, reply, sent_at: self.cluster.now })));
     }
 
     /// Returns the next event if it is a response to a client.
@@ -148,15 +148,15 @@ impl World {
         };
         let ttl_s = request.ttl().filter(|_| request.change().is_some()).map(|ttl| ttl.as_secs());
         let options = RequestOptions { ttl_s, ..RequestOptions::default() };
-        let asked = Arc::new(ClientCall { client: "stranger".into(), operation, options });
+        let call = Arc::new(ClientCall { client: "stranger".into(), operation, options });
         let before = self.checker.oracle.acknowledgements();
-        let open = Attempt { asked: asked.clone(), host, tries: 0, began: self.cluster.now, before, replied: false };
+        let open = Attempt { call: call.clone(), host, tries: 0, began: self.cluster.now, before, replied: false };
         let (token, _) = self.clients.begin(self.cluster.now, node, open);
         if request.operation != Operation::Get {
-            self.checker.begin_write(token, &asked, &request, self.cluster.now);
+            self.checker.begin_write(token, &call, &request, self.cluster.now);
         }
         let sent_at = self.cluster.now;
-        self.put(sent_at, Item::Request(Arc::new(ClientRequest { asked, host, token, request, sent_at })));
+        self.put(sent_at, Item::Request(Arc::new(ClientRequest { call, host, token, request, sent_at })));
         Some(token)
     }
 
@@ -164,14 +164,15 @@ impl World {
     ///
     /// # Errors
     /// The node's error, or a timeout if it does not respond.
-    pub fn ask(&mut self, node: &NodeId, request: Request) -> Reply {
+    pub fn send_request(&mut self, node: &NodeId, request: Request) -> Reply {
         let silent = Err(RequestError::Timeout { coordinator: node.clone() });
         let Some(token) = self.submit(node, request) else { return silent };
         let until = self.now() + TIMEOUT;
         while self.next_at().is_some_and(|at| at <= until) {
-            let answer = self.next_reply().filter(|(answered, _)| *answered == token).map(|(_, reply)| reply.clone());
+            let response =
+                self.next_reply().filter(|(replied_token, _)| *replied_token == token).map(|(_, reply)| reply.clone());
             self.step();
-            if let Some(reply) = answer {
+            if let Some(reply) = response {
                 return reply;
             }
         }
@@ -222,7 +223,7 @@ mod tests {
     #[test]
     fn a_replaced_workload_sends_no_more_requests() {
         let mut world = World::new(&Setting::default());
-        let asked = |world: &mut World, seconds: u64| {
+        let call = |world: &mut World, seconds: u64| {
             let before = world.view().operations.last().map_or(0, |operation| operation.id);
             world.run_until(world.now() + Duration::from_secs(seconds));
             world.view().operations.last().map_or(0, |operation| operation.id) - before
@@ -230,10 +231,10 @@ mod tests {
         let work = |per_second| Action::Clients { workload: Some(Workload { per_second, ..Workload::default() }) };
         world.apply(&work(50));
         world.apply(&work(10));
-        assert!((60..150).contains(&asked(&mut world, 10)));
+        assert!((60..150).contains(&call(&mut world, 10)));
         assert_eq!(world.workload().map(|workload| workload.per_second), Some(10));
         world.apply(&Action::Clients { workload: None });
-        assert_eq!((asked(&mut world, 10), world.workload()), (0, None));
+        assert_eq!((call(&mut world, 10), world.workload()), (0, None));
         world.apply(&work(0));
         assert_eq!(world.workload(), None, "an invalid workload is ignored");
     }

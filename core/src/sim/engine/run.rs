@@ -18,24 +18,23 @@ impl Schedule {
 
     /// Runs the schedule, heals all faults, and checks all invariants.
     #[must_use]
-    #[doc(alias = "check")]
-    pub fn judge(&self) -> Verdict {
+    pub fn run_and_check(&self) -> Verdict {
         let mut world = World::unrecorded(&self.setting);
         self.play(&mut world);
         world.conclude()
     }
 
-    /// Like [`Self::judge`], but also returns how many histories each exemption of the checks has excused.
+    /// Like [`Self::run_and_check`], but also returns how many histories each exemption of the checks has excused.
     #[must_use]
-    pub fn judge_with_exemptions(&self) -> (Verdict, Vec<Excused>) {
+    pub fn run_and_check_with_exemptions(&self) -> (Verdict, Vec<Excused>) {
         let mut world = World::unrecorded(&self.setting);
         self.play(&mut world);
         (world.conclude(), world.checker.excused())
     }
 
-    /// Like [`Self::judge`], but also passes every event to `see`, oldest first.
+    /// Like [`Self::run_and_check`], but also passes every event to `see`, oldest first.
     #[must_use]
-    pub fn judge_with(&self, see: &mut dyn FnMut(&[Event])) -> Verdict {
+    pub fn run_and_check_with(&self, see: &mut dyn FnMut(&[Event])) -> Verdict {
         let mut world = World::new(&self.setting);
         for step in &self.steps {
             world.run_until(step.at);

@@ -10,13 +10,13 @@ use super::requests::RETRY_AFTER;
 use crate::id::{NodeId, Token};
 use crate::sim::check::StrongChecker;
 use crate::sim::clients::{
-    Appending, StrongArrival, StrongClients, StrongInFlight, StrongResponse, WATCH_TIMEOUT, is_rejection, list_row,
-    numbers, put, resumed, watched,
+    Appending, StrongArrival, StrongClients, StrongInFlight, StrongReplyInFlight, WATCH_TIMEOUT, is_rejection,
+    list_row, numbers, put, resumed, watched,
 };
 use crate::sim::world::HostIndex;
 use crate::sim::{Response, StrongOperation};
 use crate::strong::StrongStatus;
-use crate::transaction::{Revision, StrongAnswer, StrongQuery, StrongReply, StrongRequest};
+use crate::transaction::{Revision, StrongQuery, StrongReply, StrongRequest, StrongResponse};
 
 impl World {
     /// Sends a client's request for strong keys to a node.
@@ -28,24 +28,24 @@ impl World {
         retry: &[NodeId],
     ) -> Token {
         let has_group = self.strong_checker.log.group.is_some();
-        let asked = self.strong.begin_operation(self.cluster.now, client, operation, retry, has_group);
-        if matches!(asked.query, StrongQuery::FoundAgain { .. }) {
+        let request = self.strong.begin_operation(self.cluster.now, client, operation, retry, has_group);
+        if matches!(request.query, StrongQuery::FoundAgain { .. }) {
             let StrongChecker { members, log, conditions, .. } = &mut self.strong_checker;
             members.note_force(&self.cluster, log, conditions, host);
         }
         let (requests, _) = operation.extent();
-        (1..requests).for_each(|_| _ = self.send_strong_request(host, asked.clone()));
-        self.send_strong_request(host, asked)
+        (1..requests).for_each(|_| _ = self.send_strong_request(host, request.clone()));
+        self.send_strong_request(host, request)
     }
 
-    pub(super) fn send_strong_request(&mut self, host: HostIndex, mut asked: StrongInFlight) -> Token {
-        asked.shown = self.show_strong_request(host, &asked);
-        self.strong_checker.note_attempt(&self.strong, self.cluster.now, &mut asked);
+    pub(super) fn send_strong_request(&mut self, host: HostIndex, mut in_flight: StrongInFlight) -> Token {
+        in_flight.shown = self.show_strong_request(host, &in_flight);
+        self.strong_checker.note_attempt(&self.strong, self.cluster.now, &mut in_flight);
         self.strong.next += 1;
         let token = Token(self.strong.next);
         let request =
-            StrongRequest { query: asked.query.clone(), timeout: watched(&asked.query).map(|_| WATCH_TIMEOUT) };
-        self.strong.open.insert(token, (host, asked));
+            StrongRequest { query: in_flight.query.clone(), timeout: watched(&in_flight.query).map(|_| WATCH_TIMEOUT) };
+        self.strong.open.insert(token, (host, in_flight));
         let at = self.cluster.now + self.cluster.network.client_latency();
         self.put(at, Item::Strong(Arc::new(StrongArrival { host, token, request })));
         token
@@ -73,41 +73,41 @@ impl World {
     }
 
     fn retry_strong(&mut self, token: Token, may_be_applied: bool) {
-        let Some((asked_host, mut asked)) = self.strong.open.remove(&token) else { return };
-        self.show_strong_reply(asked_host, &asked, None);
-        self.responses.keep(asked.id, || Response::Unreachable);
-        let next = asked.retry.get(asked.tries).and_then(|node| self.cluster.index(node));
-        asked.tries += 1;
-        asked.sent.is_in_doubt |= may_be_applied;
+        let Some((target_host, mut request)) = self.strong.open.remove(&token) else { return };
+        self.show_strong_reply(target_host, &request, None);
+        self.responses.keep(request.id, || Response::Unreachable);
+        let next = request.retry.get(request.tries).and_then(|node| self.cluster.index(node));
+        request.tries += 1;
+        request.sent.is_in_doubt |= may_be_applied;
         if let Some(host) = next {
-            self.put(self.cluster.now + RETRY_AFTER, Item::StrongRetry(Arc::new(asked), host));
+            self.put(self.cluster.now + RETRY_AFTER, Item::StrongRetry(Arc::new(request), host));
         }
     }
 
     pub(super) fn send_strong_reply(&mut self, token: Token, reply: StrongReply) {
         self.trace_strong_reply(token, &reply);
         let at = self.cluster.now + self.cluster.network.client_latency();
-        self.put(at, Item::StrongResponse(Arc::new(StrongResponse { token, reply, sent_at: self.cluster.now })));
+        self.put(at, Item::StrongResponse(Arc::new(StrongReplyInFlight { token, reply, sent_at: self.cluster.now })));
     }
 
-    pub(super) fn strong_reply_arrives(&mut self, response: &StrongResponse) {
-        let StrongResponse { token, reply, .. } = response;
-        let Some((host, asked)) = self.strong.open.get(token).cloned() else { return };
-        self.show_strong_reply(host, &asked, Some(reply));
-        self.responses.keep(asked.id, || Response::Strong(reply.clone()));
+    pub(super) fn strong_reply_arrives(&mut self, response: &StrongReplyInFlight) {
+        let StrongReplyInFlight { token, reply, .. } = response;
+        let Some((host, request)) = self.strong.open.get(token).cloned() else { return };
+        self.show_strong_reply(host, &request, Some(reply));
+        self.responses.keep(request.id, || Response::Strong(reply.clone()));
         self.checker.count(match reply {
             Ok(_) => "strong",
             Err(error) => error.code(),
         });
-        self.strong_checker.check_response(&self.cluster, &mut self.checker, &self.strong, host, &asked, response);
+        self.strong_checker.check_response(&self.cluster, &mut self.checker, &self.strong, host, &request, response);
         match reply {
-            Ok(answer) => {
-                self.strong.learn(self.cluster.now, *token, &asked, answer);
-                self.strong.note_watched(&asked, answer, self.strong_checker.log.applied);
-                if self.cluster.now < asked.until {
-                    self.continue_watch(&asked, host, answer.revision);
+            Ok(response) => {
+                self.strong.learn(self.cluster.now, *token, &request, response);
+                self.strong.note_watched(&request, response, self.strong_checker.log.applied);
+                if self.cluster.now < request.until {
+                    self.continue_watch(&request, host, response.revision);
                 }
-                self.continue_append(&asked, host, answer);
+                self.continue_append(&request, host, response);
             }
             Err(error) if error.is_retryable() => self.retry_strong(*token, !is_rejection(error)),
             Err(_) => _ = self.strong.open.remove(token),
@@ -115,13 +115,13 @@ impl World {
     }
 
     /// Continues a watch on the next node, after the changes already received.
-    fn continue_watch(&mut self, asked: &StrongInFlight, host: HostIndex, since: Revision) {
-        let Some(query) = resumed(&asked.query, since) else { return };
-        let nodes = asked.retry.len() + 1;
+    fn continue_watch(&mut self, request: &StrongInFlight, host: HostIndex, since: Revision) {
+        let Some(query) = resumed(&request.query, since) else { return };
+        let nodes = request.retry.len() + 1;
         let place = usize::try_from(self.strong.next).unwrap_or_default() % nodes;
-        let host = asked.retry.get(place).and_then(|node| self.cluster.index(node)).unwrap_or(host);
+        let host = request.retry.get(place).and_then(|node| self.cluster.index(node)).unwrap_or(host);
         let StrongClients { known, epoch, .. } = self.strong;
-        let next = StrongInFlight { query, known, epoch, tries: 0, ..asked.clone() };
+        let next = StrongInFlight { query, known, epoch, tries: 0, ..request.clone() };
         self.send_strong_request(host, next);
     }
 
@@ -131,9 +131,9 @@ impl World {
     }
 
     /// Records a successful append, or writes back the returned list with the new number.
-    fn continue_append(&mut self, asked: &StrongInFlight, host: HostIndex, answer: &StrongAnswer) {
-        let Some(appending) = asked.appending.clone().filter(|_| asked.epoch == self.strong.epoch) else { return };
-        let Some(stored) = list_row(answer) else { return self.strong.appended.0.push(appending) };
+    fn continue_append(&mut self, request: &StrongInFlight, host: HostIndex, response: &StrongResponse) {
+        let Some(appending) = request.appending.clone().filter(|_| request.epoch == self.strong.epoch) else { return };
+        let Some(stored) = list_row(response) else { return self.strong.appended.0.push(appending) };
         let Some(writes_left) = appending.writes_left.checked_sub(1) else { return };
         let mut list = numbers(stored);
         list.push(appending.number);
@@ -141,7 +141,7 @@ impl World {
         let transaction = put(appending.key.clone(), format!("{list:?}"), Some(seen), None);
         let query = StrongQuery::Transact { name: Some(self.strong.new_name()), transaction };
         let (known, appending) = (self.strong.known, Some(Appending { writes_left, ..appending }));
-        self.send_strong_request(host, StrongInFlight { query, known, tries: 0, appending, ..asked.clone() });
+        self.send_strong_request(host, StrongInFlight { query, known, tries: 0, appending, ..request.clone() });
     }
 }
 
@@ -151,7 +151,7 @@ mod tests {
     use crate::sim::check::strong::append::list_anomaly;
     use crate::sim::clients::strong::key;
     use crate::sim::{Action, Setting, node_name};
-    use crate::transaction::{Found, Stored};
+    use crate::transaction::{ResponsePayload, Stored};
     use crate::value::Value;
     use core::time::Duration;
 
@@ -170,7 +170,7 @@ mod tests {
         assert!(["[1, 2, 3]", "[1, 3, 2]"].map(Value::json).contains(&stored.value), "{stored:?}");
 
         let append = StrongOperation::Append { key: "list".into(), number: 4 };
-        let asked = world.strong.begin_operation(world.now(), "client", &append, &[], true);
+        let request = world.strong.begin_operation(world.now(), "client", &append, &[], true);
         for (list, fault) in [
             ("[1, 2, 3]", None),
             ("[1, 3, 9, 2]", None),
@@ -178,9 +178,9 @@ mod tests {
             ("[1, 3]", Some("lacks")),
             ("[2, 1, 3]", Some("earlier")),
         ] {
-            let found = Found::Key(Some(Stored { value: Value::json(list), ..stored.clone() }));
-            let answer = StrongAnswer { revision: Revision(3), clock_ms: 0, found };
-            let judged = list_anomaly(&world.strong.appended, &asked, &answer);
+            let found = ResponsePayload::Key(Some(Stored { value: Value::json(list), ..stored.clone() }));
+            let response = StrongResponse { revision: Revision(3), clock_ms: 0, found };
+            let judged = list_anomaly(&world.strong.appended, &request, &response);
             assert_eq!(judged.is_some(), fault.is_some(), "{list}: {judged:?}");
             assert!(judged.zip(fault).is_none_or(|(judged, fault)| judged.contains(fault)), "{list}");
         }

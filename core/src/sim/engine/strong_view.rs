@@ -7,23 +7,23 @@ use alloc::string::{String, ToString};
 use super::World;
 use crate::event::{EventKind, MessageKind, OperationKind};
 use crate::id::{Key, Token};
-use crate::raft::{Index, Seats};
+use crate::raft::{Index, RaftConfiguration};
 use crate::sim::check::voters_for;
 use crate::sim::clients::StrongInFlight;
 use crate::sim::world::{Host, HostIndex};
-use crate::sim::{Finding, Guarantee, Judgement, SimStore};
+use crate::sim::{Finding, Guarantee, GuaranteeStatus, SimStore};
 use crate::strong::Strong;
 use crate::time::Time;
-use crate::transaction::{Done, Found, Op, Outcome, StrongAnswer, StrongKey, StrongQuery, StrongReply};
-use crate::view::{Endpoint, MessageView, OperationView, OutcomeView, SeatView, StrongView, value_text};
+use crate::transaction::{Op, OpResult, Outcome, ResponsePayload, StrongKey, StrongQuery, StrongReply, StrongResponse};
+use crate::view::{Endpoint, MessageView, OperationView, OutcomeView, RaftMemberView, StrongView, value_text};
 
 impl World {
     /// Records the view of a client's request, and returns its id.
-    pub(super) fn show_strong_request(&mut self, host: HostIndex, asked: &StrongInFlight) -> Option<u64> {
-        let (kind, key, value) = operation_of(&asked.query)?;
+    pub(super) fn show_strong_request(&mut self, host: HostIndex, request: &StrongInFlight) -> Option<u64> {
+        let (kind, key, value) = operation_of(&request.query)?;
         let key = Key::new(core::str::from_utf8(key.as_bytes()).ok()?).ok()?;
         let node = self.cluster.host_name(host).clone();
-        self.clients.begin_strong(self.cluster.now, &asked.client, node, (kind, key, value))
+        self.clients.begin_strong(self.cluster.now, &request.client, node, (kind, key, value))
     }
 
     /// Traces the arrival of a request at its node.
@@ -50,8 +50,8 @@ impl World {
     }
 
     /// Records the response that a client received; `None` if the connection closed without one.
-    pub(super) fn show_strong_reply(&mut self, host: HostIndex, asked: &StrongInFlight, reply: Option<&StrongReply>) {
-        let Some(id) = asked.shown else { return };
+    pub(super) fn show_strong_reply(&mut self, host: HostIndex, request: &StrongInFlight, reply: Option<&StrongReply>) {
+        let Some(id) = request.shown else { return };
         let outcome = reply.map_or_else(
             || OutcomeView::Failed {
                 code: "unreachable".into(),
@@ -59,7 +59,7 @@ impl World {
             },
             outcome_of,
         );
-        let revision = reply.and_then(|reply| reply.as_ref().ok()).map(|answer| answer.revision.0);
+        let revision = reply.and_then(|reply| reply.as_ref().ok()).map(|response| response.revision.0);
         let leader = self.cluster.hosts[host].strong().and_then(|strong| strong.status().leader);
         self.clients.end_strong(self.cluster.now, id, outcome, (revision, leader));
     }
@@ -69,21 +69,21 @@ impl World {
         Some((id, self.clients.operations().rfind(|operation| operation.id == id)?))
     }
 
-    /// Returns the view of an in-flight client request, or of its response if `answered_at` is set.
+    /// Returns the view of an in-flight client request, or of its response if `responded_at` is set.
     pub(super) fn strong_message_view(
         &self,
         token: Token,
         due_at: Time,
-        answered_at: Option<Time>,
+        responded_at: Option<Time>,
     ) -> Option<MessageView> {
         let (id, shown) = self.shown_request(token)?;
         let (client, node) = (Endpoint::Client(shown.client.clone()), Endpoint::Node(shown.node.clone()));
-        let [request, answer] = OperationView::messages(id);
-        let (id, from, to, kind) = match answered_at {
+        let [request, response] = OperationView::messages(id);
+        let (id, from, to, kind) = match responded_at {
             None => (request, client, node, MessageKind::Client),
-            Some(_) => (answer, node, client, MessageKind::ClientAnswer),
+            Some(_) => (response, node, client, MessageKind::ClientAnswer),
         };
-        let sent_at = answered_at.unwrap_or(shown.started_at);
+        let sent_at = responded_at.unwrap_or(shown.started_at);
         Some(MessageView { id, from, to, kind, key: Some(shown.key.clone()), sent_at, due_at, lost: None, cause: None })
     }
 
@@ -98,15 +98,15 @@ impl World {
         };
         let Some((at, id)) = self.strong_checker.wrong else {
             return Some(match self.strong.last_success {
-                None => finding(Judgement::Unknown, "No strong key has been accessed yet."),
-                Some(_) => finding(Judgement::Holds, "Every response reflected all previously observed changes."),
+                None => finding(GuaranteeStatus::Unknown, "No strong key has been accessed yet."),
+                Some(_) => finding(GuaranteeStatus::Holds, "Every response reflected all previously observed changes."),
             });
         };
         let shown = self.clients.operations().find(|operation| Some(operation.id) == id);
         let who = shown.map_or_else(|| "A client".into(), |shown| format!("{} at {}", shown.client, shown.node));
         let detail = format!("{who} got a stale response: a newer change had already replaced the value.");
         let key = shown.map(|shown| shown.key.clone());
-        Some(Finding { at: Some(at), operation: id, key, ..finding(Judgement::Broken, &detail) })
+        Some(Finding { at: Some(at), operation: id, key, ..finding(GuaranteeStatus::Broken, &detail) })
     }
 
     /// Returns the view of the Raft group; `None` if strong keys are disabled.
@@ -117,15 +117,15 @@ impl World {
         let running = || self.cluster.hosts().filter_map(Host::strong);
         let newest = running().max_by_key(|strong| strong.last_index());
         let last = newest.and_then(Strong::last_index).unwrap_or_default();
-        let from = Index(SeatView::first_shown(last.0));
-        let named = newest.and_then(Strong::seats).map(|(_, seats)| seats);
+        let from = Index(RaftMemberView::first_shown(last.0));
+        let named = newest.and_then(Strong::configuration).map(|(_, members)| members);
         let is_down = |host: &&Host| {
-            !host.is_running() && named.zip(host.seat()).is_some_and(|(seats, id)| seats.node(id).is_some())
+            !host.is_running() && named.zip(host.member_id()).is_some_and(|(members, id)| members.node(id).is_some())
         };
         Some(StrongView {
             is_open: running().any(|strong| strong.status().is_open),
             majority: named.map_or(0, majority),
-            seats: running().filter_map(|strong| strong.seat_view(Some(from))).collect(),
+            seats: running().filter_map(|strong| strong.member_view(Some(from))).collect(),
             down: self.cluster.hosts().filter(is_down).map(|host| host.node.clone()).collect(),
         })
     }
@@ -133,7 +133,7 @@ impl World {
     /// Returns true if the Raft group has all its voters and a leader, or if strong keys are disabled.
     pub(crate) fn has_all_voters(&self) -> bool {
         let voters = voters_for(self.cluster.hosts().count());
-        let settled = |strong: &Strong<SimStore>| Some(strong.settled_seats()?.1.voters().count());
+        let settled = |strong: &Strong<SimStore>| Some(strong.committed_configuration()?.1.voters().count());
         let has_all = || self.cluster.hosts().filter_map(Host::strong).any(|strong| settled(strong) == Some(voters));
         // A snapshot in flight means that a new member is still catching up.
         let is_copying = || self.in_flight().iter().any(|message| message.kind == MessageKind::Snapshot);
@@ -161,15 +161,17 @@ fn operation_of(query: &StrongQuery) -> Option<(OperationKind, &StrongKey, Optio
 }
 
 fn outcome_of(reply: &StrongReply) -> OutcomeView {
-    let StrongAnswer { found, .. } = match reply {
-        Ok(answer) => answer,
+    let StrongResponse { found, .. } = match reply {
+        Ok(response) => response,
         Err(error) => return OutcomeView::Failed { code: error.code().into(), message: error.to_string() },
     };
     match found {
-        Found::Key(stored) => OutcomeView::Found(stored.iter().map(|stored| value_text(&stored.value)).collect()),
-        Found::Outcome(Outcome { succeeded: false, results, .. }) => {
+        ResponsePayload::Key(stored) => {
+            OutcomeView::Found(stored.iter().map(|stored| value_text(&stored.value)).collect())
+        }
+        ResponsePayload::Outcome(Outcome { succeeded: false, results, .. }) => {
             let there = results.iter().find_map(|result| match result {
-                Done::Found(stored) => stored.as_ref(),
+                OpResult::Found(stored) => stored.as_ref(),
                 _ => None,
             });
             let there =
@@ -177,18 +179,18 @@ fn outcome_of(reply: &StrongReply) -> OutcomeView {
             let message = format!("the key has changed since this client saw it: it {there}");
             OutcomeView::Failed { code: "precondition_failed".into(), message }
         }
-        Found::Outcome(_)
-        | Found::Keys(_)
-        | Found::Changes(_)
-        | Found::Events { .. }
-        | Found::Founded { .. }
-        | Found::Values(_) => OutcomeView::Written,
+        ResponsePayload::Outcome(_)
+        | ResponsePayload::Keys(_)
+        | ResponsePayload::Changes(_)
+        | ResponsePayload::Events { .. }
+        | ResponsePayload::Founded { .. }
+        | ResponsePayload::Values(_) => OutcomeView::Written,
     }
 }
 
 /// Returns the size of a majority of the voters.
-fn majority(seats: &Seats) -> u64 {
-    u64::try_from(seats.voters().count() / 2 + 1).unwrap_or(u64::MAX)
+fn majority(members: &RaftConfiguration) -> u64 {
+    u64::try_from(members.voters().count() / 2 + 1).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]
@@ -197,7 +199,7 @@ mod tests {
     use crate::fixtures::name;
     use crate::id::NodeId;
     use crate::sim::{Action, Setting, StrongOperation};
-    use crate::view::{ClusterView, ContentView, SeatRole, WaitView};
+    use crate::view::{ClusterView, ContentView, RaftRole, WaitView};
     use alloc::vec::Vec;
     use core::time::Duration;
 
@@ -223,7 +225,7 @@ mod tests {
         let is_served = |view: &ClusterView| {
             // The last entry completes the configuration change.
             let Some(last) = group(view).leader().map(|leader| leader.last) else { return false };
-            let has_vote = |seat: &SeatView| seat.role != SeatRole::Learner && seat.applied == last;
+            let has_vote = |member: &RaftMemberView| member.role != RaftRole::Learner && member.applied == last;
             group(view).majority == 3 && group(view).seats.iter().all(has_vote)
         };
         let view = run_until(&mut world, is_served);
@@ -271,7 +273,7 @@ mod tests {
         world.apply(&Action::Partition { groups: [[leader.clone(), partner.clone()].into()].into() });
         let operation = put("alice", false);
         world.apply(&Action::Strong { client: "alice".into(), node: leader.clone(), operation, retry: Vec::new() });
-        let entry = |view: &ClusterView| group(view).seat(&leader).and_then(|seat| seat.log.last().cloned());
+        let entry = |view: &ClusterView| group(view).member(&leader).and_then(|member| member.log.last().cloned());
         let waits_for_one = |view: &ClusterView| {
             let wait = entry(view).and_then(|entry| entry.wait);
             matches!(wait, Some(WaitView::Votes { needed: 1, of }) if of.len() == 3 && !of.contains(&partner))
@@ -285,7 +287,7 @@ mod tests {
             EventKind::Led { .. } => Some(event.node),
             _ => None,
         });
-        assert_eq!(elected, group(&view).leader().map(|seat| seat.node.clone()));
+        assert_eq!(elected, group(&view).leader().map(|member| member.node.clone()));
     }
 
     #[test]
@@ -299,10 +301,12 @@ mod tests {
         assert_eq!(lock(&mut world, &leader).outcome, Some(OutcomeView::Found(["alice".into()].into())));
         assert_eq!(
             world.strong_finding().map(|found| (found.judgement, found.promised)),
-            Some((Judgement::Broken, false))
+            Some((GuaranteeStatus::Broken, false))
         );
         world.apply(&Action::Heal);
-        run_until(&mut world, |view| group(view).seat(&leader).is_some_and(|seat| seat.role == SeatRole::Follower));
+        run_until(&mut world, |view| {
+            group(view).member(&leader).is_some_and(|member| member.role == RaftRole::Follower)
+        });
         assert_eq!(lock(&mut world, &leader).outcome, Some(OutcomeView::Found(["bob".into()].into())));
     }
 
@@ -315,16 +319,17 @@ mod tests {
         request(&mut world, &leader, put("alice", false));
         world.apply(&Action::Heal);
         world.apply(&Action::Elect { node: old.clone() });
-        let highest = |view: &ClusterView| group(view).seats.iter().map(|seat| seat.term).max();
+        let highest = |view: &ClusterView| group(view).seats.iter().map(|member| member.term).max();
         let before = highest(&world.view());
-        let leads =
-            |view: &ClusterView| group(view).leader().is_some_and(|seat| Some(seat.term) > before && seat.node != old);
+        let leads = |view: &ClusterView| {
+            group(view).leader().is_some_and(|member| Some(member.term) > before && member.node != old)
+        };
         let view = run_until(&mut world, leads);
         let has_it =
-            |view: &ClusterView| group(view).seat(&old).is_some_and(|seat| seat.last == group(view).committed());
-        assert_eq!(group(&view).leader().map(|seat| seat.last >= group(&view).committed()), Some(true));
+            |view: &ClusterView| group(view).member(&old).is_some_and(|member| member.last == group(view).committed());
+        assert_eq!(group(&view).leader().map(|member| member.last >= group(&view).committed()), Some(true));
         run_until(&mut world, has_it);
         world.apply(&Action::Elect { node: old.clone() });
-        run_until(&mut world, |view| group(view).leader().is_some_and(|seat| seat.node == old));
+        run_until(&mut world, |view| group(view).leader().is_some_and(|member| member.node == old));
     }
 }

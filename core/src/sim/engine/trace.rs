@@ -54,13 +54,13 @@ impl World {
 
     /// Emits events when a node becomes the leader or steps down, and when the voters change.
     pub(super) fn trace_group(&mut self, host: HostIndex) {
-        let life = self.cluster.hosts[host].life;
+        let boot = self.cluster.hosts[host].boot;
         let Some((term, leads)) = self.cluster.hosts[host].strong().and_then(Strong::leadership) else { return };
-        let before = self.raft_trace.leaders.get(&host).copied().filter(|(of, _)| *of == life).map(|(_, term)| term);
+        let before = self.raft_trace.leaders.get(&host).copied().filter(|(of, _)| *of == boot).map(|(_, term)| term);
         let now = leads.then_some(term);
         if before != now {
             match now {
-                Some(term) => _ = self.raft_trace.leaders.insert(host, (life, term)),
+                Some(term) => _ = self.raft_trace.leaders.insert(host, (boot, term)),
                 None => _ = self.raft_trace.leaders.remove(&host),
             }
             if let Some(led) = before {
@@ -75,11 +75,14 @@ impl World {
     }
 
     fn trace_voters(&mut self, host: HostIndex) {
-        let Some((since, seats)) = self.cluster.hosts[host].strong().and_then(Strong::settled_seats) else { return };
+        let Some((since, configuration)) = self.cluster.hosts[host].strong().and_then(Strong::committed_configuration)
+        else {
+            return;
+        };
         if self.raft_trace.voters.as_ref().is_some_and(|(index, _)| *index >= since) {
             return;
         }
-        let mut nodes: Vec<NodeId> = seats.voters().map(|(_, node)| node.clone()).collect();
+        let mut nodes: Vec<NodeId> = configuration.voters().map(|(_, node)| node.clone()).collect();
         nodes.sort_unstable();
         let before = self.raft_trace.voters.replace((since, nodes.clone()));
         if before.is_none_or(|(_, before)| before != nodes) {

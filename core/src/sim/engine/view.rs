@@ -4,12 +4,12 @@ use super::World;
 use crate::hash::Position;
 use crate::id::{ActorId, Key, NodeId, Zone};
 use crate::layout::Rings;
-use crate::outage::{ByService, Outage};
+use crate::outage::{ByAvailability, Outage};
 use crate::sim::world::{Host, address_of, true_wall};
 use crate::storage::Space;
 use crate::time::Time;
 use crate::view::{
-    ClusterView, HandoverView, KeyView, MachineView, MemberView, NodeView, ProcessState, ReplicaView, RingView,
+    ClusterView, HostView, KeyView, MemberView, NodeView, ProcessState, RebalancingView, ReplicaView, RingView,
     VersionView,
 };
 
@@ -25,7 +25,7 @@ impl World {
             messages: self.in_flight(),
             links: self.cluster.broken_links(),
             machines: self.cluster.hosts().filter_map(|host| machine_view(host, self.now())).collect(),
-            handover: self.handover_view(),
+            handover: self.rebalancing_view(),
             repair_bytes: self.cluster.network.repair_bytes(),
             operations: self.clients.operations().cloned().collect(),
             strong: self.strong_view(),
@@ -43,23 +43,24 @@ impl World {
     /// Returns the ranges of the ring that one node considers degraded, and the keys that all nodes count in them.
     /// `None` if the node is not running.
     #[must_use]
-    pub fn outage_seen_by(&self, node: &NodeId) -> Option<(Outage, ByService)> {
+    pub fn outage_seen_by(&self, node: &NodeId) -> Option<(Outage, ByAvailability)> {
         let control = self.cluster.hosts().find(|host| host.node == *node).and_then(Host::control)?;
         let is_down =
             |owner: &NodeId| control.membership().member(owner).is_some_and(|known| !known.member.state.is_present());
         let outage = Outage::of(control.rings(), self.cluster.setting.replication, is_down);
         let shards = self.cluster.hosts().flat_map(Host::shards);
-        let keys =
-            shards.filter_map(|shard| shard.keys_by_service(&outage).ok()).fold(ByService::default(), ByService::with);
+        let keys = shards
+            .filter_map(|shard| shard.keys_by_availability(&outage).ok())
+            .fold(ByAvailability::default(), ByAvailability::with);
         Some((outage, keys))
     }
 
     /// Returns the progress of a rebalancing, as seen by a node with the newest layout.
-    fn handover_view(&self) -> Option<HandoverView> {
+    fn rebalancing_view(&self) -> Option<RebalancingView> {
         let newest = self.cluster.hosts().filter_map(Host::control).max_by_key(|node| node.rings().id)?;
         let progress = newest.progress();
         let is_in_progress = progress.active.len() > 1;
-        is_in_progress.then(|| HandoverView {
+        is_in_progress.then(|| RebalancingView {
             layout_version: newest.rings().id.version,
             passed: progress.passed,
             synced: progress.synced,
@@ -110,10 +111,10 @@ fn node_view(host: &Host) -> NodeView {
 }
 
 /// Returns the faults of a host; `None` if it has none.
-fn machine_view(host: &Host, now: Time) -> Option<MachineView> {
+fn machine_view(host: &Host, now: Time) -> Option<HostView> {
     let (paused, slow_by, clock_ahead_ms) = (host.paused, host.slow_by, host.clock_ahead_ms(now));
     let is_well = !paused && slow_by.is_zero() && clock_ahead_ms == 0;
-    (!is_well).then(|| MachineView { node: host.node.clone(), paused, slow_by, clock_ahead_ms })
+    (!is_well).then(|| HostView { node: host.node.clone(), paused, slow_by, clock_ahead_ms })
 }
 
 #[cfg(test)]
@@ -146,22 +147,22 @@ mod tests {
         let mut world = settled();
         let name = world.view().nodes.first().map(|node| node.node.clone()).expect("a node");
         let node = || name.clone();
-        let well = MachineView { node: node(), paused: false, slow_by: Duration::ZERO, clock_ahead_ms: 0 };
+        let well = HostView { node: node(), paused: false, slow_by: Duration::ZERO, clock_ahead_ms: 0 };
         let late = Duration::from_millis(50);
         for (fault, shown, remedy) in [
             (
                 Action::Pause { node: node() },
-                MachineView { paused: true, ..well.clone() },
+                HostView { paused: true, ..well.clone() },
                 Action::Resume { node: node() },
             ),
             (
                 Action::Slow { node: node(), by: late },
-                MachineView { slow_by: late, ..well.clone() },
+                HostView { slow_by: late, ..well.clone() },
                 Action::Slow { node: node(), by: Duration::ZERO },
             ),
             (
                 Action::Clock { node: node(), jump_ms: -300, drift_ppm: 0 },
-                MachineView { clock_ahead_ms: -300, ..well },
+                HostView { clock_ahead_ms: -300, ..well },
                 Action::Clock { node: node(), jump_ms: 300, drift_ppm: 0 },
             ),
         ] {

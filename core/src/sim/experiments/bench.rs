@@ -28,7 +28,7 @@ pub struct Bench {
     nodes: Vec<NodeId>,
     rng: Rng,
     operations: u64,
-    things: u64,
+    steps: u64,
 }
 
 impl Bench {
@@ -47,7 +47,7 @@ impl Bench {
             nodes: (0..nodes).map(name_of).collect(),
             rng: Rng::labelled(setting.seed, "bench"),
             operations: 0,
-            things: 0,
+            steps: 0,
         };
         let mut polls = 0;
         while bench.world.view().nodes.iter().any(|node| node.not_ready.is_some()) {
@@ -60,7 +60,7 @@ impl Bench {
             bench.pass(FILL_INTERVAL);
         }
         bench.pass(POLL_INTERVAL);
-        bench.things = 0;
+        bench.steps = 0;
         bench
     }
 
@@ -81,9 +81,8 @@ impl Bench {
 
     /// Returns the number of simulation steps since the start: deliveries, timers and disk completions.
     #[must_use]
-    #[doc(alias = "steps")]
-    pub const fn things(&self) -> u64 {
-        self.things
+    pub const fn steps(&self) -> u64 {
+        self.steps
     }
 
     /// Returns the simulation.
@@ -104,7 +103,7 @@ impl Bench {
         let until: Time = self.world.now() + duration;
         while self.world.next_at().is_some_and(|at| at <= until) {
             self.world.step();
-            self.things += 1;
+            self.steps += 1;
         }
         self.world.run_until(until);
     }
@@ -124,7 +123,7 @@ mod tests {
         let (before, began) = (bench.operations, bench.world.now());
         bench.run(Duration::from_secs(10));
         assert_eq!((bench.operations - before, bench.world.now().since(began)), (1_000, Duration::from_secs(10)));
-        assert!(bench.things() > 1_000);
+        assert!(bench.steps() > 1_000);
         assert!(bench.world.violations().is_empty(), "{:?}", bench.world.violations());
         let view = bench.world.view();
         assert_eq!(view.nodes.iter().map(|node| node.keys).collect::<Vec<_>>(), [KEYS; 3]);

@@ -9,16 +9,16 @@ use alloc::vec::Vec;
 use core::num::NonZeroU16;
 use core::time::Duration;
 
-use crate::causality::{Content, ContextSecret, Issuer, SiblingSet, Stamp, Version, VersionVector};
+use crate::causality::{Content, ContextSecret, Issuer, SiblingSet, Timestamp, Version, VersionVector};
+use crate::cluster_version::ClusterVersion;
 use crate::config::{ClusterConfig, Config, Placement, Repair, Trace};
 use crate::event::{Event, MessageKind};
 use crate::hash::{Position, Slice};
 use crate::id::{ActorId, ClusterId, Key, NodeId, Zone};
 use crate::layout::{Change, Layout, Rings, Role};
-use crate::level::Level;
 use crate::merkle::Arcs;
 use crate::message::{Envelope, Message, ShardMessage};
-use crate::node::{Picture, ShardEvent, ToShard};
+use crate::node::{RoutingSnapshot, ShardEvent, ToShard};
 use crate::shard::{Input, Output, Shard, Start};
 use crate::sim::node_name;
 use crate::sorted::SortedMap;
@@ -43,7 +43,7 @@ pub struct Traffic {
 pub struct Pair {
     now: Time,
     config: Config,
-    picture: Arc<Picture>,
+    routing: Arc<RoutingSnapshot>,
     shards: [Option<Shard<MemoryStore>>; 2],
     boots: u64,
     wakes: [Option<Time>; 2],
@@ -63,9 +63,9 @@ impl Pair {
         let role = |index: u8| Role::of(node_name(index), zone(), NonZeroU16::MIN, ActorId(1 + u128::from(index)));
         let admit = |index| Change::Admit { node: node_name(index), role: role(index) };
         let changes: Vec<Change> = (1..owners.max(2)).map(admit).collect();
-        let initial = Layout::founded_by(node_name(0), role(0), &cluster, Level::NEWEST);
+        let initial = Layout::bootstrapped_by(node_name(0), role(0), &cluster, ClusterVersion::NEWEST);
         let layout = initial.with(&changes, &cluster).expect("they own nothing yet");
-        let picture = Picture {
+        let routing = RoutingSnapshot {
             me: node_name(0),
             cluster: ClusterId(1),
             secret: ContextSecret::new([7; 32]),
@@ -88,7 +88,7 @@ impl Pair {
                 trace: if trace { Trace::Steps } else { Trace::Off },
                 ..Config::default()
             },
-            picture: Arc::new(picture),
+            routing: Arc::new(routing),
             shards: [None, None],
             boots: 0,
             wakes: [None; 2],
@@ -99,7 +99,7 @@ impl Pair {
         };
         for side in 0..2 {
             pair.start(side, MemoryStore::default());
-            pair.step(side, Input::Control(ShardEvent(ToShard::Founded(pair.picture.rings.id))));
+            pair.step(side, Input::Control(ShardEvent(ToShard::Bootstrapped(pair.routing.rings.id))));
             pair.send_snapshot(side);
         }
         pair
@@ -107,18 +107,18 @@ impl Pair {
 
     fn send_snapshot(&mut self, side: usize) {
         let index = u8::try_from(side).expect("two sides");
-        let picture = &self.picture;
-        let picture = Picture {
+        let routing = &self.routing;
+        let routing = RoutingSnapshot {
             me: node_name(index),
-            cluster: picture.cluster,
-            secret: picture.secret.clone(),
-            config: picture.config.clone(),
-            rings: picture.rings.clone(),
-            down: picture.down.clone(),
+            cluster: routing.cluster,
+            secret: routing.secret.clone(),
+            config: routing.config.clone(),
+            rings: routing.rings.clone(),
+            down: routing.down.clone(),
             left: SortedMap::new(),
             issuers: BTreeMap::new(),
         };
-        self.step(side, Input::Control(ShardEvent(ToShard::Picture(Arc::new(picture)))));
+        self.step(side, Input::Control(ShardEvent(ToShard::RoutingSnapshot(Arc::new(routing)))));
     }
 
     fn start(&mut self, side: usize, storage: MemoryStore) {
@@ -136,18 +136,18 @@ impl Pair {
         self.shards[side] = Some(shard);
     }
 
-    /// Crashes one side, applies `damage` to its disk, and restarts it.
-    pub fn restart(&mut self, side: usize, damage: impl FnOnce(&mut MemoryStore)) {
+    /// Crashes one side, applies `corruption` to its disk, and restarts it.
+    pub fn restart(&mut self, side: usize, corruption: impl FnOnce(&mut MemoryStore)) {
         let mut storage = self.shards[side].take().expect("it runs").into_storage();
         storage.crash();
-        damage(&mut storage);
+        corruption(&mut storage);
         self.start(side, storage);
         self.send_snapshot(side);
     }
 
     /// Modifies a disk while its shard is running.
-    pub fn damage(&mut self, side: usize, damage: impl FnOnce(&mut MemoryStore)) {
-        damage(self.shards[side].as_mut().expect("it runs").storage_mut());
+    pub fn corrupt(&mut self, side: usize, corruption: impl FnOnce(&mut MemoryStore)) {
+        corruption(self.shards[side].as_mut().expect("it runs").storage_mut());
     }
 
     /// Writes a value that supersedes the first side's versions and reaches only these sides.
@@ -157,8 +157,9 @@ impl Pair {
         let context: VersionVector = set.context().clone();
         let issuer = &mut self.issuers[writer];
         let fresh = issuer.next(context.get(issuer.actor())).expect("leased");
-        let stamp = Stamp { wall_ms: self.now.as_ms(), logical: 0 };
-        let version = Version { stamp, value: Content::Value(Value::json(String::from(value))), request: None };
+        let timestamp = Timestamp { wall_ms: self.now.as_ms(), logical: 0 };
+        let version =
+            Version { stamp: timestamp, value: Content::Value(Value::json(String::from(value))), request: None };
         set.update(&context, fresh, version).expect("the dot is fresh");
         for side in sides {
             self.merge(*side, key, &set);
@@ -167,15 +168,15 @@ impl Pair {
 
     /// Merges a sibling set into one side, as a coordinator's read repair would.
     pub fn merge(&mut self, side: usize, key: &Key, set: &SiblingSet) {
-        let repair = ShardMessage::Repair { layout: self.picture.rings.id, key: key.clone(), set: set.clone() };
+        let repair = ShardMessage::Repair { layout: self.routing.rings.id, key: key.clone(), set: set.clone() };
         let message = Message::Shard(Position::of(key).slice(), repair);
-        let envelope = Envelope { cluster: Some(self.picture.cluster), cause: None, trace: None, message };
+        let envelope = Envelope { cluster: Some(self.routing.cluster), cause: None, trace: None, message };
         self.step(side, Input::Message { from: node_name(1 - u8::try_from(side).expect("two sides")), envelope });
     }
 
     /// Delivers an arbitrary message as if it came from the other side.
     pub fn receive(&mut self, side: usize, mut envelope: Envelope) {
-        envelope.cluster = Some(self.picture.cluster);
+        envelope.cluster = Some(self.routing.cluster);
         self.step(side, Input::Message { from: node_name(1 - u8::try_from(side).expect("two sides")), envelope });
     }
 
@@ -257,14 +258,14 @@ impl Pair {
     /// Returns the sides that own a key.
     #[must_use]
     pub fn owners(&self, key: &Key) -> Vec<usize> {
-        let primaries: &[NodeId] = self.picture.rings.ring().preference_list(Position::of(key)).primaries();
+        let primaries: &[NodeId] = self.routing.rings.ring().preference_list(Position::of(key)).primaries();
         (0..2_u8).filter(|side| primaries.contains(&node_name(*side))).map(usize::from).collect()
     }
 
     /// Returns the slices in which both sides own a common range.
     #[must_use]
     pub fn shared_slices(&self) -> Vec<Slice> {
-        let ring = self.picture.rings.ring();
+        let ring = self.routing.rings.ring();
         let shares = |slice: &Slice| Arcs::shared(ring, *slice, &node_name(0)).contains_key(&node_name(1));
         Slice::all().filter(shares).collect()
     }

@@ -10,7 +10,7 @@ use super::LessonTool;
 use crate::event::OperationKind;
 use crate::id::{Key, NodeId};
 use crate::membership::State;
-use crate::sim::{Guarantee, Judgement};
+use crate::sim::{Guarantee, GuaranteeStatus};
 
 /// A condition on the cluster and on the learner's actions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,11 +23,11 @@ pub enum Condition {
     /// None of these holds.
     Not(Vec<Self>),
     /// A guarantee has this status.
-    Judged(Guarantee, Judgement),
+    Judged(Guarantee, GuaranteeStatus),
     /// The learner's latest action is a matching request.
-    Last(Asked),
+    Last(RequestPattern),
     /// One of the learner's requests matches.
-    Some(Asked),
+    Some(RequestPattern),
     /// The replicas of a key match.
     Held(Held),
     /// The learner has used this tool.
@@ -58,8 +58,7 @@ pub enum Condition {
 /// A pattern for client requests. An omitted field matches every request.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[doc(alias = "RequestPattern")]
-pub struct Asked {
+pub struct RequestPattern {
     /// The client.
     pub client: Option<String>,
     /// The operation.
@@ -67,7 +66,7 @@ pub struct Asked {
     /// The key; defaults to the lesson's.
     pub key: Option<Key>,
     /// The kind of response.
-    pub answer: Option<Answer>,
+    pub answer: Option<ResponseKind>,
     /// Words that must all occur in the written or returned values.
     pub has: Vec<String>,
     /// Words that must not occur in these values.
@@ -77,8 +76,7 @@ pub struct Asked {
 /// The kind of response that a client received.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[doc(alias = "Response")]
-pub enum Answer {
+pub enum ResponseKind {
     /// No response yet.
     Open,
     /// An error or a timeout.

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::Lesson;
-use super::condition::{Answer, Asked, Condition, Held};
+use super::condition::{Condition, Held, RequestPattern, ResponseKind};
 use super::forks::Forks;
 use super::rules;
 use crate::event::OperationKind;
@@ -67,14 +67,14 @@ impl Evaluator<'_> {
                 let finding = self.world.finding(*guarantee).filter(|finding| finding.judgement == *judgement)?;
                 Some(Evidence { operation: finding.operation, ..Evidence::default() })
             }
-            Condition::Last(asked) => {
-                self.last_request().filter(|last| self.fits(last, asked)).map(|op| Evidence::of(op.id))
+            Condition::Last(pattern) => {
+                self.last_request().filter(|last| self.fits(last, pattern)).map(|op| Evidence::of(op.id))
             }
-            Condition::Some(asked) => self.requests().find(|op| self.fits(op, asked)).map(|op| Evidence::of(op.id)),
+            Condition::Some(pattern) => self.requests().find(|op| self.fits(op, pattern)).map(|op| Evidence::of(op.id)),
             Condition::Held(held) => holds(self.is_held(held)),
             Condition::Did(tool) => {
-                let mut deeds = rules::done(self.lesson, self.schedule, self.world.now());
-                holds(deeds.any(|step| rules::tool_of(&step.action) == Some(*tool)))
+                let mut timed_actions = rules::done(self.lesson, self.schedule, self.world.now());
+                holds(timed_actions.any(|step| rules::tool_of(&step.action) == Some(*tool)))
             }
             Condition::After(ms) => {
                 let last = rules::done(self.lesson, self.schedule, self.world.now()).last()?;
@@ -85,12 +85,12 @@ impl Evaluator<'_> {
             Condition::Believed(state) => self.believed(*state),
             Condition::Waiting(ms) => self.waiting(Duration::from_millis(*ms)),
             Condition::Leads(node) => {
-                let leads = self.world.strong_view()?.leader().is_some_and(|seat| seat.node == *node);
+                let leads = self.world.strong_view()?.leader().is_some_and(|member| member.node == *node);
                 leads.then(|| Evidence::about([node.clone()].into(), None))
             }
             Condition::Behind(node) => {
                 let group = self.world.strong_view()?;
-                let is_behind = group.seat(node).is_some_and(|seat| seat.last < group.committed());
+                let is_behind = group.member(node).is_some_and(|member| member.last < group.committed());
                 is_behind.then(|| Evidence::about([node.clone()].into(), None))
             }
             Condition::Overlap => {
@@ -120,23 +120,23 @@ impl Evaluator<'_> {
         self.requests().next().filter(|operation| operation.started_at >= step.at)
     }
 
-    fn fits(&self, operation: &OperationView, asked: &Asked) -> bool {
-        let key = asked.key.as_ref().or(self.lesson.key.as_ref());
+    fn fits(&self, operation: &OperationView, pattern: &RequestPattern) -> bool {
+        let key = pattern.key.as_ref().or(self.lesson.key.as_ref());
         let values = values(operation);
-        asked.client.as_ref().is_none_or(|client| *client == operation.client)
-            && asked.operation.is_none_or(|kind| kind == operation.operation)
+        pattern.client.as_ref().is_none_or(|client| *client == operation.client)
+            && pattern.operation.is_none_or(|kind| kind == operation.operation)
             && key.is_none_or(|key| *key == operation.key)
-            && asked.answer.is_none_or(|answer| answer == self.answer(operation))
-            && are_found(&asked.has, &asked.lacks, values)
+            && pattern.answer.is_none_or(|response_kind| response_kind == self.response_kind(operation))
+            && are_found(&pattern.has, &pattern.lacks, values)
     }
 
     /// Classifies the response to an operation.
-    fn answer(&self, operation: &OperationView) -> Answer {
+    fn response_kind(&self, operation: &OperationView) -> ResponseKind {
         let found = match &operation.outcome {
-            None => return Answer::Open,
-            Some(OutcomeView::Failed { .. }) => return Answer::Failed,
-            Some(OutcomeView::Written) => return Answer::Written,
-            Some(OutcomeView::Found(values)) if values.len() > 1 => return Answer::Several,
+            None => return ResponseKind::Open,
+            Some(OutcomeView::Failed { .. }) => return ResponseKind::Failed,
+            Some(OutcomeView::Written) => return ResponseKind::Written,
+            Some(OutcomeView::Found(values)) if values.len() > 1 => return ResponseKind::Several,
             Some(OutcomeView::Found(values)) => values.first(),
         };
         let writes = || self.world.clients.operations().filter(|write| is_write(write) && write.shares_key(operation));
@@ -148,9 +148,9 @@ impl Evaluator<'_> {
             write.started_at <= operation.started_at && write.ended_at.is_none_or(|ended| ended > operation.started_at)
         };
         match (is_newest, is_newer) {
-            (true, _) if writes().any(is_open) => Answer::Between,
-            (true, _) | (_, true) => Answer::Fresh,
-            _ => Answer::Old,
+            (true, _) if writes().any(is_open) => ResponseKind::Between,
+            (true, _) | (_, true) => ResponseKind::Fresh,
+            _ => ResponseKind::Old,
         }
     }
 

@@ -6,7 +6,7 @@ use core::cell::RefCell;
 use core::time::Duration;
 
 use crate::id::{Key, NodeId};
-use crate::sim::{Action, ClientOperation, DiskFate, RequestOptions, World};
+use crate::sim::{Action, ClientOperation, CrashEffect, RequestOptions, World};
 use crate::view::OutcomeView;
 
 /// The client name used in the clones.
@@ -57,7 +57,7 @@ fn sets(world: &World, count: u8) -> impl Iterator<Item = Vec<NodeId>> {
 fn survives(world: &World, key: &Key, dead: &[NodeId]) -> bool {
     let mut fork = world.clone();
     for node in dead {
-        fork.apply(&Action::Crash { node: node.clone(), disk: DiskFate::Kept });
+        fork.apply(&Action::Crash { node: node.clone(), disk: CrashEffect::Kept });
     }
     // Use owners: any other node would forward the request, possibly to a dead owner.
     let owners = fork.cluster.owners_of(key).into_iter().map(|owner| &fork.cluster.hosts[owner]);

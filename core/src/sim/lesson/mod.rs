@@ -16,10 +16,12 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::condition::{Answer, Asked, Condition, Held};
+pub use self::condition::{Condition, Held, RequestPattern, ResponseKind};
 pub use self::display::{LessonStage, Traffic};
 pub(super) use self::progress::LessonProgress;
-pub use self::validate::Flaw;
+pub use self::validate::ValidationError;
+#[doc(hidden)]
+pub use crate::aliases::sim_lesson::*;
 use crate::config::{Placement, Replication};
 use crate::id::{Key, NodeId};
 use crate::sim::{Action, Schedule, Setting};
@@ -80,7 +82,7 @@ pub struct Lesson {
     /// The tips for a learner who is stuck, in order.
     pub hints: Vec<String>,
     /// A sample solution: its actions and their times.
-    pub solution: Vec<Deed>,
+    pub solution: Vec<TimedAction>,
     /// The setting of the solution, if the learner gets to choose one.
     #[serde(default)]
     pub chosen: Chosen,
@@ -90,7 +92,7 @@ pub struct Lesson {
     pub insight: String,
     /// A quiz question about the same run with other quorums.
     #[serde(default)]
-    pub bet: Option<Bet>,
+    pub bet: Option<Quiz>,
 }
 
 impl Lesson {
@@ -162,7 +164,7 @@ pub struct NearMiss {
     /// The feedback, shown after "Not yet: ". It may use the same placeholders as [`Goal::reached`].
     pub say: String,
     /// An example of it, for tests.
-    pub example: Vec<Deed>,
+    pub example: Vec<TimedAction>,
     /// The setting of the example, if the learner gets to choose one.
     #[serde(default)]
     pub chosen: Chosen,
@@ -171,8 +173,7 @@ pub struct NearMiss {
 /// A timed action of a solution or an example.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[doc(alias = "TimedAction")]
-pub struct Deed {
+pub struct TimedAction {
     /// The time since the beginning of the lesson, in milliseconds.
     pub after_ms: u64,
     /// The action.
@@ -202,8 +203,7 @@ impl Chosen {
 /// A quiz question about the learner's own run: the outcome under a different setting.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[doc(alias = "quiz")]
-pub struct Bet {
+pub struct Quiz {
     /// The question.
     pub ask: String,
     /// The choices.
@@ -239,13 +239,13 @@ impl Choice {
 
 /// Returns `setting` with other quorums, or with leaders that confirm their leadership; `None` if neither is requested.
 #[must_use]
-pub fn choose(quorums: Option<[u8; 2]>, leaders_ask: bool, setting: &Setting) -> Option<Setting> {
+pub fn choose(quorums: Option<[u8; 2]>, checks_read_quorum: bool, setting: &Setting) -> Option<Setting> {
     let replication = match quorums {
         Some([r, w]) => Replication::new(setting.replication.n.get(), r, w).ok()?,
-        None if leaders_ask => setting.replication,
+        None if checks_read_quorum => setting.replication,
         None => return None,
     };
-    Some(Setting { replication, blind_leaders: setting.blind_leaders && !leaders_ask, ..setting.clone() })
+    Some(Setting { replication, blind_leaders: setting.blind_leaders && !checks_read_quorum, ..setting.clone() })
 }
 
 /// The progress of a learner.

@@ -75,8 +75,8 @@ impl LessonProgress {
         while let Some(evidence) = goal.stages.get(self.passed.len()).and_then(|stage| evaluator.find(stage)) {
             self.passed.push((world.now(), evidence));
         }
-        let objection = rules::objection(&self.lesson, schedule, world.now());
-        if objection.is_none() && self.passed.len() == goal.stages.len() {
+        let rule_violation = rules::rule_violation(&self.lesson, schedule, world.now());
+        if rule_violation.is_none() && self.passed.len() == goal.stages.len() {
             let evidence =
                 self.passed.iter().rev().fold(Evidence::default(), |evidence, (_, earlier)| evidence.and(earlier));
             let said = placeholders::fill(&goal.reached, &evaluator, &evidence);
@@ -84,8 +84,8 @@ impl LessonProgress {
             self.near = None;
             return true;
         }
-        let near = match objection {
-            Some(objection) => Some(Near { mistake: None, said: objection.to_learner() }),
+        let near = match rule_violation {
+            Some(rule_violation) => Some(Near { mistake: None, said: rule_violation.to_learner() }),
             None if rules::count(&self.lesson, schedule, world.now()) == 0 => None,
             None => near_miss(&evaluator, self.near.as_ref()),
         };

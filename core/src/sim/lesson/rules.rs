@@ -4,7 +4,7 @@ use alloc::format;
 use alloc::string::String;
 
 use super::{Lesson, LessonTool};
-use crate::sim::{Action, ClientOperation, DiskFate, Schedule, Setting, Step, StrongOperation};
+use crate::sim::{Action, ClientOperation, CrashEffect, Schedule, Setting, Step, StrongOperation};
 use crate::time::Time;
 
 /// The reason why the learner's actions do not count as a solution.
@@ -70,8 +70,8 @@ pub(super) fn tool_of(action: &Action) -> Option<LessonTool> {
         Action::Strong { operation: StrongOperation::Get { .. } | StrongOperation::List, .. } => LessonTool::Read,
         Action::Strong { .. } => LessonTool::Write,
         Action::Elect { .. } => LessonTool::Elect,
-        Action::Crash { disk: DiskFate::Kept, .. } | Action::Stop { .. } => LessonTool::Crash,
-        Action::Crash { disk: DiskFate::Lost, .. } => LessonTool::LoseDisk,
+        Action::Crash { disk: CrashEffect::Kept, .. } | Action::Stop { .. } => LessonTool::Crash,
+        Action::Crash { disk: CrashEffect::Lost, .. } => LessonTool::LoseDisk,
         Action::Restart { .. } => LessonTool::Restart,
         Action::Pause { .. } => LessonTool::Pause,
         Action::Resume { .. } => LessonTool::Resume,
@@ -87,7 +87,7 @@ pub(super) fn tool_of(action: &Action) -> Option<LessonTool> {
 }
 
 /// Returns the reason why the run up to `now` cannot be a solution, whatever its outcome.
-pub(super) fn objection(lesson: &Lesson, schedule: &Schedule, now: Time) -> Option<RuleViolation> {
+pub(super) fn rule_violation(lesson: &Lesson, schedule: &Schedule, now: Time) -> Option<RuleViolation> {
     let has = |tool| lesson.tools.contains(&tool);
     let may = |tool| match tool {
         // A learner who may break a link may also heal it.

@@ -5,7 +5,7 @@ use core::time::Duration;
 
 use super::condition::Condition;
 use super::forks::Forks;
-use super::{Chosen, Deed, Lesson, placeholders, rules};
+use super::{Chosen, Lesson, TimedAction, placeholders, rules};
 use crate::id::NodeId;
 use crate::sim::{Schedule, node_name};
 use crate::time::Time;
@@ -15,8 +15,7 @@ const BEGIN_MAX: Duration = Duration::from_mins(10);
 
 /// A validation error in a lesson.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[doc(alias = "LessonError")]
-pub enum Flaw {
+pub enum ValidationError {
     /// An id that cannot be used in a URL.
     #[error("the id {id:?} cannot be used in a URL: use lowercase letters, digits and hyphens, such as \"old-news\"")]
     Id {
@@ -121,31 +120,31 @@ pub enum Flaw {
 
 impl Lesson {
     /// Validates an external lesson.
-    pub fn check(&self) -> Result<(), Flaw> {
+    pub fn check(&self) -> Result<(), ValidationError> {
         self.check_texts()?;
         self.check_start()?;
         if let Some(node) = self.nodes.iter().find(|node| !self.has_node(node)) {
-            return Err(Flaw::UnknownShownNode { node: node.clone(), nodes: self.start.setting.nodes });
+            return Err(ValidationError::UnknownShownNode { node: node.clone(), nodes: self.start.setting.nodes });
         }
         if self.tools.is_empty() {
-            return Err(Flaw::Tools);
+            return Err(ValidationError::Tools);
         }
         if self.goal.stages.is_empty() {
-            return Err(Flaw::Goal);
+            return Err(ValidationError::Goal);
         }
         let mistakes = self.near.iter().map(|near| &near.when);
         self.goal.stages.iter().chain(mistakes).try_for_each(|condition| self.check_condition(condition))?;
         if self.solution.is_empty() && self.chosen == Chosen::default() {
-            return Err(Flaw::Solution);
+            return Err(ValidationError::Solution);
         }
         self.check_actions("solution", &self.solution, self.chosen, true)?;
         self.near.iter().try_for_each(|near| self.check_actions("example", &near.example, near.chosen, false))
     }
 
-    fn check_texts(&self) -> Result<(), Flaw> {
+    fn check_texts(&self) -> Result<(), ValidationError> {
         let is_good = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == '-';
         if self.id.is_empty() || !self.id.chars().all(is_good) {
-            return Err(Flaw::Id { id: self.id.clone() });
+            return Err(ValidationError::Id { id: self.id.clone() });
         }
         let texts = [
             ("title", &self.title),
@@ -157,51 +156,53 @@ impl Lesson {
             ("insight", &self.insight),
         ];
         if let Some((field, _)) = texts.into_iter().find(|(_, text)| text.trim().is_empty()) {
-            return Err(Flaw::Empty { field });
+            return Err(ValidationError::Empty { field });
         }
         if self.hints.is_empty() {
-            return Err(Flaw::Hints);
+            return Err(ValidationError::Hints);
         }
         let filled = self.near.iter().map(|near| &near.say).chain([&self.goal.reached]);
         let places = filled.flat_map(|text| text.split('{').skip(1)).filter_map(|rest| rest.split_once('}'));
         match places.map(|(place, _)| place).find(|place| !placeholders::PLACEHOLDERS.contains(place)) {
-            Some(place) => Err(Flaw::Place { place: place.into(), known: placeholders::PLACEHOLDERS.join(", ") }),
+            Some(place) => {
+                Err(ValidationError::Place { place: place.into(), known: placeholders::PLACEHOLDERS.join(", ") })
+            }
             None => Ok(()),
         }
     }
 
-    fn check_start(&self) -> Result<(), Flaw> {
+    fn check_start(&self) -> Result<(), ValidationError> {
         let (nodes, most) = (self.start.setting.nodes, Schedule::NODES_MAX);
         if !(1..=most).contains(&nodes) {
-            return Err(Flaw::Nodes { nodes, most });
+            return Err(ValidationError::Nodes { nodes, most });
         }
         if !self.start.is_playable() {
-            return Err(Flaw::Start);
+            return Err(ValidationError::Start);
         }
         if self.begin > Time::ZERO + BEGIN_MAX {
-            return Err(Flaw::Begin { seconds: self.begin.as_ms() / 1_000 });
+            return Err(ValidationError::Begin { seconds: self.begin.as_ms() / 1_000 });
         }
         let late = self.opening().steps.iter().position(|step| step.at >= self.begin);
-        late.map_or(Ok(()), |step| Err(Flaw::LateStep { step: step + 1 }))
+        late.map_or(Ok(()), |step| Err(ValidationError::LateStep { step: step + 1 }))
     }
 
     fn has_node(&self, node: &NodeId) -> bool {
         (0..self.start.setting.nodes).any(|index| node_name(index) == *node)
     }
 
-    fn check_condition(&self, condition: &Condition) -> Result<(), Flaw> {
+    fn check_condition(&self, condition: &Condition) -> Result<(), ValidationError> {
         let nodes = self.start.setting.nodes;
         let named = match condition {
             Condition::All(parts) | Condition::Any(parts) | Condition::Not(parts) => {
                 if parts.is_empty() {
-                    return Err(Flaw::Hollow);
+                    return Err(ValidationError::Hollow);
                 }
                 return parts.iter().try_for_each(|part| self.check_condition(part));
             }
-            Condition::Held(held) if held.key.is_none() && self.key.is_none() => return Err(Flaw::Key),
-            Condition::StoppedBy(_) if self.key.is_none() => return Err(Flaw::Key),
+            Condition::Held(held) if held.key.is_none() && self.key.is_none() => return Err(ValidationError::Key),
+            Condition::StoppedBy(_) if self.key.is_none() => return Err(ValidationError::Key),
             Condition::StoppedBy(deaths) if usize::from(nodes) > Forks::NODES_MAX || *deaths >= nodes => {
-                return Err(Flaw::Trials { deaths: *deaths, nodes, most: Forks::NODES_MAX });
+                return Err(ValidationError::Trials { deaths: *deaths, nodes, most: Forks::NODES_MAX });
             }
             Condition::Held(held) => held.by.as_slice(),
             Condition::Cut(nodes) => nodes.as_slice(),
@@ -209,21 +210,27 @@ impl Lesson {
             _ => &[],
         };
         let unknown = named.iter().find(|node| !self.has_node(node));
-        unknown.map_or(Ok(()), |node| Err(Flaw::Unknown { node: node.clone(), nodes }))
+        unknown.map_or(Ok(()), |node| Err(ValidationError::Unknown { node: node.clone(), nodes }))
     }
 
     /// Checks the actions of a solution or an example. An example may have too many, or forbidden ones.
-    fn check_actions(&self, field: &'static str, deeds: &[Deed], chosen: Chosen, counts: bool) -> Result<(), Flaw> {
-        let wrong = |reason: &str| Err(Flaw::Deeds { field, reason: reason.to_string() });
-        if !deeds.is_sorted_by_key(|deed| deed.after_ms) {
+    fn check_actions(
+        &self,
+        field: &'static str,
+        timed_actions: &[TimedAction],
+        chosen: Chosen,
+        counts: bool,
+    ) -> Result<(), ValidationError> {
+        let wrong = |reason: &str| Err(ValidationError::Deeds { field, reason: reason.to_string() });
+        if !timed_actions.is_sorted_by_key(|timed_action| timed_action.after_ms) {
             return wrong("its actions must be sorted by `after_ms`");
         }
-        let run = self.run_of(deeds, chosen);
+        let run = self.run_of(timed_actions, chosen);
         if !run.is_playable() {
             return wrong("its last action comes after 24 hours, or its setting is out of range");
         }
-        match rules::objection(self, &run, Time(u64::MAX)).filter(|_| counts) {
-            Some(objection) => wrong(&objection.to_author()),
+        match rules::rule_violation(self, &run, Time(u64::MAX)).filter(|_| counts) {
+            Some(rule_violation) => wrong(&rule_violation.to_author()),
             None => Ok(()),
         }
     }

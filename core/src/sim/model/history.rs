@@ -208,5 +208,5 @@ fn shown(version: &Version) -> Option<(Type, &str, u64)> {
         Some(CrdtType::Set) => Type::Set,
         Some(CrdtType::Map) => Type::Map,
     };
-    Some((kind, str::from_utf8(&value.bytes).unwrap_or_default(), version.value.deadline().map_or(NEVER, |at| at.0)))
+    Some((kind, str::from_utf8(&value.bytes).unwrap_or_default(), version.value.expires_at().map_or(NEVER, |at| at.0)))
 }

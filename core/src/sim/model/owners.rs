@@ -10,13 +10,13 @@ use core::num::NonZeroU16;
 use core::time::Duration;
 
 use crate::causality::{ContextSecret, SiblingSet};
+use crate::cluster_version::ClusterVersion;
 use crate::config::{Config, Replication, Strategies, Strategy, Trace};
 use crate::hash::Position;
 use crate::id::{ActorId, ClusterId, Key, NodeId, Token, Zone};
 use crate::layout::{Change, Layout, Rings, Role};
-use crate::level::Level;
 use crate::message::{Envelope, Message, ShardMessage};
-use crate::node::{Picture, ShardEvent, ToShard};
+use crate::node::{RoutingSnapshot, ShardEvent, ToShard};
 use crate::request::{Reply, Request};
 use crate::shard::{Input, Output, Shard, Start};
 use crate::sim::node_name;
@@ -51,13 +51,13 @@ impl Owners {
         let role =
             |node| Role::of(node_name(node), Zone::new("default").expect("a name"), NonZeroU16::MIN, actor(node));
         let joins = [1, 2].map(|node| Change::Admit { node: node_name(node), role: role(node) });
-        let first = Layout::founded_by(node_name(0), role(0), &config.cluster, Level::NEWEST);
+        let first = Layout::bootstrapped_by(node_name(0), role(0), &config.cluster, ClusterVersion::NEWEST);
         let rings = Rings::settled(first.with(&joins, &config.cluster).expect("they are new"), &config.cluster);
         let (key, config) = (Key::new(key).expect("a key"), Rc::new(config));
         let mut owners = Self { key, now: 1_000_000, config, rings, shards: Vec::new(), are_connected: false };
         for node in NODES {
             owners.shards.push(owners.open(node, MemoryStore::default()));
-            owners.step(node, Input::Control(ShardEvent(ToShard::Founded(owners.rings.id))));
+            owners.step(node, Input::Control(ShardEvent(ToShard::Bootstrapped(owners.rings.id))));
             owners.route(node);
         }
         owners
@@ -80,7 +80,7 @@ impl Owners {
     }
 
     fn route(&mut self, node: u8) {
-        let picture = Picture {
+        let routing = RoutingSnapshot {
             me: node_name(node),
             cluster: CLUSTER,
             secret: ContextSecret::new([7; 32]),
@@ -90,10 +90,10 @@ impl Owners {
             left: SortedMap::new(),
             issuers: BTreeMap::new(),
         };
-        if self.shards[usize::from(node)].picture().is_none() {
+        if self.shards[usize::from(node)].routing().is_none() {
             self.step(node, Input::Wall(WallTime(self.now)));
         }
-        self.step(node, Input::Control(ShardEvent(ToShard::Picture(Arc::new(picture)))));
+        self.step(node, Input::Control(ShardEvent(ToShard::RoutingSnapshot(Arc::new(routing)))));
     }
 
     pub(super) fn replica(&self, node: u8) -> SiblingSet {

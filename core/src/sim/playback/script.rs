@@ -233,7 +233,7 @@ mod tests {
     use alloc::vec;
 
     use super::*;
-    use crate::sim::{DiskFate, node_name};
+    use crate::sim::{CrashEffect, node_name};
 
     fn until(event: Trigger, peer: u8, count: u16) -> Instruction {
         let (peer, count) = (Some(node_name(peer)), Some(count));
@@ -241,7 +241,7 @@ mod tests {
     }
 
     fn crash_and_wait(last: Instruction) -> (ScriptRun, Timeline) {
-        let crash = Instruction::Do(Action::Crash { node: node_name(2), disk: DiskFate::Kept });
+        let crash = Instruction::Do(Action::Crash { node: node_name(2), disk: CrashEffect::Kept });
         let steps = vec![vec![], vec![crash, until(Trigger::Suspected, 2, 1)], vec![last]];
         let setting = Setting { nodes: 3, ..Setting::sandbox() };
         (ScriptRun::new(Script { setting: setting.clone(), steps }), Timeline::of(&setting))

@@ -305,7 +305,7 @@ impl Timeline {
 mod tests {
     use super::*;
     use crate::id::NodeId;
-    use crate::sim::{DiskFate, Workload};
+    use crate::sim::{CrashEffect, Workload};
 
     fn run(timeline: &mut Timeline, goal: Time) {
         while timeline.next_at().is_some_and(|at| at <= goal) {
@@ -316,7 +316,7 @@ mod tests {
     }
 
     fn crash(name: &str) -> Action {
-        Action::Crash { node: NodeId::new(name).expect("a name"), disk: DiskFate::Kept }
+        Action::Crash { node: NodeId::new(name).expect("a name"), disk: CrashEffect::Kept }
     }
 
     /// Returns a run with two actions, and its hashes at various times.

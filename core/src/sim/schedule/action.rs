@@ -8,7 +8,7 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::consistency::Asking;
+use super::consistency::ConsistencyOptions;
 use super::strong_operation::StrongOperation;
 use super::workload::Workload;
 use crate::change::Change;
@@ -145,7 +145,7 @@ impl Default for Network {
 /// The effect of a crash on the node's disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum DiskFate {
+pub enum CrashEffect {
     /// Durable writes are kept. Of the unsynced ones, a prefix may survive, or none.
     #[default]
     Kept,
@@ -171,7 +171,7 @@ pub enum DiskFault {
     },
     /// Bit rot: some bytes of one stored row are corrupted.
     Rot,
-    /// The durable contents are backed up, for [`DiskFate::RolledBack`].
+    /// The durable contents are backed up, for [`CrashEffect::RolledBack`].
     Copied,
     /// The disk works normally again.
     Healthy,
@@ -298,7 +298,7 @@ pub struct RequestOptions {
 /// A manipulation of a single in-flight message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum MessageFate {
+pub enum MessageFault {
     /// Drop the message.
     Drop,
     /// Hold the message in place.
@@ -349,9 +349,9 @@ pub enum Action {
         /// The node.
         node: NodeId,
         /// The effect on its disk.
-        disk: DiskFate,
+        disk: CrashEffect,
     },
-    /// All processes crash at once; their disks behave as in [`DiskFate::Kept`].
+    /// All processes crash at once; their disks behave as in [`CrashEffect::Kept`].
     PowerFailure,
     /// A process shuts down gracefully.
     Stop {
@@ -437,7 +437,7 @@ pub enum Action {
         /// The event that sent the message.
         sending: EventId,
         /// The manipulation.
-        fate: MessageFate,
+        fate: MessageFault,
     },
     /// Restores all links to their initial state.
     Heal,
@@ -508,7 +508,7 @@ pub enum Action {
     },
 }
 
-impl Asking {
+impl ConsistencyOptions {
     /// Builds a client action with these options.
     #[must_use]
     pub fn request(self, client: String, node: NodeId, operation: ClientOperation) -> Action {
@@ -531,8 +531,11 @@ mod tests {
     use crate::sim::node_name;
 
     /// Returns the operation and options of the resulting request.
-    fn asked(asking: Asking, operation: ClientOperation) -> (ClientOperation, RequestOptions) {
-        match asking.request("alice".into(), node_name(0), operation) {
+    fn resulting_request(
+        consistency: ConsistencyOptions,
+        operation: ClientOperation,
+    ) -> (ClientOperation, RequestOptions) {
+        match consistency.request("alice".into(), node_name(0), operation) {
             Action::Client { operation, options, .. } => (operation, options),
             other => panic!("expected a client request, got {other:?}"),
         }
@@ -541,10 +544,11 @@ mod tests {
     #[test]
     fn reads_and_writes_use_separate_quorums() {
         let key = Key::new("cart").expect("a valid key");
-        let asking = Asking { r: Some(1), w: Some(3), strict: true, informed: true, ttl_s: Some(5) };
-        let (_, read) = asked(asking, ClientOperation::Get { key: key.clone() });
+        let consistency = ConsistencyOptions { r: Some(1), w: Some(3), strict: true, informed: true, ttl_s: Some(5) };
+        let (_, read) = resulting_request(consistency, ClientOperation::Get { key: key.clone() });
         assert_eq!((read.quorum, read.strict, read.ttl_s), (Some(1), true, None));
-        let (delete, written) = asked(asking, ClientOperation::Delete { key: key.clone(), informed: false });
+        let (delete, written) =
+            resulting_request(consistency, ClientOperation::Delete { key: key.clone(), informed: false });
         assert_eq!((delete, written.quorum), (ClientOperation::Delete { key, informed: true }, Some(3)));
     }
 }

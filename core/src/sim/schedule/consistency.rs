@@ -8,8 +8,7 @@ use crate::config::Replication;
 /// Client consistency options. Each request carries them, so they can change while the cluster runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[doc(alias = "consistency options")]
-pub struct Asking {
+pub struct ConsistencyOptions {
     /// The read quorum; defaults to the cluster's R.
     pub r: Option<u8>,
     /// The quorum for writes and deletes; defaults to the cluster's W.
@@ -22,7 +21,7 @@ pub struct Asking {
     pub ttl_s: Option<u64>,
 }
 
-impl Asking {
+impl ConsistencyOptions {
     /// Caps the quorums at the replication factor.
     #[must_use]
     pub fn within(self, replication: Replication) -> Self {
@@ -44,10 +43,10 @@ mod tests {
 
     #[test]
     fn quorums_are_capped_at_the_replication_factor() {
-        let asking = Asking { r: Some(1), w: Some(3), ..Asking::default() };
+        let consistency = ConsistencyOptions { r: Some(1), w: Some(3), ..ConsistencyOptions::default() };
         let two = Replication::new(2, 1, 2).expect("two replicas");
-        assert_eq!(asking.within(two), Asking { w: Some(2), ..asking });
-        assert_eq!(asking.quorums(two), (1, 2));
-        assert_eq!(Asking::default().quorums(two), (1, 2));
+        assert_eq!(consistency.within(two), ConsistencyOptions { w: Some(2), ..consistency });
+        assert_eq!(consistency.quorums(two), (1, 2));
+        assert_eq!(ConsistencyOptions::default().quorums(two), (1, 2));
     }
 }

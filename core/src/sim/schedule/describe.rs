@@ -6,7 +6,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use super::action::{Action, ClientOperation, LayoutChange, LeaderFault, MessageFate};
+use super::action::{Action, ClientOperation, LayoutChange, LeaderFault, MessageFault};
 use super::strong_operation::StrongOperation;
 use crate::causality::{Dot, VersionVector};
 use crate::event::{Event, EventKind, LossReason, MessageKind, OperationKind};
@@ -230,7 +230,7 @@ pub(crate) fn of_action(action: &Action) -> Option<String> {
             let percent = loss_per_million / 10_000;
             format!("the link from {from} to {to} got {percent} % loss and {latency:?} extra latency")
         }
-        Action::Message { fate, .. } => message_fate(*fate).into(),
+        Action::Message { fate: fault, .. } => message_fault(*fault).into(),
         Action::Heal => "every link was healed".into(),
         Action::Install { node, older: true } => format!("the older release was installed on {node}"),
         Action::Install { node, older: false } => format!("the newer release was installed on {node}"),
@@ -258,13 +258,13 @@ pub(crate) fn of_action(action: &Action) -> Option<String> {
     })
 }
 
-const fn message_fate(fate: MessageFate) -> &'static str {
-    match fate {
-        MessageFate::Drop => "a message was dropped",
-        MessageFate::Hold => "a message was held back",
-        MessageFate::Release => "a held message was released",
-        MessageFate::Deliver => "a message was delivered at once",
-        MessageFate::Duplicate => "a message was duplicated",
+const fn message_fault(fault: MessageFault) -> &'static str {
+    match fault {
+        MessageFault::Drop => "a message was dropped",
+        MessageFault::Hold => "a message was held back",
+        MessageFault::Release => "a held message was released",
+        MessageFault::Deliver => "a message was delivered at once",
+        MessageFault::Duplicate => "a message was duplicated",
     }
 }
 

@@ -41,7 +41,7 @@ impl Schedule {
     /// The maximum number of steps in an external schedule.
     const STEPS_MAX: usize = 100_000;
     /// The latest time of a step in an external schedule, and the longest duration in its setting.
-    pub const SPAN_MAX: Duration = Duration::from_hours(24);
+    pub const DURATION_MAX: Duration = Duration::from_hours(24);
 
     /// Returns true if an external schedule is valid: nodes and steps are within their limits, the steps are sorted,
     /// and all times are sensible.
@@ -67,10 +67,10 @@ impl Schedule {
         (1..=Self::NODES_MAX).contains(nodes)
             && self.steps.len() <= Self::STEPS_MAX
             && self.steps.is_sorted_by_key(|step| step.at)
-            && last <= Time::ZERO + Self::SPAN_MAX
+            && last <= Time::ZERO + Self::DURATION_MAX
             && network.latency_min <= network.latency_max
             && timing.validate().is_ok()
             && ![repair.hint_interval, repair.exchange_interval, repair.collect_interval].iter().any(Duration::is_zero)
-            && durations.iter().all(|duration| *duration <= Self::SPAN_MAX)
+            && durations.iter().all(|duration| *duration <= Self::DURATION_MAX)
     }
 }

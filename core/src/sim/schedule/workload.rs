@@ -5,7 +5,7 @@ use alloc::string::String;
 
 use serde::{Deserialize, Serialize};
 
-use super::consistency::Asking;
+use super::consistency::ConsistencyOptions;
 
 /// The distribution of requests over keys.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,14 +31,20 @@ pub struct Workload {
     /// The share of reads, in percent. The other operations are writes.
     pub reads_percent: u8,
     /// The consistency options of the requests.
-    pub asking: Asking,
+    pub asking: ConsistencyOptions,
 }
 
 impl Default for Workload {
     /// 100 operations per second on eight keys, half of them reads: one per second at the speed that makes messages
     /// visible.
     fn default() -> Self {
-        Self { per_second: 100, keys: 8, popularity: Popularity::Uniform, reads_percent: 50, asking: Asking::default() }
+        Self {
+            per_second: 100,
+            keys: 8,
+            popularity: Popularity::Uniform,
+            reads_percent: 50,
+            asking: ConsistencyOptions::default(),
+        }
     }
 }
 

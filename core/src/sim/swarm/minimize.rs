@@ -9,7 +9,7 @@ use core::time::Duration;
 
 use super::related::{Trait, are_related, traits};
 use crate::config::{Repair, Replication, Timing};
-use crate::sim::{Action, ClientOperation, DiskFate, Invariant, Network, RequestOptions, Schedule, Setting, Step};
+use crate::sim::{Action, ClientOperation, CrashEffect, Invariant, Network, RequestOptions, Schedule, Setting, Step};
 use crate::time::Time;
 
 /// The schedule length up to which all pairs of steps are tried, not only related ones.
@@ -274,7 +274,7 @@ const SIMPLER: [fn(&mut Setting); 12] = [
 /// Replaces an action with a simpler one that may fail as well.
 fn simplify(action: &mut Action) {
     match action {
-        Action::Crash { disk, .. } => *disk = DiskFate::Kept,
+        Action::Crash { disk, .. } => *disk = CrashEffect::Kept,
         Action::Client { operation, options, .. } => {
             *options = RequestOptions::default();
             match operation {
@@ -322,7 +322,7 @@ mod tests {
     }
 
     fn crash(text: &str) -> Action {
-        Action::Crash { node: name(text), disk: DiskFate::Kept }
+        Action::Crash { node: name(text), disk: CrashEffect::Kept }
     }
 
     fn restart(text: &str) -> Action {

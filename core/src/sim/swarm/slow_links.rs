@@ -12,7 +12,7 @@ use crate::id::{Key, NodeId};
 use crate::limits;
 use crate::rng::Rng;
 use crate::sim::engine::World;
-use crate::sim::schedule::action::{Action, ClientOperation, DiskFate, LayoutChange, RequestOptions, Setting};
+use crate::sim::schedule::action::{Action, ClientOperation, CrashEffect, LayoutChange, RequestOptions, Setting};
 use crate::sim::schedule::strong_operation::StrongOperation;
 use crate::sim::world::bandwidth::Bandwidth;
 use crate::sim::world::host::node_name;
@@ -136,7 +136,7 @@ impl Scenario {
         match self.transfer {
             Transfer::Join => return Ok((world, node_name(nodes))),
             Transfer::Leave => return Ok((world, node)),
-            Transfer::Snapshot => world.apply(&Action::Crash { node: node.clone(), disk: DiskFate::Lost }),
+            Transfer::Snapshot => world.apply(&Action::Crash { node: node.clone(), disk: CrashEffect::Lost }),
             Transfer::Hints | Transfer::AntiEntropy => world.apply(&Action::Stop { node: node.clone() }),
         }
         world.run_until(world.now() + Duration::from_secs(10));

@@ -50,7 +50,7 @@ pub struct Story {
 impl Story {
     /// Explains how a schedule violated an invariant, given the events of its run, oldest first.
     #[must_use]
-    pub fn tell(schedule: &Schedule, violation: &Violation, events: &[Event]) -> Self {
+    pub fn explain(schedule: &Schedule, violation: &Violation, events: &[Event]) -> Self {
         let until = violation.at;
         let about = About::new(violation, events);
         let mut sentences: Vec<Sentence> = schedule
@@ -276,7 +276,7 @@ mod tests {
     }
 
     fn narrate(steps: Vec<(u64, Action)>, table: Vec<(u64, u32, &str, EventKind)>) -> Vec<String> {
-        let story = Story::tell(&schedule(steps), &violation("cart"), &events(table));
+        let story = Story::explain(&schedule(steps), &violation("cart"), &events(table));
         story.lines.into_iter().map(|line| line.text).collect()
     }
 
@@ -298,7 +298,7 @@ mod tests {
             (1_012, 2, "A", acknowledged("cart")),
             (1_500, 0, "C", EventKind::Crashed),
         ];
-        let story = Story::tell(&schedule(steps), &violation("cart"), &events(table));
+        let story = Story::explain(&schedule(steps), &violation("cart"), &events(table));
         let expected = [
             "     1.000 s  alice asked A to put cart = \"milk\"",
             "     1.006 s  A created version 1 of cart, which supersedes nothing",
@@ -345,7 +345,7 @@ mod tests {
         let vote = |votes| EventKind::VoteCounted { key: key("cart"), from: name("B"), votes, needed: 200 };
         let mut table: Vec<_> = (0..100).map(|n| (u64::from(n) * 10, 0, "A", vote(n))).collect();
         table.push((2_000, 0, "A", acknowledged("cart")));
-        let story = Story::tell(&schedule(vec![]), &violation("cart"), &events(table));
+        let story = Story::explain(&schedule(vec![]), &violation("cart"), &events(table));
         assert_eq!((story.lines.len(), story.left_out), (1, 100));
 
         let crashes =

@@ -61,8 +61,8 @@ impl Cluster {
     }
 
     /// Returns true if the process with this number is running on a host.
-    pub(crate) fn runs(&self, host: HostIndex, life: u64) -> bool {
-        self.hosts[host].life == life && self.hosts[host].is_running()
+    pub(crate) fn runs(&self, host: HostIndex, boot: u64) -> bool {
+        self.hosts[host].boot == boot && self.hosts[host].is_running()
     }
 
     /// Returns true if all other nodes are healthy and reachable.
@@ -110,7 +110,7 @@ impl Cluster {
     /// Updates the times since which the cluster has been free of each kind of fault.
     pub(crate) fn note_health(&mut self) {
         let since = |before: Option<Time>, well: bool| if well { before.or(Some(self.now)) } else { None };
-        let calm = self.network.is_calm();
+        let calm = self.network.is_fault_free();
         let well_or_down = |host: &Host| !host.is_running() || host.is_well();
         self.well_since = since(self.well_since, calm && self.hosts.iter().all(|host| host.is_well() || host.left));
         self.quick_since = since(self.quick_since, calm && self.hosts.iter().all(|host| host.is_quick() || host.left));

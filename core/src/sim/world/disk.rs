@@ -10,7 +10,7 @@ use bytes::Bytes;
 use super::slow_reads::SlowReads;
 use crate::prefetch::Prefetch;
 use crate::rng::Rng;
-use crate::storage::{Batch, MemoryStore, Page, PageLimit, Room, Seq, Space, Storage, StorageError};
+use crate::storage::{Batch, MemoryStore, Page, PageLimit, Seq, Space, SpaceClass, Storage, StorageError};
 
 /// The spaces that are subject to bit rot. Node metadata is small and protected by other means.
 const ROTTING: [Space; 3] = [Space::Objects, Space::Hints, Space::Tree];
@@ -183,12 +183,12 @@ impl SimStore {
         self.memory.bytes() as u64
     }
 
-    fn accepts(&self, room: Room) -> bool {
-        let reserve = match room {
-            Room::None => 0,
-            Room::Tombstones => Self::TOMBSTONES_RESERVE_BYTES,
-            Room::Values if self.has_only_reserve => return false,
-            Room::Values => Self::VALUES_RESERVE_BYTES,
+    fn accepts(&self, space_class: SpaceClass) -> bool {
+        let reserve = match space_class {
+            SpaceClass::None => 0,
+            SpaceClass::Tombstones => Self::TOMBSTONES_RESERVE_BYTES,
+            SpaceClass::Values if self.has_only_reserve => return false,
+            SpaceClass::Values => Self::VALUES_RESERVE_BYTES,
         };
         self.capacity.is_none_or(|capacity| capacity.saturating_sub(self.used_bytes()) >= reserve)
     }
@@ -207,7 +207,7 @@ impl SimStore {
             Corruption::Row => Bytes::from_static(CORRUPT_ROW),
             Corruption::Block => Bytes::from_static(CORRUPT_BLOCK),
         };
-        self.memory.damage(space, key, corrupt);
+        self.memory.corrupt(space, key, corrupt);
         true
     }
 
@@ -369,7 +369,7 @@ impl Storage for SimStore {
     }
 
     fn has_room(&self) -> bool {
-        self.accepts(Room::Values)
+        self.accepts(SpaceClass::Values)
     }
 }
 
@@ -385,7 +385,7 @@ mod tests {
 
     #[test]
     fn a_disk_that_fills_up_rejects_values_then_tombstones_and_never_removals() {
-        let needing = |room| Batch { room, ..put(Space::Objects, "new") };
+        let needing = |space_class| Batch { room: space_class, ..put(Space::Objects, "new") };
         for (free, accepted) in [
             (SimStore::VALUES_RESERVE_BYTES, [true, true, true]),
             (SimStore::VALUES_RESERVE_BYTES - 1, [false, true, true]),
@@ -394,8 +394,8 @@ mod tests {
             let mut store = SimStore::default();
             store.apply(put(Space::Objects, "old")).expect("the disk has space");
             store.set_capacity(Some(store.used_bytes() + free));
-            let found =
-                [Room::Values, Room::Tombstones, Room::None].map(|room| store.clone().apply(needing(room)).is_ok());
+            let found = [SpaceClass::Values, SpaceClass::Tombstones, SpaceClass::None]
+                .map(|space_class| store.clone().apply(needing(space_class)).is_ok());
             assert_eq!((found, store.has_room()), (accepted, accepted[0]), "{free} bytes are free");
             let mut removal = Batch::default();
             removal.remove(Space::Objects, "old");

@@ -42,7 +42,7 @@ struct Sender {
 
 /// The outcome of sending a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Fate {
+pub(crate) struct DeliveryOutcome {
     /// The time at which it arrives, or would have.
     pub(crate) due_at: Time,
     /// The time and reason of its loss, if it is lost.
@@ -85,7 +85,7 @@ impl Network {
 
     /// Decides the outcome of a message between two nodes. Every message draws the same amount of randomness, so that a
     /// fault on one link does not shift the draws for the others.
-    pub(crate) fn send(&mut self, now: Time, from: HostIndex, to: HostIndex) -> Fate {
+    pub(crate) fn send(&mut self, now: Time, from: HostIndex, to: HostIndex) -> DeliveryOutcome {
         let link = self.links.get(&(from, to)).map(|(_, link)| *link).unwrap_or_default();
         let setting = self.setting;
         let sender = &mut self.senders[from];
@@ -109,23 +109,23 @@ impl Network {
         if lost.is_none() {
             sender.traffic_to(to).in_flight += 1 + u32::from(again_at.is_some());
         }
-        Fate { due_at, lost, again_at }
+        DeliveryOutcome { due_at, lost, again_at }
     }
 
     /// Delays a message by the bandwidth of its link, or drops it if the queue is full.
     pub(crate) fn throttle(
         &mut self,
-        fate: &mut Fate,
+        outcome: &mut DeliveryOutcome,
         path @ (from, to, _): (HostIndex, HostIndex, Lane),
         bytes: usize,
     ) {
-        let Some(downlinks) = self.downlinks.as_mut().filter(|_| fate.lost.is_none() && from != to) else { return };
-        let arrival = downlinks.enqueue(fate.due_at, path, bytes as u64);
+        let Some(downlinks) = self.downlinks.as_mut().filter(|_| outcome.lost.is_none() && from != to) else { return };
+        let arrival = downlinks.enqueue(outcome.due_at, path, bytes as u64);
         if arrival.is_none() {
-            self.senders[from].traffic_to(to).in_flight -= 1 + u32::from(fate.again_at.is_some());
-            fate.lost = Some((fate.due_at, LossReason::Full));
+            self.senders[from].traffic_to(to).in_flight -= 1 + u32::from(outcome.again_at.is_some());
+            outcome.lost = Some((outcome.due_at, LossReason::Full));
         }
-        (fate.due_at, fate.again_at) = (arrival.unwrap_or(fate.due_at), fate.again_at.and(arrival));
+        (outcome.due_at, outcome.again_at) = (arrival.unwrap_or(outcome.due_at), outcome.again_at.and(arrival));
     }
 
     /// Counts bytes of anti-entropy, repair or handoff traffic between two nodes.
@@ -173,7 +173,7 @@ impl Network {
     }
 
     /// Returns true if no message is dropped, delayed or duplicated anywhere.
-    pub(crate) fn is_calm(&self) -> bool {
+    pub(crate) fn is_fault_free(&self) -> bool {
         self.is_healed() && self.has_no_random_faults()
     }
 
@@ -202,7 +202,7 @@ impl Network {
     }
 
     /// Stops all loss, delay and duplication.
-    pub(crate) fn calm(&mut self) {
+    pub(crate) fn stop_message_faults(&mut self) {
         self.links.clear();
         self.downlinks = None;
         self.setting.loss_per_million = 0;
@@ -274,15 +274,15 @@ mod tests {
     /// Sends many messages from the first node to the second. Returns the loss reasons, the number of duplicates, the
     /// highest latency and the number of overtaken messages.
     fn send(network: &mut Network, messages: u64) -> (Vec<LossReason>, usize, Duration, usize) {
-        let mut fates = Vec::new();
+        let mut outcomes = Vec::new();
         for number in 0..messages {
-            fates.push((number, network.send(Time::from_ms(number), 0, 1)));
+            outcomes.push((number, network.send(Time::from_ms(number), 0, 1)));
         }
-        let lost = fates.iter().filter_map(|(_, fate)| fate.lost.map(|(_, reason)| reason)).collect();
-        let again = fates.iter().filter(|(_, fate)| fate.again_at.is_some()).count();
-        let longest = fates.iter().map(|(number, fate)| fate.due_at.since(Time::from_ms(*number))).max();
-        let mut arriving: Vec<_> = fates.iter().filter(|(_, fate)| fate.lost.is_none()).collect();
-        arriving.sort_by_key(|(_, fate)| fate.due_at);
+        let lost = outcomes.iter().filter_map(|(_, outcome)| outcome.lost.map(|(_, reason)| reason)).collect();
+        let again = outcomes.iter().filter(|(_, outcome)| outcome.again_at.is_some()).count();
+        let longest = outcomes.iter().map(|(number, outcome)| outcome.due_at.since(Time::from_ms(*number))).max();
+        let mut arriving: Vec<_> = outcomes.iter().filter(|(_, outcome)| outcome.lost.is_none()).collect();
+        arriving.sort_by_key(|(_, outcome)| outcome.due_at);
         let overtaken = arriving.into_iter().filter(|(number, _)| network.arrived(0, 1, *number)).count();
         (lost, again, longest.expect("the list is not empty"), overtaken)
     }

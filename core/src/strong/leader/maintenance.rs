@@ -5,7 +5,7 @@ use alloc::collections::VecDeque;
 
 use bytes::Bytes;
 
-use crate::level::Level;
+use crate::cluster_version::ClusterVersion;
 use crate::planted::planted;
 use crate::raft::Index;
 use crate::storage::{Storage, StorageError};
@@ -81,7 +81,7 @@ impl Maintenance {
         let Some(known) = context.group().filter(|known| known.id == replica.group()) else { return was_open };
         let is_forced = !known.is_open && known.heir_of.is_some();
         planted!(context.bugs(), ForceReusesRevisions, return true);
-        if !is_forced || context.level() < Level::STRONG_BOUNDS {
+        if !is_forced || context.cluster_version() < ClusterVersion::STRONG_BOUNDS {
             return true;
         }
         if self.advance.is_none() {
@@ -109,7 +109,8 @@ impl Maintenance {
         context: &mut Context<S>,
         replica: &mut Replica,
     ) -> Result<bool, StorageError> {
-        let (now, clock_ms, level) = (context.now(), replica.clock_ms(context.now()), context.level());
+        let (now, clock_ms, cluster_version) =
+            (context.now(), replica.clock_ms(context.now()), context.cluster_version());
         let history_ms = if replica.is_short_of_space(context) { SHORT_HISTORY_MS } else { HISTORY_MS };
         let (map, has_capacity) = (replica.map(), self.in_flight.len() < IN_FLIGHT_MAX);
         let from = self.in_flight.back().map_or_else(Bytes::new, |(_, position)| position.clone());
@@ -117,7 +118,7 @@ impl Maintenance {
             if self.known_deadlines(map).unwrap_or_else(|| map.first_deadline(storage).is_ok()) {
                 map.prefetch_expiry(storage, &from, clock_ms);
             }
-            map.next_floor(storage, clock_ms, history_ms)
+            map.next_compaction_revision(storage, clock_ms, history_ms)
         };
         self.is_loading = has_capacity && !context.is_loaded(reads);
         if !has_capacity || self.is_loading {
@@ -131,18 +132,18 @@ impl Maintenance {
             ExpiryBatch { before: position_after(clock_ms), is_empty: true }
         };
         let is_idle = self.in_flight.is_empty();
-        let floor = map.next_floor(storage, clock_ms, history_ms)?;
+        let compaction_revision = map.next_compaction_revision(storage, clock_ms, history_ms)?;
         let needs_clock = has_deadlines || map.is_sweeping();
         planted!(context.bugs(), IdleClockStops, needs_clock = map.is_sweeping());
         let ticks = needs_clock && clock_ms >= map.progress.maintained_ms + TICK_MS;
-        let compacts = floor > map.state.floor || map.has_compaction_backlog(clock_ms);
+        let compacts = compaction_revision > map.state.compaction_revision || map.has_compaction_backlog(clock_ms);
         if batch.is_empty && !(is_idle && (ticks || compacts)) {
             return Ok(false);
         }
-        let action = if level >= Level::STRONG_BOUNDS {
-            Action::Maintain { floor, expire_before: batch.before.clone() }
+        let action = if cluster_version >= ClusterVersion::STRONG_BOUNDS {
+            Action::Maintain { compaction_revision, expire_before: batch.before.clone() }
         } else {
-            Action::Pass { floor }
+            Action::Pass { compaction_revision }
         };
         let Some(entry) = replica.append(context, action) else { return Ok(false) };
         self.in_flight.push_back((entry.index, batch.before));

@@ -121,7 +121,7 @@ impl Leadership {
     fn look_for_leader<S>(&mut self, context: &mut Context<S>, replica: &Replica, leader: &KnownLeader) {
         if replica.raft.leader().is_none() && self.is_due(context.now(), SEARCH_INTERVAL) {
             if let Some(leader) = leader.remote(context) {
-                context.send(leader, StrongMessage::Seated { group: replica.group(), seat: replica.raft.seat() });
+                context.send(leader, StrongMessage::Seated { group: replica.group(), seat: replica.raft.id() });
             }
             discover_leader(context);
         }
@@ -147,7 +147,7 @@ pub(super) fn discover_leader<S>(context: &mut Context<S>) {
 
 /// Returns the other owners that are not known to be down.
 fn live_owners<S>(context: &Context<S>) -> Vec<NodeId> {
-    let Some(picture) = &context.picture else { return Vec::new() };
-    let owners = picture.rings.layout().owners();
-    owners.filter(|node| *node != context.node() && !picture.down.contains(*node)).cloned().collect()
+    let Some(routing) = &context.routing else { return Vec::new() };
+    let owners = routing.rings.layout().owners();
+    owners.filter(|node| *node != context.node() && !routing.down.contains(*node)).cloned().collect()
 }

@@ -5,12 +5,12 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::voters::{Member, next_voters};
-use crate::id::{NodeId, SeatId};
+use crate::cluster_version::ClusterVersion;
+use crate::id::{NodeId, RaftMemberId};
 use crate::layout::Layout;
-use crate::level::Level;
 use crate::message::StrongMessage;
 use crate::planted::planted;
-use crate::raft::{Index, Payload, Raft, Seats};
+use crate::raft::{Index, Payload, Raft, RaftConfiguration};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::strong::context::Context;
 use crate::strong::replica::Replica;
@@ -30,9 +30,9 @@ pub(in crate::strong) struct Reconfiguration {
     /// The time since which each owner has been known to be dead.
     dead_since: SortedMap<NodeId, Time>,
     /// The members whose stores have lost their replica.
-    lost: SortedSet<SeatId>,
+    lost: SortedSet<RaftMemberId>,
     /// The time since which each new member's store has been reporting that it is not a member.
-    unaccepted_since: SortedMap<SeatId, Time>,
+    unaccepted_since: SortedMap<RaftMemberId, Time>,
 }
 
 impl Reconfiguration {
@@ -42,35 +42,40 @@ impl Reconfiguration {
     }
 
     /// Records a message from a member, which proves that its store has it. An earlier `NoSeat` may have arrived late.
-    pub(in crate::strong) fn note_present(&mut self, seat: SeatId) {
-        self.lost.remove(&seat);
-        self.unaccepted_since.remove(&seat);
+    pub(in crate::strong) fn note_present(&mut self, member_id: RaftMemberId) {
+        self.lost.remove(&member_id);
+        self.unaccepted_since.remove(&member_id);
     }
 
-    pub(in crate::strong) const fn lost(&self) -> &SortedSet<SeatId> {
+    pub(in crate::strong) const fn lost(&self) -> &SortedSet<RaftMemberId> {
         &self.lost
     }
 
     /// Tracks since when nodes have been dead. Every node does so, so that a new leader need not restart the wait for a
     /// dead voter.
     pub(super) fn track_dead_nodes<S>(&mut self, context: &Context<S>) {
-        let Some(picture) = &context.picture else { return };
-        self.dead_since.retain(|node, _| picture.down.contains(node));
-        for node in &picture.down {
+        let Some(routing) = &context.routing else { return };
+        self.dead_since.retain(|node, _| routing.down.contains(node));
+        for node in &routing.down {
             self.dead_since.entry(node.clone()).or_insert(context.now());
         }
     }
 
     /// Handles a node's report that it is not the addressed member: it has not accepted the offer yet, or has lost its
     /// replica.
-    pub(in crate::strong) fn on_not_member<S>(&mut self, context: &mut Context<S>, replica: &Replica, id: SeatId) {
+    pub(in crate::strong) fn on_not_member<S>(
+        &mut self,
+        context: &mut Context<S>,
+        replica: &Replica,
+        id: RaftMemberId,
+    ) {
         let has_anything = replica.raft.match_index(id).is_some_and(|index| index > Index(0));
-        let seats = replica.raft.log().seats();
-        self.lost = self.lost.iter().copied().filter(|id| seats.node(*id).is_some()).collect();
-        self.unaccepted_since.retain(|id, _| seats.node(*id).is_some());
+        let configuration = replica.raft.log().configuration();
+        self.lost = self.lost.iter().copied().filter(|id| configuration.node(*id).is_some()).collect();
+        self.unaccepted_since.retain(|id, _| configuration.node(*id).is_some());
         let now = context.now();
         let mut has_timed_out = || now.since(*self.unaccepted_since.entry(id).or_insert(now)) >= OFFER_TIMEOUT;
-        if has_anything || seats.may_vote(id) || has_timed_out() {
+        if has_anything || configuration.may_vote(id) || has_timed_out() {
             self.lost.insert(id);
         } else {
             offer(context, replica, id);
@@ -83,8 +88,8 @@ impl Reconfiguration {
             return;
         }
         let Some(next) = self.next_configuration(context, &replica.raft) else { return };
-        let known: Vec<SeatId> = replica.raft.log().seats().all().map(|(id, _)| id).collect();
-        let new: Vec<SeatId> = next.all().map(|(id, _)| id).filter(|id| !known.contains(id)).collect();
+        let known: Vec<RaftMemberId> = replica.raft.log().configuration().all().map(|(id, _)| id).collect();
+        let new: Vec<RaftMemberId> = next.all().map(|(id, _)| id).filter(|id| !known.contains(id)).collect();
         if replica.raft.propose(context.now(), Payload::Seats(next)).is_some() {
             new.into_iter().for_each(|id| offer(context, replica, id));
         }
@@ -93,78 +98,82 @@ impl Reconfiguration {
     /// Returns true if an owner is in no configuration that may be in force, and is not about to be added.
     pub(in crate::strong) fn can_do_without<S>(&self, context: &Context<S>, raft: &Raft, node: &NodeId) -> bool {
         let Some(layout) = context.layout().filter(|layout| layout.is_owner(node)) else { return false };
-        let mut configurations = raft.log().seats_from(raft.commit_index());
+        let mut configurations = raft.log().configurations_from(raft.commit_index());
         configurations.all(|members| members.all().all(|(_, other)| other != node))
             && !self.dead_since.contains_key(node)
-            && !self.wanted_nodes(context.now(), raft.log().seats(), layout).contains(node)
+            && !self.wanted_nodes(context.now(), raft.log().configuration(), layout).contains(node)
     }
 
     /// Returns the usable nodes that should be voters.
-    fn wanted_nodes(&self, now: Time, seats: &Seats, layout: &Layout) -> Vec<NodeId> {
-        let is_member = |node: &NodeId| seats.all().any(|(id, other)| other == node && !self.lost.contains(&id));
+    fn wanted_nodes(&self, now: Time, configuration: &RaftConfiguration, layout: &Layout) -> Vec<NodeId> {
+        let is_member =
+            |node: &NodeId| configuration.all().any(|(id, other)| other == node && !self.lost.contains(&id));
         // Wait for a dead member, unless a voter must be removed anyway.
-        let has_surplus = seats.voters().count() > layout.voter_count();
+        let has_surplus = configuration.voters().count() > layout.voter_count();
         let is_awaited = |since: &Time| now.since(*since) < REPLACE_AFTER && !has_surplus;
         let is_usable =
             |node: &NodeId| self.dead_since.get(node).is_none_or(|since| is_member(node) && is_awaited(since));
-        layout.preferred_seats(is_usable, is_member)
+        layout.preferred_voters(is_usable, is_member)
     }
 
     /// Returns the members, starting with the leader.
     fn members(&self, now: Time, raft: &Raft, layout: &Layout, wanted: &[NodeId]) -> Vec<Member> {
-        let (own, seats, last) = (raft.seat(), raft.log().seats(), raft.log().last().index);
-        let responsive: Vec<SeatId> = raft.responsive(now).collect();
-        let member = |(id, node): (SeatId, &NodeId)| {
-            let (is_voter, is_lost) = (seats.may_vote(id), self.lost.contains(&id));
+        let (own, configuration, last) = (raft.id(), raft.log().configuration(), raft.log().last().index);
+        let responsive: Vec<RaftMemberId> = raft.responsive(now).collect();
+        let member = |(id, node): (RaftMemberId, &NodeId)| {
+            let (is_voter, is_lost) = (configuration.may_vote(id), self.lost.contains(&id));
             let is_up = id == own || responsive.contains(&id) && !is_lost;
             let has_caught_up =
                 raft.match_index(id).is_some_and(|index| index.0 > 0 && index.0 + LEARNER_LAG_MAX >= last.0);
             let is_chosen = wanted.contains(node) && !is_lost && (is_voter || is_up && has_caught_up);
             Member { id, node: node.clone(), is_voter, is_owner: layout.is_owner(node), is_up, is_chosen }
         };
-        let mut members: Vec<Member> = seats.all().map(member).collect();
+        let mut members: Vec<Member> = configuration.all().map(member).collect();
         members.sort_by_key(|member| member.id != own);
         members
     }
 
-    fn next_configuration<S>(&self, context: &mut Context<S>, raft: &Raft) -> Option<Seats> {
-        let layout = context.layout().filter(|_| raft.may_change_seats())?;
-        let (seats, lost) = (raft.log().seats(), &self.lost);
-        let wanted = self.wanted_nodes(context.now(), seats, layout);
+    fn next_configuration<S>(&self, context: &mut Context<S>, raft: &Raft) -> Option<RaftConfiguration> {
+        let layout = context.layout().filter(|_| raft.may_change_configuration())?;
+        let (configuration, lost) = (raft.log().configuration(), &self.lost);
+        let wanted = self.wanted_nodes(context.now(), configuration, layout);
         if wanted.is_empty() {
             return None;
         }
-        let intact = |node: &NodeId| seats.all().find(|(id, other)| *other == node && !lost.contains(id));
+        let intact = |node: &NodeId| configuration.all().find(|(id, other)| *other == node && !lost.contains(id));
         // A node that is still a voter needs no learner.
-        let has_vote = |node: &NodeId| intact(node).is_some_and(|(id, _)| seats.may_vote(id));
-        let is_extra = |(id, node): &(SeatId, &NodeId)| lost.contains(id) || !wanted.contains(node) || has_vote(node);
-        if let Some((id, _)) = seats.learners().find(is_extra) {
-            return Some(seats.without_learner(id));
+        let has_vote = |node: &NodeId| intact(node).is_some_and(|(id, _)| configuration.may_vote(id));
+        let is_extra =
+            |(id, node): &(RaftMemberId, &NodeId)| lost.contains(id) || !wanted.contains(node) || has_vote(node);
+        if let Some((id, _)) = configuration.learners().find(is_extra) {
+            return Some(configuration.without_learner(id));
         }
         if let Some(node) = wanted.iter().find(|node| intact(node).is_none()) {
-            return Some(seats.with_learner(SeatId(context.rng.u128()), node.clone()));
+            return Some(configuration.with_learner(RaftMemberId(context.rng.u128()), node.clone()));
         }
         let members = self.members(context.now(), raft, layout, &wanted);
         let target = layout.voter_count();
         planted!(context.bugs(), VotersFollowLiveNodes, target = wanted.len().div_ceil(2) * 2 - 1);
         let voters = next_voters(&members, target, wanted.len());
-        if seats.voters().map(|(id, _)| id).eq(voters.keys().copied()) {
+        if configuration.voters().map(|(id, _)| id).eq(voters.keys().copied()) {
             return None;
         }
         // A change that cannot be committed would stop all writes.
-        let next = seats.towards(voters);
-        let can_commit = next.settled().decides(|id| members.iter().any(|member| member.id == id && member.is_up));
-        planted!(context.bugs(), ChangeAtOnce, next = next.settled());
+        let next = configuration.enter_joint(voters);
+        let can_commit =
+            next.leave_joint().has_quorum(|id| members.iter().any(|member| member.id == id && member.is_up));
+        planted!(context.bugs(), ChangeAtOnce, next = next.leave_joint());
         can_commit.then_some(next)
     }
 }
 
 /// Offers a node its membership. Only the store that the layout names may accept it.
-fn offer<S>(context: &mut Context<S>, replica: &Replica, id: SeatId) {
+fn offer<S>(context: &mut Context<S>, replica: &Replica, id: RaftMemberId) {
     let log = replica.raft.log();
-    let Some(node) = log.seats().node(id).cloned() else { return };
+    let Some(node) = log.configuration().node(id).cloned() else { return };
     let Some(store) = context.layout().and_then(|layout| layout.role(&node)).map(|role| role.store) else { return };
-    context.send(node, StrongMessage::Seat { group: replica.group(), seat: id, store, since: log.seats_since() });
+    context
+        .send(node, StrongMessage::Seat { group: replica.group(), seat: id, store, since: log.configuration_index() });
 }
 
 /// Notifies a member of its removal, if that is committed. It then drops its replica, which cannot be undone.
@@ -172,15 +181,17 @@ pub(in crate::strong) fn notify_if_removed<S>(
     context: &mut Context<S>,
     replica: &Replica,
     node: &NodeId,
-    id: SeatId,
+    id: RaftMemberId,
 ) -> bool {
     let (group, raft) = (replica.group(), &replica.raft);
     let committed = raft.commit_index();
     planted!(context.bugs(), RemoveBeforeCommit, committed = raft.log().last().index);
-    if !replica.leads() || raft.log().seats_from(committed).any(|seats| seats.node(id).is_some()) {
+    if !replica.leads()
+        || raft.log().configurations_from(committed).any(|configuration| configuration.node(id).is_some())
+    {
         return false;
     }
-    let message = if context.level() >= Level::STRONG_BOUNDS {
+    let message = if context.cluster_version() >= ClusterVersion::STRONG_BOUNDS {
         StrongMessage::Removed { group, seat: id, committed }
     } else {
         StrongMessage::Dismissed { group, seat: id }

@@ -3,7 +3,7 @@
 
 use alloc::vec::Vec;
 
-use crate::id::{NodeId, SeatId};
+use crate::id::{NodeId, RaftMemberId};
 use crate::sorted::SortedMap;
 
 /// The minimum number of voters, provided that the cluster has that many owners.
@@ -13,7 +13,7 @@ const VOTERS_MIN: usize = 3;
 #[derive(Clone, Debug)]
 #[allow(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct Member {
-    pub(super) id: SeatId,
+    pub(super) id: RaftMemberId,
     pub(super) node: NodeId,
     pub(super) is_voter: bool,
     pub(super) is_owner: bool,
@@ -25,7 +25,7 @@ pub(super) struct Member {
 
 /// Returns the next set of voters. `target` is the number that the layout requires, and `wanted` the number of usable
 /// nodes picked for it. Ties go to the earlier member.
-pub(super) fn next_voters(members: &[Member], target: usize, wanted: usize) -> SortedMap<SeatId, NodeId> {
+pub(super) fn next_voters(members: &[Member], target: usize, wanted: usize) -> SortedMap<RaftMemberId, NodeId> {
     let (mut next, mut others): (Vec<&Member>, Vec<&Member>) = members.iter().partition(|member| member.is_chosen);
     let awaits_learner = next.len() < wanted;
     // A fourth voter tolerates no more failures than three.
@@ -53,7 +53,7 @@ mod tests {
     /// owner.
     fn member((place, text): (usize, &str)) -> Member {
         Member {
-            id: SeatId(place as u128),
+            id: RaftMemberId(place as u128),
             node: NodeId::new(&text[..1].to_lowercase()).expect("a valid name"),
             is_voter: text.starts_with(char::is_uppercase),
             is_owner: !text.contains('-'),

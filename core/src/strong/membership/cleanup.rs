@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use crate::id::SeatId;
+use crate::id::RaftMemberId;
 use crate::limits;
 use crate::raft::Index;
 use crate::storage::{Batch, PageLimit, Space, Storage, StorageError};
@@ -26,7 +26,7 @@ struct Range {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Cleanup {
     /// The member and the replicas that the ranges exclude.
-    kept: (Option<SeatId>, Vec<Generation>),
+    kept: (Option<RaftMemberId>, Vec<Generation>),
     ranges: Vec<Range>,
     /// False if there may be unused rows outside the ranges.
     is_planned: bool,
@@ -35,11 +35,13 @@ pub(super) struct Cleanup {
 impl Cleanup {
     /// Plans to remove everything except the log of one member and the given replicas, which must be in ascending
     /// order.
-    fn new(kept: (Option<SeatId>, Vec<Generation>)) -> Self {
-        let (seat, generations) = &kept;
+    fn new(kept: (Option<RaftMemberId>, Vec<Generation>)) -> Self {
+        let (member_id, generations) = &kept;
         let log = |from: &[u8], to: &[u8]| Range { space: Space::Meta, from: from.into(), to: Some(to.into()) };
-        let mut ranges = match *seat {
-            Some(seat) => [log(LOG, &log_key(seat, Index(0))), log(&log_key(seat, Index(u64::MAX)), LOG_END)].to_vec(),
+        let mut ranges = match *member_id {
+            Some(member_id) => {
+                [log(LOG, &log_key(member_id, Index(0))), log(&log_key(member_id, Index(u64::MAX)), LOG_END)].to_vec()
+            }
             None => [log(LOG, LOG_END)].to_vec(),
         };
         let starts = [Vec::new()].into_iter().chain(generations.iter().map(|generation| generation.after()));
@@ -69,7 +71,7 @@ impl Cleanup {
         }
         let mut generations: Vec<Generation> = replica.into_iter().flat_map(Replica::generations).collect();
         generations.sort_unstable();
-        let kept = (replica.map(|replica| replica.raft.seat()), generations);
+        let kept = (replica.map(|replica| replica.raft.id()), generations);
         if !self.is_planned || kept != self.kept {
             *self = Self::new(kept);
         }
@@ -129,14 +131,14 @@ mod tests {
         let mut generations = [(); 3].map(|()| Generation::random(&mut rng));
         generations.sort_unstable();
         let large = Bytes::from(vec![7; 100_000]);
-        for (seat, generation) in (1..).map(SeatId).zip(generations) {
+        for (member_id, generation) in (1..).map(RaftMemberId).zip(generations) {
             for number in 0..300_u64 {
-                batch.put(Space::Meta, log_key(seat, Index(number)), "entry");
+                batch.put(Space::Meta, log_key(member_id, Index(number)), "entry");
                 batch.put(Space::Strong, [&generation.first()[..], &number.to_be_bytes()].concat(), large.clone());
             }
         }
         storage.apply(batch).expect("writes");
-        let mut cleanup = Cleanup::new((Some(SeatId(2)), [generations[1]].into()));
+        let mut cleanup = Cleanup::new((Some(RaftMemberId(2)), [generations[1]].into()));
         while !cleanup.ranges.is_empty() {
             let before = storage.clone();
             cleanup.step(&mut storage).expect("removes");
@@ -149,7 +151,10 @@ mod tests {
         }
         assert!(storage.rows(Space::Strong).all(|(key, _)| key.starts_with(&generations[1].first())));
         assert!(
-            storage.rows(Space::Meta).map(|(key, _)| key.to_vec()).eq((0..300).map(|n| log_key(SeatId(2), Index(n))))
+            storage
+                .rows(Space::Meta)
+                .map(|(key, _)| key.to_vec())
+                .eq((0..300).map(|n| log_key(RaftMemberId(2), Index(n))))
         );
         assert_eq!(storage.len(Space::Strong), 300);
     }

@@ -19,8 +19,8 @@ use self::cleanup::Cleanup;
 use self::retired::Retired;
 pub(crate) use self::salvaged::demote;
 use self::salvaged::{RETIRED, Salvaged};
-use crate::id::{ActorId, GroupId, SeatId};
-use crate::message::StrongCopy;
+use crate::id::{ActorId, GroupId, RaftMemberId};
+use crate::message::StrongReplicaState;
 use crate::node::FromShard;
 use crate::planted::planted;
 use crate::raft::Index;
@@ -50,7 +50,7 @@ impl Membership {
     /// Loads the store's replicas.
     pub(super) fn read<S: Storage>(now: Time, context: &mut Context<S>, actor: ActorId) -> Result<Self, StorageError> {
         let row = read_row(&context.storage)?;
-        let (replica, unreadable) = match row.seat.map(|id| Replica::read(now, context, &row, id)) {
+        let (replica, unreadable) = match row.member_id.map(|id| Replica::read(now, context, &row, id)) {
             Some(Err(error @ StorageError::Corrupt(_))) => (None, Some(unreadable(&error))),
             read => (read.transpose()?, None),
         };
@@ -83,8 +83,8 @@ impl Membership {
     }
 
     /// Returns the local replica, if it is this member of this group.
-    pub(super) fn member(&mut self, group: GroupId, id: SeatId) -> Option<&mut Replica> {
-        self.replica_of(group).filter(|replica| replica.raft.seat() == id)
+    pub(super) fn member(&mut self, group: GroupId, id: RaftMemberId) -> Option<&mut Replica> {
+        self.replica_of(group).filter(|replica| replica.raft.id() == id)
     }
 
     /// Returns the current or last membership.
@@ -98,21 +98,21 @@ impl Membership {
     }
 
     /// Returns the replica of a replaced group, unless this node has a complete newer one.
-    fn retired_replica(&self) -> Option<&StrongCopy> {
+    fn retired_replica(&self) -> Option<&StrongReplicaState> {
         let has_newer = self.replica().is_some_and(Replica::is_in_applied_config);
         self.retired.as_ref().filter(|_| !has_newer).map(|retired| &retired.replica.report)
     }
 
     /// Describes the replica that a recovery could continue from, if there is one.
-    pub(super) fn replica_report<S>(&self, context: &Context<S>) -> Option<StrongCopy> {
+    pub(super) fn replica_report<S>(&self, context: &Context<S>) -> Option<StrongReplicaState> {
         let Some(replica) = &self.replica else {
             return self.salvaged.as_ref().map(|salvaged| &salvaged.report).or_else(|| self.retired_replica()).cloned();
         };
         // A group that has served no clients can be replaced even if it has a leader.
-        let leader = replica.raft.heard_leader(context.now()).filter(|_| self.row.was_open);
+        let leader = replica.raft.active_leader(context.now()).filter(|_| self.row.was_open);
         let leader = leader.and_then(|leader| replica.node_of(leader));
         if let Some(retired) = self.retired_replica() {
-            return Some(StrongCopy { leader, ..retired.clone() });
+            return Some(StrongReplicaState { leader, ..retired.clone() });
         }
         // A node that is being removed cannot be named in a recovery, so its unused replica must not block one.
         let is_owner = context.layout().is_none_or(|layout| layout.is_owner(context.node()));
@@ -120,7 +120,7 @@ impl Membership {
             return None;
         }
         let (last, revision) = (replica.raft.log().last(), replica.map().state.revision);
-        Some(StrongCopy { group: replica.group(), last, revision, leader })
+        Some(StrongReplicaState { group: replica.group(), last, revision, leader })
     }
 
     /// Notifies the control plane that joining another cluster would lose strong keys or their revision.
@@ -196,7 +196,7 @@ impl Membership {
             return Ok(());
         };
         requests.pending.skip_entries(Index(u64::MAX - 1));
-        self.row.seat = None;
+        self.row.member_id = None;
         sync_row(context, &self.row, generation)?;
         self.cleanup.request();
         context.notify_control(FromShard::RaftMembership { is_member: false });

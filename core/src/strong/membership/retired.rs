@@ -7,7 +7,7 @@ use core::time::Duration;
 use super::salvaged::{RETIRED, Salvaged, SalvagedRow};
 use crate::id::GroupId;
 use crate::planted::Planted;
-use crate::raft::Seats;
+use crate::raft::RaftConfiguration;
 use crate::storage::{Space, Storage, StorageError};
 use crate::strong::state_machine::{decode, if_readable};
 use crate::time::Time;
@@ -27,7 +27,8 @@ impl Retired {
     pub(super) fn read<S: Storage>(storage: &S, bugs: Planted) -> Result<Option<Self>, StorageError> {
         let row = storage.get(Space::Meta, RETIRED).and_then(|row| row.map(|row| decode(&row)).transpose());
         let Some(row): Option<SalvagedRow> = if_readable(row)?.flatten() else { return Ok(None) };
-        Ok(Salvaged::of(storage, row, &Seats::default(), bugs)?.map(|replica| Self { replica, superseded_at: None }))
+        Ok(Salvaged::of(storage, row, &RaftConfiguration::default(), bugs)?
+            .map(|replica| Self { replica, superseded_at: None }))
     }
 
     /// Records that the leader of a group has announced itself. Returns true if the retention has ended.

@@ -7,10 +7,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::id::{GroupId, SeatId};
-use crate::message::StrongCopy;
+use crate::id::{GroupId, RaftMemberId};
+use crate::message::StrongReplicaState;
 use crate::planted::Planted;
-use crate::raft::{Index, Point, Seats, Term};
+use crate::raft::{Index, LogId, RaftConfiguration, Term};
 use crate::storage::{Batch, Space, Storage, StorageError};
 use crate::strong::replica::{LogRows, MEMBER_KEY, MemberRow, Replica, read_generation, read_row};
 use crate::strong::state_machine::{Generation, Map, decode, encode, if_readable};
@@ -30,7 +30,7 @@ pub(super) const ADVICE: &str = "a salvage may have lost Raft state of the stron
 pub(super) struct SalvagedRow {
     pub(super) group: GroupId,
     pub(super) generation: Generation,
-    pub(super) seat: SeatId,
+    pub(super) member_id: RaftMemberId,
     /// True if keys may be missing.
     has_gaps: bool,
 }
@@ -40,7 +40,7 @@ impl SalvagedRow {
         Self {
             group: replica.group(),
             generation: replica.map().generation,
-            seat: replica.raft.seat(),
+            member_id: replica.raft.id(),
             has_gaps: false,
         }
     }
@@ -51,8 +51,8 @@ impl SalvagedRow {
 pub(super) struct Salvaged {
     pub(super) row: SalvagedRow,
     /// The entry after which the log must restart, if it does not continue the applied entries.
-    pub(super) restart_log: Option<Point>,
-    pub(super) report: StrongCopy,
+    pub(super) restart_log: Option<LogId>,
+    pub(super) report: StrongReplicaState,
 }
 
 /// Adds the changes to a batch that demote a Raft member to a salvaged replica.
@@ -62,14 +62,14 @@ pub(crate) fn demote<S: Storage>(storage: &S, has_gaps: bool, batch: &mut Batch)
     }
     let (Ok(row), Ok(generation)) = (read_row(storage), read_generation(storage)) else { return };
     let earlier = read_salvaged_row(storage, &row).ok().flatten();
-    let Some(seat) = row.seat.or_else(|| earlier.map(|earlier| earlier.seat)) else { return };
+    let Some(member_id) = row.member_id.or_else(|| earlier.map(|earlier| earlier.member_id)) else { return };
     let has_gaps = has_gaps || earlier.is_some_and(|earlier| earlier.has_gaps);
-    batch.put(Space::Meta, SALVAGED, encode(&SalvagedRow { group: row.group, generation, seat, has_gaps }));
-    batch.put(Space::Meta, MEMBER_KEY, encode(&MemberRow { seat: None, ..row }));
+    batch.put(Space::Meta, SALVAGED, encode(&SalvagedRow { group: row.group, generation, member_id, has_gaps }));
+    batch.put(Space::Meta, MEMBER_KEY, encode(&MemberRow { member_id: None, ..row }));
 }
 
 fn read_salvaged_row<S: Storage>(storage: &S, row: &MemberRow) -> Result<Option<SalvagedRow>, StorageError> {
-    if row.seat.is_some() {
+    if row.member_id.is_some() {
         return Ok(None);
     }
     let Some(stored) = storage.get(Space::Meta, SALVAGED)? else { return Ok(None) };
@@ -88,22 +88,23 @@ impl Salvaged {
     pub(super) fn of<S: Storage>(
         storage: &S,
         row: SalvagedRow,
-        first: &Seats,
+        first: &RaftConfiguration,
         bugs: Planted,
     ) -> Result<Option<Self>, StorageError> {
-        let SalvagedRow { group, generation, seat, has_gaps } = row;
+        let SalvagedRow { group, generation, member_id, has_gaps } = row;
         let Some(Map { state, .. }) = if_readable(Map::read(storage, generation, first.clone(), bugs))? else {
             return Ok(None);
         };
-        let log = if_readable(LogRows::read(storage, seat, state.seats.clone(), state.applied))?.map(|(_, log)| log);
+        let log = if_readable(LogRows::read(storage, member_id, state.configuration.clone(), state.applied))?
+            .map(|(_, log)| log);
         let end = log.filter(|log| log.term(state.applied.index) == Some(state.applied.term)).map(|log| log.last());
         let last = end.unwrap_or(state.applied);
         if last.index == Index(0) || has_gaps && state.applied.index == Index(0) {
             return Ok(None);
         }
         // Any key may be missing from a replica with gaps, so it ranks below all others.
-        let last = if has_gaps { Point { term: Term(0), ..last } } else { last };
-        let report = StrongCopy { group, last, revision: state.revision, leader: None };
+        let last = if has_gaps { LogId { term: Term(0), ..last } } else { last };
+        let report = StrongReplicaState { group, last, revision: state.revision, leader: None };
         Ok(Some(Self { row, restart_log: end.is_none().then_some(state.applied), report }))
     }
 }
@@ -116,23 +117,24 @@ mod tests {
     use crate::strong::replica::save_row;
     use crate::strong::state_machine::State;
 
-    const MEMBER: SeatId = SeatId(7);
+    const MEMBER: RaftMemberId = RaftMemberId(7);
 
-    fn point(term: u64, index: u64) -> Point {
-        Point { term: Term(term), index: Index(index) }
+    fn point(term: u64, index: u64) -> LogId {
+        LogId { term: Term(term), index: Index(index) }
     }
 
     /// Creates the store of a member that has applied four entries, and whose log contains only `entries`.
     fn store(entries: &[u64]) -> MemoryStore {
         let (mut storage, mut batch) = (MemoryStore::default(), Batch::default());
-        let row = MemberRow { seat: Some(MEMBER), ..MemberRow::default() };
+        let row = MemberRow { member_id: Some(MEMBER), ..MemberRow::default() };
         save_row(&mut storage, &row, Generation::default()).expect("writes");
         let state = State { applied: point(1, 4), ..State::default() };
         batch.put(Space::Strong, Generation::default().state(), encode(&state));
-        let (mut rows, _) = LogRows::read(&storage, MEMBER, Seats::default(), Point::default()).expect("reads");
+        let (mut rows, _) =
+            LogRows::read(&storage, MEMBER, RaftConfiguration::default(), LogId::default()).expect("reads");
         for index in entries {
             let entry = Entry { term: Term(1), content: Payload::Empty };
-            let log = Log::new(point(1, index - 1), Seats::default(), [entry].into());
+            let log = Log::new(point(1, index - 1), RaftConfiguration::default(), [entry].into());
             let unsaved = Unsaved { from: Index(*index), upto: Index(index - 1) };
             rows.save(&storage, &mut batch, &log, unsaved).expect("writes");
         }
@@ -161,7 +163,7 @@ mod tests {
                 demote(&storage, has_gaps, &mut batch);
                 storage.apply(batch).expect("writes");
             }
-            assert_eq!(read_row(&storage).expect("reads").seat, None);
+            assert_eq!(read_row(&storage).expect("reads").member_id, None);
             let Salvaged { report, restart_log, .. } = read(&storage).expect("a replica");
             assert_eq!(report.last, last, "{entries:?}");
             restart_log.into_iter().for_each(|at| LogRows::restart(&mut storage, MEMBER, at).expect("writes"));

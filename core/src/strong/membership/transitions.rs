@@ -3,12 +3,12 @@
 use super::retired::Retired;
 use super::salvaged::{RETIRED, Salvaged, SalvagedRow};
 use super::{Membership, sync_row};
-use crate::id::{ActorId, GroupId, NodeId, SeatId};
-use crate::level::Level;
+use crate::cluster_version::ClusterVersion;
+use crate::id::{ActorId, GroupId, NodeId, RaftMemberId};
 use crate::message::StrongMessage;
 use crate::node::{FromShard, ToShard};
 use crate::planted::planted;
-use crate::raft::{Index, Seats, Term};
+use crate::raft::{Index, RaftConfiguration, Term};
 use crate::storage::{Batch, Space, Storage, StorageError};
 use crate::strong::context::Context;
 use crate::strong::replica::{LogRows, MemberRow, Replica, save_row};
@@ -23,14 +23,14 @@ impl Membership {
         event: ToShard,
     ) -> Result<(), StorageError> {
         match event {
-            ToShard::Picture(picture) => {
-                if context.picture.replace(picture).is_none() {
+            ToShard::RoutingSnapshot(routing) => {
+                if context.routing.replace(routing).is_none() {
                     self.report_data(context);
                     context.notify_control(FromShard::RaftMembership { is_member: self.replica.is_some() });
                 }
                 self.follow_layout(context, requests)
             }
-            ToShard::Founded(_) => Ok(()),
+            ToShard::Bootstrapped(_) => Ok(()),
             ToShard::Entered => {
                 self.has_reported_data = false;
                 self.drop_retired(context)?;
@@ -65,7 +65,7 @@ impl Membership {
             }
             None if self.salvaged.is_some()
                 && self.row.group != group.id
-                && context.level() >= Level::STRONG_BOUNDS =>
+                && context.cluster_version() >= ClusterVersion::STRONG_BOUNDS =>
             {
                 self.retire(context, requests)?;
             }
@@ -78,10 +78,10 @@ impl Membership {
             return self.continue_from_retired(context, group.id);
         }
         // The initial member ids are derived from the layout, so all members compute the same configuration.
-        let name = |store: ActorId| SeatId(group.id.0 ^ store.0);
-        let first = Seats::first(group.first.iter().map(|(node, store)| (name(*store), node.clone())));
-        let (seat, since, was_open) = (Some(name(self.actor)), Index(0), false);
-        self.join_group(context, MemberRow { group: group.id, seat, since, first, was_open })
+        let name = |store: ActorId| RaftMemberId(group.id.0 ^ store.0);
+        let first = RaftConfiguration::first(group.first.iter().map(|(node, store)| (name(*store), node.clone())));
+        let (member_id, since, was_open) = (Some(name(self.actor)), Index(0), false);
+        self.join_group(context, MemberRow { group: group.id, member_id, since, first, was_open })
     }
 
     /// Persists that the group serves clients, because a forced layout may not record it.
@@ -96,7 +96,7 @@ impl Membership {
         &mut self,
         context: &mut Context<S>,
         group: GroupId,
-        id: SeatId,
+        id: RaftMemberId,
         store: ActorId,
         since: Index,
     ) -> Result<(), StorageError> {
@@ -104,7 +104,10 @@ impl Membership {
         if self.replica.is_some() || store != self.actor || context.open_group() != Some(group) || !is_newer {
             return Ok(());
         }
-        self.join_group(context, MemberRow { group, seat: Some(id), since, first: Seats::default(), was_open: true })
+        self.join_group(
+            context,
+            MemberRow { group, member_id: Some(id), since, first: RaftConfiguration::default(), was_open: true },
+        )
     }
 
     /// Responds to a Raft message for a member that this store is not.
@@ -113,11 +116,11 @@ impl Membership {
         context: &mut Context<S>,
         sender: &NodeId,
         group: GroupId,
-        id: SeatId,
+        id: RaftMemberId,
     ) -> Result<(), StorageError> {
         planted!(context.bugs(), KeepSeatWithoutLog, {
             if self.replica.is_none() {
-                let row = MemberRow { group, seat: Some(id), was_open: true, ..MemberRow::default() };
+                let row = MemberRow { group, member_id: Some(id), was_open: true, ..MemberRow::default() };
                 return self.join_group(context, row);
             }
         });
@@ -127,7 +130,7 @@ impl Membership {
 
     /// Becomes a Raft member. This is durable before any message is sent under the member's id.
     fn join_group<S: Storage>(&mut self, context: &mut Context<S>, row: MemberRow) -> Result<(), StorageError> {
-        let Some(id) = row.seat else { return Ok(()) };
+        let Some(id) = row.member_id else { return Ok(()) };
         let generation = Generation::random(&mut context.rng);
         sync_row(context, &row, generation)?;
         self.replica = Some(Replica::read(context.now(), context, &row, id)?);
@@ -144,7 +147,7 @@ impl Membership {
         context: &mut Context<S>,
         requests: &mut Requests,
         group: GroupId,
-        id: SeatId,
+        id: RaftMemberId,
         committed: Option<Index>,
     ) -> Result<(), StorageError> {
         let is_removed = self.member(group, id).is_some() && committed.is_none_or(|index| index >= self.row.since);
@@ -174,7 +177,9 @@ impl Membership {
     fn retire<S: Storage>(&mut self, context: &mut Context<S>, requests: &mut Requests) -> Result<(), StorageError> {
         let current = self.replica().filter(|replica| replica.map().state.revision.0 > 0 || self.row.was_open);
         let row = current.map(SalvagedRow::of).or_else(|| self.salvaged.as_ref().map(|salvaged| salvaged.row));
-        if let Some(row) = row.filter(|_| context.level() >= Level::STRONG_BOUNDS && self.retired_replica().is_none()) {
+        if let Some(row) = row
+            .filter(|_| context.cluster_version() >= ClusterVersion::STRONG_BOUNDS && self.retired_replica().is_none())
+        {
             self.replica_mut().map_or(Ok(()), |replica| replica.save(context))?;
             let mut batch = Batch::default();
             batch.put(Space::Meta, RETIRED, encode(&row));
@@ -206,10 +211,10 @@ impl Membership {
     ) -> Result<(), StorageError> {
         let Some(Salvaged { row, restart_log, .. }) = self.salvaged.take() else { return Ok(()) };
         if let Some(applied) = restart_log {
-            LogRows::restart(&mut context.storage, row.seat, applied)?;
+            LogRows::restart(&mut context.storage, row.member_id, applied)?;
         }
-        self.replica = Some(Replica::read(context.now(), context, &self.row, row.seat)?);
-        (self.row.seat, self.unreadable) = (Some(row.seat), None);
+        self.replica = Some(Replica::read(context.now(), context, &self.row, row.member_id)?);
+        (self.row.member_id, self.unreadable) = (Some(row.member_id), None);
         context.notify_control(FromShard::RaftMembership { is_member: true });
         self.continue_as_group(context, group)
     }

@@ -9,11 +9,11 @@ use alloc::vec::Vec;
 use super::Replica;
 use super::log_rows::LOG_BYTES_MAX;
 use super::quota::{ENTRIES_MAX, Effect, transaction_of};
-use crate::id::SeatId;
-use crate::level::Level;
+use crate::cluster_version::ClusterVersion;
+use crate::id::RaftMemberId;
 use crate::limits;
 use crate::planted::planted;
-use crate::raft::Disk;
+use crate::raft::DiskSpace;
 use crate::storage::{FreeSpace, Space, Storage};
 use crate::strong::context::Context;
 use crate::time::Time;
@@ -29,14 +29,14 @@ impl Replica {
     pub(in crate::strong) fn measure_space<S: Storage>(&mut self, context: &Context<S>) -> FreeSpace {
         let free = context.storage.free_space();
         // A leader of an earlier release sends a full follower everything.
-        let is_flooded = context.level() < Level::STRONG_BOUNDS && !self.is_elected();
+        let is_flooded = context.cluster_version() < ClusterVersion::STRONG_BOUNDS && !self.is_elected();
         let least = if is_flooded { FreeSpace::Reserve } else { FreeSpace::Low };
         // A replica that cannot apply its log cannot compact it either.
         let is_clogged = self.health.is_stalled() && self.raft.log().bytes() > LOG_BYTES_MAX;
         self.raft.set_disk(match free {
-            _ if is_clogged || free < least => Disk::Exhausted,
-            FreeSpace::Ample => Disk::Free,
-            FreeSpace::Reserve | FreeSpace::Low | FreeSpace::Exhausted => Disk::Full,
+            _ if is_clogged || free < least => DiskSpace::Exhausted,
+            FreeSpace::Ample => DiskSpace::Free,
+            FreeSpace::Reserve | FreeSpace::Low | FreeSpace::Exhausted => DiskSpace::Full,
         });
         free
     }
@@ -56,19 +56,19 @@ impl Replica {
     /// Transfers leadership to an up-to-date, intact voter with free space, if there is one.
     fn yield_to_free_disk(&mut self, now: Time) {
         let raft = &self.raft;
-        let is_fit = |id: &SeatId| {
+        let is_fit = |id: &RaftMemberId| {
             raft.match_index(*id) >= Some(raft.commit_index()) && raft.full_followers().all(|full| full != *id)
         };
-        let fit: Vec<SeatId> = self.health.intact_peers(raft, now).filter(is_fit).collect();
+        let fit: Vec<RaftMemberId> = self.health.intact_peers(raft, now).filter(is_fit).collect();
         if raft.has_committed_in_term() {
-            self.raft.hand_over_to(now, |id| fit.contains(&id));
+            self.raft.transfer_leadership_to(now, |id| fit.contains(&id));
         }
     }
 
     /// Returns whether this leader rejects puts: its disk is full and no other voter takes over, or the quorum needs a
     /// full disk.
     pub(in crate::strong) fn is_short_of_space<S: Storage>(&self, context: &Context<S>) -> bool {
-        !self.raft.is_handing_over()
+        !self.raft.is_transferring_leadership()
             && (context.storage.free_space() < FreeSpace::Ample || self.raft.needs_full_follower(context.now()))
     }
 

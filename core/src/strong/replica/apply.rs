@@ -6,7 +6,7 @@ use super::Replica;
 use super::log_rows::LOG_BYTES_MAX;
 use crate::limits;
 use crate::planted::planted;
-use crate::raft::{Entry, Index, Point};
+use crate::raft::{Entry, Index, LogId};
 use crate::storage::{Batch, Storage, StorageError};
 use crate::strong::context::Context;
 use crate::strong::state_machine::Applied;
@@ -21,7 +21,7 @@ pub(in crate::strong) enum ApplyOutcome {
     /// The next entry needs a corrupt row. It is retried until a snapshot replaces the replica.
     Stalled,
     /// These entries were applied. `is_removed` is true if they removed this member from the configuration.
-    Applied { entries: Vec<(Point, Entry)>, results: Vec<Applied>, is_removed: bool },
+    Applied { entries: Vec<(LogId, Entry)>, results: Vec<Applied>, is_removed: bool },
 }
 
 impl Replica {
@@ -48,7 +48,7 @@ impl Replica {
             return Ok(ApplyOutcome::Idle);
         }
         let loaded = self.loaded_index(context);
-        let with_id = |(index, entry): (Index, &Entry)| (Point { term: entry.term, index }, entry.clone());
+        let with_id = |(index, entry): (Index, &Entry)| (LogId { term: entry.term, index }, entry.clone());
         let mut entries: Vec<_> =
             self.unapplied().take_while(|(index, _)| *index <= loaded).take(APPLY_MAX).map(with_id).collect();
         if entries.is_empty() {
@@ -56,7 +56,7 @@ impl Replica {
         }
         let tracks_changes = !self.sending.is_empty();
         planted!(context.bugs(), SnapshotWithoutNews, tracks_changes = false);
-        self.map.is_only_replica = self.raft.is_leader() && self.raft.log().seats().is_single();
+        self.map.is_only_replica = self.raft.is_leader() && self.raft.log().configuration().is_single();
         let (results, changes) = match self.map.apply(&mut context.storage, &entries, tracks_changes) {
             Ok(applied) => applied,
             Err(error) => {
@@ -69,11 +69,11 @@ impl Replica {
         };
         entries.truncate(results.len());
         self.sending.values_mut().for_each(|sending| sending.note(&changes));
-        let is_named = self.map.state.seats.node(self.raft.seat()).is_some();
+        let is_named = self.map.state.configuration.node(self.raft.id()).is_some();
         let is_removed = core::mem::replace(&mut self.is_in_applied_config, is_named) && !is_named;
         // Compact past an entry that has failed here, so that a replica that joins later does not apply it.
         let upto = if results.contains(&Applied::Corrupt) { Index(u64::MAX) } else { self.compaction_point() };
-        self.raft.drop_upto(upto.min(self.map.state.applied.index));
+        self.raft.compact(upto.min(self.map.state.applied.index));
         let mut batch = Batch::default();
         self.log_rows.compact(&mut batch, self.raft.log().start().index);
         if !batch.changes.is_empty() {
@@ -91,7 +91,7 @@ impl Replica {
             // The snapshot that repairs this replica may be older than it.
             Index(0)
         } else {
-            Index(self.raft.everywhere().0.saturating_sub(limits::STRONG_SHOWN_MAX))
+            Index(self.raft.min_match_index().0.saturating_sub(limits::STRONG_SHOWN_MAX))
         }
     }
 }

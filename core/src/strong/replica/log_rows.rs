@@ -7,9 +7,9 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-use crate::id::SeatId;
+use crate::id::RaftMemberId;
 use crate::limits;
-use crate::raft::{Entry, Index, Log, Payload, Point, Seats, Term, Unsaved};
+use crate::raft::{Entry, Index, Log, LogId, Payload, RaftConfiguration, Term, Unsaved};
 use crate::storage::{Batch, PageLimit, Space, Storage, StorageError};
 use crate::strong::state_machine::{decode, encode, successor};
 
@@ -27,14 +27,14 @@ const ROW_BYTES: usize = 64 * 1_024;
 /// The rows of one log.
 #[derive(Clone, Debug)]
 pub(in crate::strong) struct LogRows {
-    seat: SeatId,
+    member_id: RaftMemberId,
     /// The first entry of each row, in order.
     firsts: VecDeque<Index>,
 }
 
 /// Returns the key of the row that starts with the entry `first`.
-pub(in crate::strong) fn log_key(seat: SeatId, first: Index) -> Vec<u8> {
-    [LOG, &seat.0.to_be_bytes(), &first.0.to_be_bytes()].concat()
+pub(in crate::strong) fn log_key(member_id: RaftMemberId, first: Index) -> Vec<u8> {
+    [LOG, &member_id.0.to_be_bytes(), &first.0.to_be_bytes()].concat()
 }
 
 fn encode_row(entries: &[&Entry]) -> Vec<u8> {
@@ -51,8 +51,8 @@ fn decode_row(row: &[u8]) -> Result<Vec<Entry>, StorageError> {
 /// A log that is being loaded, row by row.
 #[derive(Default)]
 struct LogLoader {
-    applied: Point,
-    start: Point,
+    applied: LogId,
+    start: LogId,
     entries: Vec<Entry>,
     firsts: VecDeque<Index>,
     /// The first entry of the corrupt rows since the last intact one.
@@ -74,7 +74,7 @@ impl LogLoader {
         if follows_corrupt && first > self.applied.index {
             self.begin_after(self.applied);
         } else if first != self.next() {
-            self.begin_after(Point { term: decoded.next().map_or(Term(0), |entry| entry.term), index: first });
+            self.begin_after(LogId { term: decoded.next().map_or(Term(0), |entry| entry.term), index: first });
             // Corrupt rows stay listed, so that compaction removes them.
             self.firsts.retain(|_| follows_corrupt);
         }
@@ -85,11 +85,11 @@ impl LogLoader {
 
     /// Finishes loading. The number of entries in a corrupt last row is unknown. Only a sole member can do without
     /// them: it has acknowledged them to no leader, and it acknowledges a write only after applying it.
-    fn end(mut self, seats: &Seats) -> Result<Self, StorageError> {
+    fn end(mut self, configuration: &RaftConfiguration) -> Result<Self, StorageError> {
         if self.corrupt.is_none() {
             return Ok(self);
         }
-        if !seats.is_single() {
+        if !configuration.is_single() {
             return Err(corrupt_log());
         }
         if self.next() <= self.applied.index {
@@ -104,7 +104,7 @@ impl LogLoader {
         Index(self.start.index.0 + u64::try_from(self.entries.len()).expect("a length fits 64 bits") + 1)
     }
 
-    fn begin_after(&mut self, start: Point) {
+    fn begin_after(&mut self, start: LogId) {
         self.start = start;
         self.entries.clear();
     }
@@ -123,23 +123,23 @@ impl LogRows {
     /// needed.
     pub(in crate::strong) fn read<S: Storage>(
         storage: &S,
-        seat: SeatId,
-        seats: Seats,
-        applied: Point,
+        member_id: RaftMemberId,
+        configuration: RaftConfiguration,
+        applied: LogId,
     ) -> Result<(Self, Log), StorageError> {
-        let end = log_key(seat, Index(u64::MAX));
-        let mut from = log_key(seat, Index(0));
+        let end = log_key(member_id, Index(u64::MAX));
+        let mut from = log_key(member_id, Index(0));
         let mut loader = LogLoader { applied, ..LogLoader::default() };
         loop {
             let page = storage.scan(Space::Meta, &from, Some(&end), PAGE)?;
             for (key, row) in &page.rows {
                 let first = Index(key.last_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes)));
                 loader.add(first, row)?;
-                from = log_key(seat, first.next());
+                from = log_key(member_id, first.next());
             }
             if !page.more {
-                let LogLoader { start, entries, firsts, .. } = loader.end(&seats)?;
-                return Ok((Self { seat, firsts }, Log::new(start, seats, entries)));
+                let LogLoader { start, entries, firsts, .. } = loader.end(&configuration)?;
+                return Ok((Self { member_id, firsts }, Log::new(start, configuration, entries)));
             }
         }
     }
@@ -164,7 +164,7 @@ impl LogRows {
                 row.push(entry);
                 bytes += entry.bytes();
             }
-            batch.put(Space::Meta, log_key(self.seat, first), encode_row(&row));
+            batch.put(Space::Meta, log_key(self.member_id, first), encode_row(&row));
             self.firsts.push_back(first);
         }
         Ok(())
@@ -176,7 +176,7 @@ impl LogRows {
         // The last remaining row may contain some of these entries, too.
         let ends_before = self.firsts.get(kept) == Some(&from);
         if let Some(first) = kept.checked_sub(1).filter(|_| !ends_before).map(|place| self.firsts[place]) {
-            let key = log_key(self.seat, first);
+            let key = log_key(self.member_id, first);
             let row = storage.get(Space::Meta, &key)?.map_or_else(|| Ok(Vec::new()), |row| decode_row(&row))?;
             let left = usize::try_from(from.0 - first.0).unwrap_or(usize::MAX);
             if left < row.len() {
@@ -185,7 +185,7 @@ impl LogRows {
             }
         }
         for first in self.firsts.drain(kept..) {
-            batch.remove(Space::Meta, log_key(self.seat, first));
+            batch.remove(Space::Meta, log_key(self.member_id, first));
         }
         Ok(())
     }
@@ -197,17 +197,17 @@ impl LogRows {
             && let Some(first) = self.firsts.pop_front()
         {
             // Need not be durable: a row that a crash brings back is harmless.
-            batch.index(log_key(self.seat, first), None);
+            batch.index(log_key(self.member_id, first), None);
         }
     }
 
     /// Replaces a member's stored log with an empty one that starts after `last`.
     pub(in crate::strong) fn restart<S: Storage>(
         storage: &mut S,
-        seat: SeatId,
-        last: Point,
+        member_id: RaftMemberId,
+        last: LogId,
     ) -> Result<(), StorageError> {
-        let (mut from, end) = (log_key(seat, Index(0)), log_key(seat, Index(u64::MAX)));
+        let (mut from, end) = (log_key(member_id, Index(0)), log_key(member_id, Index(u64::MAX)));
         let mut batch = Batch::default();
         loop {
             let page = storage.scan(Space::Meta, &from, Some(&end), PAGE)?;
@@ -216,19 +216,19 @@ impl LogRows {
                 batch.remove(Space::Meta, key);
             }
             if !page.more {
-                Self { seat, firsts: VecDeque::new() }.begin_after(&mut batch, last);
+                Self { member_id, firsts: VecDeque::new() }.begin_after(&mut batch, last);
                 return storage.apply(batch).map(drop);
             }
         }
     }
 
     /// Resets the log to start after `last`, the last entry of a snapshot.
-    pub(super) fn begin_after(&mut self, batch: &mut Batch, last: Point) {
+    pub(super) fn begin_after(&mut self, batch: &mut Batch, last: LogId) {
         for first in self.firsts.drain(..) {
-            batch.remove(Space::Meta, log_key(self.seat, first));
+            batch.remove(Space::Meta, log_key(self.member_id, first));
         }
         let mark = Entry { term: last.term, content: Payload::Empty };
-        batch.put(Space::Meta, log_key(self.seat, last.index), encode_row(&[&mark]));
+        batch.put(Space::Meta, log_key(self.member_id, last.index), encode_row(&[&mark]));
         self.firsts.push_back(last.index);
     }
 }
@@ -244,7 +244,7 @@ mod tests {
     use super::*;
     use crate::storage::MemoryStore;
 
-    const ID: SeatId = SeatId(7);
+    const ID: RaftMemberId = RaftMemberId(7);
 
     /// A change to a log, or a restart of its node.
     #[derive(Clone, Debug)]
@@ -278,8 +278,8 @@ mod tests {
         ]
     }
 
-    fn log_of(start: Point, entries: &[Entry]) -> Log {
-        Log::new(start, Seats::default(), entries.to_vec())
+    fn log_of(start: LogId, entries: &[Entry]) -> Log {
+        Log::new(start, RaftConfiguration::default(), entries.to_vec())
     }
 
     fn write(storage: &mut MemoryStore, batch: Batch) {
@@ -290,8 +290,8 @@ mod tests {
         #[test]
         fn the_log_round_trips_through_the_store(events in collection::vec(event(), 1..60)) {
             let mut storage = MemoryStore::default();
-            let (mut rows, _) = LogRows::read(&storage, ID, Seats::default(), Point::default()).expect("an empty store");
-            let (mut start, mut entries) = (Point::default(), Vec::<Entry>::new());
+            let (mut rows, _) = LogRows::read(&storage, ID, RaftConfiguration::default(), LogId::default()).expect("an empty store");
+            let (mut start, mut entries) = (LogId::default(), Vec::<Entry>::new());
             let mut term = Term(0);
             for event in events {
                 let mut batch = Batch::default();
@@ -310,7 +310,7 @@ mod tests {
                     }
                     Event::Drop { left, is_kept } => {
                         for entry in entries.drain(..entries.len().saturating_sub(left)) {
-                            start = Point { term: entry.term, index: start.index.next() };
+                            start = LogId { term: entry.term, index: start.index.next() };
                         }
                         rows.compact(&mut batch, start.index);
                         if !is_kept {
@@ -319,13 +319,13 @@ mod tests {
                     }
                     Event::Snapshot { ahead } => {
                         term = Term(term.0 + 1);
-                        start = Point { term, index: Index(log_of(start, &entries).last().index.0 + ahead) };
+                        start = LogId { term, index: Index(log_of(start, &entries).last().index.0 + ahead) };
                         entries.clear();
                         rows.begin_after(&mut batch, start);
                         write(&mut storage, batch);
                     }
                     Event::Restart => {
-                        let (read, log) = LogRows::read(&storage, ID, Seats::default(), Point::default()).expect("it can be read");
+                        let (read, log) = LogRows::read(&storage, ID, RaftConfiguration::default(), LogId::default()).expect("it can be read");
                         prop_assert!(log.start().index <= start.index, "{:?} is missing", log.start());
                         prop_assert_eq!(log.last(), log_of(start, &entries).last());
                         prop_assert_eq!(log.term(start.index), Some(start.term));
@@ -359,8 +359,8 @@ mod tests {
                 batch.put(Space::Meta, log_key(ID, Index(first)), row);
             }
             write(&mut storage, batch);
-            let seats = Seats::first((0..members).map(|id| (SeatId(id), node.clone())));
-            let read = LogRows::read(&storage, ID, seats, Point { term: Term(1), index: Index(applied) });
+            let configuration = RaftConfiguration::first((0..members).map(|id| (RaftMemberId(id), node.clone())));
+            let read = LogRows::read(&storage, ID, configuration, LogId { term: Term(1), index: Index(applied) });
             let actual = read.ok().map(|(_, log)| (log.start().index.0, log.last().index.0));
             assert_eq!(actual, start_and_last, "row {corrupt} is corrupt, {applied} applied, {members} members");
         }
@@ -375,15 +375,17 @@ mod tests {
             batch.put(Space::Meta, log_key(ID, Index(index)), encode(&entry(index)));
         }
         write(&mut storage, batch);
-        let (mut rows, log) = LogRows::read(&storage, ID, Seats::default(), Point::default()).expect("it can be read");
-        let point = |index| Point { term: Term(index), index: Index(index) };
+        let (mut rows, log) =
+            LogRows::read(&storage, ID, RaftConfiguration::default(), LogId::default()).expect("it can be read");
+        let point = |index| LogId { term: Term(index), index: Index(index) };
         assert_eq!((log.start(), log.last()), (point(4), point(300)));
         let entries: Vec<Entry> = (5..=200).chain([500]).map(entry).collect();
         let mut batch = Batch::default();
         let unsaved = Unsaved { from: Index(201), upto: Index(300) };
         rows.save(&storage, &mut batch, &log_of(point(4), &entries), unsaved).expect("it can be read");
         write(&mut storage, batch);
-        let (_, log) = LogRows::read(&storage, ID, Seats::default(), Point::default()).expect("it can be read");
-        assert_eq!(log.last(), Point { term: Term(500), index: Index(201) });
+        let (_, log) =
+            LogRows::read(&storage, ID, RaftConfiguration::default(), LogId::default()).expect("it can be read");
+        assert_eq!(log.last(), LogId { term: Term(500), index: Index(201) });
     }
 }

@@ -4,8 +4,8 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::id::{GroupId, SeatId};
-use crate::raft::{Index, Seats};
+use crate::id::{GroupId, RaftMemberId};
+use crate::raft::{Index, RaftConfiguration};
 use crate::storage::{Batch, Seq, Space, Storage, StorageError};
 use crate::strong::state_machine::{Generation, decode, encode};
 
@@ -18,17 +18,17 @@ const VOTE_PREFIX: &[u8] = b"strong/vote/";
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::strong) struct MemberRow {
     pub(in crate::strong) group: GroupId,
-    pub(in crate::strong) seat: Option<SeatId>,
+    pub(in crate::strong) member_id: Option<RaftMemberId>,
     /// The index of the configuration that added the member. A store accepts no offer older than its last one.
     pub(in crate::strong) since: Index,
     /// The initial configuration of the group, which is the base of a log that starts at index 1.
-    pub(in crate::strong) first: Seats,
+    pub(in crate::strong) first: RaftConfiguration,
     /// True if this store knows that the group has served clients.
     pub(in crate::strong) was_open: bool,
 }
 
-pub(super) fn vote_key(seat: SeatId) -> Vec<u8> {
-    [VOTE_PREFIX, &seat.0.to_be_bytes()].concat()
+pub(super) fn vote_key(member_id: RaftMemberId) -> Vec<u8> {
+    [VOTE_PREFIX, &member_id.0.to_be_bytes()].concat()
 }
 
 /// Reads the membership row.
@@ -39,8 +39,8 @@ pub(in crate::strong) fn read_row<S: Storage>(storage: &S) -> Result<MemberRow, 
 
 /// Returns the store's Raft member id, if it is a member.
 #[cfg(feature = "sim")]
-pub(crate) fn seat_of<S: Storage>(storage: &S) -> Option<SeatId> {
-    read_row(storage).ok()?.seat
+pub(crate) fn member_id_of<S: Storage>(storage: &S) -> Option<RaftMemberId> {
+    read_row(storage).ok()?.member_id
 }
 
 /// Writes the membership row and the generation of the replica in use.

@@ -27,17 +27,17 @@ pub(super) use self::apply::ApplyOutcome;
 use self::clock::Clock;
 pub(super) use self::log_rows::{LOG, LOG_END, LogRows, log_key};
 #[cfg(feature = "sim")]
-pub(crate) use self::metadata::seat_of;
+pub(crate) use self::metadata::member_id_of;
 use self::metadata::vote_key;
 pub(super) use self::metadata::{MEMBER_KEY, MemberRow, read_generation, read_row, save_row};
 use self::prefetch::EntryRows;
 use self::quota::Quotas;
 use self::repair::Health;
 use self::snapshot::{Pause, Receiving, Sending};
-use crate::id::{GroupId, NodeId, SeatId};
+use crate::id::{GroupId, NodeId, RaftMemberId};
 use crate::message::StrongMessage;
 use crate::planted::planted;
-use crate::raft::{Entry, Index, Outgoing, Payload, Point, Raft, Saved, Start};
+use crate::raft::{DurableVersion, Entry, Index, LogId, Outgoing, Payload, Raft, Start};
 use crate::sorted::SortedMap;
 use crate::storage::{Batch, Seq, Space, Storage, StorageError};
 use crate::strong::context::Context;
@@ -53,18 +53,18 @@ pub(super) struct Replica {
     log_rows: LogRows,
     entry_rows: EntryRows,
     /// The Raft states that are being written, with their batches.
-    saves: VecDeque<(Seq, Saved)>,
+    saves: VecDeque<(Seq, DurableVersion)>,
     /// True once an applied configuration has included this member.
     is_in_applied_config: bool,
     clock: Clock,
-    sending: SortedMap<SeatId, Sending>,
-    pauses: SortedMap<SeatId, Pause>,
+    sending: SortedMap<RaftMemberId, Sending>,
+    pauses: SortedMap<RaftMemberId, Pause>,
     quotas: Quotas,
     /// True if this replica's reads are forwarded to the leader, because its disk is full.
     is_left_behind: bool,
     receiving: Option<Receiving>,
     /// The sender of the last message. A new learner has no log yet from which to look up the leader's node.
-    sender: Option<(SeatId, NodeId)>,
+    sender: Option<(RaftMemberId, NodeId)>,
     pub(super) health: Health,
     /// True if a snapshot may have left unused rows since [`Self::take_unused_rows`].
     has_unused_rows: bool,
@@ -76,15 +76,16 @@ impl Replica {
         now: Time,
         context: &mut Context<S>,
         row: &MemberRow,
-        seat: SeatId,
+        member_id: RaftMemberId,
     ) -> Result<Self, StorageError> {
         let (rng, bugs, storage) = (context.rng.fork(), context.bugs(), &context.storage);
         let map = Map::read(storage, read_generation(storage)?, row.first.clone(), bugs)?;
-        let vote = storage.get(Space::Meta, &vote_key(seat))?;
+        let vote = storage.get(Space::Meta, &vote_key(member_id))?;
         let (current_term, voted_for) = vote.map_or_else(|| Ok(Default::default()), |row| decode(&row))?;
-        let (log_rows, log) = LogRows::read(storage, seat, map.state.seats.clone(), map.state.applied)?;
-        let start = Start { seat, current_term, voted_for, log, applied: map.state.applied.index };
-        let is_in_applied_config = map.state.applied.index > Index(0) && map.state.seats.node(seat).is_some();
+        let (log_rows, log) = LogRows::read(storage, member_id, map.state.configuration.clone(), map.state.applied)?;
+        let start = Start { seat: member_id, current_term, voted_for, log, applied: map.state.applied.index };
+        let is_in_applied_config =
+            map.state.applied.index > Index(0) && map.state.configuration.node(member_id).is_some();
         Ok(Self {
             group: row.group,
             raft: Raft::start(now, start, rng, bugs),
@@ -136,10 +137,10 @@ impl Replica {
     }
 
     /// Returns the node of a member, from the log, the applied configuration or the last message.
-    pub(super) fn node_of(&self, id: SeatId) -> Option<NodeId> {
-        let seats = self.raft.log().seats();
+    pub(super) fn node_of(&self, id: RaftMemberId) -> Option<NodeId> {
+        let configuration = self.raft.log().configuration();
         let sender = self.sender.iter().find(|(sender, _)| *sender == id).map(|(_, node)| node);
-        seats.node(id).or_else(|| self.map.state.seats.node(id)).or(sender).cloned()
+        configuration.node(id).or_else(|| self.map.state.configuration.node(id)).or(sender).cloned()
     }
 
     /// Returns whether reads may use this replica. A follower's may not while it is corrupt or still catching up.
@@ -171,13 +172,14 @@ impl Replica {
     }
 
     /// Appends a command to the log. Returns `None` if this member is not the leader, or is transferring leadership.
-    pub(super) fn append<S>(&mut self, context: &Context<S>, action: Action) -> Option<Point> {
-        let command = Command { level: context.level(), clock_ms: self.clock_ms(context.now()), action };
+    pub(super) fn append<S>(&mut self, context: &Context<S>, action: Action) -> Option<LogId> {
+        let command =
+            Command { cluster_version: context.cluster_version(), clock_ms: self.clock_ms(context.now()), action };
         self.raft.propose(context.now(), Payload::Command(crate::wire::encode(&command).into()))
     }
 
     /// Delivers a message of the member `from`, which is on `node`.
-    pub(super) fn on_message(&mut self, now: Time, node: &NodeId, from: SeatId, message: crate::raft::Message) {
+    pub(super) fn on_message(&mut self, now: Time, node: &NodeId, from: RaftMemberId, message: crate::raft::Message) {
         self.sender = Some((from, node.clone()));
         self.raft.handle(now, from, message);
     }
@@ -192,7 +194,7 @@ impl Replica {
     /// held until it is durable.
     pub(super) fn save<S: Storage>(&mut self, context: &mut Context<S>) -> Result<(), StorageError> {
         let mut batch = Batch::default();
-        let from = self.raft.seat();
+        let from = self.raft.id();
         if let Some(vote) = self.raft.take_unsaved_vote() {
             batch.put(Space::Meta, vote_key(from), encode(&vote));
         }
@@ -218,7 +220,7 @@ impl Replica {
         context: &mut Context<S>,
         group: GroupId,
     ) -> Result<(), StorageError> {
-        self.raft.go_on_alone(context.now(), context.node().clone());
+        self.raft.force_single_voter(context.now(), context.node().clone());
         self.save(context)?;
         (self.group, self.receiving) = (group, None);
         self.sending.clear();
@@ -234,6 +236,6 @@ impl Replica {
     #[cfg(feature = "planted")]
     pub(super) fn compact_alone(&mut self) {
         let state = &mut self.map.state;
-        state.floor.0 = state.floor.0.max(state.revision.0.saturating_sub(20));
+        state.compaction_revision.0 = state.compaction_revision.0.max(state.revision.0.saturating_sub(20));
     }
 }

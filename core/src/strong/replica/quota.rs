@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use crate::id::SeatId;
+use crate::id::RaftMemberId;
 use crate::planted::{Planted, planted};
 use crate::raft::{Entry, Index, Log, Raft, Term};
 use crate::sorted::SortedMap;
@@ -85,7 +85,7 @@ impl Quota {
 /// The leader's accounting of entries that use the reserves of full disks.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Quotas {
-    followers: SortedMap<SeatId, Quota>,
+    followers: SortedMap<RaftMemberId, Quota>,
     /// The entry of the last large transaction. The next one waits until the free space reflects it.
     last_large: Index,
     /// The last term in which this member was leader with free space, and since when.
@@ -100,7 +100,7 @@ impl Quotas {
         let is_unlimited = raft.needs_full_follower(now);
         planted!(bugs, FullDiskRejectsDeletes, is_unlimited = true);
         for (id, quota) in &mut self.followers {
-            let upto = if is_unlimited && raft.log().seats().may_vote(*id) {
+            let upto = if is_unlimited && raft.log().configuration().may_vote(*id) {
                 Index(u64::MAX)
             } else {
                 quota.extend(raft.log(), raft.match_index(*id).unwrap_or_default())
@@ -136,8 +136,8 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::level::Level;
-    use crate::raft::{Payload, Point, Seats};
+    use crate::cluster_version::ClusterVersion;
+    use crate::raft::{LogId, Payload, RaftConfiguration};
     use crate::strong::state_machine::Action;
     use crate::transaction::StrongKey;
     use crate::value::Value;
@@ -157,7 +157,7 @@ mod tests {
             _ => Op::Renew { key, ttl_ms: Some(1) },
         };
         let action = Action::Transact { name: None, transaction: Transaction::of(vec![op]) };
-        let command = Command { level: Level::NEWEST, clock_ms: 0, action };
+        let command = Command { cluster_version: ClusterVersion::NEWEST, clock_ms: 0, action };
         Entry { term: Term(1), content: Payload::Command(crate::wire::encode(&command).into()) }
     }
 
@@ -166,7 +166,7 @@ mod tests {
         for (entries, matched, upto) in
             [("rdr", 0, 3), ("rpr", 0, 1), ("rprdrp", 0, 5), ("PPd", 0, 0), ("PdPd", 0, 2), ("PPr", 2, 3)]
         {
-            let log = Log::new(Point::default(), Seats::default(), entries.chars().map(entry).collect());
+            let log = Log::new(LogId::default(), RaftConfiguration::default(), entries.chars().map(entry).collect());
             let mut quota = Quota::default();
             quota.extend(&log, Index(0));
             assert_eq!(quota.extend(&log, Index(matched)), Index(upto), "{entries}");

@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::Replica;
-use crate::id::{NodeId, SeatId};
+use crate::id::{NodeId, RaftMemberId};
 use crate::limits;
 use crate::message::StrongMessage;
 use crate::raft::{Index, Raft, Term};
@@ -45,7 +45,7 @@ pub(in crate::strong) struct Health {
     stalled_until: Option<Time>,
     requested_at: Option<Time>,
     /// The replicas that have requested a snapshot, with the time of their last request.
-    corrupt_peers: SortedMap<SeatId, Time>,
+    corrupt_peers: SortedMap<RaftMemberId, Time>,
     /// The last term in which this member was leader, and since when.
     elected: Option<(Term, Time)>,
     /// The next row of the scrub. `None` means the first row.
@@ -72,8 +72,8 @@ impl Replica {
             && health.requested_at.is_none_or(|at| now.since(at) >= REQUEST_INTERVAL)
         {
             health.requested_at = Some(now);
-            let (group, seat) = (*group, raft.seat());
-            context.send(leader, StrongMessage::SnapshotLost { group, seat, snapshot: OWN_REPLICA });
+            let (group, member_id) = (*group, raft.id());
+            context.send(leader, StrongMessage::SnapshotLost { group, seat: member_id, snapshot: OWN_REPLICA });
         }
         Ok(())
     }
@@ -118,33 +118,33 @@ impl Health {
     }
 
     /// Returns the replicas that wait for a snapshot because they are corrupt.
-    pub(super) fn corrupt_peers(&self) -> impl Iterator<Item = SeatId> {
+    pub(super) fn corrupt_peers(&self) -> impl Iterator<Item = RaftMemberId> {
         self.corrupt_peers.keys().copied()
     }
 
     /// Records another replica's request for a snapshot.
-    pub(super) fn note_corrupt_peer(&mut self, now: Time, peer: SeatId) {
+    pub(super) fn note_corrupt_peer(&mut self, now: Time, peer: RaftMemberId) {
         self.corrupt_peers.insert(peer, now);
     }
 
     /// Records that another replica has installed a snapshot.
-    pub(super) fn note_repaired(&mut self, peer: SeatId) {
+    pub(super) fn note_repaired(&mut self, peer: RaftMemberId) {
         self.corrupt_peers.remove(&peer);
     }
 
     /// Returns the other members that respond to this leader and are not known to be corrupt.
-    pub(super) fn intact_peers(&self, raft: &Raft, now: Time) -> impl Iterator<Item = SeatId> {
+    pub(super) fn intact_peers(&self, raft: &Raft, now: Time) -> impl Iterator<Item = RaftMemberId> {
         raft.responsive(now).filter(|peer| !self.corrupt_peers.contains_key(peer))
     }
 
     /// Returns whether a snapshot may include corrupt rows: its receiver has no data, and no voter could send intact
     /// ones. `lost` are the members whose stores have lost their replica.
-    pub(super) fn may_send_corrupt_rows(&self, raft: &Raft, to: SeatId, lost: &SortedSet<SeatId>) -> bool {
-        let is_corrupt = |id: SeatId| self.corrupt_peers.contains_key(&id);
-        let mut voters = raft.log().seats().voters().map(|(id, _)| id);
+    pub(super) fn may_send_corrupt_rows(&self, raft: &Raft, to: RaftMemberId, lost: &SortedSet<RaftMemberId>) -> bool {
+        let is_corrupt = |id: RaftMemberId| self.corrupt_peers.contains_key(&id);
+        let mut voters = raft.log().configuration().voters().map(|(id, _)| id);
         raft.match_index(to) == Some(Index(0))
             && !is_corrupt(to)
-            && voters.all(|id| id == raft.seat() || is_corrupt(id) || lost.contains(&id))
+            && voters.all(|id| id == raft.id() || is_corrupt(id) || lost.contains(&id))
     }
 
     /// Transfers leadership from a corrupt leader to an intact voter. If the leader cannot apply entries, any voter
@@ -154,9 +154,9 @@ impl Health {
         self.elected.take_if(|(led, _)| *led != term);
         let (_, since) = *self.elected.get_or_insert((term, now));
         if self.is_corrupt() && now.since(since) >= LEARNING_TIME {
-            let intact: Vec<SeatId> = self.intact_peers(raft, now).collect();
-            if !raft.hand_over_to(now, |peer| intact.contains(&peer)) && self.is_stalled() {
-                raft.hand_over(now);
+            let intact: Vec<RaftMemberId> = self.intact_peers(raft, now).collect();
+            if !raft.transfer_leadership_to(now, |peer| intact.contains(&peer)) && self.is_stalled() {
+                raft.transfer_leadership(now);
             }
         }
     }

@@ -16,7 +16,7 @@ use core::time::Duration;
 
 use bytes::Bytes;
 
-use crate::id::{GroupId, SeatId};
+use crate::id::{GroupId, RaftMemberId};
 use crate::limits;
 use crate::message::SnapshotPage;
 use crate::planted::{Planted, planted};
@@ -74,7 +74,7 @@ pub(super) struct Receiving {
     pub(super) generation: Generation,
     pub(super) next: u32,
     /// The time of the last page.
-    pub(super) heard_at: Time,
+    pub(super) last_contact: Time,
 }
 
 /// The pause before the next snapshot for a member.
@@ -184,7 +184,7 @@ impl Sending {
         now: Time,
         storage: &S,
         generation: Generation,
-        (group, seat): (GroupId, SeatId),
+        (group, member_id): (GroupId, RaftMemberId),
         is_corrupt: impl Fn(&Bytes, &[u8]) -> bool,
     ) -> Result<SnapshotPage, StorageError> {
         self.sent_at = now;
@@ -197,7 +197,8 @@ impl Sending {
         );
         if sends_probe {
             let number = self.number.saturating_sub(1);
-            let empty = SnapshotPage { group, seat, snapshot: self.id, number, rows: Vec::new(), is_last: false };
+            let empty =
+                SnapshotPage { group, seat: member_id, snapshot: self.id, number, rows: Vec::new(), is_last: false };
             self.page.get_or_insert_with(|| empty.clone());
             return Ok(empty);
         }
@@ -218,7 +219,7 @@ impl Sending {
             rows.push((without_generation(&key), Some(row)));
         }
         self.debt = self.debt.saturating_sub(bytes / 2);
-        let page = SnapshotPage { group, seat, snapshot: self.id, number: self.number, rows, is_last };
+        let page = SnapshotPage { group, seat: member_id, snapshot: self.id, number: self.number, rows, is_last };
         self.page = Some(page.clone());
         Ok(page)
     }
@@ -298,7 +299,7 @@ mod tests {
     }
 
     fn next_page(sending: &mut Sending, storage: &MemoryStore) -> SnapshotPage {
-        let to = (GroupId::default(), SeatId(1));
+        let to = (GroupId::default(), RaftMemberId(1));
         sending.page(Time::ZERO, storage, Generation::default(), to, |_, _| false).expect("reads")
     }
 
@@ -312,7 +313,8 @@ mod tests {
             let mut rng = Rng::labelled(1, "writes");
             (0..2_000).for_each(|number| _ = write(&mut source, 1_000_000 + number, Some("first".into())));
             let mut sending = Sending::new(1, Time::ZERO, Planted::default());
-            let mut receiving = Receiving { id: 1, generation: Generation::default(), next: 0, heard_at: Time::ZERO };
+            let mut receiving =
+                Receiving { id: 1, generation: Generation::default(), next: 0, last_contact: Time::ZERO };
             let mut count = 0_u64;
             loop {
                 let page = next_page(&mut sending, &source);

@@ -7,8 +7,8 @@ use super::Replica;
 use super::metadata::{GENERATION_KEY, save_mark};
 use super::repair::{Health, OWN_REPLICA};
 use super::snapshot::{Pause, Receiving, Sending, abandoned_after};
-use crate::id::{NodeId, SeatId};
-use crate::level::Level;
+use crate::cluster_version::ClusterVersion;
+use crate::id::{NodeId, RaftMemberId};
 use crate::message::{SnapshotPage, StrongMessage};
 use crate::planted::planted;
 use crate::raft::Index;
@@ -54,23 +54,24 @@ impl Replica {
     pub(in crate::strong) fn send_snapshots<S: Storage>(
         &mut self,
         context: &mut Context<S>,
-        lost: &SortedSet<SeatId>,
+        lost: &SortedSet<RaftMemberId>,
     ) -> Result<(), StorageError> {
         let (now, bugs) = (context.now(), context.bugs());
         let full = self.pause_full_members(now);
         let waiting = self.raft.waiting_for_snapshot().chain(self.health.corrupt_peers());
         // The receiver may report the corrupt rows of a snapshot before it acknowledges the last page.
-        let can_send = |id: &SeatId| {
+        let can_send = |id: &RaftMemberId| {
             !self.health.is_corrupt()
                 || self.sending.get(id).is_some_and(Sending::has_sent_all)
                 || self.health.may_send_corrupt_rows(&self.raft, *id, lost)
         };
-        let waiting: Vec<SeatId> = waiting.filter(can_send).collect();
-        self.sending
-            .retain(|id, sending| waiting.contains(id) && !sending.is_abandoned(now, self.raft.is_heard(now, *id)));
+        let waiting: Vec<RaftMemberId> = waiting.filter(can_send).collect();
+        self.sending.retain(|id, sending| {
+            waiting.contains(id) && !sending.is_abandoned(now, self.raft.is_recently_active(now, *id))
+        });
         self.pauses.retain(|id, _| waiting.contains(id));
-        let is_due = |id: &SeatId| {
-            let is_in_contact = self.raft.is_heard(now, *id);
+        let is_due = |id: &RaftMemberId| {
+            let is_in_contact = self.raft.is_recently_active(now, *id);
             planted!(bugs, UnboundedSnapshot, is_in_contact = true);
             is_in_contact
                 && !full.contains(id)
@@ -88,17 +89,17 @@ impl Replica {
     pub(in crate::strong) fn send_loaded_pages<S: Storage>(
         &mut self,
         context: &mut Context<S>,
-        lost: &SortedSet<SeatId>,
+        lost: &SortedSet<RaftMemberId>,
     ) -> Result<(), StorageError> {
-        let loading: Vec<SeatId> =
+        let loading: Vec<RaftMemberId> =
             self.sending.iter().filter(|(_, sending)| sending.is_loading).map(|(id, _)| *id).collect();
         loading.into_iter().try_for_each(|id| self.send_page(context, id, lost))
     }
 
     /// Aborts the snapshots for members whose disks are full, unless the quorum needs them. Returns those members.
-    fn pause_full_members(&mut self, now: Time) -> Vec<SeatId> {
-        let is_needed = |id| self.raft.needs_full_follower(now) && self.raft.log().seats().may_vote(id);
-        let full: Vec<SeatId> = self.raft.full_followers().filter(|id| !is_needed(*id)).collect();
+    fn pause_full_members(&mut self, now: Time) -> Vec<RaftMemberId> {
+        let is_needed = |id| self.raft.needs_full_follower(now) && self.raft.log().configuration().may_vote(id);
+        let full: Vec<RaftMemberId> = self.raft.full_followers().filter(|id| !is_needed(*id)).collect();
         for (id, _) in self.sending.extract_if(|id, _| full.contains(id)) {
             let duration = self.pauses.get(&id).map_or(FULL_PAUSE, |last| (last.duration * 2).min(FULL_PAUSE_MAX));
             self.pauses.insert(id, Pause { since: now, duration });
@@ -111,11 +112,11 @@ impl Replica {
     fn send_page<S: Storage>(
         &mut self,
         context: &mut Context<S>,
-        id: SeatId,
-        lost: &SortedSet<SeatId>,
+        id: RaftMemberId,
+        lost: &SortedSet<RaftMemberId>,
     ) -> Result<(), StorageError> {
-        let may_be_corrupt =
-            context.level() >= Level::RECOVERY && self.health.may_send_corrupt_rows(&self.raft, id, lost);
+        let may_be_corrupt = context.cluster_version() >= ClusterVersion::RECOVERY
+            && self.health.may_send_corrupt_rows(&self.raft, id, lost);
         let Some(sending) = self.sending.get_mut(&id) else { return Ok(()) };
         sending.is_loading = !context.is_loaded(|storage| sending.prefetch(storage, self.map.generation));
         if sending.is_loading {
@@ -137,10 +138,10 @@ impl Replica {
     pub(in crate::strong) fn on_snapshot_stored<S: Storage>(
         &mut self,
         context: &mut Context<S>,
-        id: SeatId,
+        id: RaftMemberId,
         (snapshot, number): (u64, u32),
         complete: Option<Index>,
-        lost: &SortedSet<SeatId>,
+        lost: &SortedSet<RaftMemberId>,
     ) -> Result<(), StorageError> {
         let Some(sending) = self.sending.get_mut(&id) else { return Ok(()) };
         if !sending.stored(context.now(), snapshot, number) {
@@ -157,10 +158,10 @@ impl Replica {
     }
 
     /// Handles a member's report that it has lost a snapshot in progress, or that its own replica is corrupt.
-    pub(in crate::strong) fn on_snapshot_lost(&mut self, now: Time, id: SeatId, snapshot: u64) {
+    pub(in crate::strong) fn on_snapshot_lost(&mut self, now: Time, id: RaftMemberId, snapshot: u64) {
         if snapshot != OWN_REPLICA {
             self.sending.retain(|to, sending| *to != id || !sending.is(snapshot));
-        } else if self.raft.log().seats().node(id).is_some() {
+        } else if self.raft.log().configuration().node(id).is_some() {
             self.health.note_corrupt_peer(now, id);
         }
     }
@@ -173,7 +174,7 @@ impl Replica {
         from: &NodeId,
         page: SnapshotPage,
     ) -> Result<Option<Index>, StorageError> {
-        let SnapshotPage { group, seat, snapshot, number, is_last, .. } = page;
+        let SnapshotPage { group, seat: member_id, snapshot, number, is_last, .. } = page;
         let (now, free) = (context.now(), context.storage.free_space());
         let fits = free >= FreeSpace::Reserve || free == FreeSpace::Low && number <= LOW_PAGES_MAX;
         if !fits {
@@ -181,14 +182,14 @@ impl Replica {
         }
         if number == 0 && self.receiving.as_ref().is_none_or(|receiving| receiving.id != snapshot) {
             let generation = Generation::random(&mut context.rng);
-            self.receiving = Some(Receiving { id: snapshot, generation, next: 0, heard_at: now });
+            self.receiving = Some(Receiving { id: snapshot, generation, next: 0, last_contact: now });
             self.has_unused_rows = true;
         }
         let Some(receiving) = self.receiving.as_mut().filter(|receiving| receiving.id == snapshot) else {
-            context.send(from.clone(), StrongMessage::SnapshotLost { group, seat, snapshot });
+            context.send(from.clone(), StrongMessage::SnapshotLost { group, seat: member_id, snapshot });
             return Ok(None);
         };
-        receiving.heard_at = now;
+        receiving.last_contact = now;
         if number > receiving.next {
             return Ok(None);
         }
@@ -201,14 +202,16 @@ impl Replica {
         let seq = save_mark(&mut context.storage)?;
         context.sync(seq);
         let complete = is_last.then_some(self.map.state.applied.index);
-        context
-            .send_when_durable(from.clone(), StrongMessage::SnapshotStored { group, seat, snapshot, number, complete });
+        context.send_when_durable(
+            from.clone(),
+            StrongMessage::SnapshotStored { group, seat: member_id, snapshot, number, complete },
+        );
         Ok(complete.filter(|_| is_installed))
     }
 
     /// Installs a completely received snapshot. Returns false if this replica has no use for it.
     fn install<S: Storage>(&mut self, context: &mut Context<S>, generation: Generation) -> Result<bool, StorageError> {
-        let map = Map::read(&context.storage, generation, self.map.state.seats.clone(), context.bugs())?;
+        let map = Map::read(&context.storage, generation, self.map.state.configuration.clone(), context.bugs())?;
         let last = map.state.applied;
         let is_in_log = self.raft.log().term(last.index) == Some(last.term);
         self.has_unused_rows = true;
@@ -226,10 +229,10 @@ impl Replica {
         }
         let seq = context.storage.apply(batch)?;
         self.saves.clear();
-        self.raft.restore(last, map.state.seats.clone());
+        self.raft.restore(last, map.state.configuration.clone());
         self.saves.push_back((seq, self.raft.state()));
         self.is_in_applied_config &= last.index >= self.map.state.applied.index;
-        self.is_in_applied_config |= map.state.seats.node(self.raft.seat()).is_some();
+        self.is_in_applied_config |= map.state.configuration.node(self.raft.id()).is_some();
         (self.map, self.health) = (map, Health::default());
         context.sync(seq);
         Ok(true)
@@ -242,7 +245,7 @@ impl Replica {
         } else {
             FULL_ABANDONED_AFTER
         };
-        let stale = self.receiving.take_if(|receiving| now.since(receiving.heard_at) >= timeout);
+        let stale = self.receiving.take_if(|receiving| now.since(receiving.last_contact) >= timeout);
         self.has_unused_rows |= stale.is_some_and(|stale| stale.generation != self.map.generation);
     }
 }

@@ -4,8 +4,8 @@
 use alloc::format;
 use alloc::string::String;
 
+use crate::cluster_version::ClusterVersion;
 use crate::layout::Layout;
-use crate::level::Level;
 use crate::transaction::StrongError;
 
 /// The advice for a bootstrap that has not finished within a request's timeout.
@@ -33,10 +33,10 @@ impl NotReady {
                     .into(),
             ),
             Some(_) => soon("their initial voters are being chosen"),
-            None if layout.level() < Level::STRONG_KEYS => never(format!(
+            None if layout.cluster_version() < ClusterVersion::STRONG_KEYS => never(format!(
                 "they need cluster version {}, and the cluster is at {}: `quorate upgrade finish` raises it",
-                Level::STRONG_KEYS,
-                layout.level()
+                ClusterVersion::STRONG_KEYS,
+                layout.cluster_version()
             )),
             None => soon("the owners are about to bootstrap them"),
         }
@@ -48,10 +48,14 @@ impl NotReady {
 }
 
 /// Returns the error for a feature that the cluster version does not have yet.
-pub(super) fn needs_upgrade(feature: &str, level: Level, needed: Level) -> Option<StrongError> {
-    (level < needed).then(|| StrongError::NotFounded {
+pub(super) fn needs_upgrade(
+    feature: &str,
+    cluster_version: ClusterVersion,
+    needed: ClusterVersion,
+) -> Option<StrongError> {
+    (cluster_version < needed).then(|| StrongError::NotFounded {
         reason: format!(
-            "{feature} needs cluster version {needed}, and the cluster is at {level}: `quorate upgrade finish` raises it"
+            "{feature} needs cluster version {needed}, and the cluster is at {cluster_version}: `quorate upgrade finish` raises it"
         ),
     })
 }

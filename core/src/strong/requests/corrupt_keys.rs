@@ -6,7 +6,7 @@ use crate::limits;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::{Space, Storage, StorageError};
 use crate::strong::state_machine::{Map, corrupt_row, is_corrupt_row};
-use crate::transaction::{Done, Op, Outcome, StrongKey, Transaction};
+use crate::transaction::{Op, OpResult, Outcome, StrongKey, Transaction};
 
 /// Returns the keys of a transaction whose rows are unreadable. Reads as many keys of each branch as applying would.
 pub(super) fn unreadable_keys<S: Storage>(
@@ -62,7 +62,7 @@ pub(super) fn overwrite<S: Storage>(map: &Map, storage: &S, transaction: &mut Tr
 pub(super) fn hide_added_deletes(outcome: &mut Outcome, original: &Transaction) {
     let ops = if outcome.succeeded { &original.then } else { &original.otherwise };
     let added = outcome.results.len().saturating_sub(ops.len());
-    if outcome.results[..added].iter().all(|done| matches!(done, Done::Deleted(_))) {
+    if outcome.results[..added].iter().all(|done| matches!(done, OpResult::Deleted(_))) {
         outcome.results.drain(..added);
     }
 }

@@ -5,7 +5,7 @@
 use alloc::vec::Vec;
 
 use crate::id::RequestKey;
-use crate::transaction::TransactionName;
+use crate::transaction::StrongIdempotencyKey;
 
 /// The pool of idempotency keys of one process.
 #[derive(Clone, Debug, Default)]
@@ -13,7 +13,7 @@ pub(super) struct IdempotencyKeys {
     /// A random prefix in the upper half. The lower half of an id is a counter.
     base: u128,
     count: u64,
-    free: Vec<TransactionName>,
+    free: Vec<StrongIdempotencyKey>,
 }
 
 impl IdempotencyKeys {
@@ -21,17 +21,17 @@ impl IdempotencyKeys {
         Self { base: random >> u64::BITS << u64::BITS, count: 0, free: Vec::new() }
     }
 
-    pub(super) fn take(&mut self) -> TransactionName {
+    pub(super) fn take(&mut self) -> StrongIdempotencyKey {
         self.free.pop().unwrap_or_else(|| {
             self.count += 1;
-            TransactionName { id: RequestKey(self.base | self.count as u128), number: 1 }
+            StrongIdempotencyKey { id: RequestKey(self.base | self.count as u128), number: 1 }
         })
     }
 
     /// Returns an idempotency key to the pool, if it came from there.
-    pub(super) fn release(&mut self, name: TransactionName) {
+    pub(super) fn release(&mut self, name: StrongIdempotencyKey) {
         if name.id.0 >> u64::BITS << u64::BITS == self.base {
-            self.free.push(TransactionName { number: name.number + 1, ..name });
+            self.free.push(StrongIdempotencyKey { number: name.number + 1, ..name });
         }
     }
 }

@@ -8,17 +8,18 @@ use core::time::Duration;
 use super::forwarded::Forwarded;
 use super::idempotency_keys::IdempotencyKeys;
 use super::request::{Caller, Number, Request, State, Watch, WatchFormat};
-use crate::level::Level;
+use crate::cluster_version::ClusterVersion;
 use crate::limits;
 use crate::planted::{Planted, planted};
-use crate::raft::{Index, Point, Term};
+use crate::raft::{Index, LogId, Term};
 use crate::storage::StorageError;
 use crate::strong::context::Context;
 use crate::strong::replica::Replica;
 use crate::strong::state_machine::Events;
 use crate::time::Time;
 use crate::transaction::{
-    Program, Revision, StrongAnswer, StrongError, StrongKey, StrongQuery, StrongReply, StrongRequest, TransactionError,
+    Program, Revision, StrongError, StrongKey, StrongQuery, StrongReply, StrongRequest, StrongResponse,
+    TransactionError,
 };
 
 /// The time after which a forwarded request without a response is retried, possibly at another node.
@@ -191,7 +192,7 @@ impl Pending {
     pub(super) fn finish_watch<S>(&mut self, context: &mut Context<S>, number: Number, clock_ms: u64, page: Events) {
         let Some(watch) = self.watches.get(&number) else { return };
         let found = watch.format.found(page.changes, page.expired);
-        self.finish(context, number, Ok(StrongAnswer { revision: page.upto, clock_ms, found }));
+        self.finish(context, number, Ok(StrongResponse { revision: page.upto, clock_ms, found }));
     }
 
     /// Handles a request that hit a corrupt row. It waits for an intact replica, or fails if there is none.
@@ -250,7 +251,12 @@ impl Pending {
     }
 
     /// Marks a request as forwarded, and returns it in the form that this cluster version supports.
-    pub(super) fn forward(&mut self, now: Time, number: Number, level: Level) -> Option<StrongRequest> {
+    pub(super) fn forward(
+        &mut self,
+        now: Time,
+        number: Number,
+        cluster_version: ClusterVersion,
+    ) -> Option<StrongRequest> {
         let request = self.by_number.get_mut(&number)?;
         let (mut query, mut timeout, mut retry_at) =
             (request.query.clone(), request.until.since(now), now + RETRY_AFTER);
@@ -261,7 +267,7 @@ impl Pending {
             planted!(self.bugs, WatchersFillRequests, delay = Duration::ZERO);
             retry_at = retry_at + delay;
             if let (WatchFormat::Events { values }, Some(since)) = (watch.format, *since)
-                && level >= Level::STRONG_BOUNDS
+                && cluster_version >= ClusterVersion::STRONG_BOUNDS
             {
                 query = StrongQuery::Events { range: range.clone(), since, values };
             }
@@ -276,7 +282,7 @@ impl Pending {
     }
 
     /// Records the log entry of some requests.
-    pub(super) fn propose(&mut self, numbers: impl IntoIterator<Item = Number>, entry: Point) {
+    pub(super) fn propose(&mut self, numbers: impl IntoIterator<Item = Number>, entry: LogId) {
         for (place, number) in numbers.into_iter().enumerate() {
             if let Some(request) = self.by_number.get_mut(&number) {
                 (request.state, request.attempts) = (State::Proposed, request.attempts + 1);
@@ -299,7 +305,7 @@ impl Pending {
     }
 
     /// Handles an applied entry, and returns its next request. Requests whose entries were replaced are retried.
-    pub(super) fn applied(&mut self, entry: Point) -> Option<Number> {
+    pub(super) fn applied(&mut self, entry: LogId) -> Option<Number> {
         // An entry of an earlier term can no longer commit, even if no other entry takes its index.
         while let Some(first) = self.proposed.first_entry()
             && (first.get().0 < entry.term || first.key().0 == entry.index)
@@ -420,8 +426,8 @@ mod tests {
         Caller::Node(NodeId::new("follower").expect("a valid name"), RequestId(7))
     }
 
-    fn point(term: u64, index: u64) -> Point {
-        Point { term: Term(term), index: Index(index) }
+    fn point(term: u64, index: u64) -> LogId {
+        LogId { term: Term(term), index: Index(index) }
     }
 
     #[test]
@@ -435,7 +441,7 @@ mod tests {
                 let number = add(&mut requests, &Caller::Client(Token(1)), write());
                 for step in history.chars() {
                     match step {
-                        'f' => drop(requests.forward(Time::ZERO, number, Level::STRONG_BOUNDS)),
+                        'f' => drop(requests.forward(Time::ZERO, number, ClusterVersion::STRONG_BOUNDS)),
                         'p' => requests.propose([number], point(1, 1)),
                         _ => requests.retry(number),
                     }

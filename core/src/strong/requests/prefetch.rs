@@ -5,7 +5,7 @@ use super::{Number, Requests};
 use crate::storage::{PageLimit, Space, Storage};
 use crate::strong::context::Context;
 use crate::strong::state_machine::Map;
-use crate::transaction::{Moment, StrongKey, StrongQuery};
+use crate::transaction::{ReadConsistency, StrongKey, StrongQuery};
 
 impl Requests {
     /// Returns false if a request must wait: for its rows, or for an earlier request with one of its keys.
@@ -36,9 +36,11 @@ fn each_key(request: &Request, mut visit: impl FnMut(&StrongKey)) {
 fn prefetch<S: Storage>(map: &Map, storage: &S, request: &Request) {
     each_key(request, |key| _ = storage.get(Space::Strong, &map.generation.now(key)));
     match &request.query {
-        StrongQuery::Get { key, at: Moment::At(at) } => _ = (map.time_of(storage, *at), map.get(storage, key, *at)),
+        StrongQuery::Get { key, at: ReadConsistency::At(at) } => {
+            _ = (map.time_of(storage, *at), map.get(storage, key, *at))
+        }
         StrongQuery::List { range, limit, at } => {
-            let at = if let Moment::At(revision) = at { *revision } else { map.state.revision };
+            let at = if let ReadConsistency::At(revision) = at { *revision } else { map.state.revision };
             let _ = map.time_of(storage, at);
             map.prefetch_list(storage, range, at, PageLimit { rows: (*limit).clamp(1, PAGE.rows), ..PAGE });
         }

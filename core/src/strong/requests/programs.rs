@@ -24,8 +24,8 @@ use crate::strong::replica::Replica;
 use crate::strong::state_machine::{Action, ProgramReply, fingerprint};
 use crate::time::Time;
 use crate::transaction::{
-    Condition, Effects, Evaluated, Evaluation, KeyVersion, Op, Snapshot, StrongError, StrongKey, StrongQuery, Test,
-    Transaction, TransactionError, TransactionName,
+    Compare, Condition, Effects, Evaluated, Evaluation, KeyVersion, Op, Snapshot, StrongError, StrongIdempotencyKey,
+    StrongKey, StrongQuery, Transaction, TransactionError,
 };
 
 /// The time after which the leader gives up on an evaluation, and rejects its programs.
@@ -37,7 +37,7 @@ const FULL_DISK_REPLY_BYTES_MAX: usize = 64 * 1_024;
 #[derive(Clone, Copy, Debug)]
 struct Member {
     number: Number,
-    name: TransactionName,
+    name: StrongIdempotencyKey,
     fingerprint: u64,
 }
 
@@ -59,11 +59,11 @@ impl Batch {
     /// Returns the conditions under which its effects are applied.
     fn guards(&self, bugs: Planted) -> Vec<Condition> {
         let guard = |(key, version): (&StrongKey, &Option<KeyVersion>)| {
-            let test = version.map_or(Test::Exists(false), Test::Version);
+            let test = version.map_or(Compare::Exists(false), Compare::Version);
             planted!(
                 bugs,
                 GuardIgnoresDeadline,
-                test = version.map_or(test, |version| Test::Revision(version.revision))
+                test = version.map_or(test, |version| Compare::Revision(version.revision))
             );
             Condition { key: key.clone(), test }
         };

@@ -7,14 +7,16 @@ use super::bootstrap::needs_upgrade;
 use super::corrupt_keys::{hide_added_deletes, overwrite, unreadable_keys};
 use super::programs::keys_to_lock;
 use super::request::{Number, Request};
-use crate::level::Level;
-use crate::raft::{Entry, Point};
+use crate::cluster_version::ClusterVersion;
+use crate::raft::{Entry, LogId};
 use crate::storage::{Storage, StorageError};
 use crate::strong::context::Context;
 use crate::strong::replica::Replica;
 use crate::strong::state_machine::{Action, Applied, Map, fingerprint};
 use crate::time::WallTime;
-use crate::transaction::{Found, Revision, StrongAnswer, StrongError, StrongQuery, Transaction, TransactionName};
+use crate::transaction::{
+    ResponsePayload, Revision, StrongError, StrongIdempotencyKey, StrongQuery, StrongResponse, Transaction,
+};
 
 /// A jump goes to the wall-clock time in microseconds. No cluster makes a million revisions per second, so that is
 /// beyond any earlier history, even an unknown one.
@@ -46,9 +48,9 @@ pub(in crate::strong) fn advance_beyond(map: &Map, beyond: Revision, wall: WallT
 }
 
 /// Returns the reason why the revision cannot be advanced past `beyond`, if there is one.
-pub(super) fn rejects_advance(level: Level, beyond: Revision) -> Option<StrongError> {
+pub(super) fn rejects_advance(cluster_version: ClusterVersion, beyond: Revision) -> Option<StrongError> {
     let future = StrongError::Future { revision: beyond, last: Revision(JUMP_TARGET_MAX) };
-    needs_upgrade("advancing the revision", level, Level::STRONG_BOUNDS)
+    needs_upgrade("advancing the revision", cluster_version, ClusterVersion::STRONG_BOUNDS)
         .or_else(|| (beyond.0 > JUMP_TARGET_MAX).then_some(future))
 }
 
@@ -97,7 +99,7 @@ impl Requests {
         context: &mut Context<S>,
         replica: &mut Replica,
         number: Number,
-        name: Option<TransactionName>,
+        name: Option<StrongIdempotencyKey>,
         mut transaction: Transaction,
     ) -> Result<Option<Action>, StorageError> {
         if replica.lacks_space_for(context, &transaction) {
@@ -119,7 +121,7 @@ impl Requests {
             corrupt.push(key);
         }
         Ok(Some(match name {
-            Some(name) if context.level() >= Level::STRONG_BOUNDS => {
+            Some(name) if context.cluster_version() >= ClusterVersion::STRONG_BOUNDS => {
                 Action::Request { name, fingerprint, transaction, corrupt }
             }
             name => Action::Transact { name, transaction },
@@ -131,7 +133,7 @@ impl Requests {
         &mut self,
         context: &mut Context<S>,
         replica: &mut Replica,
-        entries: &[(Point, Entry)],
+        entries: &[(LogId, Entry)],
         results: Vec<Applied>,
     ) -> Result<(), StorageError> {
         for ((point, _), result) in entries.iter().zip(results) {
@@ -165,7 +167,7 @@ impl Requests {
                 {
                     hide_added_deletes(&mut outcome, transaction);
                 }
-                Ok(StrongAnswer { revision: outcome.revision, clock_ms, found: Found::Outcome(outcome) })
+                Ok(StrongResponse { revision: outcome.revision, clock_ms, found: ResponsePayload::Outcome(outcome) })
             }
         };
         self.pending.finish(context, number, reply);

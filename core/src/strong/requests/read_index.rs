@@ -85,7 +85,7 @@ impl Reads {
     pub(super) fn start_round(&mut self, now: Time, raft: &mut Raft) {
         if !self.new.is_empty()
             && self.may_request(now)
-            && let Some((round, index)) = raft.begin_round(now)
+            && let Some((round, index)) = raft.begin_read_round(now)
         {
             self.in_flight.push_back((ReadIndexRequest::Round(round, index), now, core::mem::take(&mut self.new)));
             self.requested_at = now;
@@ -114,7 +114,7 @@ impl Reads {
         let mut confirmed = None;
         while let Some(&(ReadIndexRequest::Round(round, index), at, _)) = self.in_flight.front()
             && raft.is_leader()
-            && raft.confirmed_round() >= round
+            && raft.confirmed_read_round() >= round
         {
             let (.., ReadBatch { own, mut others }) = self.in_flight.pop_front()?;
             self.ready.push((index, at, own));

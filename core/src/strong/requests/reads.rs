@@ -13,12 +13,14 @@ use crate::raft::Index;
 use crate::storage::{PageLimit, Storage, StorageError};
 use crate::strong::context::Context;
 use crate::strong::replica::Replica;
-use crate::transaction::{Found, Moment, Stored, StrongAnswer, StrongError, StrongQuery};
+use crate::transaction::{ReadConsistency, ResponsePayload, Stored, StrongError, StrongQuery, StrongResponse};
 
 /// Returns whether a query is served from this replica, and not forwarded to the leader.
 pub(super) fn serves_read(replica: &Replica, query: &StrongQuery) -> bool {
-    let may_be_stale =
-        matches!(query, StrongQuery::Get { at: Moment::Stale, .. } | StrongQuery::List { at: Moment::Stale, .. });
+    let may_be_stale = matches!(
+        query,
+        StrongQuery::Get { at: ReadConsistency::Stale, .. } | StrongQuery::List { at: ReadConsistency::Stale, .. }
+    );
     !query.is_proposal() && replica.is_readable(may_be_stale)
 }
 
@@ -34,9 +36,9 @@ impl Requests {
         let Some(request) = self.pending.get(number) else { return Ok(()) };
         let is_here = match &request.query {
             StrongQuery::Get { at, .. } | StrongQuery::List { at, .. } => match at {
-                Moment::Now => false,
-                Moment::Stale => true,
-                Moment::At(revision) => *revision <= last,
+                ReadConsistency::Now => false,
+                ReadConsistency::Stale => true,
+                ReadConsistency::At(revision) => *revision <= last,
             },
             StrongQuery::Watch { since, .. } => since.is_some_and(|since| since <= last),
             StrongQuery::Transact { .. }
@@ -112,8 +114,8 @@ impl Requests {
         let (revision, clock_ms) = (replica.map().state.revision, replica.clock_ms(context.now()));
         match values {
             Ok(values) => {
-                let answer = StrongAnswer { revision, clock_ms, found: Found::Values(values) };
-                self.pending.finish(context, number, Ok(answer));
+                let response = StrongResponse { revision, clock_ms, found: ResponsePayload::Values(values) };
+                self.pending.finish(context, number, Ok(response));
                 Ok(())
             }
             Err(unread) => self.reject_unread(context, replica, number, unread),
@@ -144,9 +146,8 @@ impl Requests {
         let Some(request) = self.pending.get(number) else { return Ok(()) };
         let (map, last) = (replica.map(), replica.map().state.revision);
         let revision = match &request.query {
-            StrongQuery::Get { at: Moment::At(revision), .. } | StrongQuery::List { at: Moment::At(revision), .. } => {
-                *revision
-            }
+            StrongQuery::Get { at: ReadConsistency::At(revision), .. }
+            | StrongQuery::List { at: ReadConsistency::At(revision), .. } => *revision,
             StrongQuery::Watch { since: Some(revision), .. } => *revision,
             _ => last,
         };
@@ -154,8 +155,12 @@ impl Requests {
             self.pending.finish(context, number, Err(StrongError::Future { revision, last }));
             return Ok(());
         }
-        if revision < map.state.floor {
-            self.pending.finish(context, number, Err(StrongError::Compacted { revision, floor: map.state.floor }));
+        if revision < map.state.compaction_revision {
+            self.pending.finish(
+                context,
+                number,
+                Err(StrongError::Compacted { revision, floor: map.state.compaction_revision }),
+            );
             return Ok(());
         }
         let made_ms = || map.time_of(&context.storage, revision);
@@ -169,13 +174,13 @@ impl Requests {
                     EndByOwnClock,
                     stored = stored.filter(|stored| stored.deadline_ms.is_none_or(|at| at > context.now().as_ms()))
                 );
-                Found::Key(stored)
+                ResponsePayload::Key(stored)
             }
             StrongQuery::List { range, limit, .. } => {
                 let (rows, made_ms) = ((*limit).clamp(1, PAGE.rows), made_ms()?);
                 let mut page = map.list(&context.storage, range, revision, PageLimit { rows, ..PAGE })?;
                 page.keys.retain(|(_, stored)| !map.is_expired(stored, made_ms));
-                Found::Keys(page)
+                ResponsePayload::Keys(page)
             }
             StrongQuery::Watch { .. } => {
                 self.pending.set_state(number, State::Watching { since: revision });
@@ -191,7 +196,7 @@ impl Requests {
             }
         };
         let clock_ms = replica.clock_ms(context.now());
-        self.pending.finish(context, number, Ok(StrongAnswer { revision, clock_ms, found }));
+        self.pending.finish(context, number, Ok(StrongResponse { revision, clock_ms, found }));
         Ok(())
     }
 }

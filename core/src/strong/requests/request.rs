@@ -4,15 +4,17 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use super::forwarded::Origin;
+use crate::cluster_version::ClusterVersion;
 use crate::id::{NodeId, RequestId, Token};
-use crate::level::Level;
 use crate::limits;
 use crate::message::StrongMessage;
 use crate::storage::PageLimit;
 use crate::strong::context::Context;
 use crate::strong::interface::Output;
 use crate::time::Time;
-use crate::transaction::{Changed, Found, Program, Revision, StrongError, StrongKey, StrongQuery, StrongReply};
+use crate::transaction::{
+    Changed, Program, ResponsePayload, Revision, StrongError, StrongKey, StrongQuery, StrongReply,
+};
 
 /// The local number of a request.
 pub(in crate::strong) type Number = u64;
@@ -42,7 +44,9 @@ impl Caller {
         match self {
             Self::Client(token) => context.effects.push(Output::Reply { token, reply }),
             Self::Node(node, request) => {
-                if matches!(*reply, Err(StrongError::Corrupt { .. })) && context.level() < Level::RECOVERY {
+                if matches!(*reply, Err(StrongError::Corrupt { .. }))
+                    && context.cluster_version() < ClusterVersion::RECOVERY
+                {
                     *reply = Err(StrongError::NoMajority { write: false });
                 }
                 context.send(node, StrongMessage::Answer { request, reply });
@@ -99,10 +103,10 @@ pub(super) enum WatchFormat {
 }
 
 impl WatchFormat {
-    pub(super) fn found(self, changes: Vec<Changed>, expired: Vec<(Revision, StrongKey)>) -> Found {
+    pub(super) fn found(self, changes: Vec<Changed>, expired: Vec<(Revision, StrongKey)>) -> ResponsePayload {
         match self {
-            Self::Changes => Found::Changes(changes),
-            Self::Events { .. } => Found::Events { changes, expired },
+            Self::Changes => ResponsePayload::Changes(changes),
+            Self::Events { .. } => ResponsePayload::Events { changes, expired },
         }
     }
 }

@@ -8,27 +8,27 @@ use super::bootstrap::{NotReady, needs_upgrade};
 use super::proposals::rejects_advance;
 use super::reads::serves_read;
 use super::request::{Caller, Number, Request, State};
+use crate::cluster_version::ClusterVersion;
 use crate::id::RequestId;
-use crate::level::Level;
 use crate::message::StrongMessage;
 use crate::planted::planted;
 use crate::storage::{Storage, StorageError};
 use crate::strong::context::Context;
 use crate::strong::replica::Replica;
 use crate::transaction::{
-    Found, StrongAnswer, StrongError, StrongQuery, StrongReply, StrongRequest, Test, check_key_count,
+    Compare, ResponsePayload, StrongError, StrongQuery, StrongReply, StrongRequest, StrongResponse, check_key_count,
 };
 
 /// Returns the cluster version that a request needs, if it has no older form.
-fn level_of(query: &StrongQuery) -> Level {
+fn required_version(query: &StrongQuery) -> ClusterVersion {
     match query {
-        StrongQuery::Read { .. } | StrongQuery::Run { .. } => Level::PROGRAMS,
+        StrongQuery::Read { .. } | StrongQuery::Run { .. } => ClusterVersion::PROGRAMS,
         StrongQuery::Transact { transaction, .. }
-            if transaction.conditions.iter().any(|condition| matches!(condition.test, Test::Version(_))) =>
+            if transaction.conditions.iter().any(|condition| matches!(condition.test, Compare::Version(_))) =>
         {
-            Level::PROGRAMS
+            ClusterVersion::PROGRAMS
         }
-        _ => Level::FIRST,
+        _ => ClusterVersion::FIRST,
     }
 }
 
@@ -55,7 +55,7 @@ impl Requests {
         let rejection = match &request.query {
             query if self.pending.is_full(query) => Some(StrongError::Overloaded),
             StrongQuery::Transact { transaction, .. } => transaction.validate().err().map(StrongError::Transaction),
-            StrongQuery::Advance { beyond } => rejects_advance(context.level(), *beyond),
+            StrongQuery::Advance { beyond } => rejects_advance(context.cluster_version(), *beyond),
             StrongQuery::Read { keys, .. } => check_key_count(keys.len()).err().map(Into::into),
             StrongQuery::Run { program, .. } => program.validate().err().map(Into::into),
             _ => None,
@@ -103,7 +103,9 @@ impl Requests {
         match (replica, caller) {
             _ if context.open_group().is_none() => self.pending.wait(number),
             // This is checked only now, because a node that has just started does not know the cluster version.
-            _ if let Some(error) = needs_upgrade("this request", context.level(), level_of(query)) => {
+            _ if let Some(error) =
+                needs_upgrade("this request", context.cluster_version(), required_version(query)) =>
+            {
                 self.pending.finish(context, number, Err(error));
             }
             (Some(replica), _) if replica.leads() && query.is_proposal() => self.propose(context, replica, number)?,
@@ -121,7 +123,7 @@ impl Requests {
 
     fn forward<S>(&mut self, context: &mut Context<S>, number: Number) {
         let Some(leader) = self.leader.remote(context) else { return self.pending.wait(number) };
-        if let Some(body) = self.pending.forward(context.now(), number, context.level()) {
+        if let Some(body) = self.pending.forward(context.now(), number, context.cluster_version()) {
             context.send(leader, StrongMessage::Ask { request: RequestId(number), body: Box::new(body) });
         }
     }
@@ -177,8 +179,8 @@ impl Requests {
             _ => return,
         }
         // Below cluster version 8, the leader was sent a plain watch.
-        if let (Ok(StrongAnswer { found, .. }), Some(watch)) = (&mut reply, self.pending.watch(number))
-            && let Found::Changes(changes) = found
+        if let (Ok(StrongResponse { found, .. }), Some(watch)) = (&mut reply, self.pending.watch(number))
+            && let ResponsePayload::Changes(changes) = found
         {
             *found = watch.format.found(core::mem::take(changes), Vec::new());
         }

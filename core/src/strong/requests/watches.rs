@@ -118,12 +118,16 @@ impl Requests {
         let Some(&Request { state: State::Watching { since }, .. }) = self.pending.get(number) else { return Ok(()) };
         self.pending.advance_watch(number, since);
         let (now, map) = (context.now(), replica.map());
-        let (last, floor) = (map.state.revision, map.state.floor);
+        let (last, compaction_revision) = (map.state.revision, map.state.compaction_revision);
         if since >= last {
             return Ok(());
         }
-        if since < floor {
-            self.pending.finish(context, number, Err(StrongError::Compacted { revision: since, floor }));
+        if since < compaction_revision {
+            self.pending.finish(
+                context,
+                number,
+                Err(StrongError::Compacted { revision: since, floor: compaction_revision }),
+            );
             return Ok(());
         }
         let Some(Request { query: StrongQuery::Watch { range, .. }, .. }) = self.pending.get(number) else {

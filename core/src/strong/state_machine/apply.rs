@@ -8,9 +8,9 @@ use super::expiry::position_after;
 use super::idempotency::Idempotent;
 use super::map::{Map, Progress};
 use super::write_buffer::{Change, WriteBuffer};
-use crate::level::Level;
+use crate::cluster_version::ClusterVersion;
 use crate::limits;
-use crate::raft::{Entry, Payload, Point};
+use crate::raft::{Entry, LogId, Payload};
 use crate::storage::{Storage, StorageError};
 use crate::transaction::{Outcome, Revision};
 
@@ -26,7 +26,7 @@ impl Map {
     pub(in crate::strong) fn apply<S: Storage>(
         &mut self,
         storage: &mut S,
-        entries: &[(Point, Entry)],
+        entries: &[(LogId, Entry)],
         tracks_changes: bool,
     ) -> Result<(Vec<Applied>, Vec<Change>), StorageError> {
         let buffer_bytes = entries.iter().map(|(_, entry)| buffer_bytes(entry)).sum::<usize>();
@@ -39,8 +39,8 @@ impl Map {
             }
             let result = match &entry.content {
                 Payload::Empty => Applied::Nothing,
-                Payload::Seats(seats) => {
-                    self.state.seats = seats.clone();
+                Payload::Seats(configuration) => {
+                    self.state.configuration = configuration.clone();
                     Applied::Nothing
                 }
                 Payload::Command(command) => {
@@ -71,12 +71,14 @@ impl Map {
         buffer: &mut WriteBuffer<'_, S>,
         command: &Command,
     ) -> Result<Applied, StorageError> {
-        let floor = match command.action {
-            Action::Pass { floor } | Action::Maintain { floor, .. } => Some(floor),
+        let compaction_revision = match command.action {
+            Action::Pass { compaction_revision } | Action::Maintain { compaction_revision, .. } => {
+                Some(compaction_revision)
+            }
             Action::Transact { .. } | Action::Request { .. } | Action::Advance { .. } | Action::Effects { .. } => None,
         };
-        let raises = !self.is_bounded && command.level >= Level::STRONG_BOUNDS;
-        let compacts = floor.is_some() || !raises && self.is_compaction_due();
+        let raises = !self.is_bounded && command.cluster_version >= ClusterVersion::STRONG_BOUNDS;
+        let compacts = compaction_revision.is_some() || !raises && self.is_compaction_due();
         if compacts && !buffer.is_empty() {
             // Scans see only written rows. Save the state too, so that it records the entries applied so far.
             self.save_state(buffer)?;
@@ -88,10 +90,12 @@ impl Map {
             self.is_bounded = true;
         }
         if compacts {
-            if let Some(floor) = floor.map(|floor| floor.min(self.state.revision)).filter(|new| *new > self.state.floor)
+            if let Some(compaction_revision) = compaction_revision
+                .map(|compaction_revision| compaction_revision.min(self.state.revision))
+                .filter(|new| *new > self.state.compaction_revision)
             {
-                self.progress.floor_ms = self.time_of(buffer.storage, floor).unwrap_or_default();
-                self.state.floor = floor;
+                self.progress.compacted_at_ms = self.time_of(buffer.storage, compaction_revision).unwrap_or_default();
+                self.state.compaction_revision = compaction_revision;
             }
             let result = self.compact(buffer);
             self.tolerate(result, ())?;
@@ -119,8 +123,8 @@ impl Map {
     /// Skips ahead to `to` and compacts all earlier revisions, so that no client can resume from the old history.
     fn advance(&mut self, to: Revision) -> Applied {
         if to > self.state.revision {
-            (self.state.revision, self.state.floor) = (to, to);
-            (self.progress.revision_ms, self.progress.floor_ms) = (self.state.clock_ms, self.state.clock_ms);
+            (self.state.revision, self.state.compaction_revision) = (to, to);
+            (self.progress.revision_ms, self.progress.compacted_at_ms) = (self.state.clock_ms, self.state.clock_ms);
         }
         Applied::Outcome(Ok(Outcome { succeeded: true, revision: self.state.revision, results: Vec::new() }))
     }

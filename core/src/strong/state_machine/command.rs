@@ -6,17 +6,17 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::codec::decode;
+use crate::cluster_version::ClusterVersion;
 use crate::id::Key;
-use crate::level::Level;
 use crate::message::{Message, StrongMessage};
 use crate::raft::{self, Entry};
-use crate::transaction::{Outcome, Revision, StrongKey, Transaction, TransactionError, TransactionName};
+use crate::transaction::{Outcome, Revision, StrongIdempotencyKey, StrongKey, Transaction, TransactionError};
 
 /// The command in a log entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::strong) struct Command {
     /// The cluster version whose rules apply to it. The rules of a version never change.
-    pub(in crate::strong) level: Level,
+    pub(in crate::strong) cluster_version: ClusterVersion,
     /// The group's clock in milliseconds. Leaders advance it, and it never decreases.
     pub(in crate::strong) clock_ms: u64,
     pub(in crate::strong) action: Action,
@@ -26,13 +26,13 @@ pub(in crate::strong) struct Command {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::strong) enum Action {
     /// A client's transaction.
-    Transact { name: Option<TransactionName>, transaction: Transaction },
-    /// Records the clock, expires keys, and compacts the history before `floor`.
-    Pass { floor: Revision },
+    Transact { name: Option<StrongIdempotencyKey>, transaction: Transaction },
+    /// Records the clock, expires keys, and compacts the history before `compaction_revision`.
+    Pass { compaction_revision: Revision },
     /// A transaction with the fingerprint of the client's request, and the keys that are corrupt on the leader.
-    Request { name: TransactionName, fingerprint: u64, transaction: Transaction, corrupt: Vec<StrongKey> },
+    Request { name: StrongIdempotencyKey, fingerprint: u64, transaction: Transaction, corrupt: Vec<StrongKey> },
     /// Like `Pass`, but expires only the keys before a position in the table `ends`.
-    Maintain { floor: Revision, expire_before: Bytes },
+    Maintain { compaction_revision: Revision, expire_before: Bytes },
     /// Makes the revision jump ahead, after a restore or a recovery.
     Advance { to: Revision },
     /// The effects of programs. The transaction's conditions are the versions that they read. A put that is directly
@@ -43,7 +43,7 @@ pub(in crate::strong) enum Action {
 /// The response of one program, which is recorded for its retries.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::strong) struct ProgramReply {
-    pub(in crate::strong) name: TransactionName,
+    pub(in crate::strong) name: StrongIdempotencyKey,
     pub(in crate::strong) fingerprint: u64,
     pub(in crate::strong) bytes: Bytes,
 }

@@ -26,7 +26,7 @@ impl Map {
     pub(super) const fn is_compaction_due(&self) -> bool {
         let Self { state, progress, .. } = self;
         let since = if self.is_bounded { progress.since_compaction } else { state.revision.0 - state.compacted_at.0 };
-        since >= limits::STRONG_TIDY_INTERVAL
+        since >= limits::STRONG_COMPACTION_INTERVAL
     }
 
     /// Returns whether a sweep is in progress through more idempotency keys than are cached.
@@ -37,19 +37,20 @@ impl Map {
     /// Returns whether rows await removal: history below the compaction revision, or idempotency keys that are all old.
     pub(in crate::strong) fn has_compaction_backlog(&self, clock_ms: u64) -> bool {
         let last_use_ms = self.progress.last_use_ms;
-        self.state.dropped.max(Revision(1)) <= self.state.floor
+        self.state.dropped.max(Revision(1)) <= self.state.compaction_revision
             || !self.idempotency.is_empty() && last_use_ms > 0 && last_use_ms + IDEMPOTENCY_TTL_MS < clock_ms
     }
 
     /// Returns the compaction revision that keeps the history within its limits of age, revisions and bytes. It rises
     /// only in steps that justify a command.
-    pub(in crate::strong) fn next_floor<S: Storage>(
+    pub(in crate::strong) fn next_compaction_revision<S: Storage>(
         &self,
         storage: &S,
         clock_ms: u64,
         history_ms: u64,
     ) -> Result<Revision, StorageError> {
-        let (floor, last, bytes_max) = (self.state.floor.0, self.state.revision.0, limits::STRONG_HISTORY_BYTES_MAX);
+        let (compaction_revision, last, bytes_max) =
+            (self.state.compaction_revision.0, self.state.revision.0, limits::STRONG_HISTORY_BYTES_MAX);
         let is_old = |revision: u64, age_ms: u64, bytes_max: u64| -> Result<bool, StorageError> {
             if revision > last {
                 return Ok(false);
@@ -60,12 +61,12 @@ impl Map {
                 || last - revision >= limits::STRONG_HISTORY_MAX
                 || self.progress.history_bytes.saturating_sub(bytes) > bytes_max)
         };
-        let is_overdue = is_old(floor + 1, history_ms + history_ms / 10, bytes_max)?;
-        let is_overdue = is_overdue && last - floor <= limits::STRONG_HISTORY_MAX;
-        if !is_overdue && !is_old(floor + COMPACT_REVISIONS, history_ms, bytes_max)? {
-            return Ok(self.state.floor);
+        let is_overdue = is_old(compaction_revision + 1, history_ms + history_ms / 10, bytes_max)?;
+        let is_overdue = is_overdue && last - compaction_revision <= limits::STRONG_HISTORY_MAX;
+        if !is_overdue && !is_old(compaction_revision + COMPACT_REVISIONS, history_ms, bytes_max)? {
+            return Ok(self.state.compaction_revision);
         }
-        let (mut low, mut high) = (floor, last);
+        let (mut low, mut high) = (compaction_revision, last);
         while low < high {
             let middle = low + (high - low).div_ceil(2);
             if is_old(middle, history_ms, bytes_max - bytes_max / 16)? { low = middle } else { high = middle - 1 }
@@ -92,7 +93,7 @@ impl Map {
 
     fn drop_history<S: Storage>(&mut self, buffer: &mut WriteBuffer<'_, S>) -> Result<(), StorageError> {
         // A revision's rows hold the values before it, so those of the compaction revision go too. Revision 0 has none.
-        let (from, to) = (self.state.dropped.max(Revision(1)), self.state.floor.next());
+        let (from, to) = (self.state.dropped.max(Revision(1)), self.state.compaction_revision.next());
         if from >= to {
             return Ok(());
         }

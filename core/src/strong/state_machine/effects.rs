@@ -10,7 +10,7 @@ use super::rows::rows;
 use super::write_buffer::WriteBuffer;
 use crate::planted::planted;
 use crate::storage::{Space, Storage, StorageError};
-use crate::transaction::{Done, Op, Outcome, Revision, Stored, Transaction, Watched};
+use crate::transaction::{Op, OpResult, Outcome, Revision, Stored, Transaction, Watched};
 
 impl Map {
     /// Applies the effects of programs and records their replies. Changes nothing if a key is no longer as they read it,
@@ -35,7 +35,7 @@ impl Map {
         self.record_transient_keys(buffer, transaction);
         let mut results = Vec::with_capacity(replies.len());
         for (reply, earlier) in replies.iter().zip(earlier) {
-            let done = [Done::Reply(reply.bytes.clone())].into();
+            let done = [OpResult::Reply(reply.bytes.clone())].into();
             let outcome = Outcome { succeeded: true, revision: self.state.revision, results: done };
             self.record(buffer, request(reply), Ok(outcome.clone()), earlier.results_bytes);
             results.push(Some(Applied::Outcome(Ok(outcome))));
@@ -65,7 +65,7 @@ impl Map {
         Watched { key, at, .. }: &Watched,
         bytes: &mut usize,
     ) -> Result<bool, StorageError> {
-        if !(self.state.floor..=self.state.revision).contains(at) {
+        if !(self.state.compaction_revision..=self.state.revision).contains(at) {
             return Ok(true);
         }
         planted!(self.bugs, WatchMissesDeletion, return Ok(false));

@@ -59,8 +59,8 @@ impl Map {
         if revision >= self.state.revision {
             return Ok(self.progress.revision_ms);
         }
-        if revision <= self.state.floor {
-            return Ok(self.progress.floor_ms);
+        if revision <= self.state.compaction_revision {
+            return Ok(self.progress.compacted_at_ms);
         }
         let row = storage.get(Space::Strong, &self.generation.changes(revision))?;
         row.map_or(Ok(0), |row| decode(&row).map(|row: ChangesRow| row.clock_ms))
@@ -75,7 +75,7 @@ impl Map {
         self.progress.maintained_ms = self.state.clock_ms;
         let before = before.min(position_after(self.state.clock_ms));
         let (mut cursor, to) = (self.progress.expiry_cursor.clone(), self.generation.row(Table::Ends, &[&before]));
-        let (mut touched, mut left) = (SortedMap::new(), limits::STRONG_ENDED_MAX);
+        let (mut touched, mut left) = (SortedMap::new(), limits::STRONG_EXPIRED_MAX);
         let mut due_rows = Vec::new();
         while left > 0 && cursor < before {
             let from = self.generation.row(Table::Ends, &[&cursor]);
@@ -130,13 +130,13 @@ impl Map {
             return Ok(batch);
         }
         let [from, to] = [cursor, &batch.before].map(|position| self.generation.row(Table::Ends, &[position]));
-        let due = storage.scan(Space::Strong, &from, Some(&to), rows(limits::STRONG_ENDED_MAX))?;
+        let due = storage.scan(Space::Strong, &from, Some(&to), rows(limits::STRONG_EXPIRED_MAX))?;
         let mut bytes = 0;
         for (row, _) in &due.rows {
             let value = storage.get(Space::Strong, &self.generation.now(&parse(row)?.1));
             bytes += value.ok().flatten().map_or(0, |value| value.len());
             batch = ExpiryBatch { before: position_behind(row), is_empty: false };
-            if bytes >= limits::STRONG_ENDED_BYTES_MAX {
+            if bytes >= limits::STRONG_EXPIRED_BYTES_MAX {
                 break;
             }
         }

@@ -8,7 +8,7 @@ use super::codec::decode;
 use super::map::Map;
 use super::rows::{Table, read_past, rows, successor, within_table};
 use crate::storage::{PageLimit, Space, Storage, StorageError};
-use crate::transaction::{KeyPage, KeyRange, Moment, Revision, Stored, StrongKey};
+use crate::transaction::{KeyPage, KeyRange, ReadConsistency, Revision, Stored, StrongKey};
 
 /// The maximum number of keys that one step examines for a past revision. Each takes up to four rows.
 const PAST_KEYS_MAX: u32 = 128;
@@ -85,9 +85,9 @@ impl Map {
         &self,
         storage: &S,
         range: &KeyRange,
-        at: Moment,
+        at: ReadConsistency,
     ) -> Option<StrongKey> {
-        if matches!(at, Moment::At(revision) if revision < self.state.revision) {
+        if matches!(at, ReadConsistency::At(revision) if revision < self.state.revision) {
             let past = self.next_past(storage, &range.from, range, &mut 0).ok()?;
             return self.next_key(storage, &range.from, range, past.as_ref(), &mut 0).ok()?;
         }

@@ -13,7 +13,7 @@ use super::write_buffer::WriteBuffer;
 use crate::limits;
 use crate::planted::planted;
 use crate::storage::{Storage, StorageError};
-use crate::transaction::{Outcome, StrongKey, Transaction, TransactionError, TransactionName};
+use crate::transaction::{Outcome, StrongIdempotencyKey, StrongKey, Transaction, TransactionError};
 
 /// The retention of an idempotency key after its last transaction, in milliseconds of the group's clock.
 pub(super) const IDEMPOTENCY_TTL_MS: u64 = 600_000;
@@ -41,14 +41,14 @@ pub(super) struct IdempotencySuffix {
 /// The identity of a request, as a command carries it.
 #[derive(Clone, Copy)]
 pub(super) struct Idempotent {
-    pub(super) name: TransactionName,
+    pub(super) name: StrongIdempotencyKey,
     /// `None` in commands before `Level::STRONG_BOUNDS`.
     pub(super) fingerprint: Option<u64>,
     pub(super) is_read: bool,
 }
 
 impl Idempotent {
-    pub(super) fn of(name: TransactionName, fingerprint: Option<u64>, transaction: &Transaction) -> Self {
+    pub(super) fn of(name: StrongIdempotencyKey, fingerprint: Option<u64>, transaction: &Transaction) -> Self {
         Self { name, fingerprint, is_read: transaction.is_read() }
     }
 }

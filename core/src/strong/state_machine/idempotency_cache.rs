@@ -66,7 +66,7 @@ impl IdempotencyCache {
 
     /// Clears the cache if it is too large.
     fn bound(&mut self) {
-        if self.last_uses.len() > limits::STRONG_NAMES_KNOWN_MAX {
+        if self.last_uses.len() > limits::STRONG_IDEMPOTENCY_CACHE_MAX {
             *self = Self::default();
         }
     }

@@ -9,7 +9,7 @@ use super::codec::decode_with;
 use super::idempotency_cache::IdempotencyCache;
 use super::rows::{Generation, Table, is_in, number, read_past, within_table};
 use crate::planted::Planted;
-use crate::raft::{Point, Seats};
+use crate::raft::{LogId, RaftConfiguration};
 use crate::storage::{Space, Storage, StorageError};
 use crate::transaction::{Revision, StrongKey};
 
@@ -17,13 +17,13 @@ use crate::transaction::{Revision, StrongKey};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::strong) struct State {
     /// The last applied log entry.
-    pub(in crate::strong) applied: Point,
+    pub(in crate::strong) applied: LogId,
     /// The Raft configuration as of that entry.
-    pub(in crate::strong) seats: Seats,
+    pub(in crate::strong) configuration: RaftConfiguration,
     pub(in crate::strong) revision: Revision,
     pub(in crate::strong) clock_ms: u64,
     /// The compaction revision: the oldest one that can still be read.
-    pub(in crate::strong) floor: Revision,
+    pub(in crate::strong) compaction_revision: Revision,
     /// The oldest revision whose history rows still exist.
     pub(in crate::strong) dropped: Revision,
     /// The revision at which old rows were last removed.
@@ -38,7 +38,7 @@ pub(in crate::strong) struct Progress {
     /// The time at which the last revision was made.
     pub(super) revision_ms: u64,
     /// The time at which the compaction revision was made.
-    pub(super) floor_ms: u64,
+    pub(super) compacted_at_ms: u64,
     /// The time of the last command that checked for expired keys.
     pub(in crate::strong) maintained_ms: u64,
     /// The table `ends` has no row before this position.
@@ -81,13 +81,13 @@ impl Map {
     pub(in crate::strong) fn read<S: Storage>(
         storage: &S,
         generation: Generation,
-        first: Seats,
+        first: RaftConfiguration,
         bugs: Planted,
     ) -> Result<Self, StorageError> {
         let row = storage.get(Space::Strong, &generation.state())?;
         let (state, progress): (State, Option<Progress>) = match row {
             Some(row) => decode_with(&row)?,
-            None => (State { seats: first, ..State::default() }, None),
+            None => (State { configuration: first, ..State::default() }, None),
         };
         let is_bounded = progress.is_some();
         let progress = progress.unwrap_or_else(|| Progress { last_use_ms: state.clock_ms, ..Progress::default() });
@@ -97,7 +97,7 @@ impl Map {
 
     /// Reverts to the last written state, after [`Self::apply`] has failed.
     pub(in crate::strong) fn reload<S: Storage>(&mut self, storage: &S) -> Result<(), StorageError> {
-        *self = Self::read(storage, self.generation, self.state.seats.clone(), self.bugs)?;
+        *self = Self::read(storage, self.generation, self.state.configuration.clone(), self.bugs)?;
         Ok(())
     }
 
@@ -107,9 +107,9 @@ impl Map {
             return false;
         }
         if is_in(Table::Past, row) {
-            return read_past(row).is_some_and(|(_, until)| until > self.state.floor);
+            return read_past(row).is_some_and(|(_, until)| until > self.state.compaction_revision);
         }
-        !is_in(Table::Changes, row) || Revision(number(&within_table(row))) > self.state.floor
+        !is_in(Table::Changes, row) || Revision(number(&within_table(row))) > self.state.compaction_revision
     }
 
     /// Replaces a corruption error with `instead`, if there is no other replica that could diverge.

@@ -6,10 +6,11 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use super::command::{Action, Applied, Command, ProgramReply};
-use crate::level::Level;
+use crate::cluster_version::ClusterVersion;
 use crate::limits;
 use crate::transaction::{
-    Condition, Done, Op, Outcome, Revision, Stored, StrongKey, Test, Transaction, TransactionError, TransactionName,
+    Compare, Condition, Op, OpResult, Outcome, Revision, Stored, StrongIdempotencyKey, StrongKey, Transaction,
+    TransactionError,
 };
 use crate::value::Value;
 
@@ -20,11 +21,11 @@ pub(crate) type Keys = BTreeMap<StrongKey, Stored>;
 #[derive(Clone, Debug)]
 pub(crate) struct Model {
     pub(crate) maps: BTreeMap<Revision, Keys>,
-    /// The time of each revision that was made under the rules of `Level::STRONG_BOUNDS`.
+    /// The time of each revision that was made under the rules of `ClusterVersion::STRONG_BOUNDS`.
     made_ms: BTreeMap<Revision, u64>,
     is_bounded: bool,
     pub(crate) clock_ms: u64,
-    pub(crate) floor: Revision,
+    pub(crate) compaction_revision: Revision,
     pub(crate) names: BTreeMap<u128, (u64, Result<Outcome, TransactionError>)>,
     fingerprints: BTreeMap<u128, Option<u64>>,
     /// The keys that programs created and deleted within one revision.
@@ -33,9 +34,9 @@ pub(crate) struct Model {
 
 impl Default for Model {
     fn default() -> Self {
-        let (made_ms, is_bounded, clock_ms, floor, names, fingerprints, transient) = Default::default();
+        let (made_ms, is_bounded, clock_ms, compaction_revision, names, fingerprints, transient) = Default::default();
         let maps = [(Revision(0), Keys::new())].into();
-        Self { maps, made_ms, is_bounded, clock_ms, floor, names, fingerprints, transient }
+        Self { maps, made_ms, is_bounded, clock_ms, compaction_revision, names, fingerprints, transient }
     }
 }
 
@@ -100,36 +101,38 @@ impl Model {
         (is_new && has_results).then(|| (before, replies.iter().map(|reply| reply.bytes.clone()).collect()))
     }
 
-    pub(super) fn apply(&mut self, Command { level, clock_ms, action }: &Command) -> Applied {
+    pub(super) fn apply(&mut self, Command { cluster_version, clock_ms, action }: &Command) -> Applied {
         self.clock_ms = *clock_ms;
-        self.is_bounded |= *level >= Level::STRONG_BOUNDS;
+        self.is_bounded |= *cluster_version >= ClusterVersion::STRONG_BOUNDS;
         match action {
             Action::Transact { name, transaction } => self.transact(*name, None, transaction, &[]),
             Action::Request { name, fingerprint, transaction, corrupt } => {
                 self.transact(Some(*name), Some(*fingerprint), transaction, corrupt)
             }
             Action::Effects { transaction, replies } => self.apply_effects(transaction, replies),
-            Action::Pass { floor } => self.maintain(*floor, &u64::MAX.to_be_bytes()),
-            Action::Maintain { floor, expire_before } => self.maintain(*floor, expire_before),
+            Action::Pass { compaction_revision } => self.maintain(*compaction_revision, &u64::MAX.to_be_bytes()),
+            Action::Maintain { compaction_revision, expire_before } => {
+                self.maintain(*compaction_revision, expire_before)
+            }
             Action::Advance { to } => {
                 if *to > self.revision() {
                     self.push(*to, self.now().clone());
-                    self.floor = *to;
+                    self.compaction_revision = *to;
                 }
                 Applied::Outcome(Ok(Outcome { succeeded: true, revision: self.revision(), results: Vec::new() }))
             }
         }
     }
 
-    fn maintain(&mut self, floor: Revision, before: &[u8]) -> Applied {
-        self.floor = self.floor.max(floor.min(self.revision()));
+    fn maintain(&mut self, compaction_revision: Revision, before: &[u8]) -> Applied {
+        self.compaction_revision = self.compaction_revision.max(compaction_revision.min(self.revision()));
         let due = self.now().iter().filter(|(_, stored)| is_due(stored, self.clock_ms));
         let position = |(key, stored): (&StrongKey, &Stored)| {
             ([&stored.deadline_ms.unwrap_or_default().to_be_bytes()[..], key.as_bytes()].concat(), key.clone())
         };
         let due: BTreeMap<Vec<u8>, StrongKey> =
             due.map(position).filter(|(position, _)| **position < *before).collect();
-        self.remove(&due.into_values().take(limits::STRONG_ENDED_MAX as usize).collect::<Vec<_>>());
+        self.remove(&due.into_values().take(limits::STRONG_EXPIRED_MAX as usize).collect::<Vec<_>>());
         Applied::Nothing
     }
 
@@ -143,7 +146,7 @@ impl Model {
 
     fn transact(
         &mut self,
-        name: Option<TransactionName>,
+        name: Option<StrongIdempotencyKey>,
         fingerprint: Option<u64>,
         transaction: &Transaction,
         corrupt: &[StrongKey],
@@ -151,7 +154,7 @@ impl Model {
         if let Some(result) = name.and_then(|name| self.earlier_result(name, fingerprint, transaction.is_read())) {
             return result;
         }
-        let outcome = self.prepare(transaction, corrupt).and_then(|()| self.carry_out(transaction));
+        let outcome = self.prepare(transaction, corrupt).and_then(|()| self.execute(transaction));
         if let Some(name) = name.filter(|_| self.is_bounded || !transaction.is_read()) {
             self.names.insert(name.id.0, (name.number, outcome.clone()));
             self.fingerprints.insert(name.id.0, fingerprint);
@@ -160,7 +163,7 @@ impl Model {
     }
 
     /// Returns the result of a request whose idempotency key keeps it from being executed.
-    fn earlier_result(&self, name: TransactionName, fingerprint: Option<u64>, is_read: bool) -> Option<Applied> {
+    fn earlier_result(&self, name: StrongIdempotencyKey, fingerprint: Option<u64>, is_read: bool) -> Option<Applied> {
         let (number, outcome) = self.names.get(&name.id.0).filter(|(number, _)| *number >= name.number)?;
         let recorded = self.fingerprints.get(&name.id.0).copied().flatten();
         if *number > name.number {
@@ -178,14 +181,14 @@ impl Model {
         if earlier.iter().any(Option::is_some) {
             return Applied::Programs(earlier);
         }
-        let outcome = self.prepare(transaction, &[]).and_then(|()| self.carry_out(transaction));
+        let outcome = self.prepare(transaction, &[]).and_then(|()| self.execute(transaction));
         let Ok(Outcome { succeeded: true, revision, .. }) = outcome else { return Applied::Programs(earlier) };
         let put = transaction.then.iter().filter(|op| matches!(op, Op::Put { .. })).map(Op::key);
         let transient = put.filter(|key| !self.now().contains_key(key));
         let transient: Vec<_> = transient.map(|key| (revision, key.clone())).collect();
         self.transient.extend(transient);
         let record = |ProgramReply { name, fingerprint, bytes }: &ProgramReply| {
-            let outcome = Ok(Outcome { succeeded: true, revision, results: [Done::Reply(bytes.clone())].into() });
+            let outcome = Ok(Outcome { succeeded: true, revision, results: [OpResult::Reply(bytes.clone())].into() });
             self.names.insert(name.id.0, (name.number, outcome.clone()));
             self.fingerprints.insert(name.id.0, Some(*fingerprint));
             Some(Applied::Outcome(outcome))
@@ -212,7 +215,7 @@ impl Model {
         Ok(())
     }
 
-    pub(crate) fn carry_out(&mut self, transaction: &Transaction) -> Result<Outcome, TransactionError> {
+    pub(crate) fn execute(&mut self, transaction: &Transaction) -> Result<Outcome, TransactionError> {
         let mut keys = self.now().clone();
         let succeeded = transaction.conditions.iter().all(|condition| holds(condition, keys.get(&condition.key)));
         let revision = self.revision().next();
@@ -222,16 +225,16 @@ impl Model {
             let created = known.as_ref().map_or(revision, |stored| stored.created);
             let expiry = |ttl: &Option<u64>| ttl.map(|ttl| self.clock_ms + ttl);
             results.push(match op {
-                Op::Get(_) => Done::Found(known),
+                Op::Get(_) => OpResult::Found(known),
                 Op::Put { key, value, ttl_ms } => {
                     let stored = Stored { revision, created, deadline_ms: expiry(ttl_ms), value: value.clone() };
                     keys.insert(key.clone(), stored);
                     changed = true;
-                    Done::Put(created)
+                    OpResult::Put(created)
                 }
                 Op::Delete(key) => {
                     changed |= known.is_some();
-                    Done::Deleted(keys.remove(key).is_some())
+                    OpResult::Deleted(keys.remove(key).is_some())
                 }
                 Op::Add { key, amount } => {
                     let text =
@@ -242,15 +245,16 @@ impl Model {
                     let value = Value::json(sum.to_string());
                     keys.insert(key.clone(), Stored { revision, created, deadline_ms, value });
                     changed = true;
-                    Done::Sum(sum)
+                    OpResult::Sum(sum)
                 }
                 Op::Renew { key, ttl_ms } => {
                     keys.entry(key.clone()).and_modify(|stored| stored.deadline_ms = expiry(ttl_ms));
-                    Done::Renewed(known.is_some())
+                    OpResult::Renewed(known.is_some())
                 }
             });
         }
-        let bytes = |done: &Done| if let Done::Found(Some(stored)) = done { stored.value.bytes.len() } else { 0 };
+        let bytes =
+            |done: &OpResult| if let OpResult::Found(Some(stored)) = done { stored.value.bytes.len() } else { 0 };
         if self.is_bounded && results.iter().map(bytes).sum::<usize>() > limits::TRANSACTION_RETURNED_BYTES_MAX {
             return Err(TransactionError::ReturnsTooMuch);
         }
@@ -265,10 +269,10 @@ impl Model {
 
 pub(crate) fn holds(Condition { test, .. }: &Condition, stored: Option<&Stored>) -> bool {
     match (test, stored) {
-        (Test::Exists(exists), stored) => *exists == stored.is_some(),
-        (Test::Revision(revision), Some(stored)) => stored.revision == *revision,
-        (Test::Value(value), Some(stored)) => stored.value == *value,
-        (Test::Version(version), Some(stored)) => stored.version() == *version,
+        (Compare::Exists(exists), stored) => *exists == stored.is_some(),
+        (Compare::Revision(revision), Some(stored)) => stored.revision == *revision,
+        (Compare::Value(value), Some(stored)) => stored.value == *value,
+        (Compare::Version(version), Some(stored)) => stored.version() == *version,
         (_, None) => false,
     }
 }

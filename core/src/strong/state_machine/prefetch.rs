@@ -26,11 +26,13 @@ impl Map {
         };
         let names = replies.iter().map(|reply| reply.name).chain(name).map(|name| self.generation.name(name.id.0));
         let keys = action.transaction().into_iter().flat_map(Transaction::all_keys);
-        let floor = match action {
-            Action::Pass { floor } | Action::Maintain { floor, .. } => Some(self.generation.changes(*floor)),
+        let compaction_revision = match action {
+            Action::Pass { compaction_revision } | Action::Maintain { compaction_revision, .. } => {
+                Some(self.generation.changes(*compaction_revision))
+            }
             _ => None,
         };
-        keys.map(|key| self.generation.now(key)).chain(names).chain(floor)
+        keys.map(|key| self.generation.now(key)).chain(names).chain(compaction_revision)
     }
 
     /// Prefetches a table without an upper bound, so that the rows also serve later and narrower scans.
@@ -48,11 +50,11 @@ impl Map {
         maintenance_ms: Option<u64>,
     ) {
         // A command counts once, and so does each key that it changes.
-        let due = (self.progress.since_compaction + 2 * commands) / limits::STRONG_TIDY_INTERVAL;
+        let due = (self.progress.since_compaction + 2 * commands) / limits::STRONG_COMPACTION_INTERVAL;
         let rows =
             (u32::try_from(due.min(4)).unwrap_or(0) + u32::from(maintenance_ms.is_some())) * limits::STRONG_DROPPED_MAX;
         let oldest = self.state.dropped.max(Revision(1));
-        if rows > 0 && (oldest <= self.state.floor || maintenance_ms.is_some()) {
+        if rows > 0 && (oldest <= self.state.compaction_revision || maintenance_ms.is_some()) {
             self.prefetch_table(storage, Table::Changes, &self.generation.changes(oldest), rows);
         }
         if rows > 0 && !self.idempotency.is_complete() {
@@ -71,7 +73,7 @@ impl Map {
             Space::Strong,
             &first,
             Some(&end),
-            PageLimit { rows: limits::STRONG_ENDED_MAX, bytes: u32::MAX },
+            PageLimit { rows: limits::STRONG_EXPIRED_MAX, bytes: u32::MAX },
         );
         let _ = self.next_expiry_batch(storage, from, clock_ms);
     }

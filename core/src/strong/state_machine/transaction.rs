@@ -10,7 +10,7 @@ use crate::planted::planted;
 use crate::sorted::SortedMap;
 use crate::storage::{Storage, StorageError};
 use crate::transaction::{
-    Condition, Done, Op, Outcome, Revision, Stored, StrongKey, Test, Transaction, TransactionError,
+    Compare, Condition, Op, OpResult, Outcome, Revision, Stored, StrongKey, Transaction, TransactionError,
 };
 use crate::value::Value;
 
@@ -40,10 +40,10 @@ impl ReadSet {
     fn holds(&self, Condition { key, test }: &Condition) -> bool {
         let current = self.get(key);
         match test {
-            Test::Revision(revision) => current.is_some_and(|stored| stored.revision == *revision),
-            Test::Value(value) => current.is_some_and(|stored| stored.value == *value),
-            Test::Version(version) => current.is_some_and(|stored| stored.version() == *version),
-            Test::Exists(exists) => current.is_some() == *exists,
+            Compare::Revision(revision) => current.is_some_and(|stored| stored.revision == *revision),
+            Compare::Value(value) => current.is_some_and(|stored| stored.value == *value),
+            Compare::Version(version) => current.is_some_and(|stored| stored.version() == *version),
+            Compare::Exists(exists) => current.is_some() == *exists,
         }
     }
 }
@@ -131,10 +131,10 @@ impl Map {
 }
 
 /// Returns the size of the values in a transaction's results.
-pub(super) fn returned_bytes(results: &[Done]) -> usize {
-    let bytes = |done: &Done| match done {
-        Done::Found(Some(stored)) => stored.value.bytes.len(),
-        Done::Reply(reply) => reply.len(),
+pub(super) fn returned_bytes(results: &[OpResult]) -> usize {
+    let bytes = |done: &OpResult| match done {
+        OpResult::Found(Some(stored)) => stored.value.bytes.len(),
+        OpResult::Reply(reply) => reply.len(),
         _ => 0,
     };
     results.iter().map(bytes).sum()
@@ -150,7 +150,7 @@ struct Execution {
 }
 
 impl Execution {
-    fn execute(&mut self, op: &Op) -> Result<Done, TransactionError> {
+    fn execute(&mut self, op: &Op) -> Result<OpResult, TransactionError> {
         let key = op.key();
         let known = match (self.touched.get(key), self.read.get(key)) {
             (Some(touched), _) => touched.after.clone(),
@@ -159,28 +159,28 @@ impl Execution {
             // Only a delete reads a corrupt key.
             (None, Some(Before::Corrupt)) => {
                 self.touched.insert(key.clone(), Touched::removed(Before::Corrupt));
-                return Ok(Done::Deleted(true));
+                return Ok(OpResult::Deleted(true));
             }
         };
         let clock_ms = self.clock_ms;
         let deadline = |ttl_ms: &Option<u64>| ttl_ms.map(|ttl| clock_ms.saturating_add(ttl));
         Ok(match op {
-            Op::Get(_) => Done::Found(known),
-            Op::Put { value, ttl_ms, .. } => Done::Put(self.set(key, known, value.clone(), deadline(ttl_ms))),
+            Op::Get(_) => OpResult::Found(known),
+            Op::Put { value, ttl_ms, .. } => OpResult::Put(self.set(key, known, value.clone(), deadline(ttl_ms))),
             Op::Add { amount, .. } => {
                 let number = known.as_ref().map_or(Some(0), |stored| number_of(&stored.value));
                 let sum = number.and_then(|number| number.checked_add(*amount));
                 let sum = sum.ok_or_else(|| TransactionError::NoNumber(key.clone()))?;
                 let deadline_ms = known.as_ref().and_then(|stored| stored.deadline_ms);
                 self.set(key, known, Value::json(alloc::format!("{sum}")), deadline_ms);
-                Done::Sum(sum)
+                OpResult::Sum(sum)
             }
             Op::Delete(_) => {
                 let existed = known.is_some();
                 if existed {
                     self.touch(key, known, None, true);
                 }
-                Done::Deleted(existed)
+                OpResult::Deleted(existed)
             }
             Op::Renew { ttl_ms, .. } => {
                 let renewed = known.clone().map(|stored| Stored { deadline_ms: deadline(ttl_ms), ..stored });
@@ -188,7 +188,7 @@ impl Execution {
                 if exists {
                     self.touch(key, known, renewed, false);
                 }
-                Done::Renewed(exists)
+                OpResult::Renewed(exists)
             }
         })
     }

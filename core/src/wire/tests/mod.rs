@@ -13,7 +13,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use self::explore::{Explorer, Generator, Label, Reader};
-use crate::level::Level;
+use crate::cluster_version::ClusterVersion;
 use crate::message::{Addressee, Envelope, Message};
 
 /// One line per example: its kind, its variants and its bytes. A line `# Level N` precedes the examples that older
@@ -25,7 +25,7 @@ const WAS_OPTION: [&str; 4] = ["Terms.Tokens", "Terms.Partitions", "Content.Dele
 
 struct Example {
     /// The lowest cluster version that can decode it.
-    level: Level,
+    cluster_version: ClusterVersion,
     variants: Vec<String>,
     bytes: Vec<u8>,
 }
@@ -33,24 +33,24 @@ struct Example {
 impl Example {
     fn of<T: Serialize + DeserializeOwned>(value: &T) -> Self {
         let bytes = super::encode(value);
-        Self { level: super::level_of(value), variants: names::<T>(&bytes), bytes }
+        Self { cluster_version: super::required_version(value), variants: names::<T>(&bytes), bytes }
     }
 
     /// Returns the pinned examples of one kind.
     fn pinned(kind: &str) -> Vec<Self> {
-        let mut level = Level::FIRST;
+        let mut cluster_version = ClusterVersion::FIRST;
         let mut examples = Vec::new();
         for line in PINNED.lines() {
             if let Some(number) = line.strip_prefix("# Level ") {
-                level = Level::new(number.parse().expect("the number of a level"));
+                cluster_version = ClusterVersion::new(number.parse().expect("the number of a level"));
             } else if let Some(line) = line.strip_prefix(kind).and_then(|line| line.strip_prefix(" |")) {
-                examples.push(Self::parse(level, line));
+                examples.push(Self::parse(cluster_version, line));
             }
         }
         examples
     }
 
-    fn parse(level: Level, line: &str) -> Self {
+    fn parse(cluster_version: ClusterVersion, line: &str) -> Self {
         let (variants, bytes) = line.split_once('|').expect("a line has three parts");
         let byte = |digits: &[u8]| {
             let digits = core::str::from_utf8(digits).expect("hexadecimal digits");
@@ -59,7 +59,7 @@ impl Example {
         let (digits, odd) = bytes.trim().as_bytes().as_chunks::<2>();
         assert!(odd.is_empty(), "half a byte: {line}");
         let variants = variants.split_whitespace().map(String::from).collect();
-        Self { level, variants, bytes: digits.iter().map(|digits| byte(digits)).collect() }
+        Self { cluster_version, variants, bytes: digits.iter().map(|digits| byte(digits)).collect() }
     }
 
     fn line(&self, kind: &str) -> String {
@@ -82,9 +82,9 @@ pub(crate) fn check<T: Serialize + DeserializeOwned>(kind: &str) {
         );
         let value: T = postcard::from_bytes(&example.bytes).expect("old bytes decode");
         assert_eq!(super::encode(&value), example.bytes, "{kind}: re-encoding gives the same bytes");
-        let level = super::level_of(&value);
+        let cluster_version = super::required_version(&value);
         assert_eq!(
-            level, example.level,
+            cluster_version, example.cluster_version,
             "{kind}: new variants need a cluster version, in wire/gauge.rs and before their examples"
         );
         known.extend(read);

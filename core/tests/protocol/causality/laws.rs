@@ -47,7 +47,7 @@ fn step() -> impl Strategy<Value = Step> {
 /// Short enough that no actor reaches its span limit. At the limit the store treats an old loss as repaired, and the
 /// oracle does not. Each additional span takes at least two steps: a loss and a write.
 const STEPS_MAX: usize = 30;
-const _: () = assert!(STEPS_MAX <= 2 * limits::SPANS_PER_ACTOR_MAX - 2);
+const _: () = assert!(STEPS_MAX <= 2 * limits::DOT_RANGES_PER_ACTOR_MAX - 2);
 
 fn steps() -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(step(), 1..=STEPS_MAX)

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_core::causality::{
-    Dot, FreshDot, HybridClock, IssueError, Issuer, RequestName, SiblingSet, UpdateError, Version, VersionVector,
+    Dot, FreshDot, HybridClock, IdempotencyKey, IssueError, Issuer, SiblingSet, UpdateError, Version, VersionVector,
 };
 use quorate_core::id::{ActorId, RequestKey};
 use quorate_core::time::WallTime;
@@ -75,10 +75,10 @@ impl World {
     }
 
     /// Issues a dot, and asserts that it is unique.
-    fn issue(&mut self, at: usize, floor: u64) -> FreshDot {
+    fn issue(&mut self, at: usize, watermark: u64) -> FreshDot {
         let issuer = &mut self.replicas[at].issuer;
         let fresh = loop {
-            match issuer.next(floor) {
+            match issuer.next(watermark) {
                 Ok(fresh) => break fresh,
                 Err(IssueError::LeaseNeeded { upto }) => issuer.extended(upto),
                 Err(IssueError::Exhausted) => panic!("the counters are exhausted"),
@@ -124,16 +124,16 @@ impl World {
         }
         let mut vector = context.vector.clone();
         assert!(!self.replicas[at].issuer.clamp(&mut vector), "an honest context covers only what was issued");
-        let stamp = self.clock.now(WallTime(1_000));
+        let timestamp = self.clock.now(WallTime(1_000));
         let value = value.map(|text| Value::json(text.to_owned()));
-        let request = request.map(|key| RequestName::new(key, &vector));
-        let version = Version { stamp, value: value.into(), request };
-        let mut floor = 0;
+        let request = request.map(|key| IdempotencyKey::new(key, &vector));
+        let version = Version { stamp: timestamp, value: value.into(), request };
+        let mut watermark = 0;
         let dot = loop {
-            let fresh = self.issue(at, floor);
+            let fresh = self.issue(at, watermark);
             match self.replicas[at].now.set.update(&vector, fresh, version.clone()) {
                 Ok(()) => break fresh.dot(),
-                Err(UpdateError::Covered { covered_upto, .. }) => floor = covered_upto,
+                Err(UpdateError::Covered { covered_upto, .. }) => watermark = covered_upto,
                 Err(error @ UpdateError::Limit(_)) => panic!("{error}"),
             }
         };

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_core::event::EventKind;
 use quorate_core::limits;
-use quorate_core::sim::{Action, ClientOperation, DiskFate, Setting, World, node_name};
+use quorate_core::sim::{Action, ClientOperation, CrashEffect, Setting, World, node_name};
 
 use crate::support::{key, poll, run, send};
 
@@ -23,7 +23,7 @@ fn replace(rounds: u32) -> usize {
     for round in 0..rounds {
         for index in 0..3 {
             let node = node_name(index);
-            world.apply(&Action::Crash { node: node.clone(), disk: DiskFate::Lost });
+            world.apply(&Action::Crash { node: node.clone(), disk: CrashEffect::Lost });
             run(&mut world, Duration::from_secs(1));
             world.apply(&Action::Restart { node: node.clone() });
             run(&mut world, Duration::from_secs(1));
@@ -46,11 +46,11 @@ fn replace(rounds: u32) -> usize {
 fn the_actors_of_lost_disks_are_pruned() {
     let most = replace(20);
     assert!(most > 4, "only {most} spans: the key was not written through new stores");
-    assert!(most <= limits::SPANS_GROWN + 12, "a write replaced {most} spans");
+    assert!(most <= limits::DOT_RANGES_GROWN + 12, "a write replaced {most} spans");
 }
 
 #[test]
 #[ignore = "slow"]
 fn the_actors_of_ten_thousand_lost_disks_are_pruned() {
-    assert!(replace(3_334) <= limits::SPANS_GROWN + 12);
+    assert!(replace(3_334) <= limits::DOT_RANGES_GROWN + 12);
 }

@@ -1,6 +1,6 @@
 //! Crash and amnesia schedules in which a plain version vector loses siblings, and contexts that cover too much.
 
-use quorate_core::causality::{DotSpan, Issuer, SiblingSet, Stamp, Version, VersionVector};
+use quorate_core::causality::{DotRange, Issuer, SiblingSet, Timestamp, Version, VersionVector};
 use quorate_core::id::ActorId;
 use quorate_core::limits;
 
@@ -122,7 +122,7 @@ fn a_context_supersedes_versions_that_arrive_later() {
 }
 
 fn version(number: u64) -> Version {
-    Version { stamp: Stamp { wall_ms: number, logical: 0 }, value: None.into(), request: None }
+    Version { stamp: Timestamp { wall_ms: number, logical: 0 }, value: None.into(), request: None }
 }
 
 /// A forged context covers every dot that an actor could ever issue.
@@ -133,7 +133,7 @@ fn a_context_that_covers_unissued_dots_harms_no_later_write() {
     issuer.extended(limits::DOT_LEASE);
     let mut set = SiblingSet::new();
     let mut context = VersionVector::new();
-    context.cover(DotSpan { actor, after: 0, upto: limits::COUNTER_MAX });
+    context.cover(DotRange { actor, after: 0, upto: limits::COUNTER_MAX });
     for number in 1..=3 {
         let mut context = context.clone();
         assert!(issuer.clamp(&mut context));
@@ -152,7 +152,7 @@ fn a_covered_dot_is_rejected_and_reissued() {
     issuer.extended(limits::DOT_LEASE);
     let mut set = SiblingSet::new();
     let mut claim = VersionVector::new();
-    claim.cover(DotSpan { actor, after: 0, upto: 40 });
+    claim.cover(DotRange { actor, after: 0, upto: 40 });
     let fresh = issuer.next(0).expect("leased");
     let before = set.clone();
     let refused = set.update(&claim, fresh, version(1)).expect_err("covered");
@@ -169,7 +169,7 @@ fn version_vectors_grow_with_crashes_up_to_a_limit() {
     let actor = ActorId(1);
     let mut issuer = Issuer::new(actor);
     let mut set = SiblingSet::new();
-    for crashes in 0..limits::SPANS_PER_ACTOR_MAX + 9 {
+    for crashes in 0..limits::DOT_RANGES_PER_ACTOR_MAX + 9 {
         issuer.extended(issuer.leased() + limits::DOT_LEASE);
         for _ in 0..5 {
             // Issue a dot for another key of the slice, then one for this key.
@@ -178,7 +178,7 @@ fn version_vectors_grow_with_crashes_up_to_a_limit() {
             let context = set.context().clone();
             set.update(&context, fresh, version(1)).expect("not covered");
         }
-        assert_eq!(set.context().len(), (crashes + 1).min(limits::SPANS_PER_ACTOR_MAX));
+        assert_eq!(set.context().len(), (crashes + 1).min(limits::DOT_RANGES_PER_ACTOR_MAX));
         assert_eq!(set.len(), 1);
         issuer = Issuer::resume(actor, issuer.leased());
     }

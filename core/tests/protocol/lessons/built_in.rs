@@ -18,7 +18,7 @@ fn all_fourteen_lessons_are_valid_and_complete() {
     let lessons = lessons();
     assert_eq!(lessons.len(), 14);
     for (name, lesson) in lessons {
-        assert_eq!(lesson.check().map_err(|flaw| flaw.to_string()), Ok(()), "{name}");
+        assert_eq!(lesson.check().map_err(|error| error.to_string()), Ok(()), "{name}");
         assert_eq!(lesson.id, name, "the file is named after its lesson");
         assert_eq!(lesson.hints.len(), 3, "{name}");
         assert!(!lesson.near.is_empty(), "{name} names a common mistake");
@@ -79,10 +79,10 @@ fn waiting_neither_solves_a_lesson_nor_triggers_feedback() {
 }
 
 #[test]
-fn each_bets_answer_matches_the_changed_run() {
+fn each_quiz_answer_matches_the_changed_run() {
     let mut played = 0;
     for (name, lesson) in lessons() {
-        let choices = lesson.bet.iter().flat_map(|bet| &bet.choices);
+        let choices = lesson.bet.iter().flat_map(|quiz| &quiz.choices);
         for choice in choices {
             let Some(setting) = choice.within(&lesson.start.setting) else { continue };
             let shows = choice.shows.clone().unwrap_or_else(|| panic!("{name}: {} needs `shows`", choice.label));

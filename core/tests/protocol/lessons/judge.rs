@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use quorate_core::sim::lesson::{Chosen, Deed};
+use quorate_core::sim::lesson::{Chosen, TimedAction};
 use quorate_core::sim::player::Command;
-use quorate_core::sim::{Action, DiskFate};
+use quorate_core::sim::{Action, CrashEffect};
 use quorate_protocol::node;
 
 use super::play::{Learner, lesson};
@@ -14,18 +14,21 @@ const SHORT: Duration = Duration::from_millis(200);
 #[test]
 fn a_solution_with_a_disallowed_action_is_rejected() {
     let lesson = lesson("old-news");
-    let crash = Deed { after_ms: 5, action: Action::Crash { node: node("B"), disk: DiskFate::Kept } };
-    let later = lesson.solution.iter().map(|deed| Deed { after_ms: deed.after_ms + 10, ..deed.clone() });
-    let deeds: Vec<Deed> = [crash].into_iter().chain(later).collect();
-    let mut learner = Learner::doing(&lesson, &deeds, Chosen::default(), SHORT);
+    let crash = TimedAction { after_ms: 5, action: Action::Crash { node: node("B"), disk: CrashEffect::Kept } };
+    let later = lesson
+        .solution
+        .iter()
+        .map(|timed_action| TimedAction { after_ms: timed_action.after_ms + 10, ..timed_action.clone() });
+    let timed_actions: Vec<TimedAction> = [crash].into_iter().chain(later).collect();
+    let mut learner = Learner::doing(&lesson, &timed_actions, Chosen::default(), SHORT);
     let objection = "This lesson does not allow crashing a node. Rewind to before that, or start over.";
     assert_eq!((learner.view().near.as_deref(), &learner.view().reached), (Some(objection), &None));
 
     // The learner rewinds to before the crash, and repeats the other actions.
     learner.send(Command::Seek(lesson.begin));
-    for deed in &lesson.solution {
-        learner.send(Command::Seek(lesson.begin + Duration::from_millis(deed.after_ms)));
-        learner.send(Command::Act(deed.action.clone()));
+    for timed_action in &lesson.solution {
+        learner.send(Command::Seek(lesson.begin + Duration::from_millis(timed_action.after_ms)));
+        learner.send(Command::Act(timed_action.action.clone()));
     }
     learner.send(Command::Seek(lesson.begin + SHORT));
     assert!(learner.view().reached.is_some(), "{:?}", learner.view());
@@ -35,12 +38,15 @@ fn a_solution_with_a_disallowed_action_is_rejected() {
 fn a_solution_with_too_many_actions_is_rejected() {
     let lesson = lesson("lose-a-write");
     let most = usize::try_from(lesson.deeds_max.expect("it has a limit")).expect("few");
-    let idle = |after_ms| Deed { after_ms, action: Action::Heal };
-    let before: Vec<Deed> = (0..2).map(idle).collect();
-    let rest = lesson.solution.iter().map(|deed| Deed { after_ms: deed.after_ms + 10, ..deed.clone() });
-    let deeds: Vec<Deed> = before.into_iter().chain(rest).collect();
-    assert_eq!(deeds.len(), most + 1);
-    let learner = Learner::doing(&lesson, &deeds, Chosen::default(), SHORT);
+    let idle = |after_ms| TimedAction { after_ms, action: Action::Heal };
+    let before: Vec<TimedAction> = (0..2).map(idle).collect();
+    let rest = lesson
+        .solution
+        .iter()
+        .map(|timed_action| TimedAction { after_ms: timed_action.after_ms + 10, ..timed_action.clone() });
+    let timed_actions: Vec<TimedAction> = before.into_iter().chain(rest).collect();
+    assert_eq!(timed_actions.len(), most + 1);
+    let learner = Learner::doing(&lesson, &timed_actions, Chosen::default(), SHORT);
     let view = learner.view();
     assert_eq!((view.deeds, &view.reached), (5, &None));
     assert_eq!(view.near.as_deref(), Some("That took 5 actions, but the limit is 4. Rewind, or start over."));

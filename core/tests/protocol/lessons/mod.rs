@@ -1,7 +1,7 @@
 //! Plays every lesson in `web/lessons` as the playground does, with its solution, common mistakes and bets.
 
 mod built_in;
-mod flaws;
 mod judge;
 mod play;
 mod teaching;
+mod validation;

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use quorate_core::sim::lesson::{Chosen, Deed, Lesson, LessonView};
+use quorate_core::sim::lesson::{Chosen, Lesson, LessonView, TimedAction};
 use quorate_core::sim::player::{Command, Frame, Player, Update};
 use quorate_core::sim::{Setting, Step};
 use quorate_core::time::Time;
@@ -38,11 +38,11 @@ pub(super) struct Learner {
 
 impl Learner {
     /// Performs the actions, then runs for `timeout` after the last one.
-    pub(super) fn doing(lesson: &Lesson, deeds: &[Deed], chosen: Chosen, timeout: Duration) -> Self {
+    pub(super) fn doing(lesson: &Lesson, timed_actions: &[TimedAction], chosen: Chosen, timeout: Duration) -> Self {
         let mut learner = Self { player: Player::new(&Setting::default()), begin: lesson.begin, frame: None };
-        let steps = deeds.iter().map(|deed| {
-            let at = lesson.begin + Duration::from_millis(deed.after_ms);
-            Step { at, action: deed.action.clone() }
+        let steps = timed_actions.iter().map(|timed_action| {
+            let at = lesson.begin + Duration::from_millis(timed_action.after_ms);
+            Step { at, action: timed_action.action.clone() }
         });
         let steps: Vec<Step> = steps.collect();
         let end = steps.last().map_or(lesson.begin, |step| step.at) + timeout;
@@ -60,7 +60,7 @@ impl Learner {
     /// Sends a command to the player, and runs it to completion.
     pub(super) fn send(&mut self, command: Command) {
         self.player.command(command);
-        while self.player.is_in_a_hurry() {
+        while self.player.is_fast_forwarding() {
             self.player.turn(Duration::from_millis(16), || false);
         }
         while let Some(update) = self.player.update() {

@@ -15,7 +15,7 @@ fn the_example_for_teachers_can_be_played() {
     let (_, rest) = page.split_once("```json\n").expect("an example in JSON");
     let (text, _) = rest.split_once("```").expect("its end");
     let lesson: Lesson = serde_json::from_str(text).expect("a lesson");
-    assert_eq!(lesson.check().map_err(|flaw| flaw.to_string()), Ok(()));
+    assert_eq!(lesson.check().map_err(|error| error.to_string()), Ok(()));
     let solved = Learner::doing(&lesson, &lesson.solution, lesson.chosen, Duration::from_secs(10));
     assert!(solved.view().reached.is_some(), "{:?}", solved.view());
     for near in &lesson.near {

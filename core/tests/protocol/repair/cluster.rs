@@ -7,7 +7,7 @@ use std::time::Duration;
 use quorate_core::config::Repair;
 use quorate_core::event::{EventKind, MessageKind};
 use quorate_core::id::{Key, NodeId};
-use quorate_core::sim::{Action, ClientOperation, DiskFate, Setting, World, node_name};
+use quorate_core::sim::{Action, ClientOperation, CrashEffect, Setting, World, node_name};
 use quorate_core::storage::Space;
 use quorate_core::view::{OutcomeView, ReplicaView};
 
@@ -97,7 +97,7 @@ fn verify_aae_a_wiped_partition_is_restored_without_a_read() {
     let mut world = world(5);
     let keys = fill(&mut world, 60, "kept");
     let victim = node_name(1);
-    world.apply(&Action::Crash { node: victim.clone(), disk: DiskFate::Kept });
+    world.apply(&Action::Crash { node: victim.clone(), disk: CrashEffect::Kept });
     let lost = remove_rows(&mut world, &victim, Space::Objects, |place| place[0] < 128);
     remove_rows(&mut world, &victim, Space::Tree, |leaf| leaf[0] < 32);
     assert!(lost > 5, "{lost} rows");
@@ -134,7 +134,7 @@ fn partition_repair_of_a_store_without_objects() {
     let mut world = world(4);
     let keys = fill(&mut world, 60, "kept");
     let victim = node_name(2);
-    world.apply(&Action::Crash { node: victim.clone(), disk: DiskFate::Kept });
+    world.apply(&Action::Crash { node: victim.clone(), disk: CrashEffect::Kept });
     assert!(remove_rows(&mut world, &victim, Space::Objects, |_| true) > 20);
     world.apply(&Action::Restart { node: victim });
     wait(&mut world, "all replicas converge", |world| equal(world, &keys));
@@ -176,7 +176,7 @@ fn an_inconsistent_tree_causes_at_most_one_repair_per_key() {
     let keys = fill(&mut world, 60, "kept");
     let victim = node_name(1);
     run(&mut world, 2 * INTERVAL);
-    world.apply(&Action::Crash { node: victim.clone(), disk: DiskFate::Kept });
+    world.apply(&Action::Crash { node: victim.clone(), disk: CrashEffect::Kept });
     let leaves = remove_rows(&mut world, &victim, Space::Tree, |leaf| leaf.last().is_some_and(|byte| byte % 2 == 0));
     assert!(leaves > 10, "{leaves} leaves");
     world.take_events();
@@ -195,7 +195,7 @@ fn an_inconsistent_tree_causes_at_most_one_repair_per_key() {
 fn anti_entropy_ignores_fallbacks() {
     let mut world = world(5);
     let keys = fill(&mut world, 60, "kept");
-    world.apply(&Action::Crash { node: node_name(4), disk: DiskFate::Kept });
+    world.apply(&Action::Crash { node: node_name(4), disk: CrashEffect::Kept });
     for (number, key) in (0_u8..).zip(&keys) {
         put(&mut world, &node_name(number % 4), key, "newer");
     }

@@ -174,10 +174,10 @@ fn an_inconsistent_tree_is_rebuilt_without_repairs() {
         let seq = storage.apply(batch).expect("writes");
         storage.sync(seq);
     };
-    for (what, damage) in [("a lost leaf", lost_leaf), ("no leaf", no_leaf), ("a corrupt leaf", corrupt_leaf)] {
+    for (what, corruption) in [("a lost leaf", lost_leaf), ("no leaf", no_leaf), ("a corrupt leaf", corrupt_leaf)] {
         for side in 0..2 {
             let (mut pair, keys) = filled(2, 2_000);
-            pair.restart(side, damage);
+            pair.restart(side, corruption);
             assert_eq!(compare(&mut pair), [], "{what}");
             assert_eq!(pair.shard(side).anti_entropy().trees_built, 1, "{what}");
             assert_equal(&pair, &keys);
@@ -227,7 +227,7 @@ fn concurrent_writes_are_not_repaired() {
 fn a_corrupt_object_is_fetched_from_the_other_owner() {
     let (mut pair, keys) = filled(2, 100);
     let before = pair.peek(0, &keys[3]);
-    pair.damage(0, |storage| assert!(flip_a_bit(storage, &keys[3])));
+    pair.corrupt(0, |storage| assert!(flip_a_bit(storage, &keys[3])));
     assert!(pair.shard(0).peek(&keys[3]).is_err());
     pair.take_events();
     // Any access detects the corruption. Here it is a write from the other side.
@@ -235,9 +235,9 @@ fn a_corrupt_object_is_fetched_from_the_other_owner() {
     pair.run_until(pair.now() + Duration::from_millis(10));
     let kinds: Vec<_> = pair.take_events().into_iter().map(|event| event.kind).collect();
     let position = |wanted: EventKind| kinds.iter().position(|kind| *kind == wanted);
-    let (damaged, healed) =
+    let (corrupt, healed) =
         (position(EventKind::Damaged { key: keys[3].clone() }), position(EventKind::Healed { key: keys[3].clone() }));
-    assert!(damaged.is_some() && damaged < healed, "{kinds:?}");
+    assert!(corrupt.is_some() && corrupt < healed, "{kinds:?}");
     assert_eq!(pair.peek(0, &keys[3]), before);
     assert_eq!(compare(&mut pair), []);
     assert_equal(&pair, &keys);
@@ -247,7 +247,7 @@ fn a_corrupt_object_is_fetched_from_the_other_owner() {
 fn verify_corruption_filtering_listings_and_pages_skip_corrupt_objects() {
     let (mut pair, keys) = filled(2, 400);
     for key in keys.iter().step_by(10) {
-        pair.damage(1, |storage| assert!(flip_a_bit(storage, key)));
+        pair.corrupt(1, |storage| assert!(flip_a_bit(storage, key)));
     }
     // Make some replicas stale, so that leaves with corrupt objects get listed.
     for key in keys.iter().step_by(5) {
@@ -265,7 +265,7 @@ fn an_unrepairable_key_stays_corrupt_and_is_never_treated_as_absent() {
     let mut pair = pair(3);
     let key = key(1);
     pair.write(&[0], &key, "the only copy");
-    pair.damage(0, |storage| assert!(flip_a_bit(storage, &key)));
+    pair.corrupt(0, |storage| assert!(flip_a_bit(storage, &key)));
     pair.write(&[1], &key, "unused");
     // B has a different value and C is down. One of the two other owners cannot vouch for every write.
     pair.merge(0, &key, &pair.peek(1, &key));

@@ -30,10 +30,10 @@ fn background_steps_read_a_bounded_number_of_rows() {
     let slice = |name: &String| Position::of(&key(name)).slice() == Position::of(&key("k")).slice();
     let names: Vec<String> = (0..).map(|number: u32| number.to_string()).filter(slice).take(5 * rows_max()).collect();
     for name in &names {
-        machine.ask(put(name, "1", None)).expect("the write succeeds");
+        machine.send_request(put(name, "1", None)).expect("the write succeeds");
     }
     for name in names.iter().step_by(25) {
-        machine.ask(Request::write(key(name), None, None)).expect("the delete succeeds");
+        machine.send_request(Request::write(key(name), None, None)).expect("the delete succeeds");
     }
     machine.restart(WallTime(10_000_000));
     machine.rows_read_max = 0;
@@ -49,7 +49,7 @@ fn background_steps_read_a_bounded_number_of_rows() {
 fn a_full_disk_rejects_a_full_write_queue_without_overflowing_the_stack() {
     let refuse = || {
         let mut machine = Machine::new(Config::default());
-        machine.ask(put("k", "0", None)).expect("the request succeeds");
+        machine.send_request(put("k", "0", None)).expect("the request succeeds");
         machine.stall(true);
         let writers = 0..=limits::KEY_WAITERS_MAX;
         let tokens: Vec<Token> = writers.map(|_| machine.submit(put("k", "1", None))).collect();
@@ -59,7 +59,7 @@ fn a_full_disk_rejects_a_full_write_queue_without_overflowing_the_stack() {
         let refused = tokens.iter().filter(|token| machine.reply(**token) == full).count();
         assert_eq!(refused, limits::KEY_WAITERS_MAX, "all but the write that was already stored");
         machine.disk().full = false;
-        machine.ask(put("k", "2", None)).expect("there is free space again");
+        machine.send_request(put("k", "2", None)).expect("there is free space again");
     };
     thread::Builder::new().stack_size(2 << 20).spawn(refuse).expect("a thread").join().expect("no panic");
 }

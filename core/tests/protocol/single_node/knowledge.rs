@@ -15,21 +15,21 @@ fn neighbour() -> String {
     (0..).map(|number| format!("other-{number}")).find(|name| slice(name) == slice("k")).expect("some key")
 }
 
-fn spans(answer: &Success) -> usize {
-    answer.set.context().len()
+fn ranges(response: &Success) -> usize {
+    response.set.context().len()
 }
 
 fn read(machine: &mut Machine) -> Success {
-    machine.ask(Request::get(key("k"))).expect("the request succeeds")
+    machine.send_request(Request::get(key("k"))).expect("the request succeeds")
 }
 
 #[test]
-fn alternating_writes_to_two_keys_of_a_slice_keep_one_span_each() {
+fn alternating_writes_to_two_keys_of_a_slice_keep_one_range_each() {
     let (mut machine, other) = (Machine::new(Config::default()), neighbour());
     for number in 0..50 {
         for name in ["k", &other] {
-            let written = machine.ask(put(name, number.to_string(), None)).expect("the write succeeds");
-            assert_eq!(spans(&written), 1, "write {number} of {name}");
+            let written = machine.send_request(put(name, number.to_string(), None)).expect("the write succeeds");
+            assert_eq!(ranges(&written), 1, "write {number} of {name}");
         }
     }
 }
@@ -37,15 +37,15 @@ fn alternating_writes_to_two_keys_of_a_slice_keep_one_span_each() {
 /// Other replicas may have accepted a write that a full disk rejected, so the next write of each key must not cover its
 /// dot.
 #[test]
-fn a_write_rejected_by_the_disk_adds_one_span_to_its_key_only() {
+fn a_write_rejected_by_the_disk_adds_one_range_to_its_key_only() {
     let (mut machine, other) = (Machine::new(Config::default()), neighbour());
     for refusals in 1..=3 {
         for name in ["k", &other, "k", &other] {
-            let written = machine.ask(put(name, "1", None)).expect("the write succeeds");
-            assert_eq!(spans(&written), if name == "k" { refusals } else { 1 }, "of {name}");
+            let written = machine.send_request(put(name, "1", None)).expect("the write succeeds");
+            assert_eq!(ranges(&written), if name == "k" { refusals } else { 1 }, "of {name}");
         }
         machine.disk().full = true;
-        machine.ask(put("k", "refused", None)).expect_err("the disk is full");
+        machine.send_request(put("k", "refused", None)).expect_err("the disk is full");
         machine.disk().full = false;
     }
 }
@@ -58,11 +58,11 @@ fn the_context_returned_by_a_write_does_not_grow() {
     for number in 0..limits::ACTORS_MAX + 10 {
         for (client, context) in contexts.iter_mut().enumerate() {
             let value = format!("{client} {number}");
-            let written = machine.ask(put("k", value, context.as_deref())).expect("the write succeeds");
+            let written = machine.send_request(put("k", value, context.as_deref())).expect("the write succeeds");
             assert!(written.context.len() < 200, "{} bytes after {number} writes", written.context.len());
             *context = Some(written.context);
         }
-        machine.ask(put(&other, "1", None)).expect("the write succeeds");
+        machine.send_request(put(&other, "1", None)).expect("the write succeeds");
     }
     let last = limits::ACTORS_MAX + 9;
     assert_eq!(values(&read(&mut machine)), [format!("0 {last}"), format!("1 {last}")], "they are concurrent");
@@ -71,20 +71,20 @@ fn the_context_returned_by_a_write_does_not_grow() {
 /// Writes and deletes a key across restarts. A single node gets a new actor on every start.
 fn write_across_restarts(boots: u64) {
     let (mut machine, other) = (Machine::new(Config::default()), neighbour());
-    machine.ask(put("untouched", "kept", None)).expect("the write succeeds");
+    machine.send_request(put("untouched", "kept", None)).expect("the write succeeds");
     for boot in 1..=boots {
         let context = (boot % 3 == 0).then(|| read(&mut machine).context);
-        let written = machine.ask(put("k", boot.to_string(), context.as_deref())).expect("the write succeeds");
-        assert!(spans(&written) <= limits::SPANS_GROWN + 1, "{} spans in boot {boot}", spans(&written));
-        machine.ask(put(&other, "1", None)).expect("the write succeeds");
+        let written = machine.send_request(put("k", boot.to_string(), context.as_deref())).expect("the write succeeds");
+        assert!(ranges(&written) <= limits::DOT_RANGES_GROWN + 1, "{} spans in boot {boot}", ranges(&written));
+        machine.send_request(put(&other, "1", None)).expect("the write succeeds");
         if boot % 7 == 0 {
-            machine.ask(Request::write(key("k"), None, None)).expect("the delete succeeds");
+            machine.send_request(Request::write(key("k"), None, None)).expect("the delete succeeds");
         }
         machine.restart(WallTime(1_000_000 + boot * 1_000));
     }
-    machine.ask(put("k", "last", None)).expect("the write succeeds");
+    machine.send_request(put("k", "last", None)).expect("the write succeeds");
     assert_eq!(values(&read(&mut machine)), ["last"]);
-    assert_eq!(values(&machine.ask(Request::get(key("untouched"))).expect("the request succeeds")), ["kept"]);
+    assert_eq!(values(&machine.send_request(Request::get(key("untouched"))).expect("the request succeeds")), ["kept"]);
 }
 
 #[test]

@@ -140,7 +140,7 @@ impl Machine {
 
     /// Submits a request and advances time until it gets a response.
     #[track_caller]
-    pub(crate) fn ask(&mut self, request: Request) -> Reply {
+    pub(crate) fn send_request(&mut self, request: Request) -> Reply {
         let token = self.submit(request);
         for _ in 0..1_000 {
             if let Some(reply) = self.reply(token) {

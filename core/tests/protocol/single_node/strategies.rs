@@ -59,11 +59,11 @@ fn invalid_strategies_are_rejected() {
 fn last_write_wins_keeps_no_siblings() {
     let mut machine = machine();
     for (name, expected) in [("last/k", &["2"][..]), ("first/k", &["1", "2"])] {
-        let nothing = machine.ask(Request::get(key(name))).expect("the request succeeds").context;
+        let nothing = machine.send_request(Request::get(key(name))).expect("the request succeeds").context;
         for value in ["1", "2"] {
-            machine.ask(put(name, value, Some(&nothing))).expect("the request succeeds");
+            machine.send_request(put(name, value, Some(&nothing))).expect("the request succeeds");
         }
-        let read = machine.ask(Request::get(key(name))).expect("the request succeeds");
+        let read = machine.send_request(Request::get(key(name))).expect("the request succeeds");
         assert_eq!(values(&read), expected, "{name}");
     }
     assert_eq!(machine.conflicts, [2], "and none under last/");
@@ -72,10 +72,10 @@ fn last_write_wins_keeps_no_siblings() {
 #[test]
 fn a_delete_can_be_the_last_write() {
     let mut machine = machine();
-    let nothing = machine.ask(Request::get(key("last/k"))).expect("the request succeeds").context;
-    machine.ask(put("last/k", "1", Some(&nothing))).expect("the request succeeds");
-    machine.ask(Request::write(key("last/k"), None, Some(nothing))).expect("the request succeeds");
-    let read = machine.ask(Request::get(key("last/k"))).expect("the request succeeds");
+    let nothing = machine.send_request(Request::get(key("last/k"))).expect("the request succeeds").context;
+    machine.send_request(put("last/k", "1", Some(&nothing))).expect("the request succeeds");
+    machine.send_request(Request::write(key("last/k"), None, Some(nothing))).expect("the request succeeds");
+    let read = machine.send_request(Request::get(key("last/k"))).expect("the request succeeds");
     assert!(read.set.is_deleted());
 }
 
@@ -84,16 +84,17 @@ fn a_delete_can_be_the_last_write() {
 fn a_later_write_wins_over_a_timestamp_from_the_far_future() {
     for informed in [true, false] {
         let mut machine = machine();
-        let nothing = machine.ask(Request::get(key("last/k"))).expect("the request succeeds").context;
+        let nothing = machine.send_request(Request::get(key("last/k"))).expect("the request succeeds").context;
         let century = WallTime(1_000_000 + 100 * 365 * 86_400_000);
         machine.set_wall(century);
-        let future = machine.ask(put("last/k", "future", None)).expect("the request succeeds");
+        let future = machine.send_request(put("last/k", "future", None)).expect("the request succeeds");
         assert!(future.set.newest().expect("it exists").1.stamp.wall_ms >= century.0);
         machine.restart(WallTime(2_000_000));
-        let later = machine.ask(put("last/k", "later", informed.then_some(&nothing))).expect("the request succeeds");
-        let stamp = later.set.newest().expect("it exists").1.stamp;
-        assert!(stamp.wall_ms < 3_000_000, "the wrong timestamp is not adopted: {stamp}");
-        let read = machine.ask(Request::get(key("last/k"))).expect("the request succeeds");
+        let later =
+            machine.send_request(put("last/k", "later", informed.then_some(&nothing))).expect("the request succeeds");
+        let timestamp = later.set.newest().expect("it exists").1.stamp;
+        assert!(timestamp.wall_ms < 3_000_000, "the wrong timestamp is not adopted: {timestamp}");
+        let read = machine.send_request(Request::get(key("last/k"))).expect("the request succeeds");
         assert_eq!((values(&read), read.set.len()), (vec!["later".to_owned()], 1));
     }
 }
@@ -103,8 +104,8 @@ fn a_later_write_wins_over_a_timestamp_from_the_far_future() {
 fn a_slightly_fast_timestamp_is_adopted() {
     let mut machine = machine();
     machine.set_wall(WallTime(1_059_000));
-    machine.ask(put("last/k", "fast", None)).expect("the request succeeds");
+    machine.send_request(put("last/k", "fast", None)).expect("the request succeeds");
     machine.restart(WallTime(1_000_000));
-    let later = machine.ask(put("last/k", "later", None)).expect("the request succeeds");
+    let later = machine.send_request(put("last/k", "later", None)).expect("the request succeeds");
     assert!(later.set.newest().expect("it exists").1.stamp.wall_ms >= 1_059_000);
 }

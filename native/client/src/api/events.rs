@@ -92,15 +92,15 @@ pub struct QueryResponse {
     /// The query's name.
     pub name: String,
     /// The responses, by node id.
-    pub answers: BTreeMap<String, QueryAnswer>,
+    pub answers: BTreeMap<String, QueryReply>,
     /// The members that did not respond in time.
     pub missing: Vec<String>,
 }
 
 /// One member's response to a query.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-pub struct QueryAnswer {
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(rename = "QueryAnswer"))]
+pub struct QueryReply {
     /// The response, if it is JSON: the member's health for `quorate.health`, and null for a user's query.
     #[serde(default, deserialize_with = "super::fields::present", skip_serializing_if = "Option::is_none")]
     pub payload: Option<Box<RawValue>>,

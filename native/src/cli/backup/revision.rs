@@ -1,7 +1,7 @@
 //! The first step of a restore: advances the revision of the strong keys, so that revisions and fencing tokens do not repeat.
 
 use quorate_client::Client;
-use quorate_core::level::Level;
+use quorate_core::cluster_version::ClusterVersion;
 
 use super::file::Head;
 use super::requests;
@@ -18,7 +18,7 @@ pub(super) struct NotAdvanced {
 pub(super) async fn advance(cluster: &Client, head: &Head) -> Result<u64, NotAdvanced> {
     let beyond = head.revision.unwrap_or(0);
     let command = format!("`quorate strong advance --beyond {beyond}`");
-    let (reason, fix, is_failure) = if requests::is_below(cluster, Level::STRONG_BOUNDS).await == Some(true) {
+    let (reason, fix, is_failure) = if requests::is_below(cluster, ClusterVersion::STRONG_BOUNDS).await == Some(true) {
         ("the cluster version is too old".into(), format!("Finish the upgrade, then run {command}"), false)
     } else {
         match cluster.strong().advance(beyond).await {

@@ -78,7 +78,7 @@ async fn save_eventual(
     // With a prefix, the owners send whole pages whatever the limit.
     let window = Window::new(if prefix.is_empty() { PAGE_KEYS_MIN } else { LIST_KEYS_MAX }..=LIST_KEYS_MAX);
     let (mut pages, mut after) =
-        (Pages { cluster, prefix, window, is_degraded: false, is_patient: true }, None::<String>);
+        (Pages { cluster, prefix, window, is_degraded: false, uses_slow_timeout: true }, None::<String>);
     loop {
         after = match pages.read(after.as_deref()).await {
             Ok(page) => {
@@ -108,7 +108,7 @@ struct Pages<'a> {
     /// True once a range was unavailable. Only the first is retried until the timeout: an outage has hundreds of them.
     is_degraded: bool,
     /// True while the attempts with [`SLOW_PAGE_TIMEOUT`] succeed.
-    is_patient: bool,
+    uses_slow_timeout: bool,
 }
 
 impl Pages<'_> {
@@ -120,7 +120,7 @@ impl Pages<'_> {
     }
 
     async fn fetch(&mut self, request: impl Fn() -> Request) -> Result<Response, Error> {
-        if self.is_patient
+        if self.uses_slow_timeout
             && let Some(response) = self.fetch_slowly(&request()).await
         {
             return Ok(response);
@@ -149,7 +149,7 @@ impl Pages<'_> {
         let (endpoint, _) = self.cluster.nodes().into_iter().next()?;
         self.cluster.try_at(&endpoint, &Request::get(format!("{PROBE}?")), TRY_MAX).await.ok()?;
         let response = self.cluster.try_at(&endpoint, request, SLOW_PAGE_TIMEOUT).await.ok();
-        self.is_patient = response.is_some();
+        self.uses_slow_timeout = response.is_some();
         response
     }
 }

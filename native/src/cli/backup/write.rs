@@ -113,11 +113,11 @@ async fn restore_eventual(cluster: &Client, key: Key, wanted: Vec<Version>, repl
     let values = || wanted.iter().map(Version::to_write).collect::<Vec<_>>();
     let mut has_crdt = wanted.iter().any(|version| version.value.crdt_type().is_some());
     let (context, is_written) = match requests::get_strictly(cluster, &key).await {
-        Ok((answer, context)) => {
-            let found = (answer.status != StatusCode::NOT_FOUND).then(|| parse(&answer.body)).transpose()?;
+        Ok((response, context)) => {
+            let found = (response.status != StatusCode::NOT_FOUND).then(|| parse(&response.body)).transpose()?;
             let found = found.map(ReadResponse::into_values);
             has_crdt |= found.iter().flatten().any(|stored| stored.crdt_type.is_some());
-            let Visibility { hidden } = parse(&answer.body)?;
+            let Visibility { hidden } = parse(&response.body)?;
             let found = found.filter(|_| !hidden).map(|values| without_replaced(&key, values));
             if let Some(outcome) = compare(&wanted, found, replaces)? {
                 return Ok(outcome);

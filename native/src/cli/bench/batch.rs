@@ -43,10 +43,10 @@ impl Connection {
     async fn serve_batch(&mut self, choices: &[Choice], due: Instant, tally: &mut Tally) -> u64 {
         let body = format!(r#"{{"operations":[{}]}}"#, self.operations(choices));
         let request = Request { method: "POST", path: [BATCH, ""], context: None, body: [b"", body.as_bytes()] };
-        let answer =
+        let response =
             check_response(self.route.link(&self.shared.nodes, &name(choices[0].key), true).send(request).await);
-        let results = answer.as_ref().map_err(|(failure, _)| failure.clone()).and_then(|answer| {
-            let outcomes = BatchResponse::parse(answer.body, choices.len()).map(|response| response.results);
+        let results = response.as_ref().map_err(|(failure, _)| failure.clone()).and_then(|response| {
+            let outcomes = BatchResponse::parse(response.body, choices.len()).map(|response| response.results);
             outcomes.map_err(|message| Failure { kind: "not_understood".into(), message })
         });
         let took = due.elapsed();

@@ -138,9 +138,9 @@ impl Connection {
         let (beginning, rest) = values.next_body();
         let (path, body) = ([nodes.directory(), &name], [beginning.as_bytes(), rest.as_bytes()]);
         let request = Request { method: "PUT", path, context: context.as_deref(), body };
-        let answer = check_response(self.route.link(nodes, &name, false).send(request).await);
-        self.shared.remember(key, answer.as_ref().ok().and_then(|answer| answer.context));
-        answer.map(drop)
+        let response = check_response(self.route.link(nodes, &name, false).send(request).await);
+        self.shared.remember(key, response.as_ref().ok().and_then(|response| response.context));
+        response.map(drop)
     }
 }
 
@@ -150,9 +150,9 @@ pub(super) fn name(key: u64) -> String {
 
 /// Returns a successful response, or else the failure and a flag that is true if a retry would fail too.
 pub(super) fn check_response(tried: Result<Response<'_>, Failure>) -> Result<Response<'_>, (Failure, bool)> {
-    let answer @ Response { status, body, .. } = tried.map_err(|failure| (failure, false))?;
+    let response @ Response { status, body, .. } = tried.map_err(|failure| (failure, false))?;
     if (200..300).contains(&status) {
-        return Ok(answer);
+        return Ok(response);
     }
     let kind =
         quorate_client::api::ErrorBody::parse(body).map_or_else(|| format!("status_{status}"), |error| error.code);

@@ -125,7 +125,7 @@ impl Link {
             places = exchange => places?,
             () = timer => return Err(failure("no_answer", late())),
         };
-        Ok(places.answer(received))
+        Ok(places.response(received))
     }
 }
 
@@ -245,7 +245,7 @@ impl Offsets {
         Ok(Some(Self { status, context, body: end..end, framing, is_last }))
     }
 
-    fn answer(self, bytes: &[u8]) -> Response<'_> {
+    fn response(self, bytes: &[u8]) -> Response<'_> {
         let context = self.context.and_then(|place| str::from_utf8(&bytes[place]).ok());
         Response { status: self.status, context, body: &bytes[self.body] }
     }
@@ -267,25 +267,25 @@ mod tests {
 
     #[tokio::test]
     async fn responses_of_nodes_and_proxies_are_parsed_however_they_are_split() {
-        let answer = |status, context, body: &'static str| Response { status, context, body: body.as_bytes() };
+        let response = |status, context, body: &'static str| Response { status, context, body: body.as_bytes() };
         let chunked =
             "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{\"\r\nA;x=y\r\na\":\r\n\r\n12}\r\n0\r\n\r\n";
         for (text, expected, is_last) in [
             (
                 "HTTP/1.1 200 OK\r\nX-Quorate-Context: AQ\r\ncontent-length: 2\r\n\r\n{}",
-                answer(200, Some("AQ"), "{}"),
+                response(200, Some("AQ"), "{}"),
                 false,
             ),
-            ("HTTP/1.1 429 No\r\nConnection: close\r\nContent-Length: 0\r\n\r\n", answer(429, None, ""), true),
-            ("HTTP/1.1 204 No Content\r\n\r\n", answer(204, None, ""), false),
-            (chunked, answer(200, None, "{\"a\":\r\n\r\n12}"), false),
-            ("HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n0\r\nA: b\r\n\r\n", answer(200, None, ""), false),
-            ("HTTP/1.0 502 Bad Gateway\r\n\r\nto the end", answer(502, None, "to the end"), true),
+            ("HTTP/1.1 429 No\r\nConnection: close\r\nContent-Length: 0\r\n\r\n", response(429, None, ""), true),
+            ("HTTP/1.1 204 No Content\r\n\r\n", response(204, None, ""), false),
+            (chunked, response(200, None, "{\"a\":\r\n\r\n12}"), false),
+            ("HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n0\r\nA: b\r\n\r\n", response(200, None, ""), false),
+            ("HTTP/1.0 502 Bad Gateway\r\n\r\nto the end", response(502, None, "to the end"), true),
         ] {
             for piece_bytes in [1, 7, 4_096] {
                 let mut bytes = Vec::new();
                 let places = read(text, piece_bytes, &mut bytes).await.expect(text);
-                assert_eq!((places.is_last, places.answer(&bytes)), (is_last, expected), "{text}");
+                assert_eq!((places.is_last, places.response(&bytes)), (is_last, expected), "{text}");
             }
         }
     }
@@ -311,8 +311,8 @@ mod tests {
         let mut link = Link::new(endpoint, Access::default());
         for _ in 0..2 {
             let begun = Instant::now();
-            let answer = link.send(Request { method: "GET", path: ["/", ""], context: None, body: [b"", b""] }).await;
-            assert_eq!(answer.expect_err("a timeout").kind, "no_answer");
+            let response = link.send(Request { method: "GET", path: ["/", ""], context: None, body: [b"", b""] }).await;
+            assert_eq!(response.expect_err("a timeout").kind, "no_answer");
             assert!(begun.elapsed() >= REQUEST_TIMEOUT);
         }
     }

@@ -37,7 +37,7 @@ use self::values::Values;
 use crate::cli::console;
 use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
-use crate::server::config::{Endpoint, Size, Span};
+use crate::server::config::{DurationSetting, Endpoint, Size};
 use crate::server::security::tls::TlsError;
 
 /// The timeout of one operation.
@@ -77,7 +77,7 @@ pub struct BenchArguments {
     value_size: usize,
     /// TTL of each written value, in whole seconds [default: no expiry]
     #[arg(long, value_name = "DURATION")]
-    ttl: Option<Span>,
+    ttl: Option<DurationSetting>,
     /// Use the keys as they are, for example from an earlier run; reading a missing key counts as a failure
     #[arg(long)]
     no_preload: bool,
@@ -100,7 +100,7 @@ pub struct BenchArguments {
 }
 
 fn parse_length(text: &str) -> Result<Duration, String> {
-    let Span(length) = text.parse().map_err(|error: crate::server::config::UnitError| error.to_string())?;
+    let DurationSetting(length) = text.parse().map_err(|error: crate::server::config::UnitError| error.to_string())?;
     if length.is_zero() || length > LENGTH_MAX {
         return Err("the duration must be above 0 and at most 24h".into());
     }
@@ -162,7 +162,7 @@ pub async fn run(arguments: &BenchArguments, out: &mut impl Write) -> Result<(),
     let mix = Mix::new(arguments.keys, arguments.zipfian, arguments.read_share);
     let nodes = Nodes::new(&responsive(client, &access).await, access, is_strong);
     let nodes = if arguments.direct { nodes.fetch_layout().await? } else { nodes };
-    let values = Values::new(arguments.value_size, arguments.ttl.map(|Span(ttl)| ttl.as_secs()));
+    let values = Values::new(arguments.value_size, arguments.ttl.map(|DurationSetting(ttl)| ttl.as_secs()));
     let shared = Arc::new(Shared::new(nodes, mix, values, arguments.blind || is_strong));
     if !arguments.no_preload {
         prepare(&shared, arguments).await?;

@@ -24,7 +24,7 @@ use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
 use crate::cli::remote::output::{encoded, show};
 use crate::cli::remote::table;
-use crate::server::config::Span;
+use crate::server::config::DurationSetting;
 
 /// The commands that send requests to a cluster.
 #[derive(Clone, Debug, Subcommand)]
@@ -55,7 +55,7 @@ pub enum ClientCommand {
         raw: bool,
         /// Expire the value after this time, in whole seconds, for example 30m [default: no expiry]
         #[arg(long, value_name = "DURATION")]
-        ttl: Option<Span>,
+        ttl: Option<DurationSetting>,
         /// Causal context from a read: replace exactly the values that it returned
         #[arg(long, value_name = "TOKEN")]
         context: Option<String>,
@@ -189,7 +189,7 @@ pub async fn run(command: ClientCommand, out: &mut impl io::Write) -> Result<(),
         ClientCommand::Get { key, raw, r, client } => keys::get(&client, key, raw, r, out).await?,
         ClientCommand::Put { key, value, raw, ttl, context, w, client } => {
             let options = WriteOptions { context: context.map(Into::into), w, ..WriteOptions::default() };
-            let ttl = ttl.map(|Span(ttl)| ttl);
+            let ttl = ttl.map(|DurationSetting(ttl)| ttl);
             keys::write(&client, &key, Some(keys::value_of(value, raw)?), ttl, options, out).await?;
         }
         ClientCommand::Crdt(command) => crdts::run(command, out).await?,

@@ -10,7 +10,7 @@ use super::keys::{inferred_value, parse_quorum};
 use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
 use crate::cli::remote::output::show_body;
-use crate::server::config::Span;
+use crate::server::config::DurationSetting;
 
 /// The commands that change a CRDT or a TTL.
 #[derive(Clone, Debug, Subcommand)]
@@ -31,7 +31,7 @@ pub enum CrdtCommand {
         target: Target,
         /// The new TTL, in whole seconds, for example 30m
         #[arg(value_name = "DURATION")]
-        ttl: Span,
+        ttl: DurationSetting,
     },
     /// Remove the TTL of an eventual key, and keep its value. Fails if the key does not exist.
     Persist(Target),
@@ -97,7 +97,7 @@ pub struct Edit {
     target: Target,
     /// Also set the key's TTL, in whole seconds, for example 30m [default: keep the TTL]
     #[arg(long, value_name = "DURATION")]
-    ttl: Option<Span>,
+    ttl: Option<DurationSetting>,
 }
 
 /// The arguments of a change that names members or fields.
@@ -133,7 +133,9 @@ pub(super) async fn run(command: CrdtCommand, out: &mut impl io::Write) -> Resul
         CrdtCommand::Map(MapCommand::Remove(Names { edit, names })) => {
             edit.apply(no_fields.and_remove(names), "{}", out).await
         }
-        CrdtCommand::Expire { target, ttl: Span(ttl) } => target.apply(Change::expire(ttl), ttl_text, out).await,
+        CrdtCommand::Expire { target, ttl: DurationSetting(ttl) } => {
+            target.apply(Change::expire(ttl), ttl_text, out).await
+        }
         CrdtCommand::Persist(target) => target.apply(Change::persist(), ttl_text, out).await,
     }
 }
@@ -141,7 +143,7 @@ pub(super) async fn run(command: CrdtCommand, out: &mut impl io::Write) -> Resul
 impl Edit {
     /// Applies a change, and prints the new value, or `empty` if the key is now absent.
     async fn apply(self, change: Change, empty: &str, out: &mut impl io::Write) -> Result<(), ClientError> {
-        let change = self.ttl.into_iter().fold(change, |change, Span(ttl)| change.and_expire(ttl));
+        let change = self.ttl.into_iter().fold(change, |change, DurationSetting(ttl)| change.and_expire(ttl));
         self.target.apply(change, |changed| changed.value.map_or(empty, |json| json.get()).into(), out).await
     }
 }
@@ -154,10 +156,10 @@ impl Target {
         out: &mut impl io::Write,
     ) -> Result<(), ClientError> {
         let options = WriteOptions { w: self.w, ..WriteOptions::default() };
-        let answer = self.client.connect().await?.change_in_full(&self.key, change, options).await;
-        let answer = answer
+        let response = self.client.connect().await?.change_in_full(&self.key, change, options).await;
+        let response = response
             .map_err(|error| if error.may_appear() { ClientError::UnknownIncrement(error) } else { error.into() })?;
-        show_body(answer, &self.client, out, |body| Ok(text(&serde_json::from_slice(body)?) + "\n"))
+        show_body(response, &self.client, out, |body| Ok(text(&serde_json::from_slice(body)?) + "\n"))
     }
 }
 

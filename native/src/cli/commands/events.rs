@@ -45,8 +45,8 @@ pub(super) async fn run(arguments: EventsArguments, out: &mut impl io::Write) ->
     if follow {
         return follow_events(call, &client, out).await;
     }
-    let answer = accepted(client.send(call).await?)?;
-    let events = Lines::default().take(&answer.body);
+    let response = accepted(client.send(call).await?)?;
+    let events = Lines::default().take(&response.body);
     if client.json {
         return Ok(events.iter().try_for_each(|event| writeln!(out, "{event}"))?);
     }

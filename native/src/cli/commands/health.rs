@@ -7,7 +7,7 @@ use clap::Args;
 use hyper::StatusCode;
 use quorate_client::api::{AffectedKeys, AffectedShare, DATA, NodeWarning, STRONG_DATA, StatusResponse, WithWarnings};
 use quorate_client::transport::{Call, Response, first_success};
-use quorate_core::level::Level;
+use quorate_core::cluster_version::ClusterVersion;
 use serde_json::json;
 
 use super::status::affected_texts;
@@ -67,7 +67,7 @@ async fn check(arguments: &HealthArguments, endpoint: &Endpoint) -> Result<Vec<N
     let read = async |kind: &str, path: &str| {
         get(format!("{path}{READ}")).await.and_then(reached_quorum).map_err(|error| format!("{kind} keys: {error}"))
     };
-    let has_strong = status.cluster.level >= Some(Level::STRONG_KEYS.number());
+    let has_strong = status.cluster.level >= Some(ClusterVersion::STRONG_KEYS.number());
     let strong = async { if has_strong && !arguments.eventual { read("strong", STRONG_DATA).await } else { Ok(()) } };
     tokio::try_join!(read("eventual", DATA), strong).map(|_| warnings)
 }
@@ -83,8 +83,8 @@ fn unavailable(status: &StatusResponse) -> Option<String> {
     (!lines.is_empty()).then(|| lines.join(", "))
 }
 
-fn reached_quorum(answer: Response) -> Result<(), ClientError> {
-    if answer.status == StatusCode::NOT_FOUND { Ok(()) } else { accepted(answer).map(drop) }
+fn reached_quorum(response: Response) -> Result<(), ClientError> {
+    if response.status == StatusCode::NOT_FOUND { Ok(()) } else { accepted(response).map(drop) }
 }
 
 #[cfg(test)]

@@ -45,8 +45,8 @@ pub(super) async fn write(
     out: &mut impl io::Write,
 ) -> Result<(), ClientError> {
     let request = ttl.into_iter().fold(Request::write(key, value, options)?, Request::with_ttl);
-    let answer = client.connect().await?.execute(if client.json { request.in_full() } else { request }, None).await?;
-    show_body(answer, client, out, written_text)
+    let response = client.connect().await?.execute(if client.json { request.in_full() } else { request }, None).await?;
+    show_body(response, client, out, written_text)
 }
 
 /// Parses a value from the command line; `-` is standard input.
@@ -98,9 +98,10 @@ fn infer_value(bytes: Vec<u8>) -> (quorate_client::Value, Option<String>) {
 }
 
 /// Extracts the value's bytes from the JSON response to a read.
-pub(super) fn bytes_of(answer: &[u8]) -> Result<Vec<u8>, ClientError> {
+pub(super) fn bytes_of(response: &[u8]) -> Result<Vec<u8>, ClientError> {
     let malformed = |error: &dyn std::fmt::Display| ClientError::NotUnderstood(error.to_string());
-    let StoredValue { value, value_base64, .. } = serde_json::from_slice(answer).map_err(|error| malformed(&error))?;
+    let StoredValue { value, value_base64, .. } =
+        serde_json::from_slice(response).map_err(|error| malformed(&error))?;
     match (value, value_base64) {
         (Some(json), _) => Ok(json.get().as_bytes().to_vec()),
         (None, bytes) => STANDARD.decode(bytes.unwrap_or_default()).map_err(|error| malformed(&error)),
@@ -182,15 +183,16 @@ mod tests {
 
     #[test]
     fn each_value_is_shown_as_it_is_stored() {
-        let stamp = r#""vector_clock":{"clocks":{}},"timestamp":1"#;
+        let timestamp = r#""vector_clock":{"clocks":{}},"timestamp":1"#;
         let shown = |fields: &str| {
-            let body = format!(r#"{{"key":"k","context":"c","version":1,"replicas":[],{stamp},{fields}}}"#);
+            let body = format!(r#"{{"key":"k","context":"c","version":1,"replicas":[],{timestamp},{fields}}}"#);
             found_text(body.as_bytes()).expect("a response")
         };
         for value in UNUSUAL.into_iter().chain(["null"]) {
             assert_eq!(shown(&format!(r#""value":{value}"#)), format!("{value}\n"));
         }
-        let siblings = format!(r#"{{"value":1,{stamp}}},{{"value_base64":"AA==","content_type":"x/y",{stamp}}}"#);
+        let siblings =
+            format!(r#"{{"value":1,{timestamp}}},{{"value_base64":"AA==","content_type":"x/y",{timestamp}}}"#);
         assert_eq!(shown(&format!(r#""value":1,"siblings":[{siblings}]"#)), "1\nAA== (x/y)\n");
     }
 }

@@ -319,8 +319,9 @@ fn layout_text(layout: &LayoutResponse, client: &ClientArguments) -> String {
     };
     let rows: Vec<_> = layout.owners.iter().cloned().map(row).collect();
     let mut shown = table::render(&["NODE", "ZONE", "WEIGHT", "PLACE", "SYNCED"], &rows);
-    let level = layout.level.map(|level| level.to_string()).unwrap_or_default();
-    shown += &format!("layout {} (epoch {}, hash {}), level {level}\n", layout.version, layout.epoch, layout.hash);
+    let cluster_version = layout.level.map(|cluster_version| cluster_version.to_string()).unwrap_or_default();
+    shown +=
+        &format!("layout {} (epoch {}, hash {}), level {cluster_version}\n", layout.version, layout.epoch, layout.hash);
     let strategies: Vec<_> = layout.strategies.iter().map(|(prefix, name)| format!("{prefix}={name}")).collect();
     shown += &format!("strategies: {}\n", listed(&strategies).as_deref().unwrap_or("=siblings"));
     let active: Vec<String> = layout.active_versions.iter().map(u64::to_string).collect();

@@ -12,7 +12,7 @@ use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use quorate_client::api::{CLUSTER, ErrorBody};
 use quorate_client::transport;
 use quorate_core::id::Key;
-use quorate_core::sim::Judge;
+use quorate_core::sim::TraceChecker;
 use quorate_core::view::{LiveMessage, LoadView, WatchView};
 use tokio::time::{sleep, timeout};
 use tokio_tungstenite::tungstenite::client::IntoClientRequest as _;
@@ -23,7 +23,7 @@ use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 use crate::cli::console;
 use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
-use crate::server::config::{Endpoint, Span, UnitError};
+use crate::server::config::{DurationSetting, Endpoint, UnitError};
 use crate::server::security::tls::Duplex;
 use crate::text;
 
@@ -55,7 +55,7 @@ pub struct RecordArguments {
 }
 
 fn parse_length(text: &str) -> Result<Duration, String> {
-    let Span(length) = text.parse().map_err(|error: UnitError| error.to_string())?;
+    let DurationSetting(length) = text.parse().map_err(|error: UnitError| error.to_string())?;
     if length.is_zero() || length > LENGTH_MAX {
         return Err("the length must be greater than 0 and at most 1h".into());
     }
@@ -74,14 +74,14 @@ pub(super) async fn run(arguments: RecordArguments, out: &mut impl io::Write) ->
         return Err(ClientError::Recording(format!("{} is empty", path.display())));
     }
     writeln!(out, "{}: {}", path.display(), about(&messages))?;
-    let judge = Judge::of(messages.iter());
-    let (began, answered) = judge.requests();
-    for violation in judge.violations() {
+    let checker = TraceChecker::of(messages.iter());
+    let (began, responded) = checker.requests();
+    for violation in checker.violations() {
         let key = violation.key.as_ref().map(|key| format!(" of {key}")).unwrap_or_default();
         writeln!(out, "broken: {}\n        {}{key}", violation.invariant.sentence(), violation.detail)?;
     }
-    match judge.violations().len() {
-        0 => writeln!(out, "no violations in {began} traced requests, {answered} of them traced to their response")?,
+    match checker.violations().len() {
+        0 => writeln!(out, "no violations in {began} traced requests, {responded} of them traced to their response")?,
         count => return Err(ClientError::Recording(format!("{count} invariant violations"))),
     }
     Ok(())

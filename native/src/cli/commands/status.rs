@@ -43,7 +43,7 @@ fn status_text(status: StatusResponse, warnings: Vec<NodeWarning>, client: &Clie
         ("members", format!("{} alive, {} suspected, {} dead", cluster.alive, cluster.suspected, cluster.dead)),
         ("replication", format!("n={n} r={r} w={w}, quorum {quorum}")),
         ("layout", status.ring.layout_version.to_string()),
-        ("level", cluster.level.map(|level| level.to_string()).unwrap_or_default()),
+        ("level", cluster.level.map(|cluster_version| cluster_version.to_string()).unwrap_or_default()),
         ("keys", storage.keys.to_string()),
         ("storage", format!("{}, {} bytes", storage.engine, storage.bytes)),
         ("durability", storage.durability.unwrap_or_default()),

@@ -23,7 +23,7 @@ use crate::cli::remote::error::ClientError;
 use crate::cli::remote::output::{print_json, show, show_body};
 use crate::cli::remote::progress::Progress;
 use crate::cli::remote::table;
-use crate::server::config::Span;
+use crate::server::config::DurationSetting;
 
 /// The subcommands of `quorate strong`.
 #[derive(Clone, Debug, Subcommand)]
@@ -57,7 +57,7 @@ pub enum StrongCommand {
         raw: bool,
         /// Expire the key after this time, in whole seconds, for example 30m [default: no expiry]
         #[arg(long, value_name = "DURATION")]
-        ttl: Option<Span>,
+        ttl: Option<DurationSetting>,
         /// The precondition.
         #[command(flatten)]
         expected: ExpectedArguments,
@@ -173,15 +173,15 @@ pub(super) async fn run(command: StrongCommand, out: &mut impl io::Write) -> Res
             if stale {
                 parameters += "stale=true&";
             }
-            let answer = client.connect().await?.strong().read(&key, &parameters).await?;
-            if raw && answer.status.is_success() {
-                return Ok(out.write_all(&keys::bytes_of(&answer.body)?)?);
+            let response = client.connect().await?.strong().read(&key, &parameters).await?;
+            if raw && response.status.is_success() {
+                return Ok(out.write_all(&keys::bytes_of(&response.body)?)?);
             }
-            show_body(answer, &client, out, |body| serde_json::from_slice(body).map(keys::value_text))
+            show_body(response, &client, out, |body| serde_json::from_slice(body).map(keys::value_text))
         }
         StrongCommand::Put { key, value, raw, ttl, expected, client } => {
             let value = keys::value_of(value, raw)?;
-            let put = Step::Put { key: key.clone(), value, ttl: ttl.map(|Span(ttl)| ttl) };
+            let put = Step::Put { key: key.clone(), value, ttl: ttl.map(|DurationSetting(ttl)| ttl) };
             change(&client, &key, put, expected.condition(&key), out).await
         }
         StrongCommand::Delete { prefix: Some(prefix), yes, client, .. } => delete_all(&client, &prefix, yes, out).await,
@@ -245,8 +245,8 @@ async fn force(nodes: &[NodeId], empty: bool, mode: &ChangeMode, out: &mut impl 
     confirm(mode.yes, out, "Recover from these nodes?")?;
     let nodes = nodes.iter().map(ToString::to_string).collect();
     let body = json!(StrongForceRequest { nodes, empty, i_know_what_is_lost: true });
-    let answer = mode.client.send(post("/api/v1/strong/force", &body)).await?;
-    show(answer, &mode.client, out, recovered_text)
+    let response = mode.client.send(post("/api/v1/strong/force", &body)).await?;
+    show(response, &mode.client, out, recovered_text)
 }
 
 fn recovered_text(StrongForceResponse { node_id, copies }: &StrongForceResponse) -> String {
@@ -363,10 +363,10 @@ async fn transact(client: &ClientArguments, json: String, out: &mut impl io::Wri
             "quorate: warning: \"renew\" without \"ttl_s\" removes the key's TTL; write \"ttl_s\": null if that is intended",
         );
     }
-    let answer = client.connect().await?.strong().transact(json).await?;
-    let is_rejected = serde_json::from_slice::<TransactionResponse<&RawValue>>(&answer.body)
+    let response = client.connect().await?.strong().transact(json).await?;
+    let is_rejected = serde_json::from_slice::<TransactionResponse<&RawValue>>(&response.body)
         .is_ok_and(|outcome| !outcome.succeeded && outcome.results.is_empty());
-    show(answer, client, out, outcome_text)?;
+    show(response, client, out, outcome_text)?;
     if is_rejected {
         let message = "a condition did not hold, and nothing was changed".into();
         return Err(ClientError::Refused { code: "precondition_failed".into(), message });
@@ -414,8 +414,8 @@ mod tests {
     fn the_status_names_the_leader_or_the_reason_why_there_is_none() {
         let member = |node: &str, votes, lag| StrongMember { node_id: node.into(), votes, lag };
         let led = StrongStatusResponse { leader: Some("a".into()), term: 3, ..StrongStatusResponse::default() };
-        let seats = vec![member("a", true, Some(0)), member("b", false, None)];
-        let status = StrongStatusResponse { node_id: "a".into(), revision: Some(7), seats, ..led.clone() };
+        let members = vec![member("a", true, Some(0)), member("b", false, None)];
+        let status = StrongStatusResponse { node_id: "a".into(), revision: Some(7), seats: members, ..led.clone() };
         let expected = "leader a, term 3\na is at revision 7\n\
             NODE  ROLE     ENTRIES BEHIND\na     voter    0\nb     learner  -\n";
         assert_eq!(status_text(&status), expected);

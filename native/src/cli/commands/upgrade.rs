@@ -40,14 +40,18 @@ pub(super) async fn run(command: UpgradeCommand, out: &mut impl io::Write) -> Re
 }
 
 fn status_text(status: &UpgradeResponse) -> String {
-    let UpgradeResponse { level, newest, finished, nodes, waits_for } = status;
+    let UpgradeResponse { level: cluster_version, newest, finished, nodes, waits_for } = status;
     let row = |node: &UpgradeNode| {
         let state = match node.speaks {
             None => "not seen yet",
-            Some(level) if level < *newest => "to be upgraded",
+            Some(cluster_version) if cluster_version < *newest => "to be upgraded",
             Some(_) => "ready",
         };
-        vec![node.node_id.clone(), node.speaks.map_or_else(|| "-".into(), |level| level.to_string()), state.into()]
+        vec![
+            node.node_id.clone(),
+            node.speaks.map_or_else(|| "-".into(), |cluster_version| cluster_version.to_string()),
+            state.into(),
+        ]
     };
     let table = table::render(&["NODE", "SUPPORTS", "STATE"], &nodes.iter().map(row).collect::<Vec<_>>());
     let next = if *finished {
@@ -57,7 +61,7 @@ fn status_text(status: &UpgradeResponse) -> String {
     } else {
         format!("raising it to {newest} waits for {}", waits_for.join(", "))
     };
-    format!("{table}the cluster version is {level}: {next}\n")
+    format!("{table}the cluster version is {cluster_version}: {next}\n")
 }
 
 #[cfg(test)]
@@ -66,11 +70,17 @@ mod tests {
 
     #[test]
     fn the_status_shows_the_next_step() {
-        let node = |id: &str, speaks| UpgradeNode { node_id: id.into(), speaks };
-        let status = |level: u16, speaks, waits_for: &[&str]| {
-            let nodes = vec![node("a", Some(3)), node("b", speaks)];
+        let node = |id: &str, max_cluster_version| UpgradeNode { node_id: id.into(), speaks: max_cluster_version };
+        let status = |cluster_version: u16, max_cluster_version, waits_for: &[&str]| {
+            let nodes = vec![node("a", Some(3)), node("b", max_cluster_version)];
             let waits_for = waits_for.iter().map(ToString::to_string).collect();
-            status_text(&UpgradeResponse { level, newest: 3, finished: level == 3, nodes, waits_for })
+            status_text(&UpgradeResponse {
+                level: cluster_version,
+                newest: 3,
+                finished: cluster_version == 3,
+                nodes,
+                waits_for,
+            })
         };
         for (shown, part) in [
             (status(2, Some(2), &["b"]), "b     2         to be upgraded"),

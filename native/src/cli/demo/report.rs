@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::ring::Moved;
-use crate::cli::load::{Broken, Figures};
+use crate::cli::load::{LostWrite, Statistics};
 use crate::cli::remote::table::render;
 
 /// The maximum number of lost writes that are listed individually.
@@ -13,7 +13,7 @@ const LOST_SHOWN_MAX: usize = 10;
 #[derive(Debug)]
 pub(super) struct Phase {
     pub(super) name: String,
-    pub(super) figures: Figures,
+    pub(super) statistics: Statistics,
 }
 
 /// The results of the demo.
@@ -27,19 +27,19 @@ pub(super) struct Report {
     /// The number of acknowledged writes.
     pub(super) acknowledged: usize,
     /// The acknowledged writes that could not be read back.
-    pub(super) lost: Vec<Broken>,
+    pub(super) lost: Vec<LostWrite>,
 }
 
 impl Report {
     /// Returns true if no guarantee was violated.
     pub(super) fn is_good(&self) -> bool {
-        self.lost.is_empty() && self.phases.iter().all(|phase| phase.figures.is_good())
+        self.lost.is_empty() && self.phases.iter().all(|phase| phase.statistics.is_good())
     }
 
     pub(super) fn text(&self) -> String {
-        let mut all = Figures::default();
-        self.phases.iter().for_each(|phase| all.merge(&phase.figures));
-        let phases = self.phases.iter().map(|phase| row(&phase.name, &phase.figures));
+        let mut all = Statistics::default();
+        self.phases.iter().for_each(|phase| all.merge(&phase.statistics));
+        let phases = self.phases.iter().map(|phase| row(&phase.name, &phase.statistics));
         let rows: Vec<Vec<String>> = phases.chain([row("total", &all)]).collect();
         let head = ["PHASE", "WRITES", "READS", "FAILED", "RETRIED", "SLOWEST"];
         let mut text = render(&head, &rows);
@@ -54,7 +54,7 @@ impl Report {
         rows.push(vec!["lost writes".into(), self.lost.len().to_string()]);
         rows.push(vec!["stale reads".into(), all.missed.to_string()]);
         text += &render(&["MEASUREMENT", "RESULT"], &rows);
-        for Broken { key, found } in self.lost.iter().take(LOST_SHOWN_MAX) {
+        for LostWrite { key, found } in self.lost.iter().take(LOST_SHOWN_MAX) {
             text += &format!("lost: {key}; the read returned {found}\n");
         }
         text += &all.first_reason.map_or_else(String::new, |reason| format!("first failure: {reason}\n"));
@@ -62,8 +62,8 @@ impl Report {
     }
 }
 
-fn row(name: &str, figures: &Figures) -> Vec<String> {
-    let Figures { writes, reads, retried, late, given_up, slowest, .. } = figures;
+fn row(name: &str, statistics: &Statistics) -> Vec<String> {
+    let Statistics { writes, reads, retried, late, given_up, slowest, .. } = statistics;
     let numbers = [*writes, *reads, late + given_up, retried - late].map(|number| number.to_string());
     let slowest = format!("{} ms", slowest.as_millis());
     [name.to_owned()].into_iter().chain(numbers).chain([slowest]).collect()
@@ -79,10 +79,15 @@ mod tests {
 
     #[test]
     fn a_lost_write_is_listed_and_fails_the_demo() {
-        let figures =
-            Figures { writes: 10, reads: 9, retried: 2, slowest: Duration::from_millis(31), ..Figures::default() };
+        let statistics = Statistics {
+            writes: 10,
+            reads: 9,
+            retried: 2,
+            slowest: Duration::from_millis(31),
+            ..Statistics::default()
+        };
         let mut report = Report {
-            phases: vec![Phase { name: "all is well".into(), figures }],
+            phases: vec![Phase { name: "all is well".into(), statistics }],
             steps: vec![("node-3 declared dead".into(), Duration::from_millis(6_240))],
             moves: vec![("without node-3".into(), Moved { replicas: 300, moved: 61 })],
             acknowledged: 10,
@@ -98,12 +103,12 @@ mod tests {
         ] {
             assert!(text.contains(line), "{line} in\n{text}");
         }
-        report.lost.push(Broken { key: "show-7".into(), found: "404 not found".into() });
+        report.lost.push(LostWrite { key: "show-7".into(), found: "404 not found".into() });
         assert!(!report.is_good());
         let text = report.text();
         assert!(text.contains("lost: show-7; the read returned 404 not found\n"), "{text}");
         report.lost.clear();
-        report.phases[0].figures.late = 1;
+        report.phases[0].statistics.late = 1;
         assert!(!report.is_good());
     }
 }

@@ -49,18 +49,18 @@ impl<'a> Demo<'a> {
         report.steps.push((format!("{} nodes formed a cluster", self.arguments.nodes), self.settle().await?));
         let page = self.nodes.endpoints()[0].0.to_string();
         self.say(out, &format!("{} nodes formed a cluster: http://{page}/", self.arguments.nodes))?;
-        let (stock, figures) = Load::fill("stock", self.nodes.endpoints(), FILLERS, self.arguments.keys).await;
+        let (stock, statistics) = Load::fill("stock", self.nodes.endpoints(), FILLERS, self.arguments.keys).await;
         self.say(out, &format!("{} keys preloaded; starting {} clients", stock.len(), PACE.clients))?;
-        report.phases.push(Phase { name: "preload".into(), figures });
+        report.phases.push(Phase { name: "preload".into(), statistics });
 
         let load = Load::start("show", self.nodes.endpoints(), PACE);
         sleep(CALM).await;
-        report.phases.push(Phase { name: "steady state".into(), figures: load.take_figures() });
+        report.phases.push(Phase { name: "steady state".into(), statistics: load.take_statistics() });
         self.kill_node(out, &load, &stock, &mut report).await?;
         self.add_node(out, &load, &stock, &mut report).await?;
         sleep(CALM).await;
-        let (written, figures) = load.stop().await;
-        report.phases.push(Phase { name: "steady state again".into(), figures });
+        let (written, statistics) = load.stop().await;
+        report.phases.push(Phase { name: "steady state again".into(), statistics });
 
         self.say(out, &format!("reading back all {} acknowledged writes", stock.len() + written.len()))?;
         for written in [&stock, &written] {
@@ -100,7 +100,7 @@ impl<'a> Demo<'a> {
             report.steps.push((what, killed_at.elapsed()));
             report.moves.push((format!("without {victim}"), moved));
         }
-        report.phases.push(Phase { name: format!("{victim} killed"), figures: load.take_figures() });
+        report.phases.push(Phase { name: format!("{victim} killed"), statistics: load.take_statistics() });
         Ok(())
     }
 
@@ -122,7 +122,7 @@ impl<'a> Demo<'a> {
         self.say(out, &what)?;
         report.steps.push((what, took));
         report.moves.push((format!("with {newcomer}"), moved));
-        report.phases.push(Phase { name: format!("{newcomer} added"), figures: load.take_figures() });
+        report.phases.push(Phase { name: format!("{newcomer} added"), statistics: load.take_statistics() });
         Ok(())
     }
 
@@ -144,10 +144,10 @@ impl<'a> Demo<'a> {
             while !is_true(&endpoint).await {
                 self.nodes.check()?;
                 // Rebalancing takes longer with more keys.
-                let patience = STEP_TIMEOUT + Duration::from_millis(self.arguments.keys);
-                if start.elapsed() > patience {
+                let timeout = STEP_TIMEOUT + Duration::from_millis(self.arguments.keys);
+                if start.elapsed() > timeout {
                     let (what, logs) = (format!("{what}, as seen by {}", endpoint.0), self.nodes.directory());
-                    return Err(DemoError::TooLong { what, patience, logs });
+                    return Err(DemoError::TooLong { what, patience: timeout, logs });
                 }
                 sleep(POLL_INTERVAL).await;
             }

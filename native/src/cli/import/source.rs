@@ -16,7 +16,7 @@ use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject as _;
 
 use super::connection::Connection;
-use crate::server::config::Span;
+use crate::server::config::DurationSetting;
 use crate::text;
 
 /// The bundles of public CAs on Debian, Red Hat, and macOS or Alpine.
@@ -49,7 +49,7 @@ pub(crate) struct SourceArguments {
     source_key: Option<PathBuf>,
     /// Give up on a source that does not respond for this long
     #[arg(long, value_name = "DURATION", default_value = "30s")]
-    source_timeout: Span,
+    source_timeout: DurationSetting,
 }
 
 /// A validated source.

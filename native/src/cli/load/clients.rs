@@ -10,8 +10,8 @@ use quorate_core::rng::Rng;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use super::figures::{Failed, Figures, Outcome, Sample};
 use super::requests;
+use super::statistics::{Failed, Outcome, Sample, Statistics};
 use super::written::Written;
 use crate::server::config::Endpoint;
 
@@ -50,7 +50,7 @@ struct Shared {
     stop: AtomicBool,
     /// The numbers of the acknowledged writes.
     acknowledged: Mutex<Vec<u64>>,
-    figures: Mutex<Figures>,
+    statistics: Mutex<Statistics>,
 }
 
 impl Load {
@@ -61,7 +61,7 @@ impl Load {
     }
 
     /// Writes `keys` keys as fast as `clients` clients can. Returns the acknowledged writes and the statistics.
-    pub async fn fill(name: &str, endpoints: Vec<Endpoint>, clients: u32, keys: u64) -> (Written, Figures) {
+    pub async fn fill(name: &str, endpoints: Vec<Endpoint>, clients: u32, keys: u64) -> (Written, Statistics) {
         let load = Self::begin(name, endpoints, Pace { clients, pause: Duration::ZERO }, keys);
         load.join().await
     }
@@ -74,7 +74,7 @@ impl Load {
             writes_max,
             stop: AtomicBool::new(false),
             acknowledged: Mutex::default(),
-            figures: Mutex::default(),
+            statistics: Mutex::default(),
         });
         let mut clients = JoinSet::new();
         for number in 0..pace.clients {
@@ -90,8 +90,8 @@ impl Load {
 
     /// Returns the statistics since the last call, and resets them.
     #[must_use]
-    pub fn take_figures(&self) -> Figures {
-        std::mem::take(&mut *lock(&self.shared.figures))
+    pub fn take_statistics(&self) -> Statistics {
+        std::mem::take(&mut *lock(&self.shared.statistics))
     }
 
     /// Returns the writes acknowledged so far.
@@ -102,16 +102,16 @@ impl Load {
 
     /// Stops the clients once their requests in flight have finished. Returns all acknowledged writes, and the
     /// statistics since they were last taken.
-    pub async fn stop(self) -> (Written, Figures) {
+    pub async fn stop(self) -> (Written, Statistics) {
         self.shared.stop.store(true, Ordering::Relaxed);
         self.join().await
     }
 
-    async fn join(mut self) -> (Written, Figures) {
+    async fn join(mut self) -> (Written, Statistics) {
         while let Some(ended) = self.clients.join_next().await {
             ended.expect("a client does not panic");
         }
-        (self.shared.written(), self.take_figures())
+        (self.shared.written(), self.take_statistics())
     }
 }
 
@@ -214,7 +214,7 @@ impl Client {
             sleep(RETRY_PAUSE).await;
         };
         let failed = failed.map(|(since, why)| Failed { why, lasted: since.elapsed() });
-        lock(&self.shared.figures).add(Sample { outcome, took: start.elapsed(), failed });
+        lock(&self.shared.statistics).add(Sample { outcome, took: start.elapsed(), failed });
         outcome
     }
 }

@@ -5,10 +5,13 @@
 //! key. They know only a list of endpoints.
 
 mod clients;
-mod figures;
 mod requests;
+mod statistics;
 mod written;
 
 pub use clients::{Load, Pace};
-pub use figures::Figures;
-pub use written::{Broken, Written};
+pub use statistics::Statistics;
+pub use written::{LostWrite, Written};
+
+#[doc(hidden)]
+pub use crate::aliases::cli_load::*;

@@ -28,8 +28,7 @@ pub struct Written {
 
 /// A lost write: an acknowledged write that could not be read back.
 #[derive(Clone, Debug)]
-#[doc(alias = "lost write")]
-pub struct Broken {
+pub struct LostWrite {
     /// The key.
     pub key: String,
     /// The response or error that the read returned instead.
@@ -63,7 +62,7 @@ impl Written {
     }
 
     /// Reads every key back, round-robin over `endpoints`, and returns those that do not have the written value.
-    pub async fn read_back(&self, endpoints: &[Endpoint]) -> Vec<Broken> {
+    pub async fn read_back(&self, endpoints: &[Endpoint]) -> Vec<LostWrite> {
         let (next, all) = (Arc::new(AtomicUsize::new(0)), Arc::new(self.clone()));
         let mut readers = JoinSet::new();
         for number in 0..READERS {
@@ -75,12 +74,12 @@ impl Written {
     }
 }
 
-async fn run_reader(next: Arc<AtomicUsize>, all: Arc<Written>, mut connections: Vec<Connection>) -> Vec<Broken> {
+async fn run_reader(next: Arc<AtomicUsize>, all: Arc<Written>, mut connections: Vec<Connection>) -> Vec<LostWrite> {
     let mut broken = Vec::new();
     while let Some(number) = all.numbers.get(next.fetch_add(1, Ordering::Relaxed)) {
         let key = all.key(*number);
         if let Err(found) = read_with_retries(&key, &mut connections).await {
-            broken.push(Broken { key, found });
+            broken.push(LostWrite { key, found });
         }
     }
     broken

@@ -12,26 +12,26 @@ use quorate_client::transport::Response;
 
 /// Writes a response to `out`, as JSON or as human-readable text.
 pub(crate) fn show<T: DeserializeOwned>(
-    answer: Response,
+    response: Response,
     client: &ClientArguments,
     out: &mut impl io::Write,
     text: impl Fn(&T) -> String,
 ) -> Result<(), ClientError> {
-    show_body(answer, client, out, |body| serde_json::from_slice(body).map(|body| text(&body)))
+    show_body(response, client, out, |body| serde_json::from_slice(body).map(|body| text(&body)))
 }
 
 /// As [`show`], for types that borrow from the body: `text` parses it too.
 pub(crate) fn show_body(
-    answer: Response,
+    response: Response,
     client: &ClientArguments,
     out: &mut impl io::Write,
     text: impl Fn(&[u8]) -> serde_json::Result<String>,
 ) -> Result<(), ClientError> {
-    let answer = accepted(answer)?;
+    let response = accepted(response)?;
     if client.json {
-        return print_json(&answer.body, out);
+        return print_json(&response.body, out);
     }
-    let text = text(&answer.body).map_err(|_| ClientError::NotQuorate(answer.status.as_u16()))?;
+    let text = text(&response.body).map_err(|_| ClientError::NotQuorate(response.status.as_u16()))?;
     Ok(out.write_all(text.as_bytes())?)
 }
 
@@ -47,13 +47,13 @@ pub(crate) fn print_json(body: &[u8], out: &mut impl io::Write) -> Result<(), Cl
 }
 
 /// Returns a successful response, and turns any other into an error.
-pub(crate) fn accepted(answer: Response) -> Result<Response, ClientError> {
-    if answer.status.is_success() {
-        return Ok(answer);
+pub(crate) fn accepted(response: Response) -> Result<Response, ClientError> {
+    if response.status.is_success() {
+        return Ok(response);
     }
-    Err(match ErrorBody::parse(&answer.body) {
+    Err(match ErrorBody::parse(&response.body) {
         Some(ErrorBody { code, message, .. }) => ClientError::Refused { code, message },
-        None => ClientError::NotQuorate(answer.status.as_u16()),
+        None => ClientError::NotQuorate(response.status.as_u16()),
     })
 }
 
@@ -63,13 +63,13 @@ mod tests {
 
     #[test]
     fn errors_show_the_servers_message() {
-        let answer = |status, body: &'static str| Response { status, body: body.into(), ..Response::default() };
-        let refused = accepted(answer(
+        let response = |status, body: &'static str| Response { status, body: body.into(), ..Response::default() };
+        let refused = accepted(response(
             hyper::StatusCode::NOT_FOUND,
             r#"{"error":{"code":"not_found","message":"there is no value under \"k\"","retryable":false}}"#,
         ));
         assert_eq!(refused.expect_err("refused").to_string(), "there is no value under \"k\" (not_found)");
-        let foreign = accepted(answer(hyper::StatusCode::BAD_GATEWAY, "<html>"));
+        let foreign = accepted(response(hyper::StatusCode::BAD_GATEWAY, "<html>"));
         assert!(foreign.expect_err("refused").to_string().contains("502"));
     }
 }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use quorate_core::sim::Bench;
 
-use super::summary::{number, span};
+use super::summary::{duration, number};
 
 /// The cluster sizes whose cost per event is compared, each with its duration under load.
 const SIZES: [(u16, Duration); 3] =
@@ -21,14 +21,14 @@ pub(super) fn run(out: &mut impl Write) -> io::Result<()> {
         let mut bench = Bench::new(nodes);
         let began = Instant::now();
         bench.run(load);
-        let (took, events) = (began.elapsed(), bench.things());
+        let (took, events) = (began.elapsed(), bench.steps());
         // Counts and rates are far below 2^53.
         let rate = (events as f64 / took.as_secs_f64()) as u64;
         writeln!(
             out,
             "{nodes:>3} nodes: {} in {}, {:.0} times real time, {} events, {} per second, {} ns each",
-            span(load),
-            span(took),
+            duration(load),
+            duration(took),
             load.as_secs_f64() / took.as_secs_f64(),
             number(events),
             number(rate),

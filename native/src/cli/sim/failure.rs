@@ -90,18 +90,18 @@ fn shorten(schedule: &Schedule, violation: &Violation, budget_runs: u32, stop: &
 
 fn fails_without_its_bug(schedule: &Schedule) -> bool {
     let mut control = schedule.clone();
-    control.setting.planted.take().is_some() && !control.judge().violations.is_empty()
+    control.setting.planted.take().is_some() && !control.run_and_check().violations.is_empty()
 }
 
 /// Reruns the schedule with tracing, and prints the events that led to its first violation. Returns that violation.
 fn explain(schedule: &Schedule, out: &mut impl Write) -> io::Result<Option<Violation>> {
     let mut events: Vec<Event> = Vec::new();
-    let verdict = traced(schedule).judge_with(&mut |fresh| {
+    let verdict = traced(schedule).run_and_check_with(&mut |fresh| {
         events.extend_from_slice(fresh);
         events.drain(..events.len().saturating_sub(EVENTS_MAX));
     });
     let Some(first) = verdict.violations.into_iter().next() else { return Ok(None) };
-    writeln!(out, "{}", Story::tell(schedule, &first, &events))?;
+    writeln!(out, "{}", Story::explain(schedule, &first, &events))?;
     Ok(Some(first))
 }
 

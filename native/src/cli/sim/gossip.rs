@@ -238,10 +238,10 @@ fn speed(plan: &Plan, progress: &mut Progress, out: &mut impl Write) -> io::Resu
     for nodes in SPEEDS.into_iter().filter(|nodes| plan.nodes.contains(nodes)) {
         progress.say(&format!("speed of {nodes} nodes"));
         let mut cluster = Cluster::new(Setting { nodes, loss_per_million: 0, seed: 0, lifeguard: true });
-        let (began, before) = (cpu_time(), cluster.happenings());
+        let (began, before) = (cpu_time(), cluster.event_count());
         cluster.run(SPEED_DURATION);
         let took = cpu_time() - began;
-        let each = took.as_nanos() / u128::from((cluster.happenings() - before).max(1));
+        let each = took.as_nanos() / u128::from((cluster.event_count() - before).max(1));
         let ratio = SPEED_DURATION.as_secs_f64() / took.as_secs_f64();
         writeln!(out, "- {} nodes: {ratio:.0} times real time, {each} ns per event", number(nodes.into()))?;
         out.flush()?;

@@ -269,7 +269,7 @@ fn seeds(arguments: &SimArguments, out: &mut impl Write) -> Result<ExitCode, Sim
             Seeds { first, count },
             threads,
             &stop,
-            |seed| arguments.schedule(seed).judge_with_exemptions(),
+            |seed| arguments.schedule(seed).run_and_check_with_exemptions(),
             on_progress,
         ),
     };
@@ -355,7 +355,7 @@ fn scenario(arguments: &SimArguments, path: &Path, out: &mut impl Write) -> Resu
     let began = Instant::now();
     let verdict = match &arguments.trace {
         Some(path) => trace(&schedule, path)?,
-        None => schedule.judge(),
+        None => schedule.run_and_check(),
     };
     let took = began.elapsed();
     let replay = format!("quorate sim --scenario {}{}", path.display(), arguments.replay_options());
@@ -372,7 +372,7 @@ fn trace(schedule: &Schedule, path: &Path) -> Result<Verdict, SimError> {
     let fail = |error: io::Error| SimError::File { path: path.to_owned(), reason: error.to_string() };
     let mut file = BufWriter::new(File::create(path).map_err(fail)?);
     let mut written = Ok(());
-    let verdict = failure::traced(schedule).judge_with(&mut |events| {
+    let verdict = failure::traced(schedule).run_and_check_with(&mut |events| {
         for event in events {
             if written.is_ok() {
                 let line = serde_json::to_writer(&mut file, event).map_err(io::Error::from);

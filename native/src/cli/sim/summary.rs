@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use quorate_core::sim::{Fault, Mark, Mode, Tally};
+use quorate_core::sim::{CoverageMark, Fault, Mode, Tally};
 use serde::Serialize;
 
 /// The number of seeds from which a sweep must reach full coverage.
@@ -19,7 +19,8 @@ pub(super) fn table(tally: &Tally, simulated: Duration, took: Duration) -> Strin
     // The counts and durations of any sweep are far below 2^53.
     let rate = (tally.things as f64 / seconds) as u64;
     let ratio = (simulated.as_secs_f64() / seconds) as u64;
-    let _ = writeln!(text, "simulated  {} in {}: {} times real time", span(simulated), span(took), number(ratio));
+    let _ =
+        writeln!(text, "simulated  {} in {}: {} times real time", duration(simulated), duration(took), number(ratio));
     let _ = writeln!(text, "events     {}: {} per second\n", number(tally.things), number(rate));
     let columns =
         [("FAULTS", counts(&tally.faults)), ("SEEN", counts(&tally.marks)), ("OPERATIONS", counts(&tally.outcomes))];
@@ -46,7 +47,8 @@ pub(super) fn unseen(mode: Mode, seeds: u64, tally: &Tally) -> Vec<String> {
     let times = |count: Option<&u64>| count.copied().unwrap_or(0);
     let faults = Fault::ALL.iter().filter_map(|kind| rarely(name(kind), times(tally.faults.get(kind))));
     // The other marks are about eventual keys, which few runs of strong keys have.
-    let marks = if mode == Mode::Strong { &[Mark::LayoutDecided, Mark::Left][..] } else { &Mark::ALL };
+    let marks =
+        if mode == Mode::Strong { &[CoverageMark::LayoutDecided, CoverageMark::Left][..] } else { &CoverageMark::ALL };
     let marks = marks.iter().filter_map(|kind| rarely(name(kind), times(tally.marks.get(kind))));
     faults.chain(marks).collect()
 }
@@ -90,10 +92,10 @@ pub(super) fn number(number: u64) -> String {
 }
 
 /// Formats a duration: `2.5 s`, `3 min 20 s`, `5 h 12 min`, `12 days 3 h`.
-pub(super) fn span(span: Duration) -> String {
-    let seconds = span.as_secs();
+pub(super) fn duration(duration: Duration) -> String {
+    let seconds = duration.as_secs();
     match seconds {
-        0..100 => format!("{:.1} s", span.as_secs_f64()),
+        0..100 => format!("{:.1} s", duration.as_secs_f64()),
         100..7_200 => format!("{} min {} s", seconds / 60, seconds % 60),
         7_200..172_800 => format!("{} h {} min", seconds / 3_600, seconds / 60 % 60),
         _ => format!("{} days {} h", seconds / 86_400, seconds / 3_600 % 24),
@@ -107,7 +109,7 @@ mod tests {
     #[test]
     fn numbers_and_durations_are_human_readable() {
         assert_eq!([0, 12, 123, 1_234, 1_234_567].map(number), ["0", "12", "123", "1,234", "1,234,567"]);
-        let durations = [2, 200, 18_720, 1_047_600].map(|seconds| span(Duration::from_secs(seconds)));
+        let durations = [2, 200, 18_720, 1_047_600].map(|seconds| duration(Duration::from_secs(seconds)));
         assert_eq!(durations, ["2.0 s", "3 min 20 s", "5 h 12 min", "12 days 3 h"]);
     }
 
@@ -115,14 +117,15 @@ mod tests {
         Tally {
             things: 12_000,
             faults: Fault::ALL.into_iter().map(|kind| (kind, times)).collect(),
-            marks: Mark::ALL.into_iter().map(|kind| (kind, times)).collect(),
+            marks: CoverageMark::ALL.into_iter().map(|kind| (kind, times)).collect(),
             outcomes: [("written".to_owned(), 1_234)].into(),
         }
     }
 
     #[test]
     fn columns_are_printed_side_by_side() {
-        let tally = Tally { faults: [(Fault::Crash, 12)].into(), marks: [(Mark::Conflict, 3)].into(), ..tally(0) };
+        let tally =
+            Tally { faults: [(Fault::Crash, 12)].into(), marks: [(CoverageMark::Conflict, 3)].into(), ..tally(0) };
         let text = table(&tally, Duration::from_secs(600), Duration::from_secs(2));
         let lines: Vec<&str> = text.lines().collect();
         assert_eq!(
@@ -139,7 +142,7 @@ mod tests {
 
     #[test]
     fn a_thorough_sweep_requires_full_coverage() {
-        let all = Fault::ALL.len() + Mark::ALL.len();
+        let all = Fault::ALL.len() + CoverageMark::ALL.len();
         for (seeds, times, missing) in [(THOROUGH_SEEDS, 100, 0), (THOROUGH_SEEDS, 99, all), (THOROUGH_SEEDS - 1, 0, 0)]
         {
             assert_eq!(unseen(Mode::Safety, seeds, &tally(times)).len(), missing, "{seeds} seeds, {times} times");

@@ -97,8 +97,11 @@ mod tests {
         write("port = 81\nzone = 'b'");
         assert_eq!(running.reload(), Ok(None), "the flag overrides the file");
         write("port = 82\nweight = 2\ndashboard-write = true\nallow-origin = 'https://shop.example.org'");
-        let news = running.reload().expect("good").expect("news");
-        assert!(news.ends_with("applied now: allow-origin, dashboard-write; needs a restart: port, weight"), "{news}");
+        let change = running.reload().expect("good").expect("news");
+        assert!(
+            change.ends_with("applied now: allow-origin, dashboard-write; needs a restart: port, weight"),
+            "{change}"
+        );
         assert!(settings.pages.allow(&origin) && settings.pages.may_write());
         let again = running.reload().expect("good").expect("it still waits for a restart");
         assert!(again.ends_with("changed; needs a restart: port, weight"), "{again}");

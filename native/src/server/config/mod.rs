@@ -16,8 +16,11 @@ pub use pages::PageRights;
 pub(crate) use settings::{REDIS_EVENTUAL_PORT_TAG, REDIS_PORT_TAG, is_self};
 pub use settings::{Settings, SettingsError, TlsFiles, connection_threads};
 pub use sources::{SourceError, from_environment, from_file};
-pub(crate) use sources::{environment_warnings, with_tidy_lists};
+pub(crate) use sources::{environment_warnings, with_normalized_lists};
 pub(crate) use units::parse_strategy;
-pub use units::{DiscoveryService, Durability, Endpoint, Origin, Patience, Size, Span, UnitError};
+pub use units::{DiscoveryService, Durability, DurationSetting, Endpoint, Origin, Size, Timeout, UnitError};
 pub(crate) use units::{list_items, parse_endpoint};
 pub(crate) use variables::path_without_line_end;
+
+#[doc(hidden)]
+pub use crate::aliases::server_config::*;

@@ -9,8 +9,8 @@ use quorate_core::config::{Placement, Strategy};
 use quorate_core::id::{ClusterName, NodeId, Zone};
 
 use super::units::{
-    DiscoveryService, Durability, Endpoint, Origin, Patience, Size, Span, parse_bool, parse_endpoint, parse_ip,
-    parse_strategy, parse_tag,
+    DiscoveryService, Durability, DurationSetting, Endpoint, Origin, Size, Timeout, parse_bool, parse_endpoint,
+    parse_ip, parse_strategy, parse_tag,
 };
 
 /// The storage engine.
@@ -121,20 +121,20 @@ pub struct Options {
     pub gossip: Option<bool>,
     /// Interval between gossip rounds [default: 200ms]
     #[arg(long, value_name = "DURATION")]
-    pub gossip_interval: Option<Span>,
+    pub gossip_interval: Option<DurationSetting>,
     /// Interval between probes of the failure detector [default: 600ms]
     #[arg(long, value_name = "DURATION")]
-    pub probe_interval: Option<Span>,
+    pub probe_interval: Option<DurationSetting>,
     /// Timeout of a direct probe, after which other members probe indirectly [default: 300ms]
     #[arg(long, value_name = "DURATION")]
-    pub probe_timeout: Option<Span>,
+    pub probe_timeout: Option<DurationSetting>,
     /// Minimum suspicion timeout, in probe intervals, for clusters of up to 100 members; 1 to 100 [default: 6]
     #[arg(long, value_name = "K", value_parser = clap::value_parser!(u8).range(1..=100))]
     pub suspicion_multiplier: Option<u8>,
     /// Time after which a dead node is removed from the layout, if there are more owners than replicas: a duration, 0s
     /// for immediately, or never [default: 24h]
     #[arg(long, value_name = "DURATION")]
-    pub evict_after: Option<Patience>,
+    pub evict_after: Option<Timeout>,
     /// After leaving the cluster permanently, wait to be stopped instead of exiting. Otherwise an orchestrator would
     /// restart the node, and it would rejoin
     #[arg(value_parser = parse_bool)]

@@ -14,7 +14,7 @@ use quorate_core::limits;
 use super::CacheSize;
 use super::options::{LogFormat, Options, StorageKind};
 use super::pages::PageRights;
-use super::units::{DiscoveryService, Durability, Origin, Patience};
+use super::units::{DiscoveryService, Durability, Origin, Timeout};
 use crate::server::limits::{CLIENT_MEMORY_DEFAULT, CLIENT_MEMORY_MIN, Shares};
 use crate::server::process::memory;
 
@@ -288,9 +288,9 @@ fn core_config(options: Options) -> Result<Config, SettingsError> {
     };
     let defaults = default.timing;
     let timing = Timing {
-        gossip_interval: options.gossip_interval.map_or(defaults.gossip_interval, |span| span.0),
-        probe_interval: options.probe_interval.map_or(defaults.probe_interval, |span| span.0),
-        probe_timeout: options.probe_timeout.map_or(defaults.probe_timeout, |span| span.0),
+        gossip_interval: options.gossip_interval.map_or(defaults.gossip_interval, |duration| duration.0),
+        probe_interval: options.probe_interval.map_or(defaults.probe_interval, |duration| duration.0),
+        probe_timeout: options.probe_timeout.map_or(defaults.probe_timeout, |duration| duration.0),
         suspicion_multiplier: options
             .suspicion_multiplier
             .and_then(NonZeroU8::new)
@@ -321,7 +321,7 @@ fn core_config(options: Options) -> Result<Config, SettingsError> {
         value_bytes_max,
         optimistic_writes: true,
         trace: Trace::Followed,
-        evict_after: options.evict_after.map_or(default.evict_after, |Patience(span)| span),
+        evict_after: options.evict_after.map_or(default.evict_after, |Timeout(duration)| duration),
         ..default
     })
 }
@@ -362,7 +362,7 @@ fn is_of_this_machine(ip: IpAddr) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::units::{Endpoint, Size, Span};
+    use super::super::units::{DurationSetting, Endpoint, Size};
     use super::*;
     use std::time::Duration;
 
@@ -513,7 +513,7 @@ mod tests {
         assert!(
             settings(|options| options.cache_size = Some(Size(1 << 60))).expect_err("refused").contains("has only")
         );
-        let probe = settings(|options| options.probe_timeout = Some(Span(Duration::from_secs(2))));
+        let probe = settings(|options| options.probe_timeout = Some(DurationSetting(Duration::from_secs(2))));
         assert!(probe.expect_err("refused").contains("shorter than the probe interval"));
         let lonely = settings(|options| {
             options.gossip = Some(false);

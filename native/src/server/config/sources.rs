@@ -127,7 +127,7 @@ pub(crate) fn environment_warnings(variables: &[(String, String)], others: Vec<S
 }
 
 /// Normalises lists in the arguments of `serve` to single commas, because clap reads a trailing comma as an empty item.
-pub(crate) fn with_tidy_lists(arguments: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
+pub(crate) fn with_normalized_lists(arguments: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
     let is_list = |flag: &str| flag.strip_prefix("--").is_some_and(|flag| LISTS.contains(&flag));
     let tidy = |list: &str| list_items(list).collect::<Vec<_>>().join(",");
     let mut follows_flag = false;
@@ -191,7 +191,7 @@ fn flag_names() -> Vec<String> {
 fn parse_all(flag: &str, values: &[String]) -> Result<Options, String> {
     let parse = |clean: fn(&str) -> &str| {
         let arguments = values.iter().map(|value| format!("--{flag}={}", clean(value)).into());
-        Entry::try_parse_from(with_tidy_lists(["quorate".into()].into_iter().chain(arguments)))
+        Entry::try_parse_from(with_normalized_lists(["quorate".into()].into_iter().chain(arguments)))
     };
     // Spaces around a value matter only where they are valid, as in a path or a tag.
     let entry = parse(|value| value).or_else(|_| parse(str::trim));
@@ -304,7 +304,10 @@ mod tests {
         }
         assert_eq!(file("port = 81.0").expect("good").port, Some(81));
         let arguments = ["--seed-node", "a:1, b:2,", "--initial-nodes=a b", "--tag", "a=b, c"].map(OsString::from);
-        assert_eq!(with_tidy_lists(arguments), ["--seed-node", "a:1,b:2", "--initial-nodes=a,b", "--tag", "a=b, c"]);
+        assert_eq!(
+            with_normalized_lists(arguments),
+            ["--seed-node", "a:1,b:2", "--initial-nodes=a,b", "--tag", "a=b, c"]
+        );
         let message = environment(&[("QUORATE_PORT", "8\n1")]).expect_err("refused");
         assert!(message.ends_with("invalid digit found in string"), "{message}");
     }

@@ -11,13 +11,11 @@ use quorate_core::id::Address;
 
 /// A duration such as `200ms`, `1s` or `1m 30s`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(alias = "duration")]
-pub struct Span(pub Duration);
+pub struct DurationSetting(pub Duration);
 
 /// A timeout: a duration, or `never`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(alias = "timeout")]
-pub struct Patience(pub Option<Duration>);
+pub struct Timeout(pub Option<Duration>);
 
 /// The point at which a write is acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -88,7 +86,7 @@ pub enum UnitError {
     Strategy,
 }
 
-impl FromStr for Span {
+impl FromStr for DurationSetting {
     type Err = UnitError;
 
     fn from_str(text: &str) -> Result<Self, UnitError> {
@@ -131,13 +129,13 @@ impl FromStr for Origin {
     }
 }
 
-impl FromStr for Patience {
+impl FromStr for Timeout {
     type Err = UnitError;
 
     fn from_str(text: &str) -> Result<Self, UnitError> {
         match text {
             "never" => Ok(Self(None)),
-            _ => text.parse().map(|Span(span)| Self(Some(span))).map_err(|_| UnitError::Patience),
+            _ => text.parse().map(|DurationSetting(duration)| Self(Some(duration))).map_err(|_| UnitError::Patience),
         }
     }
 }
@@ -150,9 +148,12 @@ impl FromStr for Durability {
             "sync" => Ok(Self::Sync),
             "os" => Ok(Self::Os),
             _ => {
-                let span = text.strip_prefix("interval:").and_then(|span| span.parse().ok()).map(|Span(span)| span);
+                let duration = text
+                    .strip_prefix("interval:")
+                    .and_then(|duration| duration.parse().ok())
+                    .map(|DurationSetting(duration)| duration);
                 let allowed = Duration::from_millis(1)..=Duration::from_secs(3_600);
-                span.filter(|span| allowed.contains(span)).map(Self::Interval).ok_or(UnitError::Durability)
+                duration.filter(|duration| allowed.contains(duration)).map(Self::Interval).ok_or(UnitError::Durability)
             }
         }
     }
@@ -162,7 +163,7 @@ impl fmt::Display for Durability {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Sync => f.write_str("sync"),
-            Self::Interval(span) => write!(f, "interval:{}", humantime::format_duration(*span)),
+            Self::Interval(duration) => write!(f, "interval:{}", humantime::format_duration(*duration)),
             Self::Os => f.write_str("os"),
         }
     }
@@ -373,18 +374,18 @@ mod tests {
 
     #[test]
     fn durations_need_a_unit() {
-        assert_eq!("200ms".parse::<Span>(), Ok(Span(Duration::from_millis(200))));
-        assert_eq!("1m 30s".parse::<Span>(), Ok(Span(Duration::from_secs(90))));
-        assert_eq!("200".parse::<Span>(), Err(UnitError::Span));
-        assert_eq!("soon".parse::<Span>(), Err(UnitError::Span));
+        assert_eq!("200ms".parse::<DurationSetting>(), Ok(DurationSetting(Duration::from_millis(200))));
+        assert_eq!("1m 30s".parse::<DurationSetting>(), Ok(DurationSetting(Duration::from_secs(90))));
+        assert_eq!("200".parse::<DurationSetting>(), Err(UnitError::Span));
+        assert_eq!("soon".parse::<DurationSetting>(), Err(UnitError::Span));
     }
 
     #[test]
     fn a_timeout_is_a_duration_or_never() {
         for (text, expected) in [
-            ("never", Ok(Patience(None))),
-            ("0s", Ok(Patience(Some(Duration::ZERO)))),
-            ("24h", Ok(Patience(Some(Duration::from_secs(86_400))))),
+            ("never", Ok(Timeout(None))),
+            ("0s", Ok(Timeout(Some(Duration::ZERO)))),
+            ("24h", Ok(Timeout(Some(Duration::from_secs(86_400))))),
             ("Never", Err(UnitError::Patience)),
             ("", Err(UnitError::Patience)),
         ] {

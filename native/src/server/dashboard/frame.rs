@@ -15,7 +15,7 @@ pub(super) enum Frame {
     /// Subscribes to the receiver's updates for a limited time.
     Watch(Subscription),
     /// An update from the sender.
-    News(Box<News>),
+    Update(Box<Update>),
 }
 
 /// A subscription: the data requested from a node.
@@ -33,14 +33,14 @@ pub(super) struct Subscription {
 
 /// An update from a node, with times by that node's clock.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct News {
+pub(super) struct Update {
     pub(super) now: Time,
     pub(super) report: Option<ReportView>,
     pub(super) events: Vec<Event>,
     pub(super) events_skipped: u64,
 }
 
-impl News {
+impl Update {
     /// Converts all times to a clock that is `ahead_ns` nanoseconds ahead.
     pub(super) fn shifted(mut self, ahead_ns: i64) -> Self {
         let shift = |at: &mut Time| at.0 = at.0.saturating_add_signed(ahead_ns);

@@ -28,7 +28,7 @@ use quorate_core::view::{
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::MissedTickBehavior;
 
-use self::frame::{ClockOffset, Frame, News, Subscription};
+use self::frame::{ClockOffset, Frame, Subscription, Update};
 use self::report::{Control, Reporter};
 use self::stream::{Stream, text};
 use crate::epoch;
@@ -37,7 +37,7 @@ use crate::server::limits::VIEWERS_MAX;
 use crate::server::observability::metrics::Metrics;
 use crate::server::observability::watch::tap::{self, Tap};
 use crate::server::observability::watch::{Input, Place, Viewer, Watch};
-use crate::server::runtime::{NoAnswer, Runtime};
+use crate::server::runtime::{NoResponse, Runtime};
 
 /// The polling interval. An event of another node waits half of it on each of the two nodes before a viewer sees it.
 const TICK_INTERVAL: Duration = Duration::from_millis(25);
@@ -229,12 +229,12 @@ impl Gatherer {
             Input::Frame { from, frame, at } => match Frame::decode(&frame) {
                 Some(Frame::Watch(wanted)) => self.grant_lease(from, wanted),
                 // The last viewer has just left, and the subscriptions have not expired yet.
-                Some(Frame::News(_)) if !self.has_viewers() => {}
-                Some(Frame::News(news)) => {
+                Some(Frame::Update(_)) if !self.has_viewers() => {}
+                Some(Frame::Update(update)) => {
                     if let Some(known) = self.known.get_mut(&from) {
-                        let ahead = known.ahead.observe(news.now, at);
+                        let ahead = known.ahead.observe(update.now, at);
                         known.received_at = Some(Instant::now());
-                        self.learn(&from, news.shifted(ahead));
+                        self.learn(&from, update.shifted(ahead));
                     }
                 }
                 None => tracing::debug!("cannot decode a dashboard frame from {from}"),
@@ -280,7 +280,7 @@ impl Gatherer {
         wanted
     }
 
-    async fn on_tick(&mut self, runtime: &Runtime) -> Result<(), NoAnswer> {
+    async fn on_tick(&mut self, runtime: &Runtime) -> Result<(), NoResponse> {
         let now = Instant::now();
         let begins = self.has_viewers() && self.known.is_empty();
         if begins || !self.has_viewers() && !self.known.is_empty() {
@@ -290,20 +290,20 @@ impl Gatherer {
         let past = if past_is_wanted { self.tap().past() } else { Vec::new() };
         let taken = self.tap().take((OUTCOMES_PER_TICK / self.known.len().max(1)).max(1));
         let report = self.report(runtime, now, taken.followed).await?;
-        let news = News { now: runtime.now(), report, events: taken.events, events_skipped: taken.skipped };
-        self.update_subscribers(runtime, &news, &past);
+        let update = Update { now: runtime.now(), report, events: taken.events, events_skipped: taken.skipped };
+        self.update_subscribers(runtime, &update, &past);
         if !self.has_viewers() {
             return Ok(());
         }
         let own = self.settings.node_id.clone();
         if begins {
-            let missed = past.into_iter().filter(|event| !news.events.contains(event)).collect();
-            self.learn(&own, News { now: news.now, report: None, events: missed, events_skipped: 0 });
+            let missed = past.into_iter().filter(|event| !update.events.contains(event)).collect();
+            self.learn(&own, Update { now: update.now, report: None, events: missed, events_skipped: 0 });
         }
         if let Some(known) = self.known.get_mut(&own) {
             known.received_at = Some(now);
         }
-        self.learn(&own, news);
+        self.learn(&own, update);
         self.update_keys();
         self.admit_viewers(runtime, now);
         if !self.message.is_empty() || now - self.sent_at >= HEARTBEAT_INTERVAL {
@@ -315,7 +315,12 @@ impl Gatherer {
     }
 
     /// Returns this node's report, if one is due and something has changed.
-    async fn report(&mut self, runtime: &Runtime, now: Instant, followed: u64) -> Result<Option<ReportView>, NoAnswer> {
+    async fn report(
+        &mut self,
+        runtime: &Runtime,
+        now: Instant,
+        followed: u64,
+    ) -> Result<Option<ReportView>, NoResponse> {
         let wanted = self.wanted_here();
         let is_inspecting = !wanted.keys.is_empty() || !wanted.slices.is_empty();
         let interval = if is_inspecting { INSPECTION_INTERVAL } else { REPORT_INTERVAL };
@@ -341,17 +346,17 @@ impl Gatherer {
         }
     }
 
-    fn update_subscribers(&mut self, runtime: &Runtime, news: &News, past: &[Event]) {
-        let has_changes = news.report.is_some() || !news.events.is_empty() || news.events_skipped > 0;
-        let frame = has_changes.then(|| Bytes::from(Frame::News(news.clone().into()).encode()));
+    fn update_subscribers(&mut self, runtime: &Runtime, update: &Update, past: &[Event]) {
+        let has_changes = update.report.is_some() || !update.events.is_empty() || update.events_skipped > 0;
+        let frame = has_changes.then(|| Bytes::from(Frame::Update(update.clone().into()).encode()));
         let mut needs_full_report = false;
         for (node, lease) in &mut self.leases {
             if std::mem::take(&mut lease.is_new) {
                 // The next report is a full one, for all subscribers.
                 needs_full_report = true;
-                let fresh = news.events.iter().filter(|event| !past.contains(event)).cloned();
+                let fresh = update.events.iter().filter(|event| !past.contains(event)).cloned();
                 let events = past.iter().cloned().chain(fresh).collect();
-                runtime.show(node, Frame::News(Box::new(News { events, ..news.clone() })).encode().into());
+                runtime.show(node, Frame::Update(Box::new(Update { events, ..update.clone() })).encode().into());
             } else if let Some(frame) = &frame {
                 runtime.show(node, frame.clone());
             }
@@ -408,19 +413,19 @@ impl Gatherer {
     }
 
     /// Applies a member's update, whose times are already converted to the local clock.
-    fn learn(&mut self, from: &NodeId, news: News) {
-        if let (Some(report), Some(known)) = (news.report, self.known.get_mut(from)) {
+    fn learn(&mut self, from: &NodeId, update: Update) {
+        if let (Some(report), Some(known)) = (update.report, self.known.get_mut(from)) {
             if report.node != *from {
                 return;
             }
             known.report.learn(report.clone());
             add(&mut self.message, report);
         }
-        self.past.extend(news.events.iter().filter(|event| tap::lasts(&event.kind)).cloned());
+        self.past.extend(update.events.iter().filter(|event| tap::lasts(&event.kind)).cloned());
         let excess = self.past.len().saturating_sub(PAST_MAX);
         self.past.drain(..excess);
-        self.message.events.extend(news.events);
-        self.message.events_skipped += news.events_skipped;
+        self.message.events.extend(update.events);
+        self.message.events_skipped += update.events_skipped;
     }
 
     /// Assembles the replicas of each inspected key.

@@ -16,7 +16,7 @@ use quorate_core::view::{LoadView, MemberView, MerkleView, NodeView, ProcessStat
 use super::frame::Subscription;
 use crate::server::diagnosis::{self, roster};
 use crate::server::observability::metrics::Metrics;
-use crate::server::runtime::{NoAnswer, Runtime};
+use crate::server::runtime::{NoResponse, Runtime};
 use crate::server::storage::Store;
 
 /// The interval between reports of a node's counters.
@@ -36,7 +36,7 @@ pub(super) struct Control {
 }
 
 impl Control {
-    pub(super) async fn of(runtime: &Runtime) -> Result<Self, NoAnswer> {
+    pub(super) async fn of(runtime: &Runtime) -> Result<Self, NoResponse> {
         let not_ready = diagnosis::not_ready(runtime).await?;
         runtime.node(|node| Self::capture(node, not_ready)).await
     }
@@ -122,7 +122,7 @@ impl Reporter {
         control: &Control,
         wanted: &Subscription,
         followed: u64,
-    ) -> Result<ReportView, NoAnswer> {
+    ) -> Result<ReportView, NoResponse> {
         let (subscription, issuers) = (Arc::new(wanted.clone()), control.issuers.clone());
         let shards = runtime.shards(move |shard| ShardReport::capture(shard, &subscription, &issuers)).await?;
         let mut view = control.view.clone();

@@ -13,7 +13,7 @@ use quorate_core::shard::Shard;
 use quorate_core::strong::Strong;
 
 use crate::server::config::Options;
-use crate::server::runtime::{NoAnswer, Runtime};
+use crate::server::runtime::{NoResponse, Runtime};
 use crate::server::storage::Store;
 
 /// The time without progress after which a transfer is reported, as in the alert `QuorateTransferStalled`.
@@ -21,7 +21,7 @@ const STALLED_AFTER: Duration = Duration::from_secs(300);
 const AWAITS_READMISSION: &str = "it is waiting for a majority of the owners to readmit its new store";
 
 /// Returns why the node is not ready, or `None` if it serves requests and the next node may be stopped.
-pub(crate) async fn not_ready(runtime: &Runtime) -> Result<Option<String>, NoAnswer> {
+pub(crate) async fn not_ready(runtime: &Runtime) -> Result<Option<String>, NoResponse> {
     let of_node =
         |node: &Node<Store>| node.not_ready().or_else(|| node.awaits_readmission().then(|| AWAITS_READMISSION.into()));
     match runtime.node(of_node).await? {
@@ -31,13 +31,13 @@ pub(crate) async fn not_ready(runtime: &Runtime) -> Result<Option<String>, NoAns
 }
 
 /// Returns the longest time for which any of the node's transfers has made no progress.
-pub(crate) async fn transfer_stalled_for(runtime: &Runtime) -> Result<Duration, NoAnswer> {
+pub(crate) async fn transfer_stalled_for(runtime: &Runtime) -> Result<Duration, NoResponse> {
     let snapshot = runtime.inspect_strong(Strong::transfer_stalled_for).await?;
     Ok(runtime.shards(Shard::transfer_stalled_for).await?.into_iter().fold(snapshot, Duration::max))
 }
 
 /// Returns the conditions that need an operator. `given` has the options that were set explicitly.
-pub(crate) async fn warnings(runtime: &Runtime, given: Arc<Options>) -> Result<Vec<NodeWarning>, NoAnswer> {
+pub(crate) async fn warnings(runtime: &Runtime, given: Arc<Options>) -> Result<Vec<NodeWarning>, NoResponse> {
     let stalled_for = transfer_stalled_for(runtime).await?;
     let collect = move |node: &Node<Store>| {
         let faults = [

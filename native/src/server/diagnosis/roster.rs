@@ -4,13 +4,13 @@
 use std::sync::Arc;
 
 use quorate_core::id::Zone;
-use quorate_core::membership::{Counts, Known, Member, State};
+use quorate_core::membership::{Counts, Member, MemberEntry, State};
 use quorate_core::node::Node;
 
 use crate::server::storage::Store;
 
 /// Lists the members that have not been removed, each in the zone that is in effect.
-pub(crate) fn members(node: &Node<Store>) -> impl Iterator<Item = Known> {
+pub(crate) fn members(node: &Node<Store>) -> impl Iterator<Item = MemberEntry> {
     node.membership().members().filter(|known| !node.is_removed(&known.member)).map(|known| {
         let (zone, mut listed) = (zone(node, &known.member), known.clone());
         if *zone != known.member.zone {

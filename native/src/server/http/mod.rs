@@ -254,7 +254,7 @@ async fn unrouted(request: Request) -> Result<Response, ApiError> {
 async fn method_not_allowed(State(app): State<Arc<App>>, request: Request) -> Response {
     let (parts, _) = request.into_parts();
     match middleware::access::preflight(&app, &parts.method, &parts.headers).await {
-        Some(answer) => answer,
+        Some(response) => response,
         None => ApiError::method_not_allowed(&parts.method, parts.uri.path()).into_response(),
     }
 }

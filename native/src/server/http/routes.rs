@@ -19,7 +19,7 @@ use super::middleware::access::{self, Gate};
 use super::middleware::relay::NODE;
 use super::spec::route::{Access, Kind, Parameter, Route, TIMEOUT, deletes, posts, puts, reads};
 use super::spec::{openapi, schema};
-use super::transport::server::Answer;
+use super::transport::server::RequestHandler;
 use super::ui::{assets, websocket, whoami};
 use super::{App, strong};
 use crate::server::peer;
@@ -423,7 +423,7 @@ pub(crate) const ROUTES: &[Route] = &[
     posts(
         "/gossip/query",
         Access::Write,
-        || post(events::ask),
+        || post(events::send_query),
         "Broadcast a query and collect the members' responses.",
     )
     .body::<api::QueryRequest>()
@@ -484,7 +484,7 @@ fn described() -> Response {
 /// Creates the access check of a route.
 fn gate(app: &Arc<App>, route: &'static Route) -> Gate {
     let method = Method::from_bytes(route.method.to_ascii_uppercase().as_bytes()).expect("a valid method");
-    let usual = app.metrics.usual_answers(method.as_str(), route.path);
+    let usual = app.metrics.ok_responses(method.as_str(), route.path);
     Gate { app: app.clone(), route, method, fields: schema::fields(route.about.body), usual }
 }
 
@@ -510,15 +510,15 @@ impl Routes {
     }
 }
 
-impl Answer for Routes {
-    async fn answer(&mut self, request: Request) -> Response {
+impl RequestHandler for Routes {
+    async fn handle(&mut self, request: Request) -> Response {
         let path = request.uri().path();
         let has_key = |prefix| path.strip_prefix(prefix).is_some_and(|key| !key.is_empty());
         let is_strong = has_key(strong::PREFIX);
         let route = if is_strong { STRONG_DATA } else { DATA };
         let is_data = is_strong || has_key(single_key::PREFIX);
         let fits = |gate: &&Gate| is_data && gate.route.path == route && gate.method == *request.method();
-        let Some(gate) = self.data.iter().find(fits) else { return self.router.answer(request).await };
+        let Some(gate) = self.data.iter().find(fits) else { return self.router.handle(request).await };
         let app = State(gate.app.clone());
         match gate.method {
             Method::GET if is_strong => {
@@ -543,7 +543,7 @@ impl Answer for Routes {
                 gate.admit(request, async |request| single_key::delete(app, request).await.into_response()).await
             }
             // The router handles all other methods.
-            _ => self.router.answer(request).await,
+            _ => self.router.handle(request).await,
         }
     }
 }

@@ -19,16 +19,16 @@ impl Clocks {
     #[must_use]
     pub fn of(vector: &VersionVector, issuers: &BTreeMap<ActorId, NodeId>) -> Self {
         let mut clocks = Self { clocks: Vec::with_capacity(vector.len()) };
-        let mut spans = vector.iter().peekable();
+        let mut ranges = vector.iter().peekable();
         // The dot ranges of one actor are adjacent, in ascending order.
-        while let Some(span) = spans.next() {
-            if spans.peek().is_some_and(|next| next.actor == span.actor) {
+        while let Some(range) = ranges.next() {
+            if ranges.peek().is_some_and(|next| next.actor == range.actor) {
                 continue;
             }
-            let name = issuers.get(&span.actor).cloned();
-            let name = name.unwrap_or_else(|| span.actor.to_string().parse().expect("hexadecimal digits make a name"));
+            let name = issuers.get(&range.actor).cloned();
+            let name = name.unwrap_or_else(|| range.actor.to_string().parse().expect("hexadecimal digits make a name"));
             let sum = clocks.of_node(name);
-            *sum = sum.saturating_add(span.upto);
+            *sum = sum.saturating_add(range.upto);
         }
         clocks
     }

@@ -36,7 +36,7 @@ pub(crate) struct StoreMeters {
     /// The level 0 runs of all tables.
     pub(crate) compaction_backlog: IntGauge,
     /// Reads that hit a checksum mismatch.
-    pub(crate) damaged_reads: IntCounter,
+    pub(crate) corrupt_reads: IntCounter,
     /// Reads that a state machine made from the disk, because their rows were not prefetched.
     pub(crate) blocking_reads: IntCounter,
     /// The delay of acknowledgements for lack of free space.
@@ -49,7 +49,7 @@ impl StoreMeters {
         names.add(self.compaction_backlog);
         names.add(self.fsync);
         names.add(self.throttled);
-        names.add(self.damaged_reads);
+        names.add(self.corrupt_reads);
     }
 
     pub(crate) fn new() -> Self {
@@ -57,7 +57,7 @@ impl StoreMeters {
         let fsync = HistogramOpts::new("quorate_fsync_duration_seconds", help).buckets(SECONDS.to_vec());
         let help = "Sorted runs of the lsm engine that await their first compaction, in all tables.";
         let backlog = options("compaction_backlog_runs", help);
-        let damaged = options("damaged_reads_total", "Reads in which the storage engine detected a checksum mismatch.");
+        let corrupt = options("damaged_reads_total", "Reads in which the storage engine detected a checksum mismatch.");
         let blocking =
             options("blocking_reads_total", "Disk reads that held up other keys, because they were not prefetched.");
         let throttled =
@@ -67,7 +67,7 @@ impl StoreMeters {
             blocking_reads: IntCounter::with_opts(blocking).expect("a good name"),
             compaction_backlog: IntGauge::with_opts(backlog).expect("a good name"),
             fsync: Histogram::with_opts(fsync).expect("a good name"),
-            damaged_reads: IntCounter::with_opts(damaged).expect("a good name"),
+            corrupt_reads: IntCounter::with_opts(corrupt).expect("a good name"),
         }
     }
 }
@@ -99,8 +99,8 @@ pub struct Metrics {
     repaired: IntCounter,
     conflicts: IntCounter,
     hedged: IntCounter,
-    damaged: IntCounter,
-    damaged_reads: Option<IntCounter>,
+    corrupt: IntCounter,
+    corrupt_reads: Option<IntCounter>,
     collected: IntCounter,
     layout_refusals: IntCounter,
     rejected: IntCounter,
@@ -173,12 +173,12 @@ pub(crate) struct LookedUp {
     pub(crate) affected_ring: GaugeVec,
     pub(crate) affected_keys: IntGaugeVec,
     pub(crate) hints_kept: IntGaugeVec,
-    pub(crate) ended_keys: IntGauge,
-    pub(crate) ended_bytes: IntGauge,
+    pub(crate) expired_keys: IntGauge,
+    pub(crate) expired_bytes: IntGauge,
     pub(crate) held_up: IntGaugeVec,
     pub(crate) clock_off: IntGauge,
-    pub(crate) exchanges: IntCounter,
-    pub(crate) exchange_repairs: IntCounter,
+    pub(crate) anti_entropy_exchanges: IntCounter,
+    pub(crate) anti_entropy_repairs: IntCounter,
     pub(crate) trees_built: IntCounter,
     pub(crate) healed: IntCounter,
     pub(crate) keys: IntGauge,
@@ -206,7 +206,7 @@ pub(crate) struct DiagnosisGauges {
 pub(crate) struct StrongGauges {
     pub(crate) leads: IntGauge,
     pub(crate) term: IntGauge,
-    pub(crate) seats: IntGaugeVec,
+    pub(crate) raft_members: IntGaugeVec,
     pub(crate) revision: IntGauge,
     pub(crate) lag: IntGauge,
     pub(crate) watches: IntGauge,
@@ -223,7 +223,7 @@ impl Metrics {
     #[must_use]
     pub(crate) fn new(store: Option<StoreMeters>) -> Self {
         let names = Registrar(Registry::new());
-        let damaged_reads = store.as_ref().map(|store| store.damaged_reads.clone());
+        let corrupt_reads = store.as_ref().map(|store| store.corrupt_reads.clone());
         store.into_iter().for_each(|store| store.register(&names));
         Self::add_build_info(&names);
         let durations = names.durations(
@@ -257,7 +257,7 @@ impl Metrics {
             ),
             requests,
             durations,
-            damaged_reads,
+            corrupt_reads,
             usual,
             siblings: names.add(Histogram::with_opts(siblings.buckets(SIBLINGS.to_vec())).expect("a good name")),
             hints: names.counters(
@@ -270,7 +270,7 @@ impl Metrics {
             conflicts: names.counter("conflicts_total", "Writes that left a key with more than one sibling."),
             hedged: names
                 .counter("hedged_requests_total", "Requests also sent to another node because a response was slow."),
-            damaged: names.counter("damaged_objects_total", "Corrupt objects detected by a checksum mismatch."),
+            corrupt: names.counter("damaged_objects_total", "Corrupt objects detected by a checksum mismatch."),
             collected: names.counter("tombstones_collected_total", "Tombstones removed by garbage collection."),
             layout_refusals: names
                 .counter("layout_refusals_total", "Replica requests rejected because of a different layout version."),
@@ -317,12 +317,12 @@ impl Metrics {
     }
 
     /// Counts an HTTP response. `path` is the route's pattern.
-    pub(crate) fn answered(&self, method: &str, path: &str, status: u16) {
+    pub(crate) fn count_response(&self, method: &str, path: &str, status: u16) {
         self.responses.with_label_values(&[method, path, &status.to_string()]).inc();
     }
 
     /// Returns the counter for a route's responses with status 200.
-    pub(crate) fn usual_answers(&self, method: &str, path: &str) -> IntCounter {
+    pub(crate) fn ok_responses(&self, method: &str, path: &str) -> IntCounter {
         self.responses.with_label_values(&[method, path, "200"])
     }
 
@@ -376,7 +376,7 @@ impl Metrics {
             EventKind::Repaired { .. } => self.repaired.inc(),
             EventKind::Conflict { .. } => self.conflicts.inc(),
             EventKind::Hedged { .. } => self.hedged.inc(),
-            EventKind::Damaged { .. } => self.damaged.inc(),
+            EventKind::Damaged { .. } => self.corrupt.inc(),
             EventKind::TombstoneCollected { .. } => self.collected.inc(),
             EventKind::LayoutRefused { .. } => self.layout_refusals.inc(),
             EventKind::Rejected { .. } => self.rejected.inc(),
@@ -395,7 +395,7 @@ impl Metrics {
 
     /// Returns the number of checksum mismatches since the process started.
     pub(super) fn corruptions(&self) -> u64 {
-        self.damaged.get() + self.damaged_reads.as_ref().map_or(0, IntCounter::get)
+        self.corrupt.get() + self.corrupt_reads.as_ref().map_or(0, IntCounter::get)
     }
 
     /// Returns the load figures for the dashboard.
@@ -491,8 +491,8 @@ impl LookedUp {
                 "Pending hints: writes that this node holds for unreachable owners, by target node.",
                 "target",
             ),
-            ended_keys: names.gauge("ended_keys", "Keys whose values have all expired, awaiting garbage collection."),
-            ended_bytes: names.gauge("ended_bytes", "Bytes of expired values that await garbage collection."),
+            expired_keys: names.gauge("ended_keys", "Keys whose values have all expired, awaiting garbage collection."),
+            expired_bytes: names.gauge("ended_bytes", "Bytes of expired values that await garbage collection."),
             held_up: names.gauges(
                 "collection_held_up_seconds",
                 "Time for which tombstone garbage collection has been blocked, by the node that blocks it.",
@@ -502,11 +502,11 @@ impl LookedUp {
                 "clock_off_milliseconds",
                 "This node's clock minus the median of all members' clocks; beyond 60,000 it rejects TTL writes.",
             ),
-            exchanges: names.counter(
+            anti_entropy_exchanges: names.counter(
                 "anti_entropy_exchanges_total",
                 "Completed anti-entropy exchanges. Each compares one slice with another owner.",
             ),
-            exchange_repairs: names
+            anti_entropy_repairs: names
                 .counter("anti_entropy_repairs_total", "Stale replicas of keys repaired by anti-entropy."),
             trees_built: names
                 .counter("hash_trees_rebuilt_total", "Merkle trees rebuilt because they did not match their objects."),
@@ -546,7 +546,7 @@ impl StrongGauges {
         Self {
             leads: names.gauge("strong_leader", "1 if this node is the Raft leader of the strong keys, else 0."),
             term: names.gauge("strong_term", "Current Raft term of the strong keys, as seen by this node."),
-            seats: names.gauges(
+            raft_members: names.gauges(
                 "strong_seats",
                 "Raft members by kind (voter or learner), as seen by this node; 0 at nodes without a replica.",
                 "kind",

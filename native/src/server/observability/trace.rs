@@ -8,7 +8,7 @@ use std::time::Duration;
 use quorate_core::event::{Event, EventKind, MessageKind, OperationKind};
 use quorate_core::id::{Key, NodeId, TraceId};
 use quorate_core::limits;
-use quorate_core::membership::{Change, ChangeKind, State, Why};
+use quorate_core::membership::{Change, ChangeCause, ChangeKind, State};
 use quorate_core::message::Envelope;
 use quorate_core::shard::{Reply, Success};
 use quorate_core::time::Time;
@@ -175,7 +175,7 @@ pub(crate) fn log_outcome(name: Option<RequestName>, kind: OperationKind, key: &
 }
 
 /// Logs a request that another node sends on behalf of a client.
-pub(crate) fn asked(by: &NodeId, envelope: &Envelope) {
+pub(crate) fn log_peer_request(by: &NodeId, envelope: &Envelope) {
     let (Some(request), Some(key)) = (envelope.trace, envelope.message.key()) else { return };
     let what = match envelope.message.kind() {
         MessageKind::Read => "read",
@@ -221,7 +221,7 @@ fn transition(change: &Change) -> String {
     let became = match kind {
         ChangeKind::Joined => "joined",
         ChangeKind::Suspected => "suspected",
-        ChangeKind::Died if *why == Why::Stopped => "stopped",
+        ChangeKind::Died if *why == ChangeCause::Stopped => "stopped",
         ChangeKind::Died => "dead",
         ChangeKind::Refuted => "still alive",
         ChangeKind::Revived => "alive again",
@@ -229,21 +229,21 @@ fn transition(change: &Change) -> String {
         ChangeKind::Updated => "changed",
     };
     let reason = match why {
-        Why::ProbeTimeout { helpers: 0, .. } => "no response to a direct probe".into(),
-        Why::ProbeTimeout { helpers, nacks } => {
+        ChangeCause::ProbeTimeout { helpers: 0, .. } => "no response to a direct probe".into(),
+        ChangeCause::ProbeTimeout { helpers, nacks } => {
             format!("no response to a direct probe or to {helpers} indirect probes ({nacks} reported failure)")
         }
-        Why::SuspicionTimeout { accusers, waited } => {
+        ChangeCause::SuspicionTimeout { accusers, waited } => {
             let names: Vec<&str> = accusers.iter().map(NodeId::as_str).collect();
             let waited = waited.as_secs_f32();
             format!("no refutation within {waited:.1} s after {} suspected it", names.join(", "))
         }
-        Why::Told { teller } if teller == by => format!("reported by {teller}"),
-        Why::Told { teller } => format!("reported by {teller}, detected by {by}"),
-        Why::Stopped => "graceful shutdown".into(),
-        Why::Announced => "announced by the node itself".into(),
-        Why::Accused { state } => format!("refuted a report that it is {}", state_text(*state)),
-        Why::OtherLife { address, boot } => {
+        ChangeCause::Told { teller } if teller == by => format!("reported by {teller}"),
+        ChangeCause::Told { teller } => format!("reported by {teller}, detected by {by}"),
+        ChangeCause::Stopped => "graceful shutdown".into(),
+        ChangeCause::Announced => "announced by the node itself".into(),
+        ChangeCause::Accused { state } => format!("refuted a report that it is {}", state_text(*state)),
+        ChangeCause::OtherLife { address, boot } => {
             format!("another process with this name is or was at {address}, with boot counter {boot}")
         }
     };
@@ -293,27 +293,31 @@ mod tests {
         let waited = Duration::from_millis(4_000);
         let accusers = vec![node("node-1"), node("node-3")];
         for (kind, why, expected) in [
-            (ChangeKind::Joined, Why::Announced, "node-2 joined: announced by the node itself"),
+            (ChangeKind::Joined, ChangeCause::Announced, "node-2 joined: announced by the node itself"),
             (
                 ChangeKind::Suspected,
-                Why::ProbeTimeout { helpers: 2, nacks: 1 },
+                ChangeCause::ProbeTimeout { helpers: 2, nacks: 1 },
                 "node-2 suspected: no response to a direct probe or to 2 indirect probes (1 reported failure)",
             ),
             (
                 ChangeKind::Died,
-                Why::SuspicionTimeout { accusers, waited },
+                ChangeCause::SuspicionTimeout { accusers, waited },
                 "node-2 dead: no refutation within 4.0 s after node-1, node-3 suspected it",
             ),
-            (ChangeKind::Died, Why::Stopped, "node-2 stopped: graceful shutdown"),
-            (ChangeKind::Suspected, Why::Told { teller: node("node-1") }, "node-2 suspected: reported by node-1"),
+            (ChangeKind::Died, ChangeCause::Stopped, "node-2 stopped: graceful shutdown"),
+            (
+                ChangeKind::Suspected,
+                ChangeCause::Told { teller: node("node-1") },
+                "node-2 suspected: reported by node-1",
+            ),
             (
                 ChangeKind::Revived,
-                Why::Told { teller: node("a") },
+                ChangeCause::Told { teller: node("a") },
                 "node-2 alive again: reported by a, detected by node-1",
             ),
             (
                 ChangeKind::Refuted,
-                Why::Accused { state: State::Dead },
+                ChangeCause::Accused { state: State::Dead },
                 "node-2 still alive: refuted a report that it is dead",
             ),
         ] {

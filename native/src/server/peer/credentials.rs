@@ -2,7 +2,7 @@
 //! Members prove that they have the member key, which they received when they joined. A new node proves that it has an
 //! admin token.
 //!
-//! Older releases cannot authenticate. Until the cluster reaches [`Level::PEER_AUTHENTICATION`], a known member is
+//! Older releases cannot authenticate. Until the cluster reaches [`ClusterVersion::PEER_AUTHENTICATION`], a known member is
 //! therefore admitted by its name and address alone.
 
 use std::collections::HashSet;
@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 
 use quorate_core::id::NodeId;
-use quorate_core::level::Level;
+use quorate_core::cluster_version::ClusterVersion;
 
 use super::handshake::Hello;
 use super::secret::Key;
@@ -55,26 +55,26 @@ impl Credentials {
 impl<R> Shared<R> {
     /// Returns true if a peer is exempt from authentication: it runs an older release, and either the upgrade is
     /// unfinished or this node has neither data nor peers.
-    fn tolerates(&self, speaks: Level) -> bool {
-        let needed = Level::new(self.needed.load(Ordering::Relaxed));
-        speaks.max(needed) < Level::PEER_AUTHENTICATION
+    fn tolerates(&self, max_cluster_version: ClusterVersion) -> bool {
+        let needed = ClusterVersion::new(self.needed.load(Ordering::Relaxed));
+        max_cluster_version.max(needed) < ClusterVersion::PEER_AUTHENTICATION
     }
 
     /// Returns true if an inbound connection is admitted without authentication.
-    pub(super) fn admits_unauthenticated(&self, hello: &Hello, speaks: Level) -> bool {
+    pub(super) fn admits_unauthenticated(&self, hello: &Hello, max_cluster_version: ClusterVersion) -> bool {
         let is_known = || match locked(&self.book).get(&hello.node) {
             Some(address) => *address == hello.address,
             None => locked(&self.credentials.dialed).contains(&hello.node),
         };
-        !self.credentials.are_required() || self.tolerates(speaks) && is_known()
+        !self.credentials.are_required() || self.tolerates(max_cluster_version) && is_known()
     }
 
     /// Returns true if an outbound connection may be used without authentication.
-    pub(super) fn dials_unauthenticated(&self, peer: &NodeId, speaks: Level) -> bool {
+    pub(super) fn dials_unauthenticated(&self, peer: &NodeId, max_cluster_version: ClusterVersion) -> bool {
         if !self.credentials.are_required() {
             return true;
         }
-        let (is_tolerated, mut dialed) = (self.tolerates(speaks), locked(&self.credentials.dialed));
+        let (is_tolerated, mut dialed) = (self.tolerates(max_cluster_version), locked(&self.credentials.dialed));
         if is_tolerated && dialed.len() < SEEDS_MAX && dialed.insert(peer.clone()) {
             tracing::warn!(
                 "{peer} runs an older release, and is trusted without authentication until the upgrade is finished"

@@ -14,7 +14,7 @@ use hyper::upgrade::Upgraded;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use quorate_core::id::{Address, ClusterId, NodeId};
-use quorate_core::level::Level;
+use quorate_core::cluster_version::ClusterVersion;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::{Instant, sleep, timeout};
@@ -102,7 +102,7 @@ impl<R: Receive> Dialer<R> {
         };
         // During a secret rotation, the peer may still have only the previous secret.
         let secret = self.shared.identity.secret.as_ref();
-        if secret.is_none_or(|secret| secret.known_at(Level::NEWEST).len() == 1) {
+        if secret.is_none_or(|secret| secret.known_at(ClusterVersion::NEWEST).len() == 1) {
             return Err(refused);
         }
         self.connect_by(1).await.map_err(|_| refused)
@@ -124,7 +124,7 @@ impl<R: Receive> Dialer<R> {
         let response = self.request_upgrade(socket, presented).await?;
         let upgraded = Instant::now();
         let offer = Offer::of(response.headers(), self.shared.credentials.are_required());
-        let Offer { speaks, authenticates, .. } = offer;
+        let Offer { max_cluster_version, authenticates, .. } = offer;
         let mut stream = TokioIo::new(hyper::upgrade::on(response).await?);
         let hello = handshake::encode(&Hello {
             cluster: self.shared.identity.cluster.clone(),
@@ -135,16 +135,17 @@ impl<R: Receive> Dialer<R> {
             nonce: handshake::nonce()?,
             has_secret: self.shared.identity.secret.is_some(),
         });
-        let secrets = self.shared.identity.secret.as_ref().map(|secret| secret.known_at(speaks)).unwrap_or_default();
+        let secrets =
+            self.shared.identity.secret.as_ref().map(|secret| secret.known_at(max_cluster_version)).unwrap_or_default();
         let (peer, is_authenticated) = if authenticates && secrets.is_empty() {
             self.authenticate(&mut stream, &hello).await?
         } else {
             (self.agree(&mut stream, &hello, secrets.get(secret)).await?, false)
         };
-        if let Some(reason) = self.shared.too_old(speaks) {
+        if let Some(reason) = self.shared.too_old(max_cluster_version) {
             return Err(ConnectError::TooOld { node: peer, reason });
         }
-        if !is_authenticated && !self.shared.dials_unauthenticated(&peer, speaks) {
+        if !is_authenticated && !self.shared.dials_unauthenticated(&peer, max_cluster_version) {
             let reason = credentials::rejection(&self.shared.identity.node, &peer);
             return Err(ConnectError::Refused { node: peer, reason });
         }

@@ -7,7 +7,7 @@ use std::io;
 use hyper::HeaderMap;
 use hyper::header::{self, HeaderName, HeaderValue};
 use quorate_core::id::{Address, ClusterId, ClusterName, NodeId};
-use quorate_core::level::Level;
+use quorate_core::cluster_version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 
 use super::secret::Proof;
@@ -18,11 +18,11 @@ pub(super) const PROTOCOL: u16 = 2;
 pub const UPGRADE: &str = "quorate/1";
 /// The header with the first and last cluster version that a side supports. Releases that predate cluster versions omit
 /// it.
-pub(super) const SPEAKS: HeaderName = HeaderName::from_static("quorate-speaks");
+pub(super) const VERSIONS_HEADER: HeaderName = HeaderName::from_static("quorate-speaks");
 /// The header with the kind of [`Acking`] that a side supports.
 pub(super) const ACKS: HeaderName = HeaderName::from_static("quorate-acks");
 /// The header by which either side requires mutual authentication with credentials. Supported since
-/// [`Level::PEER_AUTHENTICATION`].
+/// [`ClusterVersion::PEER_AUTHENTICATION`].
 pub(super) const AUTHENTICATE: HeaderName = HeaderName::from_static("quorate-authenticate");
 /// The header with a side's cluster ID, if it has one. Earlier releases omit it.
 const CLUSTER: HeaderName = HeaderName::from_static("quorate-peer-cluster");
@@ -90,7 +90,7 @@ pub(super) enum Acking {
 /// The other side's headers of the HTTP upgrade.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Offer {
-    pub(super) speaks: Level,
+    pub(super) max_cluster_version: ClusterVersion,
     pub(super) acking: Acking,
     pub(super) cluster: Option<ClusterId>,
     /// True if the handshake includes the proofs of both sides' credentials.
@@ -100,15 +100,16 @@ pub(super) struct Offer {
 impl Offer {
     /// Reads the headers. `demands` is true if this side has sent [`AUTHENTICATE`].
     pub(super) fn of(headers: &HeaderMap, demands: bool) -> Self {
-        let speaks = spoken(headers);
-        let authenticates = speaks >= Level::PEER_AUTHENTICATION && (demands || headers.contains_key(AUTHENTICATE));
+        let max_cluster_version = peer_max_version(headers);
+        let authenticates = max_cluster_version >= ClusterVersion::PEER_AUTHENTICATION
+            && (demands || headers.contains_key(AUTHENTICATE));
         let acking = match headers.get(ACKS) {
             None => Acking::Never,
             Some(value) if value == "1" => Acking::Periodic,
             Some(_) => Acking::Prompt,
         };
         let cluster = headers.get(CLUSTER).and_then(|value| u128::from_str_radix(value.to_str().ok()?, 16).ok());
-        Self { speaks, acking, cluster: cluster.map(ClusterId), authenticates }
+        Self { max_cluster_version, acking, cluster: cluster.map(ClusterId), authenticates }
     }
 
     /// Returns true if an idle connection carries keepalives. One lane suffices to show that a process runs, but
@@ -172,9 +173,9 @@ pub(super) enum HandshakeError {
     Malformed,
 }
 
-/// Returns this binary's value of the [`SPEAKS`] header.
-pub(super) fn speaks() -> String {
-    format!("{}-{}", Level::FIRST, Level::NEWEST)
+/// Returns this binary's value of the [`VERSIONS_HEADER`] header.
+pub(super) fn supported_versions() -> String {
+    format!("{}-{}", ClusterVersion::FIRST, ClusterVersion::NEWEST)
 }
 
 /// Returns this side's headers of the HTTP upgrade.
@@ -182,7 +183,7 @@ pub(super) fn offer(demands_authentication: bool, cluster: Option<ClusterId>) ->
     let mut headers = HeaderMap::from_iter([
         (header::CONNECTION, HeaderValue::from_static("upgrade")),
         (header::UPGRADE, HeaderValue::from_static(UPGRADE)),
-        (SPEAKS, speaks().parse().expect("digits and a dash")),
+        (VERSIONS_HEADER, supported_versions().parse().expect("digits and a dash")),
         (ACKS, HeaderValue::from_static("2")),
     ]);
     if demands_authentication {
@@ -195,10 +196,10 @@ pub(super) fn offer(demands_authentication: bool, cluster: Option<ClusterId>) ->
 }
 
 /// Returns the highest cluster version that the peer supports, from its header.
-pub(super) fn spoken(headers: &HeaderMap) -> Level {
-    let text = headers.get(SPEAKS).and_then(|value| value.to_str().ok());
+pub(super) fn peer_max_version(headers: &HeaderMap) -> ClusterVersion {
+    let text = headers.get(VERSIONS_HEADER).and_then(|value| value.to_str().ok());
     let last = text.and_then(|text| text.rsplit('-').next()?.trim().parse().ok());
-    last.map_or(Level::FIRST, Level::new).max(Level::FIRST)
+    last.map_or(ClusterVersion::FIRST, ClusterVersion::new).max(ClusterVersion::FIRST)
 }
 
 /// Generates a nonce.

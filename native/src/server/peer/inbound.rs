@@ -148,7 +148,7 @@ impl<R: Receive> Shared<R> {
         let first = read_handshake(stream).await?;
         let decoded = handshake::decode::<Hello>(&first);
         let admission = match &decoded {
-            Ok(hello) => match self.too_old(offer.speaks) {
+            Ok(hello) => match self.too_old(offer.max_cluster_version) {
                 Some(reason) => Err(reason),
                 None => self.admit(stream, hello, &first, offer).await?,
             },
@@ -182,7 +182,7 @@ impl<R: Receive> Shared<R> {
         let admission = match &self.identity.secret {
             None if !hello.has_secret => {
                 let proof = if offer.authenticates { self.authenticate(stream, first).await? } else { None };
-                let is_admitted = proof.is_some() || self.admits_unauthenticated(hello, offer.speaks);
+                let is_admitted = proof.is_some() || self.admits_unauthenticated(hello, offer.max_cluster_version);
                 if is_admitted { Ok(proof) } else { Err(credentials::rejection(own, &hello.node)) }
             }
             None => Err(format!(
@@ -194,12 +194,14 @@ impl<R: Receive> Shared<R> {
                 hello.node
             )),
             Some(secret) => {
-                self.challenge(stream, &secret.known_at(offer.speaks), first).await?.map(Some).ok_or_else(|| {
-                    format!(
-                        "{own} and {} have different secrets: start both with the same --peer-secret-file",
-                        hello.node
-                    )
-                })
+                self.challenge(stream, &secret.known_at(offer.max_cluster_version), first).await?.map(Some).ok_or_else(
+                    || {
+                        format!(
+                            "{own} and {} have different secrets: start both with the same --peer-secret-file",
+                            hello.node
+                        )
+                    },
+                )
             }
         };
         if let Err(reason) = &admission {
@@ -282,7 +284,7 @@ impl<R: Receive> Shared<R> {
             if frames.is_empty() {
                 return Ok(());
             }
-            if let Some(reason) = self.too_old(offer.speaks) {
+            if let Some(reason) = self.too_old(offer.max_cluster_version) {
                 return Err(CloseReason::Refused(reason));
             }
             if hello.lane == Lane::View && self.is_foreign(offer) {

@@ -318,7 +318,7 @@ impl<R> Queue<R> {
         loop {
             if let Some(queued) = next.take() {
                 used = Instant::now();
-                if self.shared.too_old(offer.speaks).is_some() {
+                if self.shared.too_old(offer.max_cluster_version).is_some() {
                     self.discard(&queued);
                     return Ended::Broken;
                 }

@@ -22,7 +22,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_core::id::{Address, ClusterId, ClusterName, NodeId};
-use quorate_core::level::Level;
+use quorate_core::cluster_version::ClusterVersion;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
@@ -76,7 +76,12 @@ pub trait Receive: Send + Sync + 'static {
     ) -> impl Future<Output = Result<(), String>> + Send;
 
     /// Reports a peer's address and the highest cluster version that it supports, before any of its messages.
-    fn speaks(&self, node: &NodeId, address: &Address, level: Level) -> impl Future<Output = ()> + Send;
+    fn speaks(
+        &self,
+        node: &NodeId,
+        address: &Address,
+        cluster_version: ClusterVersion,
+    ) -> impl Future<Output = ()> + Send;
 
     /// Reports that the peer at `address` has rejected this node.
     fn refused(&self, by: &NodeId, address: &Address, reason: &str) -> impl Future<Output = ()> + Send;
@@ -148,7 +153,7 @@ impl<R: Receive> Peers<R> {
             book: Mutex::default(),
             links: Mutex::default(),
             warned: Mutex::default(),
-            needed: AtomicU16::new(Level::FIRST.number()),
+            needed: AtomicU16::new(ClusterVersion::FIRST.number()),
             runtime: tokio::runtime::Handle::current(),
         }))
     }
@@ -159,8 +164,8 @@ impl<R: Receive> Peers<R> {
     }
 
     /// Sets the cluster version that peers must support.
-    pub fn set_needed(&self, level: Level) {
-        self.0.needed.store(level.number(), Ordering::Relaxed);
+    pub fn set_needed(&self, cluster_version: ClusterVersion) {
+        self.0.needed.store(cluster_version.number(), Ordering::Relaxed);
     }
 
     /// Sets the ID of this node's cluster. Outbound connections that have presented another one are closed.
@@ -196,8 +201,8 @@ impl<R: Receive> Peers<R> {
     }
 
     /// Serves an inbound connection until it closes. Sends no acknowledgements.
-    pub async fn serve(&self, stream: impl AsyncRead + AsyncWrite + Unpin, speaks: Level) {
-        let offer = Offer { speaks, acking: Acking::Never, cluster: None, authenticates: false };
+    pub async fn serve(&self, stream: impl AsyncRead + AsyncWrite + Unpin, max_cluster_version: ClusterVersion) {
+        let offer = Offer { max_cluster_version, acking: Acking::Never, cluster: None, authenticates: false };
         self.0.clone().serve(stream, offer).await;
     }
 
@@ -242,7 +247,7 @@ impl<R: Receive> Shared<R> {
     async fn report_version(&self, node: &NodeId, address: &Address, offer: Offer) {
         let is_namesake = self.is_foreign(offer) && locked(&self.book).contains_key(node);
         if !is_namesake {
-            self.receiver.speaks(node, address, offer.speaks).await;
+            self.receiver.speaks(node, address, offer.max_cluster_version).await;
         }
     }
 
@@ -267,12 +272,12 @@ impl<R> Shared<R> {
         self.cluster.borrow().zip(offer.cluster).is_some_and(|(ours, theirs)| ours != theirs)
     }
 
-    /// Returns the reason for rejecting a peer that supports cluster versions only up to `speaks`, if that is too old.
-    fn too_old(&self, speaks: Level) -> Option<String> {
+    /// Returns the reason for rejecting a peer that supports cluster versions only up to `max_cluster_version`, if that is too old.
+    fn too_old(&self, max_cluster_version: ClusterVersion) -> Option<String> {
         let needed = self.needed.load(Ordering::Relaxed);
-        (speaks.number() < needed).then(|| {
+        (max_cluster_version.number() < needed).then(|| {
             format!(
-                "its release supports cluster version {speaks}, but the cluster is at {needed}: run a newer release"
+                "its release supports cluster version {max_cluster_version}, but the cluster is at {needed}: run a newer release"
             )
         })
     }

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use std::{fmt, fs, io};
 
 use hmac::{Hmac, KeyInit as _, Mac as _};
-use quorate_core::level::Level;
+use quorate_core::cluster_version::ClusterVersion;
 use sha2::Sha256;
 
 use crate::server::process::reload::{self, Reload};
@@ -114,13 +114,14 @@ impl Secret {
         self.0.clone()
     }
 
-    /// Returns the currently valid keys for a peer at cluster version `level`, newest first.
-    pub(super) fn known_at(&self, level: Level) -> Vec<Key> {
+    /// Returns the currently valid keys for a peer at cluster version `cluster_version`, newest first.
+    pub(super) fn known_at(&self, cluster_version: ClusterVersion) -> Vec<Key> {
         let known = self.0.known.read().unwrap_or_else(PoisonError::into_inner);
         let before = known.before.as_ref().filter(|(_, changed)| changed.elapsed() < ROTATION_GRACE);
         let good = [Some(&known.newest), before.map(|(keys, _)| keys)];
-        let at_level = |keys: &Keys| if level == Level::FIRST { &keys.key_of_first } else { &keys.key }.clone();
-        good.into_iter().flatten().map(at_level).collect()
+        let at_cluster_version =
+            |keys: &Keys| if cluster_version == ClusterVersion::FIRST { &keys.key_of_first } else { &keys.key }.clone();
+        good.into_iter().flatten().map(at_cluster_version).collect()
     }
 }
 
@@ -238,13 +239,13 @@ mod tests {
         fs::write(&path, "0123456789abcdef").expect("writes");
         let secret = Secret::of(read(&path).expect("good"), path.clone());
         let good = || -> Vec<Proof> {
-            let keys = secret.known_at(Level::NEWEST);
+            let keys = secret.known_at(ClusterVersion::NEWEST);
             keys.iter().map(|key| key.proof(Side::Opener, b"h", b"c")).collect()
         };
         let proof = |secret: &[u8]| Key::new(secret).proof(Side::Opener, b"h", b"c");
         assert_eq!(secret.reader().reload(), Ok(None));
         fs::write(&path, "fedcba9876543210").expect("writes");
-        assert!(secret.reader().reload().is_ok_and(|news| news.is_some()));
+        assert!(secret.reader().reload().is_ok_and(|change| change.is_some()));
         assert_eq!(good(), [proof(b"fedcba9876543210"), proof(b"0123456789abcdef")]);
         fs::write(&path, "").expect("writes");
         assert!(secret.reader().reload().is_err());

@@ -37,7 +37,7 @@ impl Receive for Collector {
         Ok(())
     }
 
-    async fn speaks(&self, node: &NodeId, address: &Address, _: Level) {
+    async fn speaks(&self, node: &NodeId, address: &Address, _: ClusterVersion) {
         locked(&self.reported).insert(node.clone(), address.clone());
     }
 
@@ -70,7 +70,7 @@ impl TestNode {
     }
 
     /// Starts a node with this tokens file, unless it is empty, in a cluster at version `needed`.
-    async fn with_tokens(name: &str, lines: &str, needed: Level) -> Self {
+    async fn with_tokens(name: &str, lines: &str, needed: ClusterVersion) -> Self {
         let file = tempfile::NamedTempFile::new().expect("a file");
         std::fs::write(&file, lines).expect("writes");
         let tokens = (!lines.is_empty()).then(|| Tokens::watch(file.path().into()).expect("good"));
@@ -252,7 +252,7 @@ async fn nodes_of_other_clusters_and_duplicate_names_are_rejected_with_the_reaso
 }
 
 #[tokio::test]
-async fn a_node_of_another_cluster_is_heard_but_not_taken_for_the_member_of_its_name() {
+async fn a_node_of_another_cluster_is_received_but_not_taken_for_the_member_of_its_name() {
     let (mut node, mut member) = (TestNode::in_cluster("a", 1).await, TestNode::in_cluster("b", 1).await);
     node.knows(&member);
     for (name, is_member_connected) in [("b", false), ("b", true), ("a", true)] {
@@ -290,7 +290,7 @@ async fn a_silent_connection_is_closed_only_if_it_should_carry_keepalives() {
     ] {
         let ((mut near, far), hello) = (tokio::io::duplex(4_096), Hello { lane, ..Hello::example("b", 1, "b:1") });
         frame::write(&mut near, &handshake::encode(&hello)).await.expect("writes");
-        let offer = Offer { speaks: Level::NEWEST, acking, cluster: None, authenticates: false };
+        let offer = Offer { max_cluster_version: ClusterVersion::NEWEST, acking, cluster: None, authenticates: false };
         let served = timeout(Duration::from_secs(120), node.peers.0.clone().serve(far, offer)).await;
         assert_eq!(served.is_ok(), is_closed, "{acking:?}, {lane:?}");
     }
@@ -337,8 +337,8 @@ async fn a_node_with_tokens_admits_only_members_and_holders_of_an_admin_token() 
         (NO_ADMIN, "read rrrrrrrrrrrrrrrr\nwrite wwwwwwwwwwwwwwww", None, true),
         (NO_ADMIN, "write wwwwwwwwwwwwwwww", None, false),
     ] {
-        let mut guarded = TestNode::with_tokens("a", own, Level::NEWEST).await;
-        let mut other = TestNode::with_tokens("b", others, Level::FIRST).await;
+        let mut guarded = TestNode::with_tokens("a", own, ClusterVersion::NEWEST).await;
+        let mut other = TestNode::with_tokens("b", others, ClusterVersion::FIRST).await;
         guarded.peers.set_member_key([1; 32]);
         guarded.knows(&other);
         member_key.into_iter().for_each(|byte| other.peers.set_member_key([byte; 32]));
@@ -353,7 +353,7 @@ async fn a_node_with_tokens_admits_only_members_and_holders_of_an_admin_token() 
 async fn admits_older_release(node: &TestNode, name: &str, address: &str) -> bool {
     let hello = Hello::example(name, 1, address);
     let ((mut near, far), peers) = (tokio::io::duplex(65_536), node.peers.clone());
-    tokio::spawn(async move { peers.serve(far, Level::STRONG_BOUNDS).await });
+    tokio::spawn(async move { peers.serve(far, ClusterVersion::STRONG_BOUNDS).await });
     frame::write(&mut near, &handshake::encode(&hello)).await.expect("writes");
     let verdict = frame::read(&mut near, 4_096).await.expect("reads").expect("a verdict");
     matches!(handshake::decode(&verdict), Ok(handshake::Verdict::Welcome { .. }))
@@ -362,23 +362,24 @@ async fn admits_older_release(node: &TestNode, name: &str, address: &str) -> boo
 #[tokio::test]
 async fn an_older_release_is_admitted_only_as_a_known_peer_and_until_the_upgrade_is_finished() {
     for (needed, name, address, is_admitted) in [
-        (Level::STRONG_KEYS, "member", "m:1", true),
-        (Level::STRONG_KEYS, "member", "elsewhere:1", false),
-        (Level::STRONG_KEYS, "stranger", "m:1", false),
-        (Level::FIRST, "seed", "s:1", true),
-        (Level::FIRST, "stranger", "s:1", false),
-        (Level::PEER_AUTHENTICATION, "member", "m:1", false),
+        (ClusterVersion::STRONG_KEYS, "member", "m:1", true),
+        (ClusterVersion::STRONG_KEYS, "member", "elsewhere:1", false),
+        (ClusterVersion::STRONG_KEYS, "stranger", "m:1", false),
+        (ClusterVersion::FIRST, "seed", "s:1", true),
+        (ClusterVersion::FIRST, "stranger", "s:1", false),
+        (ClusterVersion::PEER_AUTHENTICATION, "member", "m:1", false),
     ] {
         let node = TestNode::with_tokens("a", ADMIN, needed).await;
         node.peers.set_address("member".parse().expect("good"), "m:1".parse().expect("good"));
-        node.peers.0.dials_unauthenticated(&"seed".parse().expect("good"), Level::STRONG_KEYS);
+        node.peers.0.dials_unauthenticated(&"seed".parse().expect("good"), ClusterVersion::STRONG_KEYS);
         assert_eq!(admits_older_release(&node, name, address).await, is_admitted, "{name} at {address}, {needed}");
     }
 }
 
 #[tokio::test]
 async fn a_new_node_with_tokens_joins_no_seed_without_them() {
-    let (mut new, mut seed) = (TestNode::with_tokens("a", ADMIN, Level::FIRST).await, TestNode::start("b", "c").await);
+    let (mut new, mut seed) =
+        (TestNode::with_tokens("a", ADMIN, ClusterVersion::FIRST).await, TestNode::start("b", "c").await);
     assert!(new.reaches(&mut seed).await.is_err() && seed.reaches(&mut new).await.is_err());
 }
 
@@ -392,7 +393,7 @@ async fn a_replayed_proof_is_rejected() {
     for is_replay in [false, true] {
         let (mut near, far) = tokio::io::duplex(65_536);
         let peers = node.peers.clone();
-        tokio::spawn(async move { peers.serve(far, Level::NEWEST).await });
+        tokio::spawn(async move { peers.serve(far, ClusterVersion::NEWEST).await });
         frame::write(&mut near, &hello).await.expect("writes");
         let challenge = frame::read(&mut near, 4_096).await.expect("reads").expect("a challenge");
         let proof = *proven.get_or_insert_with(|| secret.proof(secret::Side::Opener, &hello, &challenge));
@@ -407,13 +408,13 @@ async fn a_replayed_proof_is_rejected() {
 #[tokio::test]
 async fn a_release_that_is_too_old_is_rejected_with_the_fix() {
     let (mut old, new) = (TestNode::start("a", "c").await, TestNode::start("b", "c").await);
-    new.peers.set_needed(Level::new(Level::NEWEST.number() + 1));
+    new.peers.set_needed(ClusterVersion::new(ClusterVersion::NEWEST.number() + 1));
     old.knows(&new);
     old.peers.send(&new.id, Lane::Data, vec!["1".into()]);
     let refusal = timeout(Duration::from_secs(10), old.refusals.recv()).await.expect("in time").expect("open");
     assert!(refusal.contains("run a newer release"), "{refusal}");
     let mut headers = hyper::HeaderMap::new();
-    assert_eq!(handshake::spoken(&headers), Level::FIRST);
-    headers.insert(handshake::SPEAKS, handshake::speaks().parse().expect("a header"));
-    assert_eq!(handshake::spoken(&headers), Level::NEWEST);
+    assert_eq!(handshake::peer_max_version(&headers), ClusterVersion::FIRST);
+    headers.insert(handshake::VERSIONS_HEADER, handshake::supported_versions().parse().expect("a header"));
+    assert_eq!(handshake::peer_max_version(&headers), ClusterVersion::NEWEST);
 }

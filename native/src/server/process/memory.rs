@@ -40,17 +40,17 @@ pub(crate) fn resident_bytes() -> Option<u64> {
 /// Uses sysinfo(2), which also works where a sandbox hides `/proc/meminfo`.
 #[cfg(target_os = "linux")]
 fn machine_bytes() -> Option<usize> {
-    let figures = rustix::system::sysinfo();
-    Some(usize::try_from(figures.totalram).ok()?.saturating_mul(figures.mem_unit.try_into().ok()?))
+    let statistics = rustix::system::sysinfo();
+    Some(usize::try_from(statistics.totalram).ok()?.saturating_mul(statistics.mem_unit.try_into().ok()?))
 }
 
 /// Returns the lowest limit in the files that are readable.
 #[cfg(target_os = "linux")]
 fn limit_in(read: &dyn Fn(&Path) -> Option<String>) -> Option<usize> {
-    let [figures, groups] =
+    let [statistics, groups] =
         ["/proc/meminfo", "/proc/self/cgroup"].map(|path| read(Path::new(path)).unwrap_or_default());
     // LXC shows a container's limit here.
-    let total = figures.lines().find_map(|line| line.strip_prefix("MemTotal:")?.strip_suffix("kB"));
+    let total = statistics.lines().find_map(|line| line.strip_prefix("MemTotal:")?.strip_suffix("kB"));
     let total = total.and_then(|kib| kib.trim().parse::<usize>().ok()).map(|kib| kib.saturating_mul(1_024));
     // Cgroup v2 and v1. Each parent's limit applies too, and a container may see its own group as the root.
     let files = [("", "memory.max"), ("memory", "memory.limit_in_bytes")].into_iter().flat_map(|(controller, file)| {
@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_portable_figures_are_in_bytes_too() {
+    fn the_portable_statistics_are_in_bytes_too() {
         let machine = limit_in(&|path| std::fs::read_to_string(path).ok().filter(|_| path.ends_with("meminfo")));
         assert_eq!(portable::total_bytes(), machine);
         for resident in [resident_bytes(), portable::resident_bytes()] {

@@ -36,8 +36,8 @@ impl Reloads {
         }
         for result in results {
             match result {
-                Ok(news) => news.iter().for_each(|news| tracing::info!("{news}")),
-                Err(error) => complain(&error),
+                Ok(change) => change.iter().for_each(|change| tracing::info!("{change}")),
+                Err(error) => report_error(&error),
             }
         }
     }
@@ -53,14 +53,14 @@ pub(crate) async fn follow(read: Weak<impl Reload>) {
         // The file may be on a stalled disk.
         let Ok(result) = tokio::task::spawn_blocking(move || read.reload()).await else { return };
         match result {
-            Ok(news) => {
+            Ok(change) => {
                 last_error.clear();
-                if let Some(news) = news {
-                    tracing::info!("{news}");
+                if let Some(change) = change {
+                    tracing::info!("{change}");
                 }
             }
             Err(error) if last_error != error => {
-                complain(&error);
+                report_error(&error);
                 last_error = error;
             }
             Err(_) => {}
@@ -68,6 +68,6 @@ pub(crate) async fn follow(read: Weak<impl Reload>) {
     }
 }
 
-fn complain(error: &str) {
+fn report_error(error: &str) {
     tracing::error!("{error}; keeping the previous configuration");
 }

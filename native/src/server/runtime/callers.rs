@@ -185,7 +185,7 @@ impl Callers {
     }
 
     /// Records the reply to a request.
-    pub(super) fn answer(&mut self, now: Time, token: Token, mut reply: Box<Reply>) {
+    pub(super) fn record_reply(&mut self, now: Time, token: Token, mut reply: Box<Reply>) {
         if let Some(caller) = self.single.remove(&token) {
             if let (Some(key), Ok(success)) = (&caller.read, &*reply) {
                 self.note_size(key, charged_bytes(success));
@@ -253,14 +253,14 @@ mod tests {
         let budget = ReplyBudget::new(1, Account::new(Memory::new(Shares::of(0, false))));
         let tokens: Vec<Token> = callers.add_batch(Time::ZERO, &requests, budget, None, caller).collect();
         let later = Time::ZERO + Duration::from_secs(1);
-        callers.answer(later, tokens[1], reply("b"));
-        callers.answer(later, single, reply("alone"));
+        callers.record_reply(later, tokens[1], reply("b"));
+        callers.record_reply(later, single, reply("alone"));
         callers.take_replies().expect("a complete reply")();
         assert_eq!(alone.try_recv().expect("answered"), reply("alone"));
         assert!(together.try_recv().is_err(), "one reply is missing");
         // A second reply to one request changes nothing.
-        callers.answer(later, tokens[1], reply("c"));
-        callers.answer(later, tokens[0], reply("a"));
+        callers.record_reply(later, tokens[1], reply("c"));
+        callers.record_reply(later, tokens[0], reply("a"));
         callers.take_replies().expect("a complete reply")();
         let took = Duration::from_secs(1);
         assert_eq!(together.try_recv().expect("answered"), [(reply("a"), took), (reply("b"), took)]);

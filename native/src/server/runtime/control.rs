@@ -4,15 +4,15 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_core::broadcast::{Answers, Heard, QuestionId, Stamp};
+use quorate_core::broadcast::{EventTimestamp, Notification, QueryId, QueryResult};
 use quorate_core::id::{ClusterId, NodeId, Token};
 use quorate_core::layout::{ChangeError, LayoutId};
-use quorate_core::node::{Input, JoinError, Node, Output, TalkError};
+use quorate_core::node::{BroadcastSendError, Input, JoinError, Node, Output};
 use quorate_core::storage::Seq;
 use quorate_core::time::Time;
 use tokio::sync::{broadcast, oneshot};
 
-use super::HeardEvent;
+use super::ReceivedEvent;
 use super::announcements::Announcements;
 use super::callers::respond;
 use super::cluster_ids::ClusterIds;
@@ -40,13 +40,13 @@ pub(super) struct ControlMachine {
     discovery: Discovery,
     announcements: Announcements,
     introductions: HashMap<Token, oneshot::Sender<Result<NodeId, JoinError>>>,
-    wishes: HashMap<Token, oneshot::Sender<Result<LayoutId, ChangeError>>>,
-    fired: HashMap<Token, oneshot::Sender<Result<Stamp, TalkError>>>,
-    asked: HashMap<Token, oneshot::Sender<Result<Answers, TalkError>>>,
+    layout_requests: HashMap<Token, oneshot::Sender<Result<LayoutId, ChangeError>>>,
+    fired: HashMap<Token, oneshot::Sender<Result<EventTimestamp, BroadcastSendError>>>,
+    starting_queries: HashMap<Token, oneshot::Sender<Result<QueryResult, BroadcastSendError>>>,
     /// The callers waiting for the responses to a query.
-    questions: HashMap<QuestionId, oneshot::Sender<Result<Answers, TalkError>>>,
+    queries: HashMap<QueryId, oneshot::Sender<Result<QueryResult, BroadcastSendError>>>,
     /// The channel to subscribers of user events.
-    events: broadcast::Sender<HeardEvent>,
+    events: broadcast::Sender<ReceivedEvent>,
     next_token: u64,
     /// The cluster whose ID and member key have been passed to the transport.
     cluster: Option<ClusterId>,
@@ -65,12 +65,12 @@ impl ControlMachine {
         peers: Peers<Inbox>,
         discovery: Discovery,
         announcements: Announcements,
-        events: broadcast::Sender<HeardEvent>,
+        events: broadcast::Sender<ReceivedEvent>,
         witness: EventSink,
         left: oneshot::Sender<()>,
     ) -> Self {
         let trace = trace::Membership::new(node.id().clone());
-        let (introductions, wishes, fired, asked, questions) = Default::default();
+        let (introductions, layout_requests, fired, starting_queries, queries) = Default::default();
         let (next_token, stopping, left) = (0, None, Some(left));
         let mut machine = Self {
             store: node.storage().clone(),
@@ -80,10 +80,10 @@ impl ControlMachine {
             discovery,
             announcements,
             introductions,
-            wishes,
+            layout_requests,
             fired,
-            asked,
-            questions,
+            starting_queries,
+            queries,
             events,
             next_token,
             cluster: None,
@@ -102,7 +102,7 @@ impl ControlMachine {
         self.share_cluster();
         let members = self.node.membership().members().map(|known| &known.member);
         for member in members.filter(|member| member.node != *self.node.id()) {
-            self.peers.set_needed(self.node.level());
+            self.peers.set_needed(self.node.cluster_version());
             self.peers.set_address(member.node.clone(), member.address.clone());
         }
     }
@@ -126,21 +126,21 @@ impl ControlMachine {
                 }
                 Output::Shards(event) => self.announcements.add(&event),
                 Output::Introduced { token, result } => respond(self.introductions.remove(&token), result),
-                Output::LayoutChanged { token, result } => respond(self.wishes.remove(&token), result),
+                Output::LayoutChanged { token, result } => respond(self.layout_requests.remove(&token), result),
                 Output::Fired { token, result } => respond(self.fired.remove(&token), result),
-                Output::Asked { token, result } => match (self.asked.remove(&token), result) {
+                Output::Asked { token, result } => match (self.starting_queries.remove(&token), result) {
                     (Some(waiting), Ok(id)) => {
-                        self.questions.insert(id, waiting);
+                        self.queries.insert(id, waiting);
                     }
                     (waiting, Err(error)) => respond(waiting, Err(error)),
                     (None, Ok(_)) => {}
                 },
-                Output::Heard(Heard::Event { event, is_late }) => {
+                Output::Heard(Notification::Event { event, is_late }) => {
                     // There may be no subscribers.
-                    let _ = self.events.send(HeardEvent { event: event.into(), is_late });
+                    let _ = self.events.send(ReceivedEvent { event: event.into(), is_late });
                 }
-                Output::Heard(Heard::Question { from, id, .. }) => queries.push((from, id)),
-                Output::Heard(Heard::Answers(answers)) => respond(self.questions.remove(&answers.id), Ok(answers)),
+                Output::Heard(Notification::Question { from, id, .. }) => queries.push((from, id)),
+                Output::Heard(Notification::Answers(result)) => respond(self.queries.remove(&result.id), Ok(result)),
                 // This node's responses to queries are short, and no caller waits for their outcome.
                 Output::Answered { .. } => {}
                 Output::Left => respond(self.left.take(), ()),
@@ -152,11 +152,11 @@ impl ControlMachine {
             }
         }
         self.share_cluster();
-        for (asker, id) in queries {
+        for (requester, id) in queries {
             // There is no application to handle the query, so the response only confirms receipt.
             let token = self.new_token();
             let payload = Bytes::from_static(QUERY_RESPONSE);
-            due.add(self.step(now, Input::Answer { token, asker, id, payload }));
+            due.add(self.step(now, Input::Answer { token, asker: requester, id, payload }));
         }
         if !self.announcements.deliver() {
             let soon = now + RETRY_INTERVAL;
@@ -191,7 +191,9 @@ impl Machine for ControlMachine {
                 self.discovery.observe(&from, &envelope);
                 self.step(now, Input::Message { from, envelope: *envelope })
             }
-            ControlInput::Speaks { node, address, level } => self.step(now, Input::Speaks { node, address, level }),
+            ControlInput::PeerVersion { node, address, cluster_version } => {
+                self.step(now, Input::Speaks { node, address, level: cluster_version })
+            }
             ControlInput::Refused { node, address, reason } => {
                 let due = self.step(now, Input::Refused { node, address, reason });
                 if let Some(ClusterId(id)) = self.cluster.filter(|_| self.node.duplicate_warning().is_some()) {
@@ -206,14 +208,14 @@ impl Machine for ControlMachine {
                 self.introductions.insert(token, outcome);
                 self.step(now, Input::Introduce { token, address })
             }
-            ControlInput::Wish { wish, outcome } => {
+            ControlInput::LayoutRequest { request, outcome } => {
                 let token = self.new_token();
-                self.wishes.insert(token, outcome);
-                self.step(now, Input::Wish { token, wish })
+                self.layout_requests.insert(token, outcome);
+                self.step(now, Input::Wish { token, wish: request })
             }
             ControlInput::Leave { outcome } => {
                 let token = self.new_token();
-                self.wishes.insert(token, outcome);
+                self.layout_requests.insert(token, outcome);
                 self.step(now, Input::Leave { token })
             }
             ControlInput::Fire { name, payload, outcome } => {
@@ -221,10 +223,10 @@ impl Machine for ControlMachine {
                 self.fired.insert(token, outcome);
                 self.step(now, Input::Fire { token, name, payload })
             }
-            ControlInput::Ask { asked, outcome } => {
+            ControlInput::Query { request: starting_queries, outcome } => {
                 let token = self.new_token();
-                self.asked.insert(token, outcome);
-                self.step(now, Input::Ask { token, asked })
+                self.starting_queries.insert(token, outcome);
+                self.step(now, Input::Ask { token, asked: starting_queries })
             }
             ControlInput::Stop { notify } => {
                 let due = self.step(now, Input::Stop);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_core::id::{Address, NodeId};
-use quorate_core::level::Level;
+use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::message::{Addressee, Envelope};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
@@ -115,8 +115,8 @@ impl Receive for Inbox {
         Ok(())
     }
 
-    async fn speaks(&self, node: &NodeId, address: &Address, level: Level) {
-        let input = ControlInput::Speaks { node: node.clone(), address: address.clone(), level };
+    async fn speaks(&self, node: &NodeId, address: &Address, cluster_version: ClusterVersion) {
+        let input = ControlInput::PeerVersion { node: node.clone(), address: address.clone(), cluster_version };
         // Fails only during shutdown.
         let _ = self.control.send(input).await;
     }

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_core::broadcast::{Answers, Asked, Stamp};
+use quorate_core::broadcast::{EventTimestamp, QueryRequest, QueryResult};
 use quorate_core::id::{Address, EventName, NodeId};
 use quorate_core::layout::{ChangeError, LayoutId};
-use quorate_core::level::Level;
+use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::listing::{ListError, ListPage, ListRequest};
 use quorate_core::message::Envelope;
-use quorate_core::node::{JoinError, Node, NodeEvent, ShardEvent, TalkError, Wish};
+use quorate_core::node::{BroadcastSendError, JoinError, LayoutRequest, Node, NodeEvent, ShardEvent};
 use quorate_core::shard::{Request, Shard};
 use quorate_core::strong::Strong;
 use quorate_core::transaction::{Evaluated, StrongReply, StrongRequest};
@@ -25,7 +25,7 @@ pub(super) enum ControlInput {
     /// A message from a peer.
     Message { from: NodeId, envelope: Box<Envelope> },
     /// A peer's address, and the highest cluster version that it supports.
-    Speaks { node: NodeId, address: Address, level: Level },
+    PeerVersion { node: NodeId, address: Address, cluster_version: ClusterVersion },
     /// The peer at `address` has rejected this node's connections.
     Refused { node: NodeId, address: Address, reason: String },
     /// An event from a shard.
@@ -33,13 +33,13 @@ pub(super) enum ControlInput {
     /// An operator's request to add the node at `address`.
     Introduce { address: Address, outcome: oneshot::Sender<Result<NodeId, JoinError>> },
     /// An operator's request for a layout change.
-    Wish { wish: Wish, outcome: oneshot::Sender<Result<LayoutId, ChangeError>> },
+    LayoutRequest { request: LayoutRequest, outcome: oneshot::Sender<Result<LayoutId, ChangeError>> },
     /// A request to leave the cluster permanently. `outcome` is sent once the node starts to leave.
     Leave { outcome: oneshot::Sender<Result<LayoutId, ChangeError>> },
     /// A user event to broadcast. `outcome` receives its timestamp.
-    Fire { name: EventName, payload: Bytes, outcome: oneshot::Sender<Result<Stamp, TalkError>> },
+    Fire { name: EventName, payload: Bytes, outcome: oneshot::Sender<Result<EventTimestamp, BroadcastSendError>> },
     /// A user query to members. `outcome` receives their responses.
-    Ask { asked: Asked, outcome: oneshot::Sender<Result<Answers, TalkError>> },
+    Query { request: QueryRequest, outcome: oneshot::Sender<Result<QueryResult, BroadcastSendError>> },
     /// A graceful shutdown. `notify` fires once the announcement has reached the transport.
     Stop { notify: oneshot::Sender<()> },
     /// An inspection of the state machine.

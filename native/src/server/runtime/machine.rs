@@ -136,7 +136,7 @@ impl<M: Machine> Driver<M> {
     /// that the state machine produced before it had a thread.
     fn turn(&mut self, waiting: &mut Vec<M::Input>) {
         let mut due = Due::default();
-        if let Some(upto) = self.syncer.as_mut().and_then(Syncer::news) {
+        if let Some(upto) = self.syncer.as_mut().and_then(Syncer::take_durable) {
             let now = self.now();
             due.add(self.machine.on_durable(now, upto));
         }
@@ -180,7 +180,7 @@ impl<M: Machine> Driver<M> {
             && !self.store.is_throttled()
             && self.store.try_settle().unwrap_or_else(|error| die(&error));
         if !is_settled {
-            syncer.ask(upto);
+            syncer.request_sync(upto);
         }
         is_settled
     }

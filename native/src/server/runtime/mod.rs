@@ -34,14 +34,14 @@ use axum::response::Response;
 use bytes::Bytes;
 use futures_util::future::{join, join_all};
 use hyper::Request as HttpRequest;
-use quorate_core::broadcast::{Answers, Asked, Stamp, UserEvent};
+use quorate_core::broadcast::{EventTimestamp, QueryRequest, QueryResult, UserEvent};
 use quorate_core::error::RequestError;
 use quorate_core::event::OperationKind;
 use quorate_core::hash::{Position, Slice};
 use quorate_core::id::{Address, EventName, NodeId};
 use quorate_core::layout::{ChangeError, LayoutId};
 use quorate_core::listing::{ListError, ListPage, ListRequest};
-use quorate_core::node::{self, JoinError, Node, StartError, TalkError, Wish};
+use quorate_core::node::{self, BroadcastSendError, JoinError, LayoutRequest, Node, StartError};
 use quorate_core::prefetch::{POLL_INTERVAL, Prefetch};
 use quorate_core::raft::Index;
 use quorate_core::rng::Rng;
@@ -50,7 +50,7 @@ use quorate_core::storage::StorageError;
 use quorate_core::strong::{self as core_strong, Strong, StrongStatus};
 use quorate_core::time::Time;
 use quorate_core::transaction::{Execution, Snapshot, StrongError, StrongReply, StrongRequest};
-use quorate_core::view::SeatView;
+use quorate_core::view::RaftMemberView;
 use quorate_redis::Task;
 use tokio::sync::{broadcast, mpsc, oneshot};
 use tokio::time::timeout;
@@ -70,6 +70,8 @@ use self::machine::Inspection;
 use self::outbox::Outbox;
 use self::shard::ShardMachine;
 use self::strong::StrongMachine;
+#[doc(hidden)]
+pub use crate::aliases::server_runtime::*;
 use crate::server::config::Settings;
 use crate::server::discovery::Discovery;
 use crate::server::memory::Account;
@@ -89,7 +91,7 @@ const EVENTS_WAITING_MAX: usize = 1_024;
 /// The timeout for sending the shutdown announcement.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 /// The timeout for transferring Raft leadership at shutdown.
-const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
+const LEADERSHIP_TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// An error while starting the state machines. The store is unchanged, except for its boot counter.
 #[derive(Debug, thiserror::Error)]
@@ -105,11 +107,11 @@ pub enum RuntimeError {
 /// A state machine's thread did not respond in time.
 #[derive(Debug, thiserror::Error)]
 #[error("a thread of this node has not responded for {} s", INSPECTION_TIMEOUT.as_secs())]
-pub struct NoAnswer;
+pub struct NoResponse;
 
 /// A user event that this node has received.
 #[derive(Clone, Debug)]
-pub struct HeardEvent {
+pub struct ReceivedEvent {
     /// The event.
     pub event: Arc<UserEvent>,
     /// True if the event arrived through a state sync with another node, and may therefore be old.
@@ -129,7 +131,7 @@ pub struct Runtime {
     /// The liveness probes of the threads.
     pulses: Vec<Pulse>,
     /// The channel to subscribers of user events.
-    events: broadcast::Sender<HeardEvent>,
+    events: broadcast::Sender<ReceivedEvent>,
     /// Fires once the node has left its cluster permanently. Taken by the first waiter.
     left: Mutex<Option<oneshot::Receiver<()>>>,
     /// True if the process keeps running after the node has left.
@@ -197,9 +199,9 @@ impl Runtime {
         let (leaves, left) = oneshot::channel();
         let (events, _) = broadcast::channel(EVENTS_WAITING_MAX);
         let discovery = Discovery::new(settings);
-        let heard = events.clone();
+        let notification = events.clone();
         let announcements = Announcements::new(shards.clone(), strong.clone());
-        let machine = ControlMachine::new(node, peers.clone(), discovery, announcements, heard, witness, leaves);
+        let machine = ControlMachine::new(node, peers.clone(), discovery, announcements, notification, witness, leaves);
         let cluster_ids = machine.cluster_ids.clone();
         pulses.extend(machine::spawn("control".into(), clock, store.clone(), machine, control_inputs)?);
         let (left, interval) = (Mutex::new(Some(left)), Interval::start(store.clone())?);
@@ -302,13 +304,16 @@ impl Runtime {
     /// Returns the state of the strong keys, as this node sees it.
     ///
     /// # Errors
-    /// [`NoAnswer`] if the thread hangs.
-    pub async fn strong_status(&self) -> Result<StrongStatus, NoAnswer> {
+    /// [`NoResponse`] if the thread hangs.
+    pub async fn strong_status(&self) -> Result<StrongStatus, NoResponse> {
         inspect(&self.strong, StrongInput::Inspect, Strong::status).await
     }
 
     /// Inspects the state machine of the strong keys.
-    pub(crate) async fn inspect_strong<T: Send + 'static>(&self, look: fn(&Strong<Store>) -> T) -> Result<T, NoAnswer> {
+    pub(crate) async fn inspect_strong<T: Send + 'static>(
+        &self,
+        look: fn(&Strong<Store>) -> T,
+    ) -> Result<T, NoResponse> {
         inspect(&self.strong, StrongInput::Inspect, look).await
     }
 
@@ -316,14 +321,14 @@ impl Runtime {
     /// Returns `None` if it has no replica.
     ///
     /// # Errors
-    /// [`NoAnswer`] if the thread hangs.
-    pub async fn strong_seat(&self, from: Option<Index>) -> Result<Option<SeatView>, NoAnswer> {
-        inspect(&self.strong, StrongInput::Inspect, move |strong| strong.seat_view(from)).await
+    /// [`NoResponse`] if the thread hangs.
+    pub async fn raft_member(&self, from: Option<Index>) -> Result<Option<RaftMemberView>, NoResponse> {
+        inspect(&self.strong, StrongInput::Inspect, move |strong| strong.member_view(from)).await
     }
 
     /// Transfers Raft leadership if this node is the leader. Returns once another node can lead, or after a timeout.
     pub async fn hand_over(&self) {
-        let _ = timeout(HANDOVER_TIMEOUT, call(&self.strong, |notify| StrongInput::Stop { notify })).await;
+        let _ = timeout(LEADERSHIP_TRANSFER_TIMEOUT, call(&self.strong, |notify| StrongInput::Stop { notify })).await;
     }
 
     /// Adds the node at `address` to the cluster, and returns its name once it is a member.
@@ -334,8 +339,8 @@ impl Runtime {
 
     /// Proposes a layout change to the owners, and returns the layout that satisfies it.
     /// Returns `None` if this node is stopping.
-    pub async fn wish(&self, wish: Wish) -> Option<Result<LayoutId, ChangeError>> {
-        call(&self.control, |outcome| ControlInput::Wish { wish, outcome }).await
+    pub async fn request_layout_change(&self, request: LayoutRequest) -> Option<Result<LayoutId, ChangeError>> {
+        call(&self.control, |outcome| ControlInput::LayoutRequest { request, outcome }).await
     }
 
     /// Makes this node leave the cluster permanently. Returns once it starts to leave; [`Self::left`] waits for
@@ -345,22 +350,21 @@ impl Runtime {
     }
 
     /// Broadcasts a user event, and returns its timestamp. Returns `None` if this node is stopping.
-    pub async fn fire(&self, name: EventName, payload: Bytes) -> Option<Result<Stamp, TalkError>> {
+    pub async fn fire(&self, name: EventName, payload: Bytes) -> Option<Result<EventTimestamp, BroadcastSendError>> {
         call(&self.control, |outcome| ControlInput::Fire { name, payload, outcome }).await
     }
 
     /// Sends a query to members, and waits for their responses. Returns `None` if this node is stopping.
-    #[doc(alias = "query")]
-    pub async fn ask(&self, asked: Asked) -> Option<Result<Answers, TalkError>> {
-        call(&self.control, |outcome| ControlInput::Ask { asked, outcome }).await
+    pub async fn send_query(&self, request: QueryRequest) -> Option<Result<QueryResult, BroadcastSendError>> {
+        call(&self.control, |outcome| ControlInput::Query { request, outcome }).await
     }
 
     /// Subscribes to user events. Returns the buffered events in timestamp order, and a receiver for new ones. An event
     /// that arrives concurrently may appear in both. A receiver that lags too far gets an error.
     ///
     /// # Errors
-    /// [`NoAnswer`] if the control plane's thread hangs.
-    pub async fn listen(&self) -> Result<(Vec<Arc<UserEvent>>, broadcast::Receiver<HeardEvent>), NoAnswer> {
+    /// [`NoResponse`] if the control plane's thread hangs.
+    pub async fn listen(&self) -> Result<(Vec<Arc<UserEvent>>, broadcast::Receiver<ReceivedEvent>), NoResponse> {
         let events = self.events.clone();
         // Runs on the thread that receives events, so none is missed between the two calls.
         self.node(move |node| (node.events().cloned().map(Arc::new).collect(), events.subscribe())).await
@@ -421,36 +425,38 @@ impl Runtime {
     /// Checks that every thread is making progress, without waiting for any of them.
     ///
     /// # Errors
-    /// [`NoAnswer`] if a thread has spent too long in one turn.
-    pub fn check(&self) -> Result<(), NoAnswer> {
+    /// [`NoResponse`] if a thread has spent too long in one turn.
+    pub fn check(&self) -> Result<(), NoResponse> {
         let now = self.clock.now();
         let hangs = self.pulses.iter().any(|pulse| pulse.busy(now) > INSPECTION_TIMEOUT);
-        if hangs { Err(NoAnswer) } else { Ok(()) }
+        if hangs { Err(NoResponse) } else { Ok(()) }
     }
 
     /// Inspects the control plane.
     ///
     /// # Errors
-    /// [`NoAnswer`] if its thread hangs.
+    /// [`NoResponse`] if its thread hangs.
     pub async fn node<T: Send + 'static>(
         &self,
         look: impl FnOnce(&Node<Store>) -> T + Send + 'static,
-    ) -> Result<T, NoAnswer> {
+    ) -> Result<T, NoResponse> {
         inspect(&self.control, ControlInput::Inspect, look).await
     }
 
     /// Inspects each shard in turn.
     ///
     /// # Errors
-    /// [`NoAnswer`] if a thread hangs.
+    /// [`NoResponse`] if a thread hangs.
     pub async fn shards<T: Send + 'static>(
         &self,
         look: impl Fn(&Shard<Store>) -> T + Clone + Send + 'static,
-    ) -> Result<Vec<T>, NoAnswer> {
+    ) -> Result<Vec<T>, NoResponse> {
         let mut all = Vec::with_capacity(self.shards.len());
         for shard in &self.shards {
             all.push(
-                timeout(INSPECTION_TIMEOUT, inspect_once_loaded(shard, look.clone())).await.map_err(|_| NoAnswer)??,
+                timeout(INSPECTION_TIMEOUT, inspect_once_loaded(shard, look.clone()))
+                    .await
+                    .map_err(|_| NoResponse)??,
             );
         }
         Ok(all)
@@ -526,16 +532,16 @@ async fn inspect<I, M: 'static, T: Send + 'static>(
     machine: &mpsc::Sender<I>,
     input: fn(Inspection<M>) -> I,
     look: impl FnOnce(&M) -> T + Send + 'static,
-) -> Result<T, NoAnswer> {
+) -> Result<T, NoResponse> {
     let input = move |reply: oneshot::Sender<T>| input(Box::new(move |state| drop(reply.send(look(state)))));
-    timeout(INSPECTION_TIMEOUT, call(machine, input)).await.ok().flatten().ok_or(NoAnswer)
+    timeout(INSPECTION_TIMEOUT, call(machine, input)).await.ok().flatten().ok_or(NoResponse)
 }
 
 /// Runs `look` on a shard once the rows that it reads are loaded.
 async fn inspect_once_loaded<T: Send + 'static>(
     shard: &mpsc::Sender<ShardInput>,
     look: impl Fn(&Shard<Store>) -> T + Clone + Send + 'static,
-) -> Result<T, NoAnswer> {
+) -> Result<T, NoResponse> {
     let attempt = move |shard: &Shard<Store>| shard.storage().is_loaded(&mut || drop(look(shard))).then(|| look(shard));
     loop {
         let inspection = inspect(shard, ShardInput::Inspect, attempt.clone());

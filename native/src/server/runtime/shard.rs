@@ -60,7 +60,7 @@ impl ShardMachine {
         for output in self.shard.step(now, input) {
             match output {
                 Output::Send { to, envelope } => self.outbox.add(to, &envelope),
-                Output::Reply { token, reply } => self.callers.answer(now, token, reply),
+                Output::Reply { token, reply } => self.callers.record_reply(now, token, reply),
                 // A page contains only durable rows, so it need not wait for the end of the turn.
                 Output::Listed { token, result } => respond(self.listed.remove(&token), *result),
                 Output::Sync { upto } => due.sync = Some(upto),
@@ -90,7 +90,7 @@ impl Machine for ShardMachine {
             ShardInput::Messages(arrival) => {
                 let mut due = Due::default();
                 for envelope in arrival.envelopes() {
-                    trace::asked(&arrival.from, &envelope);
+                    trace::log_peer_request(&arrival.from, &envelope);
                     due.add(self.step(now, Input::Message { from: arrival.from.clone(), envelope }));
                 }
                 due
@@ -98,18 +98,18 @@ impl Machine for ShardMachine {
             ShardInput::Request { request, caller } => {
                 let (is_affordable, token) = (self.callers.can_afford(&caller), self.callers.add(caller));
                 if !is_affordable {
-                    self.callers.answer(now, token, Box::new(Err(RequestError::Overloaded)));
+                    self.callers.record_reply(now, token, Box::new(Err(RequestError::Overloaded)));
                     return Due::default();
                 }
                 self.step(now, Input::Request { token, request })
             }
             ShardInput::Batch { requests, budget, replies } => {
-                let secret = self.shard.picture().map(|picture| picture.secret.clone());
+                let secret = self.shard.routing().map(|routing| routing.secret.clone());
                 let tokens = self.callers.add_batch(now, &requests, budget.clone(), secret, replies);
                 let mut due = Due::default();
                 for (token, request) in tokens.zip(requests) {
                     if budget.is_spent() && request.kind() == OperationKind::Get {
-                        self.callers.answer(now, token, Box::new(Err(RequestError::Overloaded)));
+                        self.callers.record_reply(now, token, Box::new(Err(RequestError::Overloaded)));
                     } else {
                         due.add(self.step(now, Input::Request { token, request }));
                     }

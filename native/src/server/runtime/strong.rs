@@ -146,7 +146,7 @@ impl Machine for StrongMachine {
             StrongInput::Stop { notify } => {
                 // Without another voter there is no other leader to wait for.
                 let status = self.strong.status();
-                if status.seats.iter().any(|seat| seat.votes && Some(seat.seat) != status.seat) {
+                if status.seats.iter().any(|member| member.votes && Some(member.seat) != status.seat) {
                     self.stopping = Some(notify);
                 }
                 self.step(now, Input::Stop)

@@ -39,14 +39,14 @@ impl Syncer {
 
     /// Requests a sync of the batches up to `upto`, followed by a wake-up. Must be called on the state machine's
     /// thread.
-    pub(super) fn ask(&mut self, upto: Seq) {
+    pub(super) fn request_sync(&mut self, upto: Seq) {
         self.requested = upto;
         self.requests.send((upto, thread::current())).expect("the thread lives as long as its handle");
     }
 
     /// Requests a sync that no batch waits for.
     pub(super) fn flush(&mut self) {
-        self.ask(self.requested);
+        self.request_sync(self.requested);
     }
 
     /// Returns true if more batches have become durable since the last report.
@@ -55,7 +55,7 @@ impl Syncer {
     }
 
     /// Returns the last durable batch, if it has advanced since the last call.
-    pub(super) fn news(&mut self) -> Option<Seq> {
+    pub(super) fn take_durable(&mut self) -> Option<Seq> {
         let upto = Seq(self.durable.load(Ordering::Acquire));
         (upto > self.reported).then(|| {
             self.reported = upto;
@@ -104,16 +104,16 @@ mod tests {
     fn the_requester_is_woken_once_its_batch_is_durable() {
         let clock = Clock::start();
         let (mut syncer, _) = Syncer::start("test", clock, Store::in_memory(), None).expect("a thread");
-        assert!(syncer.is_idle() && syncer.news().is_none());
+        assert!(syncer.is_idle() && syncer.take_durable().is_none());
         for upto in [Seq(3), Seq(4)] {
-            syncer.ask(upto);
+            syncer.request_sync(upto);
             assert!(!syncer.is_idle());
             let begun = Instant::now();
             while !syncer.has_progress() {
                 thread::park_timeout(Duration::from_secs(10));
                 assert!(begun.elapsed() < Duration::from_secs(10), "it is not woken");
             }
-            assert_eq!((syncer.news(), syncer.news(), syncer.is_idle()), (Some(upto), None, true));
+            assert_eq!((syncer.take_durable(), syncer.take_durable(), syncer.is_idle()), (Some(upto), None, true));
         }
     }
 }

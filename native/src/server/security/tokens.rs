@@ -222,8 +222,8 @@ impl TokenChanges {
 
 impl Reload for Tokens {
     fn reload(&self) -> Result<Option<String>, String> {
-        let news = self.refresh().map_err(|error| error.to_string())?;
-        Ok(news.map(|count| format!("reloaded the tokens file: {count} tokens")))
+        let change = self.refresh().map_err(|error| error.to_string())?;
+        Ok(change.map(|count| format!("reloaded the tokens file: {count} tokens")))
     }
 }
 

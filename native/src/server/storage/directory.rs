@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use quorate_core::level::Level;
+use quorate_core::cluster_version::ClusterVersion;
 
 use super::DiskEngine;
 
@@ -15,7 +15,7 @@ use super::DiskEngine;
 const FORMAT: u32 = 4;
 /// The format for the newest cluster version. Each version since the first has added rows that older binaries cannot
 /// read.
-const FORMAT_NEWEST: u32 = format_of(Level::NEWEST);
+const FORMAT_NEWEST: u32 = format_of(ClusterVersion::NEWEST);
 /// The prefix of the format file's first line.
 const FORMAT_TITLE: &str = "quorate data directory, format ";
 /// The prefix of its second line.
@@ -220,13 +220,13 @@ impl DataDirectory {
         File::open(&self.path)?.sync_all().map(|()| old)
     }
 
-    /// Raises the format to that of the cluster version `level`, so that older binaries reject data that they cannot
+    /// Raises the format to that of the cluster version `cluster_version`, so that older binaries reject data that they cannot
     /// read.
     ///
     /// # Errors
     /// The file system's error. The format is unchanged.
-    pub fn need(&self, level: Level) -> io::Result<()> {
-        let format = format_of(level);
+    pub fn need(&self, cluster_version: ClusterVersion) -> io::Result<()> {
+        let format = format_of(cluster_version);
         if format > self.format.load(Ordering::Relaxed) {
             write_format(&self.path, self.engine, format)?;
             self.format.store(format, Ordering::Relaxed);
@@ -255,7 +255,7 @@ impl DataDirectory {
     /// Returns true if every binary that supports the format can read large rows from separate files.
     #[must_use]
     pub fn has_values(&self) -> bool {
-        self.format.load(Ordering::Relaxed) >= format_of(Level::VALUES_APART) || self.values().exists()
+        self.format.load(Ordering::Relaxed) >= format_of(ClusterVersion::VALUES_APART) || self.values().exists()
     }
 
     /// Returns the directory with the engine's files.
@@ -335,7 +335,7 @@ fn inferred_format(path: &Path) -> Option<(u32, DiskEngine)> {
     let is_corrupt = matches!(read_format(path), Err(DirectoryError::Foreign { .. } | DirectoryError::Older { .. }));
     let engines = [("keyspaces", DiskEngine::Lsm), ("rows.redb", DiskEngine::Btree)];
     let (_, engine) = engines.into_iter().find(|(name, _)| path.join(STORE).join(name).exists())?;
-    let format = if path.join(VALUES).exists() { format_of(Level::VALUES_APART) } else { FORMAT };
+    let format = if path.join(VALUES).exists() { format_of(ClusterVersion::VALUES_APART) } else { FORMAT };
     (is_corrupt && JOURNAL.iter().all(|name| path.join(name).exists())).then_some((format, engine))
 }
 
@@ -370,8 +370,8 @@ fn make(path: &Path, engine: DiskEngine, make_store: impl FnOnce(&Path) -> io::R
 }
 
 /// Returns the format that a cluster version requires.
-const fn format_of(level: Level) -> u32 {
-    FORMAT + (level.number() - Level::FIRST.number()) as u32
+const fn format_of(cluster_version: ClusterVersion) -> u32 {
+    FORMAT + (cluster_version.number() - ClusterVersion::FIRST.number()) as u32
 }
 
 fn write_format(path: &Path, engine: DiskEngine, format: u32) -> io::Result<()> {
@@ -427,19 +427,19 @@ mod tests {
         let root = tempfile::tempdir().expect("a directory");
         let format = || fs::read_to_string(root.path().join(FORMAT_FILE)).expect("reads");
         let directory = open(root.path()).expect("made");
-        for (level, part) in [
-            (Level::FIRST, "format 4"),
-            (Level::LAYOUT_TERMS, "format 5"),
-            (Level::DEADLINES, "format 6"),
-            (Level::STRONG_BOUNDS, "format 10"),
-            (Level::NEWEST, "format 15"),
-            (Level::FIRST, "format 15"),
+        for (cluster_version, part) in [
+            (ClusterVersion::FIRST, "format 4"),
+            (ClusterVersion::LAYOUT_TERMS, "format 5"),
+            (ClusterVersion::DEADLINES, "format 6"),
+            (ClusterVersion::STRONG_BOUNDS, "format 10"),
+            (ClusterVersion::NEWEST, "format 15"),
+            (ClusterVersion::FIRST, "format 15"),
         ] {
-            directory.need(level).expect("written");
+            directory.need(cluster_version).expect("written");
             assert!(format().contains(part), "{}", format());
         }
         drop(directory);
-        open(root.path()).expect("this binary reads it").need(Level::FIRST).expect("nothing to do");
+        open(root.path()).expect("this binary reads it").need(ClusterVersion::FIRST).expect("nothing to do");
         assert!(format().contains("format 15"));
     }
 

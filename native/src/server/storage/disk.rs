@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::thread;
 
 use bytes::Bytes;
-use quorate_core::level::Level;
-use quorate_core::storage::{Batch, FreeSpace, PageLimit, Room, Space, StorageError};
+use quorate_core::cluster_version::ClusterVersion;
+use quorate_core::storage::{Batch, FreeSpace, PageLimit, Space, SpaceClass, StorageError};
 
 use super::barrier::Barrier;
 use super::bits::wide;
@@ -70,8 +70,8 @@ impl Disk {
     }
 
     /// Records the cluster version that a binary must support to open this directory.
-    pub(super) fn need(&self, level: Level) -> Result<(), StorageError> {
-        self.directory.need(level).map_err(|error| StorageError::Io(error.to_string()))?;
+    pub(super) fn need(&self, cluster_version: ClusterVersion) -> Result<(), StorageError> {
+        self.directory.need(cluster_version).map_err(|error| StorageError::Io(error.to_string()))?;
         if self.directory.has_values() {
             self.engine.values.enable();
         }
@@ -107,8 +107,8 @@ impl Disk {
     }
 
     /// Returns whether a batch that needs this kind of space would be accepted.
-    pub(super) fn has_room(&self, room: Room) -> bool {
-        self.check_space(room).is_ok()
+    pub(super) fn has_space_for(&self, space_class: SpaceClass) -> bool {
+        self.check_space(space_class).is_ok()
     }
 
     /// Returns the state of free space.
@@ -126,12 +126,12 @@ impl Disk {
 
     /// Rejects a batch if there is not enough free space. Batches that remove rows or save a state machine's own state
     /// always fit into the reserve.
-    fn check_space(&self, room: Room) -> Result<(), StorageError> {
-        if room == Room::None {
+    fn check_space(&self, space_class: SpaceClass) -> Result<(), StorageError> {
+        if space_class == SpaceClass::None {
             return Ok(());
         }
         let free = self.free_bytes()?;
-        if self.accepts_values(free) || room == Room::Tombstones && free >= LAST_RESERVE_BYTES {
+        if self.accepts_values(free) || space_class == SpaceClass::Tombstones && free >= LAST_RESERVE_BYTES {
             return Ok(());
         }
         Err(StorageError::Full)
@@ -262,7 +262,7 @@ impl Disk {
 /// Returns the effect of a batch on disk space. A row that passes through the journal counts twice, because the reserve
 /// grows by the space to merge or compact it.
 fn usage_of(batch: &Batch) -> Usage {
-    let writer = (batch.room == Room::Values).then_some(Writer::Eventual);
+    let writer = (batch.room == SpaceClass::Values).then_some(Writer::Eventual);
     let mut usage = Usage { writer, removed: batch.more_objects.min(0).unsigned_abs(), ..Usage::default() };
     for change in &batch.changes {
         let bytes = change.key.len() + change.row.as_ref().map_or(0, Bytes::len);

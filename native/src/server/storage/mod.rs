@@ -36,10 +36,10 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use quorate_core::level::Level;
+use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::prefetch::Prefetch;
 use quorate_core::storage::{
-    Batch, Change, FreeSpace, MemoryStore, Page, PageLimit, Room, Seq, Space, Storage, StorageError,
+    Batch, Change, FreeSpace, MemoryStore, Page, PageLimit, Seq, Space, SpaceClass, Storage, StorageError,
 };
 
 pub use directory::{DataDirectory, DirectoryError};
@@ -198,7 +198,7 @@ impl Store {
         if let (StorageError::Corrupt(_), Some(disk)) = (error, self.disk())
             && !self.prefetcher().is_some_and(Prefetcher::is_dry_run)
         {
-            disk.meters().damaged_reads.inc();
+            disk.meters().corrupt_reads.inc();
         }
     }
 
@@ -271,8 +271,8 @@ impl Store {
     /// # Errors
     /// [`StorageError`]. The process must stop.
     #[doc(alias = "require cluster version")]
-    pub fn need(&self, level: Level) -> Result<(), StorageError> {
-        self.disk().map_or(Ok(()), |disk| disk.need(level))
+    pub fn need(&self, cluster_version: ClusterVersion) -> Result<(), StorageError> {
+        self.disk().map_or(Ok(()), |disk| disk.need(cluster_version))
     }
 
     /// Returns the fatal error that has stopped all writes, if any. The process must then stop.
@@ -386,7 +386,7 @@ impl Storage for Store {
     }
 
     fn has_room(&self) -> bool {
-        self.disk().is_none_or(|disk| disk.has_room(Room::Values))
+        self.disk().is_none_or(|disk| disk.has_space_for(SpaceClass::Values))
     }
 
     fn free_space(&self) -> FreeSpace {

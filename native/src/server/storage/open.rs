@@ -106,7 +106,7 @@ pub(super) fn open(
         return Err(OpenError::Corrupt { path: absolute_path(path), losses: salvaged.losses() });
     }
     tracing::warn!("{}", salvaged.summary());
-    open().inspect(|disk| disk.meters().damaged_reads.inc()).map_err(failed)
+    open().inspect(|disk| disk.meters().corrupt_reads.inc()).map_err(failed)
 }
 
 /// Rebuilds the store of a stopped node from its readable rows, accepting any data loss.

@@ -68,7 +68,7 @@ impl Volume {
 
     /// Reports the correction of a flipped bit.
     pub(super) fn corrected(&self, place: impl Display) {
-        self.meters.damaged_reads.inc();
+        self.meters.corrupt_reads.inc();
         tracing::warn!("corrected a flipped bit in {place}; no data was lost, but check this disk");
     }
 

@@ -137,10 +137,10 @@ fn the_command_line_keeps_every_byte() {
         assert_eq!(quorate(&["put", "key", value], None).stdout, b"durable on node\n");
         assert_eq!(quorate(&["get", "key"], None).stdout, format!("{value}\n").as_bytes());
     }
-    let picture = b"\x89PNG\r\n\x1a\n\xff\xd8";
-    let put = quorate(&["put", "picture", "-"], Some(picture));
+    let image = b"\x89PNG\r\n\x1a\n\xff\xd8";
+    let put = quorate(&["put", "picture", "-"], Some(image));
     assert!(String::from_utf8_lossy(&put.stderr).contains("--raw"), "the hint explains how to read binary values");
-    assert_eq!(quorate(&["get", "picture", "--raw"], None).stdout, picture);
+    assert_eq!(quorate(&["get", "picture", "--raw"], None).stdout, image);
     quorate(&["put", "marked", "-"], Some(b"\xef\xbb\xbf{\"a\":1}\r\n"));
     assert_eq!(quorate(&["get", "marked"], None).stdout, b"{\"a\":1}\n");
 }

@@ -17,29 +17,34 @@ fn bench(endpoints: &[String], flags: &[&str]) -> Command {
 }
 
 /// Runs a benchmark that must succeed, and returns its JSON report.
-fn figures(command: &mut Command) -> Value {
+fn statistics(command: &mut Command) -> Value {
     serde_json::from_str(&into_result(run(command.arg("--json"))).expect("it succeeds")).expect("JSON and nothing else")
 }
 
-fn number(figures: &Value, pointer: &str) -> u64 {
-    figures.pointer(pointer).and_then(Value::as_u64).unwrap_or_else(|| panic!("no {pointer} in {figures}"))
+fn number(statistics: &Value, pointer: &str) -> u64 {
+    statistics.pointer(pointer).and_then(Value::as_u64).unwrap_or_else(|| panic!("no {pointer} in {statistics}"))
 }
 
 #[track_caller]
-fn check_sums(figures: &Value) {
-    let operations = number(figures, "/operations");
-    assert_eq!(operations, number(figures, "/reads/operations") + number(figures, "/writes/operations"), "{figures}");
-    let errors = figures["errors"].as_object().expect("an object").values();
+fn check_sums(statistics: &Value) {
+    let operations = number(statistics, "/operations");
+    assert_eq!(
+        operations,
+        number(statistics, "/reads/operations") + number(statistics, "/writes/operations"),
+        "{statistics}"
+    );
+    let errors = statistics["errors"].as_object().expect("an object").values();
     let failed: u64 = errors.map(|count| count.as_u64().expect("a count")).sum();
-    assert_eq!(failed, number(figures, "/failed"), "{figures}");
-    assert_eq!(operations + failed, number(figures, "/begun"), "{figures}");
-    let (rate, took) = (&figures["operations_per_second"], &figures["took_s"]);
+    assert_eq!(failed, number(statistics, "/failed"), "{statistics}");
+    assert_eq!(operations + failed, number(statistics, "/begun"), "{statistics}");
+    let (rate, took) = (&statistics["operations_per_second"], &statistics["took_s"]);
     let product = rate.as_f64().expect("a rate") * took.as_f64().expect("a duration");
-    assert!((product - operations as f64).abs() < 0.5, "{figures}");
+    assert!((product - operations as f64).abs() < 0.5, "{statistics}");
     for kind in ["reads", "writes"] {
-        let latencies = ["p50_us", "p90_us", "p99_us", "p99_9_us", "max_us"].map(|name| figures[kind][name].as_u64());
-        assert!(latencies.is_sorted(), "{figures}");
-        assert_eq!(latencies[0].is_some_and(|median| median > 0), figures[kind]["operations"] != 0, "{figures}");
+        let latencies =
+            ["p50_us", "p90_us", "p99_us", "p99_9_us", "max_us"].map(|name| statistics[kind][name].as_u64());
+        assert!(latencies.is_sorted(), "{statistics}");
+        assert_eq!(latencies[0].is_some_and(|median| median > 0), statistics[kind]["operations"] != 0, "{statistics}");
     }
 }
 
@@ -49,7 +54,7 @@ fn totals_add_up_in_every_kind_of_run() {
     let endpoints = cluster.addresses();
     let common = ["--connections", "8", "--keys", "60", "--for", "400ms"];
 
-    let both = figures(bench(&endpoints, &common).args(["--value-size", "40"]));
+    let both = statistics(bench(&endpoints, &common).args(["--value-size", "40"]));
     check_sums(&both);
     assert_eq!((&both["loop"], number(&both, "/failed"), number(&both, "/never_begun")), (&"closed".into(), 0, 0));
     assert!(number(&both, "/reads/operations") > 0 && number(&both, "/writes/operations") > 0, "{both}");
@@ -60,15 +65,15 @@ fn totals_add_up_in_every_kind_of_run() {
     }
     assert_eq!(cluster.nodes[2].read("bench-60").status, 404);
 
-    let blind = figures(bench(&endpoints, &common).args(["--blind", "--read-share", "0", "--zipfian", "0.99"]));
+    let blind = statistics(bench(&endpoints, &common).args(["--blind", "--read-share", "0", "--zipfian", "0.99"]));
     check_sums(&blind);
     assert_eq!((number(&blind, "/failed"), number(&blind, "/reads/operations")), (0, 0), "{blind}");
 
-    let direct = figures(bench(&endpoints[..1], &common).arg("--direct"));
+    let direct = statistics(bench(&endpoints[..1], &common).arg("--direct"));
     check_sums(&direct);
     assert_eq!(number(&direct, "/failed"), 0, "{direct}");
 
-    let batches = figures(bench(&endpoints, &common).args(["--batch", "20", "--ttl", "1h"]));
+    let batches = statistics(bench(&endpoints, &common).args(["--batch", "20", "--ttl", "1h"]));
     check_sums(&batches);
     assert_eq!((number(&batches, "/failed"), number(&batches, "/batch")), (0, 20), "{batches}");
     assert!(number(&batches, "/reads/operations") > 0 && number(&batches, "/writes/operations") > 0, "{batches}");
@@ -76,7 +81,7 @@ fn totals_add_up_in_every_kind_of_run() {
     let left = number(&cluster.nodes[0].read("bench-0").json(), "/ttl_s");
     assert!((1..=3_600).contains(&left), "{left}");
 
-    let open = figures(bench(&endpoints, &common).args(["--rate", "150", "--read-share", "1"]));
+    let open = statistics(bench(&endpoints, &common).args(["--rate", "150", "--read-share", "1"]));
     check_sums(&open);
     assert_eq!((&open["loop"], number(&open, "/writes/operations")), (&"open".into(), 0), "{open}");
     assert_eq!(number(&open, "/begun") + number(&open, "/never_begun"), 60, "all that were due: {open}");
@@ -101,13 +106,13 @@ fn an_open_loop_counts_every_operation_delayed_by_a_stall() {
     let mut output = String::new();
     bench.stdout.take().expect("a pipe").read_to_string(&mut output).expect("text");
     assert!(status.success(), "{output}");
-    let figures: Value = serde_json::from_str(&output).expect("JSON");
-    check_sums(&figures);
-    assert_eq!(number(&figures, "/begun") + number(&figures, "/never_begun"), 600, "{figures}");
+    let statistics: Value = serde_json::from_str(&output).expect("JSON");
+    check_sums(&statistics);
+    assert_eq!(number(&statistics, "/begun") + number(&statistics, "/never_begun"), 600, "{statistics}");
     let stall = u64::try_from(STALL.as_micros()).expect("half a second");
-    assert!(number(&figures, "/reads/max_us") >= stall * 9 / 10, "{figures}");
+    assert!(number(&statistics, "/reads/max_us") >= stall * 9 / 10, "{statistics}");
     // The stall delays 100 of 600 operations. If latency were measured from the send time, only four would show it.
-    assert!(number(&figures, "/reads/p90_us") >= stall / 5, "{figures}");
+    assert!(number(&statistics, "/reads/p90_us") >= stall / 5, "{statistics}");
 }
 
 #[test]
@@ -116,11 +121,11 @@ fn connection_errors_are_counted_and_the_next_endpoint_is_used() {
     let nobody = format!("127.0.0.1:{}", free_port());
     let flags = ["--connections", "4", "--keys", "10", "--for", "300ms"];
     let endpoints = [nobody.clone(), cluster.nodes[0].address()];
-    let figures = figures(&mut bench(&endpoints, &flags));
-    check_sums(&figures);
+    let statistics = statistics(&mut bench(&endpoints, &flags));
+    check_sums(&statistics);
     // Two of the four connections start at the dead endpoint, and each fails once.
-    assert_eq!(figures["errors"], serde_json::json!({ "no_connection": 2 }));
-    assert!(number(&figures, "/operations") > 0, "{figures}");
+    assert_eq!(statistics["errors"], serde_json::json!({ "no_connection": 2 }));
+    assert!(number(&statistics, "/operations") > 0, "{statistics}");
 
     let (_, table, _) = outcome(&mut bench(&endpoints, &flags));
     assert!(
@@ -146,7 +151,7 @@ fn the_token_is_sent_to_a_node_that_requires_one() {
     let (code, _, message) = outcome(&mut bench(&[node.address()], &flags));
     assert_eq!(code, 1, "{message}");
     assert!(message.contains("unauthenticated"), "{message}");
-    let figures = figures(bench(&[node.address()], &flags).env("QUORATE_TOKEN", token));
-    check_sums(&figures);
-    assert!(figures["failed"] == 0 && figures["operations"] != 0, "{figures}");
+    let statistics = statistics(bench(&[node.address()], &flags).env("QUORATE_TOKEN", token));
+    check_sums(&statistics);
+    assert!(statistics["failed"] == 0 && statistics["operations"] != 0, "{statistics}");
 }

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use crate::support::{Cluster, Node, TIMEOUT, eventually, wait_until};
-use quorate::cli::load::{Figures, Load, Pace, Written};
+use quorate::cli::load::{Load, Pace, Statistics, Written};
 use quorate::server::config::Endpoint;
 use serde_json::json;
 use tokio::runtime::Runtime;
@@ -37,19 +37,19 @@ impl Clients {
 
     /// Stops the clients and reads back every acknowledged write.
     #[track_caller]
-    fn check(mut self, nodes: &[&Node], least: usize) -> Figures {
+    fn check(mut self, nodes: &[&Node], least: usize) -> Statistics {
         let load = self.load.take().expect("the clients are running");
         let endpoints: Vec<Endpoint> = nodes.iter().map(|node| endpoint(node)).collect();
-        let (written, figures, lost) = self.runtime.block_on(async {
-            let (written, figures): (Written, Figures) = load.stop().await;
+        let (written, statistics, lost) = self.runtime.block_on(async {
+            let (written, statistics): (Written, Statistics) = load.stop().await;
             let lost = written.read_back(&endpoints).await;
-            (written, figures, lost)
+            (written, statistics, lost)
         });
         assert!(lost.is_empty(), "{} of {} were lost: {lost:?}", lost.len(), written.len());
         assert!(written.len() >= least, "only {} writes were acknowledged", written.len());
-        assert!(figures.is_good(), "{figures:?}");
-        println!("{figures:?}");
-        figures
+        assert!(statistics.is_good(), "{statistics:?}");
+        println!("{statistics:?}");
+        statistics
     }
 }
 
@@ -91,8 +91,8 @@ fn a_rolling_restart_fails_no_client_for_more_than_a_second() {
         cluster.restart(index);
     }
     clients.wait_writes(20);
-    let figures = clients.check(&cluster.nodes.iter().collect::<Vec<_>>(), 140);
-    assert!(figures.retried > 0, "the clients of a stopped node had to retry: {figures:?}");
+    let statistics = clients.check(&cluster.nodes.iter().collect::<Vec<_>>(), 140);
+    assert!(statistics.retried > 0, "the clients of a stopped node had to retry: {statistics:?}");
 }
 
 #[test]

@@ -8,7 +8,7 @@ fn each_port_counts_its_own_commands_hits_and_keys() {
     let cluster = start(1, &[]);
     for port in [strong, eventual] {
         let mut client = port(&cluster.nodes[0]);
-        let figures = |info: String| {
+        let statistics = |info: String| {
             ["total_commands_processed:", "keyspace_hits:", "keyspace_misses:", "total_error_replies:"].map(|name| {
                 info.split(r"\r\n").find_map(|line| line.strip_prefix(name)?.parse::<u64>().ok()).expect(name)
             })
@@ -23,11 +23,11 @@ fn each_port_counts_its_own_commands_hits_and_keys() {
             (&["HELLO 3", "SELECT 12", "GET a", "SMEMBERS a", "SET a 1"], [5, 0, 2, 0]),
         ];
         for (commands, expected) in cases {
-            let mut before = figures(client.run("INFO stats"));
+            let mut before = statistics(client.run("INFO stats"));
             // That `INFO` is a command too.
             before[0] += 1;
             let responses: Vec<_> = commands.iter().map(|command| client.run(command)).collect();
-            let after = figures(client.run("INFO stats"));
+            let after = statistics(client.run("INFO stats"));
             assert_eq!([0, 1, 2, 3].map(|at| after[at] - before[at]), expected, "{commands:?}: {responses:?}");
         }
         for part in [

@@ -129,9 +129,9 @@ fn nodes_and_clients_use_tls_and_trust_only_their_ca() {
     let members = over_tls(&nodes[1], &own.authority, &["members"]).expect("works");
     assert!(members.contains(&nodes[0].address()), "{members}");
     let bench = ["bench", "--connections", "2", "--keys", "4", "--for", "100ms", "--json"];
-    let figures: Value =
+    let statistics: Value =
         serde_json::from_str(&over_tls(&nodes[0], &own.authority, &bench).expect("works")).expect("JSON");
-    assert!(figures["failed"] == 0 && figures["operations"] != 0, "{figures}");
+    assert!(statistics["failed"] == 0 && statistics["operations"] != 0, "{statistics}");
 
     // A node or client that uses plain HTTP gets an explanation.
     let plain = nodes[0].get("/api/v1/status");

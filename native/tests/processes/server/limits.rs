@@ -84,7 +84,7 @@ fn request_rows() -> Vec<Row> {
 fn eventual_key_rows() -> Vec<Row> {
     let siblings = format!("{}, or {}", core::SIBLINGS_MAX, size(core::SIBLING_BYTES_MAX));
     let entries = format!("{}, or {}", core::CRDT_ENTRIES_MAX, size(core::CRDT_BYTES_MAX));
-    let in_flight = format!("{}, or {} of values", core::REQUESTS_MAX, size(core::VALUE_BYTES_UNDER_WAY_MAX));
+    let in_flight = format!("{}, or {} of values", core::REQUESTS_MAX, size(core::VALUE_BYTES_IN_FLIGHT_MAX));
     let listed = format!("{} rows, or {}", core::LIST_ROWS_MAX, size(core::LIST_BYTES_MAX));
     vec![
         ("Siblings of a key", siblings, "`422 too_many_siblings`"),
@@ -134,7 +134,7 @@ fn cluster_rows() -> Vec<Row> {
         ("Name of an event or query", size(core::EVENT_NAME_BYTES_MAX), INVALID),
         ("Payload of an event or query", size(core::EVENT_BYTES_MAX), INVALID),
         ("Events that a node has yet to gossip", core::EVENTS_UNSENT_MAX.to_string(), OVERLOADED),
-        ("Queries in flight", core::QUESTIONS_MAX.to_string(), OVERLOADED),
+        ("Queries in flight", core::OUTGOING_QUERIES_MAX.to_string(), OVERLOADED),
         ("Replication factor", core::REPLICATION_MAX.to_string(), "the node does not start"),
         ("Tags of a node", format!("{}, of {}", core::TAGS_MAX, size(core::TAG_BYTES_MAX)), "the node does not start"),
     ]

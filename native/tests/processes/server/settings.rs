@@ -47,8 +47,8 @@ const ALONE: &[Restart] = &[
     &[
         ("--port FREE", Served("/ready", "true")),
         ("--kv-port FREE", Applied(|node| http::send(port(node, "--kv-port"), "GET", "/health", &[], b"").is_ok())),
-        ("--redis-port FREE", Applied(|node| speaks_redis(port(node, "--redis-port")))),
-        ("--redis-eventual-port FREE", Applied(|node| speaks_redis(port(node, "--redis-eventual-port")))),
+        ("--redis-port FREE", Applied(|node| serves_redis(port(node, "--redis-port")))),
+        ("--redis-eventual-port FREE", Applied(|node| serves_redis(port(node, "--redis-eventual-port")))),
         ("--redis-standby-offset 0", Applied(|node| !body(node, "/gossip/members").contains("standby"))),
         ("--tag rack=7", Served("/gossip/members", r#""rack":"7""#)),
         ("--gossip-interval 150ms", Served("/gossip/status", "150ms")),
@@ -77,7 +77,7 @@ const ALONE: &[Restart] = &[
         ("--log-format json", Applied(|node| file(node, "log").starts_with('{'))),
         ("--insecure", Applied(|node| file(node, "log").contains("--insecure has no effect"))),
     ],
-    &[("--tls-cert own-cert.pem --tls-key own-key.pem --tls-ca own-ca.pem", Applied(speaks_tls))],
+    &[("--tls-cert own-cert.pem --tls-key own-key.pem --tls-ca own-ca.pem", Applied(serves_tls))],
     &[
         ("--data-dir empty", Applied(|node| node.read("key").status == 404)),
         ("--gossip false", Served("/internal/peer", "--gossip false")),
@@ -119,12 +119,12 @@ fn body(node: &Node, path: &str) -> String {
     String::from_utf8(node.get(path).body).expect("text")
 }
 
-fn speaks_redis(port: u16) -> bool {
+fn serves_redis(port: u16) -> bool {
     let (mut stream, mut reply) = (TcpStream::connect(("127.0.0.1", port)).expect("connects"), [0; 5]);
     stream.write_all(b"PING\r\n").and_then(|()| stream.read_exact(&mut reply)).is_ok() && reply == *b"+PONG"
 }
 
-fn speaks_tls(node: &Node) -> bool {
+fn serves_tls(node: &Node) -> bool {
     node.cli(&["status", "--tls-ca", path(node, "own-ca.pem").to_str().expect("text")]).is_ok()
 }
 

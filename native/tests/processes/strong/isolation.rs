@@ -16,8 +16,8 @@ fn a_node_with_only_strong_keys_keeps_them_when_it_meets_an_empty_one() {
     holder.kill();
     holder.start(&[empty.address()]);
     eventually("both nodes vote", TIMEOUT, || {
-        let seats = empty.get("/api/v1/strong/status").json()["seats"].as_array()?.clone();
-        (seats.iter().filter(|seat| seat["votes"] == true).count() == 2).then_some(())
+        let members = empty.get("/api/v1/strong/status").json()["seats"].as_array()?.clone();
+        (members.iter().filter(|member| member["votes"] == true).count() == 2).then_some(())
     });
     for node in [&holder, &empty] {
         assert_eq!(node.get(KEY).json()["value"], "kept");

@@ -38,7 +38,7 @@ fn start(count: usize) -> Cluster {
     for node in &cluster.nodes {
         eventually("all nodes vote and serve strong keys", TIMEOUT, || {
             let status = node.get("/api/v1/strong/status").json();
-            let voters = status["seats"].as_array()?.iter().filter(|seat| seat["votes"] == true).count();
+            let voters = status["seats"].as_array()?.iter().filter(|member| member["votes"] == true).count();
             // New voters are listed before the configuration change commits. Until it does, the first voter must
             // survive.
             (voters == count && status["votes"] == true && node.get(&path("none")).status == 404).then_some(())
@@ -312,7 +312,7 @@ fn a_stalled_follower_disk_is_harmless_and_a_stalled_leader_hands_over() {
     follower.set_disk_stuck(false);
     eventually("the follower has caught up", TIMEOUT, || {
         let status = old_leader.get("/api/v1/strong/status").json();
-        status["seats"].as_array()?.iter().all(|seat| seat["lag"] == 0).then_some(())
+        status["seats"].as_array()?.iter().all(|member| member["lag"] == 0).then_some(())
     });
 
     old_leader.set_disk_stuck(true);

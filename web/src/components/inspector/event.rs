@@ -1,7 +1,7 @@
 //! The inspectors for events and messages: details, causes and effects.
 
 use quorate_core::event::Event;
-use quorate_core::sim::{Action, HELD_FOR, MessageFate};
+use quorate_core::sim::{Action, HELD_FOR, MessageFault};
 use quorate_core::time::Time;
 use quorate_core::view::Endpoint;
 use yew::prelude::*;
@@ -18,7 +18,7 @@ use crate::views::common::msg::{Dispatch, ViewMsg, select};
 const EFFECTS_MAX: usize = 12;
 
 /// Renders the inspector for an event.
-pub(super) fn panel(model: &Model, event: &Event, tell: &Dispatch) -> Html {
+pub(super) fn panel(model: &Model, event: &Event, dispatch: &Dispatch) -> Html {
     // A live cluster has no history to seek in. A recording differs in that it starts at a non-zero wall-clock time.
     let is_live = model.is_real && model.playback.begin == Time::ZERO;
     html! {
@@ -26,33 +26,33 @@ pub(super) fn panel(model: &Model, event: &Event, tell: &Dispatch) -> Html {
             <p class="eyebrow"><span>{"Event"}</span><span>{format::fine_moment(event.at)}</span></p>
             <p class="title">{disc(model, &event.node)}{format!("At node {}", event.node)}</p>
             <p class="sub">{sentence(&describe::event(event))}</p>
-            if event.at != model.playback.now && !is_live { {to_moment(event, tell)} }
-            if let Some(arrow) = model.trace.arrow_of(event) { {fates(model, arrow, tell)} }
-            {before(model, event, tell)}
-            if let Some(why) = explain::event(model, event.id) { {account::account(&why, tell)} }
-            {effects(model, event, tell)}
+            if event.at != model.playback.now && !is_live { {to_moment(event, dispatch)} }
+            if let Some(arrow) = model.trace.arrow_of(event) { {faults(model, arrow, dispatch)} }
+            {before(model, event, dispatch)}
+            if let Some(why) = explain::event(model, event.id) { {account::account(&why, dispatch)} }
+            {effects(model, event, dispatch)}
         </>
     }
 }
 
-fn to_moment(event: &Event, tell: &Dispatch) -> Html {
+fn to_moment(event: &Event, dispatch: &Dispatch) -> Html {
     let (selection, at) = (Selection::Event(event.id), event.at);
-    let onclick = tell.reform(move |_: MouseEvent| ViewMsg::Look(selection.clone(), at));
+    let onclick = dispatch.reform(move |_: MouseEvent| ViewMsg::Look(selection.clone(), at));
     html! { <div class="actions"><button class="button quiet" {onclick}>{"Go to this moment"}</button></div> }
 }
 
 /// Renders the inspector for a message.
-pub(super) fn message(model: &Model, arrow: &Arrow, tell: &Dispatch) -> Html {
-    let fate = match arrow.end {
+pub(super) fn message(model: &Model, arrow: &Arrow, dispatch: &Dispatch) -> Html {
+    let fault = match arrow.end {
         End::Unknown => "is in flight".into(),
         End::Arrives(at) if at > model.playback.now => format!("is due at {}", format::moment(at)),
-        End::Arrives(at) => format!("arrived after {}", format::span(at.since(arrow.sent_at))),
+        End::Arrives(at) => format!("arrived after {}", format::duration(at.since(arrow.sent_at))),
         End::Lost(at, reason) if at <= model.playback.now => {
-            format!("was lost after {}: {}", format::span(at.since(arrow.sent_at)), describe::loss(reason))
+            format!("was lost after {}: {}", format::duration(at.since(arrow.sent_at)), describe::loss(reason))
         }
         End::Lost(..) => "is in flight, and will be lost".into(),
     };
-    let fate = if is_held(model, arrow) { "is held back".to_owned() } else { fate };
+    let fault = if is_held(model, arrow) { "is held back".to_owned() } else { fault };
     let bad = matches!(arrow.end, End::Lost(at, _) if at <= model.playback.now);
     let ends = [&arrow.from, &arrow.to].map(|endpoint| end(model, endpoint));
     html! {
@@ -62,12 +62,12 @@ pub(super) fn message(model: &Model, arrow: &Arrow, tell: &Dispatch) -> Html {
             <p class="sub">{sentence(describe::message(arrow.kind))}
                 if let Some(key) = &arrow.key {
                     {" of "}
-                    <button class="key-link" onclick={select(tell, Selection::Key(key.clone()))}>{format::short(key.as_str(), 28)}</button>
+                    <button class="key-link" onclick={select(dispatch, Selection::Key(key.clone()))}>{format::short(key.as_str(), 28)}</button>
                 }
             </p>
-            <p class={classes!("ending", bad.then_some("bad"))}>{sentence(&fate)}{"."}</p>
-            {fates(model, arrow, tell)}
-            if let Some(why) = explain::message(model, arrow) { {account::account(&why, tell)} }
+            <p class={classes!("ending", bad.then_some("bad"))}>{sentence(&fault)}{"."}</p>
+            {faults(model, arrow, dispatch)}
+            if let Some(why) = explain::message(model, arrow) { {account::account(&why, dispatch)} }
         </>
     }
 }
@@ -77,22 +77,22 @@ fn is_held(model: &Model, arrow: &Arrow) -> bool {
 }
 
 /// Renders the faults that can be injected into a message in flight between two nodes.
-fn fates(model: &Model, arrow: &Arrow, tell: &Dispatch) -> Html {
+fn faults(model: &Model, arrow: &Arrow, dispatch: &Dispatch) -> Html {
     let held = is_held(model, arrow);
     let (MessageId::Sending(sending), End::Arrives(due_at)) = (arrow.id, arrow.end) else { return html! {} };
     if due_at <= model.playback.now {
         return html! {};
     }
-    let button = |fate: MessageFate, text: &'static str| {
-        let onclick = tell.reform(move |_: MouseEvent| ViewMsg::Do(vec![Action::Message { sending, fate }]));
+    let button = |fault: MessageFault, text: &'static str| {
+        let onclick = dispatch.reform(move |_: MouseEvent| ViewMsg::Do(vec![Action::Message { sending, fate: fault }]));
         html! { <button class="button quiet" {onclick}>{text}</button> }
     };
     html! {
         <div class="actions">
-            {if held { button(MessageFate::Release, "Release it") } else { button(MessageFate::Hold, "Hold it back") }}
-            {button(MessageFate::Drop, "Drop it")}
-            {button(MessageFate::Deliver, "Deliver it now")}
-            if !held { {button(MessageFate::Duplicate, "Send it twice")} }
+            {if held { button(MessageFault::Release, "Release it") } else { button(MessageFault::Hold, "Hold it back") }}
+            {button(MessageFault::Drop, "Drop it")}
+            {button(MessageFault::Deliver, "Deliver it now")}
+            if !held { {button(MessageFault::Duplicate, "Send it twice")} }
         </div>
     }
 }
@@ -105,21 +105,21 @@ fn end(model: &Model, end: &Endpoint) -> Html {
 }
 
 /// Renders the previous event on the same node, and how much earlier it happened.
-fn before(model: &Model, event: &Event, tell: &Dispatch) -> Html {
+fn before(model: &Model, event: &Event, dispatch: &Dispatch) -> Html {
     let log = model.trace.log();
     let Some(number) = log.number(event.id) else { return html! {} };
     let mut earlier = (number.saturating_sub(2_000)..number).rev().filter_map(|number| log.get(number));
     let Some(before) = earlier.find(|other| other.node == event.node) else { return html! {} };
-    let onclick = select(tell, Selection::Event(before.id));
+    let onclick = select(dispatch, Selection::Event(before.id));
     html! {
         <dl class="facts">
-            <dt>{format!("{} before", format::span(event.at.since(before.at)))}</dt>
+            <dt>{format!("{} before", format::duration(event.at.since(before.at)))}</dt>
             <dd><button class="cause" {onclick}>{sentence(&describe::event(before))}</button></dd>
         </dl>
     }
 }
 
-fn effects(model: &Model, event: &Event, tell: &Dispatch) -> Html {
+fn effects(model: &Model, event: &Event, dispatch: &Dispatch) -> Html {
     let log = model.trace.log();
     let Some(number) = log.number(event.id) else { return html! {} };
     let mut effects: Vec<_> = log.effects(number).filter_map(|number| log.get(number)).collect();
@@ -128,8 +128,8 @@ fn effects(model: &Model, event: &Event, tell: &Dispatch) -> Html {
         return html! {};
     }
     let row = |effect: &&Event| {
-        let onclick = select(tell, Selection::Event(effect.id));
-        html! { <li><button class="cause" {onclick}>{sentence(&describe::event(effect))}</button><span class="time">{format!("+{}", format::span(effect.at.since(event.at)))}</span></li> }
+        let onclick = select(dispatch, Selection::Event(effect.id));
+        html! { <li><button class="cause" {onclick}>{sentence(&describe::event(effect))}</button><span class="time">{format!("+{}", format::duration(effect.at.since(event.at)))}</span></li> }
     };
     html! {
         <section><h2>{"Effects"}</h2><ol class="effects">{for effects.iter().take(EFFECTS_MAX).map(row)}</ol></section>

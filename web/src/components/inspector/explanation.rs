@@ -10,24 +10,26 @@ use crate::views::common::msg::{Dispatch, select};
 use quorate_core::event::MessageKind;
 
 /// Renders one explanation.
-pub(super) fn account(account: &Explanation, tell: &Dispatch) -> Html {
+pub(super) fn account(account: &Explanation, dispatch: &Dispatch) -> Html {
     html! {
         <section class="account">
             <h2>{&account.question}</h2>
             <p class="answer">{&account.answer}</p>
-            <ol class="causes">{for account.steps.iter().map(|step| link(step, tell))}</ol>
+            <ol class="causes">{for account.steps.iter().map(|step| link(step, dispatch))}</ol>
         </section>
     }
 }
 
 /// Renders several explanations.
-pub(super) fn accounts(accounts: &[Explanation], tell: &Dispatch) -> Html {
-    html! { <>{for accounts.iter().map(|one| account(one, tell))}</> }
+pub(super) fn accounts(accounts: &[Explanation], dispatch: &Dispatch) -> Html {
+    html! { <>{for accounts.iter().map(|one| account(one, dispatch))}</> }
 }
 
-fn link(step: &Step, tell: &Dispatch) -> Html {
+fn link(step: &Step, dispatch: &Dispatch) -> Html {
     let text = match step.event {
-        Some(id) => html! { <button class="cause" onclick={select(tell, Selection::Event(id))}>{&step.text}</button> },
+        Some(id) => {
+            html! { <button class="cause" onclick={select(dispatch, Selection::Event(id))}>{&step.text}</button> }
+        }
         None => html! { <span class="cause">{&step.text}</span> },
     };
     html! { <li>{sign(step.sign)}<div>{text}<span class="time">{format::moment(step.at)}</span></div></li> }

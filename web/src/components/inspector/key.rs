@@ -15,7 +15,7 @@ use crate::text::format;
 use crate::views::common::msg::{Dispatch, select};
 
 /// Renders the inspector for a key.
-pub(super) fn panel(model: &Model, name: &Key, tell: &Dispatch) -> Html {
+pub(super) fn panel(model: &Model, name: &Key, dispatch: &Dispatch) -> Html {
     let Some(key) = model.watched_key() else {
         return html! {
             <>
@@ -34,16 +34,16 @@ pub(super) fn panel(model: &Model, name: &Key, tell: &Dispatch) -> Html {
                 <p class="quiet-text">{"It is stored as parts, each with its own dot. A read merges them into one value."}</p>
             }
             {replicas(model, key)}
-            if let Some(why) = explain::siblings(model, key).filter(|_| sibling_count(key) > 1) { {super::explanation::account(&why, tell)} }
-            {behind(model, key, tell)}
+            if let Some(why) = explain::siblings(model, key).filter(|_| sibling_count(key) > 1) { {super::explanation::account(&why, dispatch)} }
+            {behind(model, key, dispatch)}
             {last_change(model)}
-            {operations(model, name, tell)}
+            {operations(model, name, dispatch)}
         </>
     }
 }
 
 /// Explains, for each owner that missed the last write, why it did.
-fn behind(model: &Model, key: &KeyView, tell: &Dispatch) -> Html {
+fn behind(model: &Model, key: &KeyView, dispatch: &Dispatch) -> Html {
     let writes = model
         .operations
         .values()
@@ -53,7 +53,7 @@ fn behind(model: &Model, key: &KeyView, tell: &Dispatch) -> Html {
         return html! {};
     };
     let accounts: Vec<_> = key.primaries.iter().filter_map(|owner| explain::missed(model, last, owner)).collect();
-    super::explanation::accounts(&accounts, tell)
+    super::explanation::accounts(&accounts, dispatch)
 }
 
 /// Summarises a key: whether its replicas agree, which owners are down, and its expiry.
@@ -136,13 +136,13 @@ pub(super) fn replicas(model: &Model, key: &KeyView) -> Html {
 }
 
 /// Renders a key's operations, newest first.
-fn operations(model: &Model, key: &Key, tell: &Dispatch) -> Html {
+fn operations(model: &Model, key: &Key, dispatch: &Dispatch) -> Html {
     let row = |operation: &OperationView| {
-        let onclick = select(tell, Selection::Operation(operation.id));
+        let onclick = select(dispatch, Selection::Operation(operation.id));
         let (word, class) = outcome::summary(operation, &model.operations);
         html! {
             <li><button {onclick}>
-                <span class="who">{&operation.client}</span><span class="what">{format::asked(operation)}</span>
+                <span class="who">{&operation.client}</span><span class="what">{format::operation_verb(operation)}</span>
                 <span class={classes!("outcome", class)}>{word}</span>
             </button></li>
         }

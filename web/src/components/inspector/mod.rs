@@ -36,26 +36,26 @@ pub struct Props {
 #[component]
 pub fn Inspector(props: &Props) -> Html {
     let model = props.snapshot.model.borrow();
-    let tell = &props.tell;
+    let dispatch = &props.tell;
     let with_requests = use_state(|| false);
     let panel = match &model.selection {
         Selection::Nothing => None,
-        Selection::Message(id) => model.trace.arrow(*id).map(|arrow| event::message(&model, arrow, tell)),
-        Selection::Event(id) => model.trace.log().find(*id).map(|seen| event::panel(&model, seen, tell)),
-        Selection::Node(name) => model.node(name).map(|seen| node::panel(&model, seen, tell)),
-        Selection::Key(name) => Some(key::panel(&model, name, tell)),
-        Selection::Operation(id) => model.operations.get(id).map(|seen| operation::panel(&model, seen, tell)),
-        Selection::Link(a, b) => Some(link_panel(&model, a, b, tell)),
+        Selection::Message(id) => model.trace.arrow(*id).map(|arrow| event::message(&model, arrow, dispatch)),
+        Selection::Event(id) => model.trace.log().find(*id).map(|seen| event::panel(&model, seen, dispatch)),
+        Selection::Node(name) => model.node(name).map(|seen| node::panel(&model, seen, dispatch)),
+        Selection::Key(name) => Some(key::panel(&model, name, dispatch)),
+        Selection::Operation(id) => model.operations.get(id).map(|seen| operation::panel(&model, seen, dispatch)),
+        Selection::Link(a, b) => Some(link_panel(&model, a, b, dispatch)),
     };
-    let content = panel.unwrap_or_else(|| overview(&model, tell, &with_requests));
+    let content = panel.unwrap_or_else(|| overview(&model, dispatch, &with_requests));
     let back = (model.selection != Selection::Nothing).then(|| {
-        let onclick = select(tell, Selection::Nothing);
+        let onclick = select(dispatch, Selection::Nothing);
         html! { <button class="back" {onclick} title="Back to the cluster (Esc)">{"← The cluster"}</button> }
     });
     html! { <div class="inspector">{back}{content}</div> }
 }
 
-fn overview(model: &Model, tell: &Dispatch, with_requests: &UseStateHandle<bool>) -> Html {
+fn overview(model: &Model, dispatch: &Dispatch, with_requests: &UseStateHandle<bool>) -> Html {
     let count =
         |wanted: &[NodeStatus]| model.view.nodes.iter().filter(|node| wanted.contains(&model.standing(node).0)).count();
     // As on the Overview, a real node without a quorum is alive.
@@ -79,7 +79,7 @@ fn overview(model: &Model, tell: &Dispatch, with_requests: &UseStateHandle<bool>
             <p class="eyebrow">{"The cluster"}</p>
             <p class="big"><b>{alive}</b><span>{format!("of {} alive", format::count(nodes, "node"))}</span></p>
             <p class="sub">{others.join(", ")}</p>
-            {story::list(model, tell, with_requests)}
+            {story::list(model, dispatch, with_requests)}
             <dl class="facts">
                 <dt>{"ring"}</dt><dd>{format!("{}, layout {}", format::count(tokens, "token"), ring.layout_version)}</dd>
                 if !model.is_real { <dt>{"rebalancing"}</dt><dd>{rebalancing(model)}</dd> }
@@ -88,8 +88,8 @@ fn overview(model: &Model, tell: &Dispatch, with_requests: &UseStateHandle<bool>
                     <dt>{"in flight"}</dt><dd>{format::count(model.view.messages.len(), "message")}</dd>
                 }
             </dl>
-            {guarantees::list(model, tell)}
-            {known_keys(model, tell)}
+            {guarantees::list(model, dispatch)}
+            {known_keys(model, dispatch)}
         </>
     }
 }
@@ -112,16 +112,16 @@ fn rebalancing(model: &Model) -> String {
 }
 
 /// Renders the eventual keys that clients have used, as selectable chips.
-fn known_keys(model: &Model, tell: &Dispatch) -> Html {
-    let asked = model.operations.values().rev().filter(|operation| !operation.is_strong);
-    let mut keys: Vec<_> = asked.map(|operation| &operation.key).collect();
+fn known_keys(model: &Model, dispatch: &Dispatch) -> Html {
+    let requests = model.operations.values().rev().filter(|operation| !operation.is_strong);
+    let mut keys: Vec<_> = requests.map(|operation| &operation.key).collect();
     let mut seen = std::collections::BTreeSet::new();
     keys.retain(|key| seen.insert((*key).clone()));
     if keys.is_empty() {
         return html! {};
     }
     let chip = |name: &&quorate_core::id::Key| {
-        let onclick = select(tell, Selection::Key((*name).clone()));
+        let onclick = select(dispatch, Selection::Key((*name).clone()));
         let term = TtlState::of_last_write(model, name);
         let ended = term.is_some_and(TtlState::has_expired).then_some("ended");
         html! {
@@ -135,10 +135,10 @@ fn known_keys(model: &Model, tell: &Dispatch) -> Html {
     html! { <section><h2>{heading}</h2><div class="key-chips">{for keys.iter().take(24).map(chip)}</div></section> }
 }
 
-fn link_panel(model: &Model, a: &NodeId, b: &NodeId, tell: &Dispatch) -> Html {
+fn link_panel(model: &Model, a: &NodeId, b: &NodeId, dispatch: &Dispatch) -> Html {
     let found = |from: &NodeId, to: &NodeId| model.view.links.iter().find(|link| link.from == *from && link.to == *to);
     let (there, back) = (found(a, b), found(b, a));
-    let act = |actions: Vec<Action>| tell.reform(move |_: MouseEvent| ViewMsg::Do(actions.clone()));
+    let act = |actions: Vec<Action>| dispatch.reform(move |_: MouseEvent| ViewMsg::Do(actions.clone()));
     let is_cut = |seen: Option<&LinkView>| seen.is_some_and(|seen| seen.cut);
     let broken = there.is_some() || back.is_some();
     html! {
@@ -165,7 +165,7 @@ fn link_words(model: &Model, seen: Option<&LinkView>) -> String {
     match seen {
         None if model.is_real => "not reported".into(),
         None => "healthy".into(),
-        Some(link) if link.cut => format!("cut for {}", format::span(model.playback.now.since(link.since))),
+        Some(link) if link.cut => format!("cut for {}", format::duration(model.playback.now.since(link.since))),
         Some(link) if link.loss_per_million == 0 => "slow: messages take longer".into(),
         Some(link) => format!("drops {} % of messages", link.loss_per_million / 10_000),
     }

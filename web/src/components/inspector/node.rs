@@ -2,7 +2,7 @@
 
 use quorate_core::id::NodeId;
 use quorate_core::membership::State;
-use quorate_core::sim::{Action, DiskFate};
+use quorate_core::sim::{Action, CrashEffect};
 use quorate_core::view::{MemberView, NodeView, ProcessState};
 use yew::prelude::*;
 
@@ -20,7 +20,7 @@ const MEMBERS_MAX: usize = 24;
 const NAMED_MAX: usize = 6;
 
 /// Renders the inspector for a node.
-pub(super) fn panel(model: &Model, node: &NodeView, tell: &Dispatch) -> Html {
+pub(super) fn panel(model: &Model, node: &NodeView, dispatch: &Dispatch) -> Html {
     let (standing, suspecters) = model.standing(node);
     let process = match (node.process, &node.not_ready) {
         (ProcessState::Running, None) => "running and ready".into(),
@@ -53,7 +53,7 @@ pub(super) fn panel(model: &Model, node: &NodeView, tell: &Dispatch) -> Html {
                     <><br /><span class="ailment">{format::sentence(ailment.title())}{" "}{ailment.extent()}</span></>
                 })}
             </p>
-            if !model.is_real { {actions(model, node, tell)} }
+            if !model.is_real { {actions(model, node, dispatch)} }
             <dl class="facts">
                 <dt>{"keys"}</dt><dd>if reports || !model.is_real { {node.keys} } else { {"unknown"} }</dd>
                 <dt>{"tokens"}</dt><dd>{owned}</dd>
@@ -64,12 +64,12 @@ pub(super) fn panel(model: &Model, node: &NodeView, tell: &Dispatch) -> Html {
                 }
             </dl>
             if matches!(standing, NodeStatus::Suspected | NodeStatus::Dead) || !suspecters.is_empty() {
-                if let Some(why) = explain::doubt(model, &node.node) { {super::explanation::account(&why, tell)} }
+                if let Some(why) = explain::explain_suspicion(model, &node.node) { {super::explanation::account(&why, dispatch)} }
             }
             {hints_for(model, &node.node)}
             {last_change(model)}
             if reports {
-                <section><h2>{format!("Members as {} sees them", node.node)}</h2>{members(model, node, tell)}</section>
+                <section><h2>{format!("Members as {} sees them", node.node)}</h2>{members(model, node, dispatch)}</section>
             }
         </>
     }
@@ -98,20 +98,20 @@ fn hints_for(model: &Model, name: &NodeId) -> Html {
     }
 }
 
-fn actions(model: &Model, node: &NodeView, tell: &Dispatch) -> Html {
+fn actions(model: &Model, node: &NodeView, dispatch: &Dispatch) -> Html {
     let button = |label: &'static str, action: Action| {
-        let onclick = tell.reform(move |_: MouseEvent| ViewMsg::Do(vec![action.clone()]));
+        let onclick = dispatch.reform(move |_: MouseEvent| ViewMsg::Do(vec![action.clone()]));
         html! { <button class="button quiet" {onclick}>{label}</button> }
     };
     let name = || node.node.clone();
     let mark = {
         let name = name();
-        tell.reform(move |_: MouseEvent| ViewMsg::ToggleMark(name.clone()))
+        dispatch.reform(move |_: MouseEvent| ViewMsg::ToggleMark(name.clone()))
     };
     html! {
         <div class="actions">
             if node.process == ProcessState::Running {
-                {button("Crash", Action::Crash { node: name(), disk: DiskFate::Kept })}
+                {button("Crash", Action::Crash { node: name(), disk: CrashEffect::Kept })}
                 if model.host_faults(&node.node).any(|ailment| ailment == HostFault::Paused) {
                     {button("Resume", Action::Resume { node: name() })}
                 } else {
@@ -127,7 +127,7 @@ fn actions(model: &Model, node: &NodeView, tell: &Dispatch) -> Html {
     }
 }
 
-fn members(model: &Model, node: &NodeView, tell: &Dispatch) -> Html {
+fn members(model: &Model, node: &NodeView, dispatch: &Dispatch) -> Html {
     if node.members.is_empty() {
         return html! { <p class="quiet-text">{"It knows no members."}</p> };
     }
@@ -143,14 +143,14 @@ fn members(model: &Model, node: &NodeView, tell: &Dispatch) -> Html {
                 <thead><tr>
                     <th scope="col">{"node"}</th><th scope="col">{"state"}</th><th scope="col">{"last seen"}</th>
                 </tr></thead>
-                <tbody>{for members.into_iter().take(MEMBERS_MAX).map(|member| row(model, &node.node, member, tell))}</tbody>
+                <tbody>{for members.into_iter().take(MEMBERS_MAX).map(|member| row(model, &node.node, member, dispatch))}</tbody>
             </table>
             if more > 0 { <p class="quiet-text">{format!("and {more} more")}</p> }
         </>
     }
 }
 
-fn row(model: &Model, observer: &NodeId, member: &MemberView, tell: &Dispatch) -> Html {
+fn row(model: &Model, observer: &NodeId, member: &MemberView, dispatch: &Dispatch) -> Html {
     let (word, class) = match (member.state, member.stopped) {
         (State::Alive, _) => ("alive", "alive"),
         (State::Suspect, _) => ("suspected", "suspected"),
@@ -160,10 +160,10 @@ fn row(model: &Model, observer: &NodeId, member: &MemberView, tell: &Dispatch) -
     };
     let seen = match member.last_seen {
         _ if member.node == *observer => "itself".into(),
-        Some(seen) => format!("{} ago", format::span(model.playback.now.since(seen))),
+        Some(seen) => format!("{} ago", format::duration(model.playback.now.since(seen))),
         None => "never".into(),
     };
-    let onclick = select(tell, Selection::Node(member.node.clone()));
+    let onclick = select(dispatch, Selection::Node(member.node.clone()));
     html! {
         <tr class={class}>
             <td><button class="node-link" {onclick}>{member.node.as_str()}</button></td>

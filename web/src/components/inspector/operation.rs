@@ -19,12 +19,12 @@ use crate::views::common::msg::{Dispatch, ViewMsg, select};
 const TRACK: f64 = 138.0;
 
 /// Renders the inspector for an operation.
-pub(super) fn panel(model: &Model, operation: &OperationView, tell: &Dispatch) -> Html {
+pub(super) fn panel(model: &Model, operation: &OperationView, dispatch: &Dispatch) -> Html {
     if operation.is_strong {
-        return strong(model, operation, tell);
+        return strong(model, operation, dispatch);
     }
-    let select_key = select(tell, Selection::Key(operation.key.clone()));
-    let verb = format::asked(operation);
+    let select_key = select(dispatch, Selection::Key(operation.key.clone()));
+    let verb = format::operation_verb(operation);
     let written = operation.value.as_deref().map(|value| format::short(value, 120));
     html! {
         <>
@@ -36,7 +36,7 @@ pub(super) fn panel(model: &Model, operation: &OperationView, tell: &Dispatch) -
             {headline(model, operation)}
             {votes(model, operation)}
             {ending(model, operation)}
-            {super::explanation::accounts(&explain::operation(model, operation), tell)}
+            {super::explanation::accounts(&explain::operation(model, operation), dispatch)}
             if let Some(key) = model.watched_key() {
                 <section>
                     <h2>{"Current replicas"}</h2>
@@ -49,23 +49,23 @@ pub(super) fn panel(model: &Model, operation: &OperationView, tell: &Dispatch) -
 }
 
 /// Renders the inspector for an operation on a strong key, which has no replica votes.
-fn strong(model: &Model, operation: &OperationView, tell: &Dispatch) -> Html {
+fn strong(model: &Model, operation: &OperationView, dispatch: &Dispatch) -> Html {
     let OperationView { client, node, started_at, .. } = operation;
     let leader = operation.coordinator.as_ref().filter(|leader| *leader != node);
     let via = leader.map(|leader| format!(", led by {leader}"));
-    let took = operation.ended_at.map(|ended| format!("+{}", format::span(ended.since(*started_at))));
-    let onclick = tell.reform(|_: MouseEvent| ViewMsg::Show(StageView::Raft));
+    let took = operation.ended_at.map(|ended| format!("+{}", format::duration(ended.since(*started_at))));
+    let onclick = dispatch.reform(|_: MouseEvent| ViewMsg::Show(StageView::Raft));
     html! {
         <>
             <p class="eyebrow"><span>{"Operation"}</span><span>{client}</span></p>
-            <p class="title">{Sign::Client.icon()}{format::asked(operation)}{" "}{format::short(operation.key.as_str(), 28)}</p>
+            <p class="title">{Sign::Client.icon()}{format::operation_verb(operation)}{" "}{format::short(operation.key.as_str(), 28)}</p>
             <p class="sub">{format!("from {client} to {node} at {}", format::moment(*started_at))}{via}</p>
             if let Some(value) = &operation.value { <p class="value mono"><ins>{format::short(value, 120)}</ins></p> }
             if let Some(took) = took {
                 <p class="big"><b>{took}</b>{for operation.revision.map(|revision| html! { <span>{format!("revision {revision}")}</span> })}</p>
             }
             {ending(model, operation)}
-            {super::explanation::accounts(&explain::operation(model, operation), tell)}
+            {super::explanation::accounts(&explain::operation(model, operation), dispatch)}
             if model.stage != StageView::Raft {
                 <div class="actions"><button class="button quiet" {onclick}>{"Show the logs"}</button></div>
             }
@@ -88,7 +88,7 @@ fn headline(model: &Model, operation: &OperationView) -> Html {
     let decisive = operation.votes.iter().find(|vote| vote.decisive);
     match decisive {
         Some(vote) => {
-            let elapsed = format::span(vote.at.since(operation.started_at));
+            let elapsed = format::duration(vote.at.since(operation.started_at));
             html! { <p class="big"><b>{format!("+{elapsed}")}</b><span>{format!("{letter} = {wanted} met")}</span></p> }
         }
         // A real cluster reports the outcomes of more requests than it traces.
@@ -121,8 +121,8 @@ fn votes(model: &Model, operation: &OperationView) -> Html {
     let last = rounds.len().saturating_sub(1);
     let round = |(index, votes): (usize, &&[VoteView])| {
         let silent = owners.iter().filter(|owner| index == last && !votes.iter().any(|vote| vote.node == **owner));
-        let answered = votes.iter().map(|vote| (&vote.node, Some(vote)));
-        let rows = answered.chain(silent.map(|owner| (owner, None)));
+        let responded = votes.iter().map(|vote| (&vote.node, Some(vote)));
+        let rows = responded.chain(silent.map(|owner| (owner, None)));
         let heading = (rounds.len() > 1).then_some(if index == last { "write phase" } else { "read phase" });
         html! {
             <>
@@ -171,7 +171,7 @@ fn track(model: &Model, node: &NodeId, vote: Option<&VoteView>, operation: &Oper
             let place = scale.place(vote.at);
             let class = classes!("vote", vote.decisive.then_some("decisive"));
             let style = format!("width:{place:.1}px");
-            let label = format!("reply {}, +{}", vote.count, format::span(vote.at.since(operation.started_at)));
+            let label = format!("reply {}, +{}", vote.count, format::duration(vote.at.since(operation.started_at)));
             (html! { <i {class} {style}></i> }, html! { <span>{label}</span> })
         }
         None if model.is_real => (html! {}, html! { <span class="time">{"none seen"}</span> }),
@@ -184,7 +184,7 @@ fn track(model: &Model, node: &NodeId, vote: Option<&VoteView>, operation: &Oper
 }
 
 fn ending(model: &Model, operation: &OperationView) -> Html {
-    let took = operation.ended_at.map(|ended| format::span(ended.since(operation.started_at)));
+    let took = operation.ended_at.map(|ended| format::duration(ended.since(operation.started_at)));
     match (&operation.outcome, took) {
         (Some(OutcomeView::Failed { message, .. }), Some(took)) => {
             html! { <p class="ending bad">{format!("{} got an error after {took}: {message}", operation.client)}</p> }

@@ -124,7 +124,7 @@ fn moment(history: &HistoryResponse, age: usize) -> String {
     let ago = match history.interval_s * age as u64 {
         0 => "now".into(),
         seconds @ ..120 => format!("{seconds} s ago"),
-        seconds => format!("{} ago", format::span(Duration::from_secs(seconds))),
+        seconds => format!("{} ago", format::duration(Duration::from_secs(seconds))),
     };
     let all = history.nodes.len() + history.missing.len();
     match history.intervals.get(age) {

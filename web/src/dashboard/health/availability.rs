@@ -1,7 +1,7 @@
 //! The availability and replication of eventual and strong keys, as far as a report tells. Pure.
 
 use quorate_client::api::{AffectedShare, StrongKeysSummary};
-use quorate_core::level::Level;
+use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::limits;
 
 use super::report::{Report, is_full, storage};
@@ -39,7 +39,7 @@ fn no_response(nodes: &[&str]) -> Finding {
 /// Qualifies a key count if a node stores too many keys to count them exactly.
 fn about(report: &Report) -> &'static str {
     let mut stores = report.nodes.values().filter_map(storage);
-    if stores.any(|store| store.keys > u64::from(limits::EXCHANGE_ENTRIES_MAX)) { "about " } else { "" }
+    if stores.any(|store| store.keys > u64::from(limits::ANTI_ENTROPY_ENTRIES_MAX)) { "about " } else { "" }
 }
 
 /// Lists the ways in which eventual keys lack a quorum, in the words of `quorate status`. A sloppy quorum is a quorum.
@@ -162,7 +162,7 @@ impl<'a> RaftGroup<'a> {
     #[must_use]
     pub fn is_disabled(&self) -> bool {
         let own = self.report.nodes.get(&self.report.asked_through).and_then(|member| member.cluster.as_ref());
-        own.is_some_and(|cluster| cluster.level < Some(Level::STRONG_KEYS.number()))
+        own.is_some_and(|cluster| cluster.level < Some(ClusterVersion::STRONG_KEYS.number()))
     }
 
     /// Returns true if a commit depends on a voter with a full disk.

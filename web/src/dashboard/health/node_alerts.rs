@@ -74,7 +74,7 @@ fn warned(group: &Group<'_>, warning: &NodeWarning) -> Alert {
     let severity = if warning.degrades_health() { Severity::Warning } else { Severity::Notice };
     let detail = format!("{} reports: {}.", warning.node_id, warning.message);
     Alert::new(severity, format!("{} {fault}", group.subject("has", "have")), detail)
-        .step(format!("List the warnings of {}", warning.node_id), group.ask_first("status"))
+        .step(format!("List the warnings of {}", warning.node_id), group.query_first("status"))
 }
 
 impl Group<'_> {
@@ -97,7 +97,7 @@ impl Group<'_> {
     }
 
     /// Returns a command that asks the first node itself.
-    fn ask_first(&self, subcommand: &str) -> String {
+    fn query_first(&self, subcommand: &str) -> String {
         self.cli.at(&self.first.address).run(subcommand)
     }
 
@@ -150,7 +150,7 @@ fn unreachable(group: &Group<'_>) -> Alert {
         |witnesses| format!("{witnesses}: it has just returned, or is partitioned from {via}."),
     );
     let alert = Alert::new(group.severity(), format!("{via} cannot reach {}", names(&group.nodes)), detail)
-        .step(format!("Check whether {} runs", group.nodes[0]), group.ask_first("status"));
+        .step(format!("Check whether {} runs", group.nodes[0]), group.query_first("status"));
     if group.first.seen_alive_by.is_empty() { group.with_removal(alert) } else { alert }
 }
 
@@ -162,14 +162,14 @@ fn dead(group: &Group<'_>) -> Alert {
     let detail =
         format!("{} down, or cut off from the majority. {}", group.agree("It is", "They are"), group.restart_advice());
     let alert = Alert::new(group.severity(), title, detail);
-    group.with_removal(alert.step(format!("Check whether {} runs", group.nodes[0]), group.ask_first("status")))
+    group.with_removal(alert.step(format!("Check whether {} runs", group.nodes[0]), group.query_first("status")))
 }
 
 fn stopped(group: &Group<'_>) -> Alert {
     let title = group.subject("was shut down gracefully", "were shut down gracefully");
     let keeps = group.agree("It keeps its share of the ring.", "They keep their shares of the ring.");
     let alert = Alert::new(group.severity(), title, format!("{keeps} {}", group.restart_advice()));
-    group.with_removal(alert.step("After the restart", group.ask_first("health")))
+    group.with_removal(alert.step("After the restart", group.query_first("health")))
 }
 
 fn suspected(group: &Group<'_>) -> Alert {
@@ -179,7 +179,7 @@ fn suspected(group: &Group<'_>) -> Alert {
         group.agree("its", "their"),
     );
     Alert::new(Severity::Warning, group.subject("is suspected", "are suspected"), detail)
-        .step(format!("Check whether {} runs", group.nodes[0]), group.ask_first("status"))
+        .step(format!("Check whether {} runs", group.nodes[0]), group.query_first("status"))
 }
 
 fn unresponsive(group: &Group<'_>) -> Alert {
@@ -189,14 +189,14 @@ fn unresponsive(group: &Group<'_>) -> Alert {
     let detail =
         format!("{view}: it has just failed, is overloaded, or is partitioned from {via}. The error: {error}.");
     Alert::new(Severity::Warning, format!("{} not respond to {via}", group.subject("does", "do")), detail)
-        .step(format!("Ask {node} for its view"), group.ask_first("members"))
+        .step(format!("Ask {node} for its view"), group.query_first("members"))
 }
 
 fn not_ready(group: &Group<'_>) -> Alert {
     let reason = group.first.not_ready_reason.clone().flatten().unwrap_or_else(|| "no reason given".into());
     let detail = format!("{} reports: {reason}.", group.nodes[0]);
     Alert::new(Severity::Warning, group.subject("is not ready", "are not ready"), detail)
-        .step("See what it waits for", group.ask_first("status"))
+        .step("See what it waits for", group.query_first("status"))
 }
 
 fn leaving(group: &Group<'_>) -> Alert {
@@ -252,7 +252,7 @@ fn corrupt(group: &Group<'_>) -> Alert {
     );
     let is_strong = group.first.strong_keys.as_ref().is_some_and(|strong| strong.corruption.is_some());
     Alert::new(Severity::Warning, group.subject("has detected corrupt data", "have detected corrupt data"), detail)
-        .step("Follow the repair", group.ask_first(if is_strong { "strong status" } else { "status --json" }))
+        .step("Follow the repair", group.query_first(if is_strong { "strong status" } else { "status --json" }))
 }
 
 fn skew_ms(member: &MemberHealth) -> i64 {

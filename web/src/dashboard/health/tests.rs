@@ -104,9 +104,9 @@ impl Cluster {
     }
 
     fn report(self) -> Report {
-        let answered =
+        let responded =
             self.0["nodes"].as_object().expect("a map").values().filter(|node| node["error"].is_null()).count();
-        serde_json::from_value(self.set("answered", json!(answered)).0).expect("a valid response")
+        serde_json::from_value(self.set("answered", json!(responded)).0).expect("a valid response")
     }
 }
 
@@ -312,7 +312,7 @@ fn what_was_not_reported_is_unknown_rather_than_zero() {
 }
 
 #[test]
-fn figures_names_and_endpoints_are_formatted() {
+fn numbers_names_and_endpoints_are_formatted() {
     assert_eq!(
         [0.0, 0.01, 6.24, 99.7, 99.9999].map(|share| percent(share).replace("\u{a0}%", "")),
         ["0", "<0.1", "6.2", "99", "100"]

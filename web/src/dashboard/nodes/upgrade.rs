@@ -13,23 +13,27 @@ use crate::dashboard::session::Session;
 
 pub(super) fn view(session: &Session, report: &Report, refresh: &Callback<()>) -> Html {
     let Some(upgrade) = &report.upgrade else { return Html::default() };
-    let (level, newest) = (upgrade.level, upgrade.newest);
+    let (cluster_version, newest) = (upgrade.level, upgrade.newest);
     let state = if upgrade.finished {
-        format!("The cluster version is {level}, the newest that {} supports.", report.asked_through)
+        format!("The cluster version is {cluster_version}, the newest that {} supports.", report.asked_through)
     } else if upgrade.waits_for.is_empty() {
         format!(
-            "All nodes support cluster version {newest}, but the cluster is still at {level}. Finish the upgrade to \
+            "All nodes support cluster version {newest}, but the cluster is still at {cluster_version}. Finish the upgrade to \
              enable the new features."
         )
     } else {
-        format!("The cluster version is {level}. Raising it to {newest} waits for {}.", names(&upgrade.waits_for))
+        format!(
+            "The cluster version is {cluster_version}. Raising it to {newest} waits for {}.",
+            names(&upgrade.waits_for)
+        )
     };
     let mut builds: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for (name, member) in &report.nodes {
         builds.entry(build(member).unwrap_or_else(|| "unknown".into())).or_default().push(name);
     }
-    let consequence =
-        format!("This raises the cluster version from {level} to {newest}. Afterwards, no node can be downgraded.");
+    let consequence = format!(
+        "This raises the cluster version from {cluster_version} to {newest}. Afterwards, no node can be downgraded."
+    );
     html! {
         <section class="panel upgrade-panel" aria-label="Upgrade">
             <h2>{"Upgrade"}</h2>

@@ -19,7 +19,7 @@ pub fn overlap(model: &Model, read: &OperationView) -> Option<Explanation> {
     };
     let timing = match write.ended_at {
         Some(ended) => {
-            format!("{writer} got “ok” {} after {reader}’s read began", format::span(ended.since(read.started_at)))
+            format!("{writer} got “ok” {} after {reader}’s read began", format::duration(ended.since(read.started_at)))
         }
         None => format!("{writer} has not got “ok” yet"),
     };

@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorate_core::event::{MessageKind, OperationKind};
 use quorate_core::id::NodeId;
 use quorate_core::time::Time;
-use quorate_core::view::{AbsenceView, DeadlineView, OperationView, OutcomeView};
+use quorate_core::view::{AbsenceView, ExpiryView, OperationView, OutcomeView};
 
 use super::{Explanation, Sign, Step};
 use crate::model::Model;
@@ -23,7 +23,7 @@ pub fn absent(model: &Model, read: &OperationView) -> Option<Explanation> {
         }
         (AbsenceView::Deleted | AbsenceView::Ended, _) => match last_write(model, read) {
             Some(write) if write.operation == OperationKind::Delete => {
-                let before = format::span(read.started_at.since(write.started_at));
+                let before = format::duration(read.started_at.since(write.started_at));
                 format!("{} had deleted it {before} earlier.", write.client)
             }
             _ => "It had been deleted.".into(),
@@ -53,8 +53,8 @@ fn coordinator(read: &OperationView) -> &NodeId {
     read.coordinator.as_ref().unwrap_or(&read.node)
 }
 
-fn explain_expiry(by: &NodeId, deadline: DeadlineView) -> String {
-    let DeadlineView { deadline_ms, clock_ms, clock_ahead_ms } = deadline;
+fn explain_expiry(by: &NodeId, deadline: ExpiryView) -> String {
+    let ExpiryView { deadline_ms, clock_ms, clock_ahead_ms } = deadline;
     if clock_ms < deadline_ms {
         let left = between(clock_ms, deadline_ms);
         return format!(
@@ -72,17 +72,17 @@ fn explain_expiry(by: &NodeId, deadline: DeadlineView) -> String {
 }
 
 /// Returns the true wall-clock time of the response.
-const fn true_ms(deadline: DeadlineView) -> u64 {
+const fn true_ms(deadline: ExpiryView) -> u64 {
     deadline.clock_ms.saturating_add_signed(deadline.clock_ahead_ms.saturating_neg())
 }
 
 fn between(from_ms: u64, to_ms: u64) -> String {
-    format::span(Duration::from_millis(to_ms.saturating_sub(from_ms)))
+    format::duration(Duration::from_millis(to_ms.saturating_sub(from_ms)))
 }
 
 /// Formats a clock's skew: `5.0 s ahead`.
-fn off(deadline: DeadlineView) -> String {
-    let by = format::span(Duration::from_millis(deadline.clock_ahead_ms.unsigned_abs()));
+fn off(deadline: ExpiryView) -> String {
+    let by = format::duration(Duration::from_millis(deadline.clock_ahead_ms.unsigned_abs()));
     if deadline.clock_ahead_ms < 0 { format!("{by} behind") } else { format!("{by} ahead") }
 }
 
@@ -112,13 +112,13 @@ fn steps(model: &Model, read: &OperationView) -> Vec<Step> {
         Some(value) => step(write, format!("{} wrote {}.", write.client, format::short(value, 40))),
         None => step(write, format!("{} deleted it.", write.client)),
     });
-    let passed = read.deadline.zip(read.ended_at).and_then(|(deadline, answered)| {
+    let passed = read.deadline.zip(read.ended_at).and_then(|(deadline, responded)| {
         let ago = Duration::from_millis(deadline.clock_ms.checked_sub(deadline.deadline_ms)?);
-        let at = Time(answered.0.saturating_sub(u64::try_from(ago.as_nanos()).unwrap_or(u64::MAX)));
+        let at = Time(responded.0.saturating_sub(u64::try_from(ago.as_nanos()).unwrap_or(u64::MAX)));
         Some(Step { at, sign: Sign::Plain, text: format!("The value expired, by the clock of {by}."), event: None })
     });
-    let asked = step(read, format!("{} read it, and {by} responded.", read.client));
-    let mut steps: Vec<_> = write.into_iter().chain(passed).chain([asked]).collect();
+    let request = step(read, format!("{} read it, and {by} responded.", read.client));
+    let mut steps: Vec<_> = write.into_iter().chain(passed).chain([request]).collect();
     steps.sort_by_key(|step| step.at);
     steps
 }

@@ -50,7 +50,7 @@ pub fn failed(model: &Model, operation: &OperationView) -> Option<Explanation> {
     let owners = model.watched_key().filter(|key| key.key == operation.key).map(|key| key.primaries.clone());
     let silent: Vec<_> = match owners {
         Some(owners) => owners.into_iter().filter(|owner| !by.contains(owner)).collect(),
-        None => asked(&events).into_iter().filter(|node| !by.contains(node)).collect(),
+        None => contacted(&events).into_iter().filter(|node| !by.contains(node)).collect(),
     };
     let mut steps: Vec<Step> = Vec::new();
     let mut reasons = Vec::new();
@@ -92,27 +92,27 @@ pub(super) fn stored_by(model: &Model, root: u64) -> Vec<NodeId> {
 }
 
 /// Returns the nodes to which a request sent a replica read or write.
-fn asked(events: &[&Event]) -> Vec<NodeId> {
-    let mut asked: Vec<NodeId> = Vec::new();
+fn contacted(events: &[&Event]) -> Vec<NodeId> {
+    let mut contacted: Vec<NodeId> = Vec::new();
     for event in events {
         if let EventKind::Sent { to, message, .. } = &event.kind
             && matches!(message, quorate_core::event::MessageKind::Write | quorate_core::event::MessageKind::Read)
-            && !asked.contains(to)
+            && !contacted.contains(to)
         {
-            asked.push(to.clone());
+            contacted.push(to.clone());
         }
     }
-    asked
+    contacted
 }
 
 /// Lists the recovery: the fallback that stored a hint, and the later handoff or repair.
-fn afterwards(model: &Model, root: u64, owner: &NodeId, asked_at: Time) -> Vec<Step> {
+fn afterwards(model: &Model, root: u64, owner: &NodeId, requested_at: Time) -> Vec<Step> {
     let (log, mut steps) = (model.trace.log(), Vec::new());
     let events = events(model, root);
     for event in &events {
         let (sign, text) = match &event.kind {
             EventKind::StandInAsked { fallback, target, .. } if target == owner => {
-                let waited = no_response::after(event.at.since(asked_at));
+                let waited = no_response::after(event.at.since(requested_at));
                 (
                     Sign::Plain,
                     format!("{waited} without {owner}, {} sent the write to the fallback {fallback}.", event.node),
@@ -127,7 +127,7 @@ fn afterwards(model: &Model, root: u64, owner: &NodeId, asked_at: Time) -> Vec<S
     }
     // A later handoff or repair has its own cause, so it is found by key.
     let Some(key) = log.key(root) else { return steps };
-    let later = log.between(asked_at, model.playback.now).find_map(|(_, event)| match &event.kind {
+    let later = log.between(requested_at, model.playback.now).find_map(|(_, event)| match &event.kind {
         EventKind::HintDelivered { key: found, to } if to == owner && found == key => {
             Some((event, format!("{} handed the hint off to {owner}.", event.node)))
         }

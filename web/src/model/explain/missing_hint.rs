@@ -18,7 +18,7 @@ const DECLARED_DEAD_WITHIN: Duration = Duration::from_secs(60);
 
 /// Explains why no hint was stored for this owner. Returns `None` if one was, or if the owner has the write.
 #[must_use]
-pub fn unkept(model: &Model, write: &OperationView, owner: &NodeId) -> Option<Explanation> {
+pub fn explain_missing_hint(model: &Model, write: &OperationView, owner: &NodeId) -> Option<Explanation> {
     if write.operation == OperationKind::Get || write.outcome != Some(OutcomeView::Written) {
         return None;
     }
@@ -59,7 +59,7 @@ pub fn unkept(model: &Model, write: &OperationView, owner: &NodeId) -> Option<Ex
     }));
     steps.sort_by_key(|step| step.at);
     let since = match declared_dead {
-        Some((at, _)) => format!("it declared {owner} dead {} later", format::span(at.since(write.started_at))),
+        Some((at, _)) => format!("it declared {owner} dead {} later", format::duration(at.since(write.started_at))),
         None => format!("it has not declared {owner} dead yet"),
     };
     let answer = format!(

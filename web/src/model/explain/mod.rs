@@ -25,15 +25,18 @@ pub use concurrent_write::overlap;
 pub use expiry::{absent, late};
 pub use explanation::{Explanation, Sign, Step};
 pub use missed_write::{failed, missed};
-pub use missing_hint::unkept;
-pub use suspicion::doubt;
+pub use missing_hint::explain_missing_hint;
+pub use suspicion::explain_suspicion;
 pub use values::{siblings, stale};
+
+#[doc(hidden)]
+pub use crate::aliases::model_explain::*;
 
 /// Returns all explanations of an operation.
 #[must_use]
 pub fn operation(model: &Model, operation: &OperationView) -> Vec<Explanation> {
     if operation.is_strong {
-        let account = strong::answered(model, operation).or_else(|| strong::waiting(model, operation));
+        let account = strong::explain_completed(model, operation).or_else(|| strong::waiting(model, operation));
         return account.into_iter().collect();
     }
     let mut accounts: Vec<_> = [failed(model, operation), stale(model, operation)].into_iter().flatten().collect();
@@ -46,7 +49,7 @@ pub fn operation(model: &Model, operation: &OperationView) -> Vec<Explanation> {
         let owners = model.watched_key().filter(|key| key.key == operation.key).map(|key| key.primaries.clone());
         for owner in owners.unwrap_or_default() {
             accounts.extend(missed(model, operation, &owner));
-            accounts.extend(unkept(model, operation, &owner));
+            accounts.extend(explain_missing_hint(model, operation, &owner));
         }
     }
     accounts

@@ -50,7 +50,7 @@ impl Reason {
     pub(super) fn because(&self, at: Time) -> String {
         match self {
             Self::Cut { from, to, since: Some(since) } if *since <= at => {
-                format!("the link {from} → {to} was cut {} earlier", format::span(at.since(*since)))
+                format!("the link {from} → {to} was cut {} earlier", format::duration(at.since(*since)))
             }
             Self::Cut { from, to, since: Some(_) } => format!("the link {from} → {to} was cut while it was in flight"),
             Self::Cut { from, to, since: None } => format!("the link {from} → {to} was cut"),
@@ -60,11 +60,11 @@ impl Reason {
             Self::Loss { from, to, per_million: None } => format!("the network dropped it between {from} and {to}"),
             Self::Full { from, to } => format!("the link {from} → {to} was full"),
             Self::Down { node, since: Some(since) } if *since <= at => {
-                format!("{node} had gone down {} earlier", format::span(at.since(*since)))
+                format!("{node} had gone down {} earlier", format::duration(at.since(*since)))
             }
             Self::Down { node, .. } => format!("{node} went down before it arrived"),
             Self::Paused { node, since } if *since <= at => {
-                format!("{node} had been paused for {}", format::span(at.since(*since)))
+                format!("{node} had been paused for {}", format::duration(at.since(*since)))
             }
             Self::Paused { node, .. } => format!("{node} was paused when it arrived"),
             Self::ResponseLost(reason) => format!("its response was lost: {}", reason.because(at)),
@@ -133,8 +133,8 @@ pub(super) fn of_request<'a>(model: &'a Model, root: u64, node: &NodeId) -> Opti
         .filter_map(|event| trace.arrow_of(event))
         .collect();
     let last_kind = to_node.iter().map(|arrow| arrow.kind).find(|kind| *kind == MessageKind::Write);
-    let mut asked = to_node.iter().filter(|arrow| last_kind.is_none_or(|kind| arrow.kind == kind));
-    let Some(first) = asked.clone().find(|arrow| was_delivered(trace, arrow)).or_else(|| asked.next()) else {
+    let mut requests = to_node.iter().filter(|arrow| last_kind.is_none_or(|kind| arrow.kind == kind));
+    let Some(first) = requests.clone().find(|arrow| was_delivered(trace, arrow)).or_else(|| requests.next()) else {
         let by = events.iter().find_map(|event| match &event.kind {
             EventKind::StandInAsked { target, .. } if target == node => Some((event.node.clone(), event.at)),
             _ => None,
@@ -162,13 +162,16 @@ pub(super) fn of_message<'a>(model: &'a Model, arrow: &'a Arrow) -> Option<Silen
         let reason = still.map_or(Reason::Late, |spell| Reason::Paused { node: node.clone(), since: spell.since });
         return silence(arrow, reason);
     };
-    let answer = trace.log().effects(delivered).filter_map(|effect| trace.arrow_of(trace.log().get(effect)?));
-    let lost =
-        answer.filter(|answer| answer.to == arrow.from).find_map(|answer| Some((answer, of_loss(trace, answer)?)));
+    let response = trace.log().effects(delivered).filter_map(|effect| trace.arrow_of(trace.log().get(effect)?));
+    let lost = response
+        .filter(|response| response.to == arrow.from)
+        .find_map(|response| Some((response, of_loss(trace, response)?)));
     match lost {
-        Some((answer, reason)) => {
-            Some(Silence { arrow: Some(answer), at: answer.sent_at, reason: Reason::ResponseLost(Box::new(reason)) })
-        }
+        Some((response, reason)) => Some(Silence {
+            arrow: Some(response),
+            at: response.sent_at,
+            reason: Reason::ResponseLost(Box::new(reason)),
+        }),
         None => {
             let at = trace.log().get(delivered).map_or(arrow.sent_at, |event| event.at);
             // The node received the message, but paused or went down before responding.
@@ -231,6 +234,6 @@ pub(super) fn name(end: &Endpoint) -> &str {
 }
 
 /// Formats a duration as the start of a sentence: `After 15.0 ms`.
-pub(super) fn after(span: Duration) -> String {
-    sentence(&format!("after {}", format::span(span)))
+pub(super) fn after(duration: Duration) -> String {
+    sentence(&format!("after {}", format::duration(duration)))
 }

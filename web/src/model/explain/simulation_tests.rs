@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_core::id::NodeId;
 use quorate_core::sim::player::{Command, Player, Speed};
-use quorate_core::sim::{Action, ClientOperation, DiskFate, RequestOptions, Setting};
+use quorate_core::sim::{Action, ClientOperation, CrashEffect, RequestOptions, Setting};
 use quorate_core::view::OperationView;
 
 use super::*;
@@ -47,7 +47,7 @@ impl Run {
         self.model.watched_key().expect("it is watched").primaries.clone()
     }
 
-    fn ask(&mut self, client: &str, node: &NodeId, operation: ClientOperation) {
+    fn send_request(&mut self, client: &str, node: &NodeId, operation: ClientOperation) {
         let options = RequestOptions::default();
         self.player.command(Command::Act(Action::Client {
             client: client.into(),
@@ -74,10 +74,10 @@ fn put(value: &str) -> ClientOperation {
 fn a_read_that_overlaps_a_write_may_show_either_value_and_is_explained() {
     let mut run = Run::new(&Setting::default());
     let owners = run.owners();
-    run.ask("alice", &owners[0], put("milk"));
+    run.send_request("alice", &owners[0], put("milk"));
     run.ended("alice");
-    run.ask("alice", &owners[0], put("eggs"));
-    run.ask("bob", &owners[1], ClientOperation::Get { key: key("cart") });
+    run.send_request("alice", &owners[0], put("eggs"));
+    run.send_request("bob", &owners[1], ClientOperation::Get { key: key("cart") });
     let (write, read) = (run.ended("alice"), run.ended("bob"));
     assert!(read.started_at < write.ended_at.expect("it has completed"), "they overlap");
     let accounts = operation(&run.model, &read);
@@ -92,7 +92,7 @@ fn a_read_that_overlaps_a_write_may_show_either_value_and_is_explained() {
     );
     assert!(account.steps.is_sorted_by_key(|step| step.at), "{:?}", account.steps);
 
-    run.ask("bob", &owners[1], ClientOperation::Get { key: key("cart") });
+    run.send_request("bob", &owners[1], ClientOperation::Get { key: key("cart") });
     let later = run.ended("bob");
     assert_eq!(operation(&run.model, &later), [], "no write was in flight");
 }
@@ -102,10 +102,11 @@ fn no_hint_is_kept_for_an_owner_that_is_not_yet_declared_dead() {
     let mut run = Run::new(&Setting::default());
     let owners = run.owners();
     let (by, down) = (&owners[0], &owners[2]);
-    run.player.command(Command::Act(Action::Crash { node: down.clone(), disk: DiskFate::Kept }));
-    run.ask("alice", by, put("milk"));
+    run.player.command(Command::Act(Action::Crash { node: down.clone(), disk: CrashEffect::Kept }));
+    run.send_request("alice", by, put("milk"));
     let early = run.ended("alice");
-    let why = |model: &Model, write: &OperationView| unkept(model, write, down).map(|account| account.answer);
+    let why =
+        |model: &Model, write: &OperationView| explain_missing_hint(model, write, down).map(|account| account.answer);
     run.until("late responses have had time to arrive", |model| {
         model.playback.now.since(early.started_at) > Duration::from_secs(1)
     });
@@ -116,7 +117,7 @@ fn no_hint_is_kept_for_an_owner_that_is_not_yet_declared_dead() {
     );
 
     run.until("it is declared dead", |model| why(model, &early).is_some_and(|answer| answer.contains("it declared")));
-    run.ask("alice", by, put("eggs"));
+    run.send_request("alice", by, put("eggs"));
     let late = run.ended("alice");
     run.until("a hint is kept", |model| model.view.nodes.iter().any(|node| node.hints.contains_key(down)));
     assert_eq!(why(&run.model, &late), None, "a hint is kept");

@@ -27,7 +27,7 @@ pub(super) fn waiting(model: &Model, operation: &OperationView) -> Option<Explan
 }
 
 /// Explains a completed operation. Returns `None` while it is in flight.
-pub(super) fn answered(model: &Model, operation: &OperationView) -> Option<Explanation> {
+pub(super) fn explain_completed(model: &Model, operation: &OperationView) -> Option<Explanation> {
     let ended = operation.ended_at?;
     let seen = Seen::new(model, operation, ended);
     let (client, node) = (&operation.client, &operation.node);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_core::event::{Event, EventKind, MessageKind};
 use quorate_core::id::NodeId;
-use quorate_core::membership::{Change, ChangeKind, Why};
+use quorate_core::membership::{Change, ChangeCause, ChangeKind};
 use quorate_core::view::Endpoint;
 
 use super::{Explanation, Sign, Step, missed_write, no_response};
@@ -17,7 +17,7 @@ const PROBES_WITHIN: Duration = Duration::from_secs(5);
 
 /// Explains the most recent suspicion of a node, traced back to the node that raised it.
 #[must_use]
-pub fn doubt(model: &Model, node: &NodeId) -> Option<Explanation> {
+pub fn explain_suspicion(model: &Model, node: &NodeId) -> Option<Explanation> {
     let log = model.trace.log();
     let newest = log
         .between(quorate_core::time::Time::ZERO, model.playback.now)
@@ -34,13 +34,13 @@ pub(super) fn of_change(model: &Model, event: &Event, change: &Change) -> Option
     let (by, node) = (&change.by, &change.node);
     let mut steps = probes(model, event, change);
     let (waited, word) = match &change.why {
-        Why::ProbeTimeout { helpers: 0, .. } => (format!("{node} did not ack a probe from {by}"), "suspects"),
-        Why::ProbeTimeout { helpers, .. } => {
+        ChangeCause::ProbeTimeout { helpers: 0, .. } => (format!("{node} did not ack a probe from {by}"), "suspects"),
+        ChangeCause::ProbeTimeout { helpers, .. } => {
             let indirect = format::count(*helpers, "indirect probe");
             (format!("{node} did not ack a probe from {by} or {indirect}"), "suspects")
         }
-        Why::SuspicionTimeout { waited, .. } => {
-            (format!("{node} did not respond for {}", format::span(*waited)), "declares dead")
+        ChangeCause::SuspicionTimeout { waited, .. } => {
+            (format!("{node} did not respond for {}", format::duration(*waited)), "declares dead")
         }
         _ => return None,
     };
@@ -103,9 +103,9 @@ fn probes(model: &Model, event: &Event, change: &Change) -> Vec<Step> {
     for (number, sent) in log.between(since, event.at) {
         let EventKind::Sent { to, message: MessageKind::Probe, .. } = &sent.kind else { continue };
         // An indirect probe is caused by a message from the suspecting node.
-        let asked = log.cause(number).and_then(|cause| log.get(cause));
-        let is_help =
-            asked.is_some_and(|asked| matches!(&asked.kind, EventKind::Delivered { from, .. } if *from == change.by));
+        let request = log.cause(number).and_then(|cause| log.get(cause));
+        let is_help = request
+            .is_some_and(|request| matches!(&request.kind, EventKind::Delivered { from, .. } if *from == change.by));
         if *to == change.node && is_help {
             helpers.retain(|helper| helper.from != Endpoint::Node(sent.node.clone()));
             helpers.extend(model.trace.arrow_of(sent));

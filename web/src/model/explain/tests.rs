@@ -2,11 +2,11 @@
 
 use quorate_core::event::{Event, EventKind, LossReason, MessageKind, OperationKind};
 use quorate_core::id::NodeId;
-use quorate_core::membership::{Change, ChangeKind, Why};
+use quorate_core::membership::{Change, ChangeCause, ChangeKind};
 use quorate_core::sim::player::Update;
 use quorate_core::sim::{Action, ClientOperation, RequestOptions, Setting, World};
 use quorate_core::time::Time;
-use quorate_core::view::{AbsenceView, DeadlineView, OperationView, OutcomeView, VoteView};
+use quorate_core::view::{AbsenceView, ExpiryView, OperationView, OutcomeView, VoteView};
 
 use super::*;
 use crate::fixture::{Fixture, cart, cluster, event as happened, key, node};
@@ -88,7 +88,7 @@ fn a_missed_write_is_explained_by_its_fault() {
         let lost = EventKind::Lost { to: node("A"), message: MessageKind::WriteAnswer, reason: LossReason::Cut };
         vec![arrived(2_404), happened(8, Some(7), 2_405, "D", sent), happened(9, Some(8), 2_407, "D", lost)]
     };
-    let fallback_asked = EventKind::StandInAsked { key: key("cart"), fallback: node("E"), target: node("D") };
+    let fallback_contacted = EventKind::StandInAsked { key: key("cart"), fallback: node("E"), target: node("D") };
     let (cut, whole) = (|| cluster(5).cut(&["A>D"]), || cluster(5));
     for (fixture, more, because) in [
         (cut(), vec![lost(LossReason::Cut)], "the link A → D was cut 8.0 ms earlier"),
@@ -110,9 +110,9 @@ fn a_missed_write_is_explained_by_its_fault() {
         }
         assert_eq!(missed_by_d(fixture, more).as_deref(), Some(&*format!("D missed this write because {because}.")));
     }
-    let without_asking: Vec<_> =
-        write().into_iter().take(5).chain([happened(5, Some(1), 2_401, "A", fallback_asked)]).collect();
-    let model = model(whole(), vec![put()], without_asking);
+    let without_contact: Vec<_> =
+        write().into_iter().take(5).chain([happened(5, Some(1), 2_401, "A", fallback_contacted)]).collect();
+    let model = model(whole(), vec![put()], without_contact);
     let account = missed(&model, &put(), &node("D")).expect("D was skipped");
     assert!(account.answer.contains("A considered it unreachable and sent it no request"), "{}", account.answer);
 }
@@ -128,11 +128,11 @@ fn a_stored_or_in_flight_write_is_not_missed() {
 fn the_chain_lists_the_fault_the_loss_the_hint_and_the_repair() {
     let hint = |number, cause, at, name: &str, kind| happened(number, Some(cause), at, name, kind);
     let mut events = write();
-    let fallback_asked = EventKind::StandInAsked { key: key("cart"), fallback: node("E"), target: node("D") };
+    let fallback_contacted = EventKind::StandInAsked { key: key("cart"), fallback: node("E"), target: node("D") };
     let sent = EventKind::Sent { to: node("E"), message: MessageKind::Hint, key: Some(key("cart")) };
     events.extend([
         lost(LossReason::Cut),
-        hint(10, 1, 2_415, "A", fallback_asked),
+        hint(10, 1, 2_415, "A", fallback_contacted),
         hint(11, 10, 2_415, "A", sent),
         hint(12, 11, 2_420, "E", EventKind::Delivered { from: node("A"), message: MessageKind::Hint }),
         hint(13, 12, 2_421, "E", EventKind::HintStored { key: key("cart"), target: node("D") }),
@@ -227,7 +227,7 @@ fn a_stale_read_leads_to_the_write_that_its_voters_missed() {
     assert_eq!(stale_of(read(&[], &["D"]), vec![delete]), None, "it was deleted since");
 }
 
-fn change(name: &str, by: &str, kind: ChangeKind, why: Why) -> EventKind {
+fn change(name: &str, by: &str, kind: ChangeKind, why: ChangeCause) -> EventKind {
     EventKind::MemberChanged { change: Change { node: node(name), kind, incarnation: 1, by: node(by), why } }
 }
 
@@ -247,12 +247,12 @@ fn a_suspicion_leads_to_the_failed_probes() {
             None,
             2_500,
             "E",
-            change("D", "E", ChangeKind::Suspected, Why::ProbeTimeout { helpers: 1, nacks: 1 }),
+            change("D", "E", ChangeKind::Suspected, ChangeCause::ProbeTimeout { helpers: 1, nacks: 1 }),
         ),
-        happened(8, None, 2_550, "A", change("D", "E", ChangeKind::Suspected, Why::Told { teller: node("E") })),
+        happened(8, None, 2_550, "A", change("D", "E", ChangeKind::Suspected, ChangeCause::Told { teller: node("E") })),
     ];
     let model = model(cluster(5).cut(&["E>D", "B>D"]), vec![], events);
-    let account = doubt(&model, &node("D")).expect("D is suspected");
+    let account = explain_suspicion(&model, &node("D")).expect("D is suspected");
     assert_eq!(account.question, "Why is D suspected?");
     assert_eq!(
         account.answer,
@@ -267,7 +267,7 @@ fn a_suspicion_leads_to_the_failed_probes() {
         "E suspects D.",
     ];
     assert_eq!(texts, expected);
-    assert_eq!(doubt(&model, &node("C")), None);
+    assert_eq!(explain_suspicion(&model, &node("C")), None);
 }
 
 #[test]
@@ -332,7 +332,7 @@ fn any_event_is_explained_by_its_chain_and_a_root_by_its_origin() {
 
 /// Builds a read that D served when its clock showed 20 s, of a value that expires at second `deadline_s`.
 fn read_at_d(values: &[&str], deadline_s: u64, clock_ahead_ms: i64) -> OperationView {
-    let deadline = DeadlineView { deadline_ms: deadline_s * 1_000, clock_ms: 20_000, clock_ahead_ms };
+    let deadline = ExpiryView { deadline_ms: deadline_s * 1_000, clock_ms: 20_000, clock_ahead_ms };
     let absence = values.is_empty().then_some(AbsenceView::Ended);
     OperationView { coordinator: Some(node("D")), absence, deadline: Some(deadline), ..read(values, &["D"]) }
 }
@@ -393,16 +393,16 @@ fn a_clock_that_is_behind_explains_why_a_value_is_still_found() {
 }
 
 /// Sends a client request to a simulated cluster, and returns the completed operation and its explanations.
-fn ask(world: &mut World, node: &NodeId, operation: ClientOperation) -> (OperationView, Vec<Explanation>) {
+fn send_request(world: &mut World, node: &NodeId, operation: ClientOperation) -> (OperationView, Vec<Explanation>) {
     let options = RequestOptions { ttl_s: Some(10), ..RequestOptions::default() };
     world.apply(&Action::Client { client: "alice".into(), node: node.clone(), operation, options });
     while world.view().operations.last().is_none_or(|newest| newest.outcome.is_none()) {
         world.step().expect("the response is pending");
     }
-    let asked = world.view().operations.pop().expect("the request was sent");
+    let operation = world.view().operations.pop().expect("the request was sent");
     let model = crate::fixture::model(Fixture { view: world.view() });
-    let accounts = super::operation(&model, &asked);
-    (asked, accounts)
+    let accounts = super::operation(&model, &operation);
+    (operation, accounts)
 }
 
 #[test]
@@ -412,22 +412,22 @@ fn the_coordinators_clock_decides_whether_a_value_has_expired() {
     let cart = key("cart");
     let owners = world.key_view(&cart).expect("there is a ring").primaries;
     let get = || ClientOperation::Get { key: cart.clone() };
-    assert_eq!(ask(&mut world, &owners[0], get()).0.absence, Some(AbsenceView::Unknown));
+    assert_eq!(send_request(&mut world, &owners[0], get()).0.absence, Some(AbsenceView::Unknown));
     let put = ClientOperation::Put { key: cart.clone(), value: "milk".into(), informed: false };
-    let deadline = ask(&mut world, &owners[0], put).0.deadline.expect("it has a TTL");
+    let deadline = send_request(&mut world, &owners[0], put).0.deadline.expect("it has a TTL");
     assert!((9_000..=10_000).contains(&(deadline.deadline_ms - world.view().wall_ms)));
 
     world.apply(&Action::Clock { node: owners[1].clone(), jump_ms: 30_000, drift_ppm: 0 });
     world.run_until(world.now() + std::time::Duration::from_secs(3));
-    let (right, accounts) = ask(&mut world, &owners[0], get());
+    let (right, accounts) = send_request(&mut world, &owners[0], get());
     assert_eq!((right.outcome, accounts), (Some(OutcomeView::Found(vec!["milk".into()])), vec![]));
-    let (ahead, accounts) = ask(&mut world, &owners[1], get());
+    let (ahead, accounts) = send_request(&mut world, &owners[1], get());
     assert_eq!((ahead.outcome, ahead.absence), (Some(OutcomeView::Found(vec![])), Some(AbsenceView::Ended)));
     let answer = &accounts.first().expect("it is explained").answer;
     let clock =
         format!("by the clock of {}. That clock was 30.0 s ahead: by the true time, the value had 6.", owners[1]);
     assert!(answer.contains(&clock), "{answer}");
 
-    ask(&mut world, &owners[0], ClientOperation::Delete { key: cart.clone(), informed: false });
-    assert_eq!(ask(&mut world, &owners[0], get()).0.absence, Some(AbsenceView::Deleted));
+    send_request(&mut world, &owners[0], ClientOperation::Delete { key: cart.clone(), informed: false });
+    assert_eq!(send_request(&mut world, &owners[0], get()).0.absence, Some(AbsenceView::Deleted));
 }

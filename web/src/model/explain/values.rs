@@ -103,7 +103,7 @@ pub fn siblings(model: &Model, key: &KeyView) -> Option<Explanation> {
                 no_response::Reason::Cut { from: link.from.clone(), to: link.to.clone(), since: Some(link.since) }
                     .fault(),
             );
-            let ago = format::span(last.at.since(link.since));
+            let ago = format::duration(last.at.since(link.since));
             format!(
                 "{a} and {b} accepted concurrent writes: the link {} → {} had been cut for {ago}",
                 link.from, link.to

@@ -73,7 +73,7 @@ impl Freshness {
                 let missed = self.missed();
                 format!(
                     "{missed} of {reads} missed a write; the latest started {} after it was acknowledged.",
-                    format::span(last)
+                    format::duration(last)
                 )
             }
         }

@@ -5,7 +5,7 @@
 
 use quorate_core::config::Replication;
 use quorate_core::rng::Rng;
-use quorate_core::sim::{Asking, Network, Setting};
+use quorate_core::sim::{ConsistencyOptions, Network, Setting};
 
 use super::histogram::{BUCKETS, upper_bound};
 
@@ -14,8 +14,8 @@ const SAMPLES: u16 = 2_000;
 
 /// Returns the percentage of reads that see a write, for each bucket of time since its acknowledgement.
 #[must_use]
-pub fn expected(setting: &Setting, asking: Asking) -> Vec<Option<f64>> {
-    let mut sampler = Sampler::new(setting, asking);
+pub fn expected(setting: &Setting, consistency: ConsistencyOptions) -> Vec<Option<f64>> {
+    let mut sampler = Sampler::new(setting, consistency);
     let seen_from: Vec<f64> = (0..SAMPLES).map(|_| sampler.seen_from_ms()).collect();
     let share = |bucket: usize| {
         let (begin, end) = (if bucket == 0 { 0.0 } else { ms(upper_bound(bucket - 1)) }, ms(upper_bound(bucket)));
@@ -48,9 +48,9 @@ struct Route {
 }
 
 impl Sampler {
-    fn new(setting: &Setting, asking: Asking) -> Self {
+    fn new(setting: &Setting, consistency: ConsistencyOptions) -> Self {
         let Replication { n, .. } = setting.replication;
-        let (r, w) = asking.quorums(setting.replication);
+        let (r, w) = consistency.quorums(setting.replication);
         Self {
             network: setting.network,
             nodes: setting.nodes.max(n.get()).into(),
@@ -68,20 +68,20 @@ impl Sampler {
     /// Samples a route. The client contacts a random node; a non-owner forwards the request to the first owner.
     fn route(&mut self) -> Route {
         let nodes = u64::try_from(self.nodes).expect("a count fits 64 bits");
-        let asked = usize::try_from(self.rng.below(nodes)).expect("less than the count");
-        let is_owner = asked < self.owners;
+        let target = usize::try_from(self.rng.below(nodes)).expect("less than the count");
+        let is_owner = target < self.owners;
         let mut way = || self.latency_ms() + if is_owner { 0.0 } else { self.latency_ms() };
         let (outbound_ms, back_ms) = (way(), way());
-        Route { coordinator: if is_owner { asked } else { 0 }, outbound_ms, back_ms }
+        Route { coordinator: if is_owner { target } else { 0 }, outbound_ms, back_ms }
     }
 
     /// Samples when the coordinator's request reaches each owner and when each response returns, in milliseconds.
     fn round(&mut self, coordinator: usize) -> (Vec<f64>, Vec<f64>) {
         let owners = 0..self.owners;
         let mut way = |owner| if owner == coordinator { 0.0 } else { self.latency_ms() };
-        let asked: Vec<f64> = owners.map(&mut way).collect();
-        let answered = asked.iter().enumerate().map(|(owner, at)| at + way(owner)).collect();
-        (asked, answered)
+        let target: Vec<f64> = owners.map(&mut way).collect();
+        let responded = target.iter().enumerate().map(|(owner, at)| at + way(owner)).collect();
+        (target, responded)
     }
 
     /// Samples how long after a write's acknowledgement a read must start to see it. If negative, every read sees it.
@@ -91,9 +91,9 @@ impl Sampler {
         let (stored, mut acknowledged) = self.round(write.coordinator);
         acknowledged.sort_by(f64::total_cmp);
         let read = self.route();
-        let (looked, answered) = self.round(read.coordinator);
+        let (looked, responded) = self.round(read.coordinator);
         let mut voters: Vec<usize> = (0..self.owners).collect();
-        voters.sort_by(|one, other| answered[*one].total_cmp(&answered[*other]));
+        voters.sort_by(|one, other| responded[*one].total_cmp(&responded[*other]));
         // The earliest time, from the start of the write's round, at which the read's round can start and see it.
         let needed = voters.iter().take(r).map(|owner| stored[*owner] - looked[*owner]).fold(f64::INFINITY, f64::min);
         needed - acknowledged[w - 1] - write.back_ms - read.outbound_ms
@@ -111,8 +111,8 @@ mod tests {
 
     use super::*;
 
-    fn asking(r: u8, w: u8) -> Asking {
-        Asking { r: Some(r), w: Some(w), ..Asking::default() }
+    fn consistency(r: u8, w: u8) -> ConsistencyOptions {
+        ConsistencyOptions { r: Some(r), w: Some(w), ..ConsistencyOptions::default() }
     }
 
     /// Returns a setting whose network has a long latency tail.
@@ -122,13 +122,13 @@ mod tests {
     }
 
     /// Measures the percentage of `count` reads that see a write made `after` earlier, in the simulator.
-    fn measured(setting: &Setting, asking: Asking, after: Duration, count: u32) -> f64 {
+    fn measured(setting: &Setting, consistency: ConsistencyOptions, after: Duration, count: u32) -> f64 {
         let mut world = World::new(setting);
         world.run_until(Time::from_ms(3_000));
         let mut rng = Rng::labelled(1, "who is asked");
-        let mut ask = |world: &mut World, operation| {
+        let mut send_request = |world: &mut World, operation| {
             let node = node_name(u8::try_from(rng.below(setting.nodes.into())).expect("few"));
-            world.apply(&asking.request("alice".into(), node, operation));
+            world.apply(&consistency.request("alice".into(), node, operation));
             loop {
                 let operation = world.view().operations.pop().expect("the operation has started");
                 match (operation.ended_at, operation.outcome) {
@@ -141,10 +141,10 @@ mod tests {
         for number in 0..count {
             let key = Key::new(&format!("key {number}")).expect("a valid key");
             let write = ClientOperation::Put { key: key.clone(), value: "new".into(), informed: true };
-            assert_eq!(ask(&mut world, write), OutcomeView::Written);
+            assert_eq!(send_request(&mut world, write), OutcomeView::Written);
             world.run_until(world.view().now + after);
             seen += u32::from(
-                matches!(ask(&mut world, ClientOperation::Get { key }), OutcomeView::Found(values) if !values.is_empty()),
+                matches!(send_request(&mut world, ClientOperation::Get { key }), OutcomeView::Found(values) if !values.is_empty()),
             );
         }
         100.0 * f64::from(seen) / f64::from(count)
@@ -152,25 +152,25 @@ mod tests {
 
     #[test]
     fn a_fault_free_cluster_matches_the_prediction() {
-        let asking = asking(1, 1);
+        let consistency = consistency(1, 1);
         for bucket in [0, 3, 5] {
-            let expected = expected(&uneven(), asking)[bucket].expect("every bucket has a prediction");
+            let expected = expected(&uneven(), consistency)[bucket].expect("every bucket has a prediction");
             let middle = (upper_bound(bucket) + if bucket == 0 { Duration::ZERO } else { upper_bound(bucket - 1) }) / 2;
-            let measured = measured(&uneven(), asking, middle, 250);
+            let measured = measured(&uneven(), consistency, middle, 250);
             assert!((expected - measured).abs() < 8.0, "bucket {bucket}: {expected} % expected, {measured} % measured");
         }
     }
 
     #[test]
     fn overlapping_quorums_have_no_stale_reads() {
-        for asking in [asking(2, 2), asking(1, 3), asking(3, 1)] {
-            assert_eq!(expected(&uneven(), asking), vec![Some(100.0); BUCKETS], "{asking:?}");
+        for consistency in [consistency(2, 2), consistency(1, 3), consistency(3, 1)] {
+            assert_eq!(expected(&uneven(), consistency), vec![Some(100.0); BUCKETS], "{consistency:?}");
         }
     }
 
     #[test]
     fn partial_quorums_miss_writes_in_flight() {
-        let shares: Vec<f64> = expected(&uneven(), asking(1, 1)).into_iter().flatten().collect();
+        let shares: Vec<f64> = expected(&uneven(), consistency(1, 1)).into_iter().flatten().collect();
         assert!(shares.is_sorted(), "later reads see more: {shares:?}");
         assert!((60.0..95.0).contains(&shares[0]), "{shares:?}");
         assert_eq!(shares.last(), Some(&100.0), "no message takes longer than that");

@@ -37,11 +37,11 @@ pub fn write_meanwhile<'a>(
     operations: &'a BTreeMap<u64, OperationView>,
 ) -> Option<(&'a OperationView, bool)> {
     let Some(OutcomeView::Found(found)) = &read.outcome else { return None };
-    let answered = read.ended_at.filter(|_| is_comparable(read, operations))?;
+    let responded = read.ended_at.filter(|_| is_comparable(read, operations))?;
     let overlaps = |write: &&OperationView| {
         write.shares_key(read)
             && write.operation != OperationKind::Get
-            && write.started_at < answered
+            && write.started_at < responded
             && write.ended_at.is_none_or(|ended| ended > read.started_at)
             && matches!(write.outcome, None | Some(OutcomeView::Written))
     };

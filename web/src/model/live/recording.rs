@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quorate_core::event::Event;
 use quorate_core::id::Key;
-use quorate_core::sim::Judge;
+use quorate_core::sim::TraceChecker;
 use quorate_core::sim::player::{Command, Condition, Frame, Playback, Speed, Update};
 use quorate_core::time::Time;
 use quorate_core::view::{LiveKind, LiveMessage, ServerView, TreePair};
@@ -42,7 +42,7 @@ pub struct Tape {
     /// The number of messages and of events played so far.
     played: (usize, usize),
     cluster: Cluster,
-    judge: Judge,
+    checker: TraceChecker,
     fresh: Vec<Event>,
     skipped: u64,
     playback: Playback,
@@ -84,7 +84,7 @@ impl Tape {
             zone_ms,
             played: (0, 0),
             cluster: Cluster::new(zone_ms),
-            judge: Judge::default(),
+            checker: TraceChecker::default(),
             fresh: Vec::new(),
             skipped,
             playback,
@@ -124,10 +124,10 @@ impl Tape {
             Command::Speed(speed) => self.playback.speed = speed,
             Command::Step => self.until(|_| true),
             Command::Until(Condition::Broken) => {
-                let (mut judge, broken) = (self.judge.clone(), self.judge.violations().len());
+                let (mut checker, broken) = (self.checker.clone(), self.checker.violations().len());
                 self.until(|event| {
-                    judge.see(event);
-                    judge.violations().len() > broken
+                    checker.see(event);
+                    checker.violations().len() > broken
                 });
             }
             Command::Until(condition) => self.until(|event| Condition::is_met_by(condition, &event.kind)),
@@ -169,7 +169,7 @@ impl Tape {
         let events = std::mem::take(&mut self.fresh);
         let mut frame = self.cluster.frame(events, self.key.as_ref(), self.trees.as_ref());
         frame.view.now = self.playback.now;
-        let violations = self.judge.violations().to_vec();
+        let violations = self.checker.violations().to_vec();
         Some(Update::Frame(Box::new(Frame { playback: self.playback, violations, ..frame })))
     }
 
@@ -185,7 +185,7 @@ impl Tape {
                 }
                 (_, Some(event)) => {
                     self.cluster.see(event);
-                    self.judge.see(event);
+                    self.checker.see(event);
                     self.fresh.push(event.clone());
                     self.played.1 += 1;
                 }
@@ -205,7 +205,7 @@ impl Tape {
     fn seek(&mut self, moment: Time) {
         let moment = moment.clamp(self.playback.begin, self.playback.end);
         if moment < self.playback.now {
-            (self.cluster, self.judge) = (Cluster::new(self.zone_ms), Judge::default());
+            (self.cluster, self.checker) = (Cluster::new(self.zone_ms), TraceChecker::default());
             (self.played, self.fresh) = ((0, 0), Vec::new());
             self.playback.jumps += 1;
         }
@@ -234,11 +234,11 @@ mod tests {
         let requested = EventKind::Requested { operation: OperationKind::Put, key: key("cart") };
         let replied = || EventKind::Replied { operation: OperationKind::Put, key: key("cart"), error: None };
         let events = vec![event(2, Some(1), 30, "A", replied()), event(1, None, 20, "A", requested)];
-        let news = LiveMessage { events, ..LiveMessage::new(LiveKind::View, 1, Time::from_ms(50)) };
+        let update = LiveMessage { events, ..LiveMessage::new(LiveKind::View, 1, Time::from_ms(50)) };
         let more = vec![event(3, Some(2), 40, "A", replied())];
         let last = LiveMessage { events: more, ..LiveMessage::new(LiveKind::View, 2, Time::from_ms(60)) };
         let line = |message| serde_json::to_string(&message).expect("JSON");
-        [line(hello), line(news), line(last)].join("\n")
+        [line(hello), line(update), line(last)].join("\n")
     }
 
     fn shown(tape: &mut Tape) -> (u64, Vec<u32>, usize) {

@@ -28,8 +28,8 @@ impl Requests {
             if self.known.len() == REQUESTS_MAX {
                 self.known.pop_front();
             }
-            let asked = (*operation, key.clone(), None);
-            let begun = OperationView::begun(event.at, self.count, ANONYMOUS_CLIENT, event.node.clone(), asked);
+            let request = (*operation, key.clone(), None);
+            let begun = OperationView::begun(event.at, self.count, ANONYMOUS_CLIENT, event.node.clone(), request);
             self.known.push_back(OperationView { event: Some(event.id), ..begun });
             return;
         }

@@ -3,7 +3,7 @@
 use quorate_core::id::Key;
 use quorate_core::sim::ClientOperation::{Delete, Get, Put};
 use quorate_core::sim::player::{Command, Speed};
-use quorate_core::sim::{Action, Asking, Setting, Workload};
+use quorate_core::sim::{Action, ConsistencyOptions, Setting, Workload};
 use quorate_core::time::Time;
 
 use super::{App, Export};
@@ -193,19 +193,19 @@ impl App {
 
     /// Sets the workload. Starting one also resumes playback, so that its requests are visible.
     pub(super) fn set_workload(&mut self, workload: Option<Workload>) {
-        let asking = self.model.borrow().asking;
-        self.send(Command::Workload(workload.map(|workload| Workload { asking, ..workload })));
+        let consistency = self.model.borrow().asking;
+        self.send(Command::Workload(workload.map(|workload| Workload { asking: consistency, ..workload })));
         if workload.is_some() {
             self.send(Command::Play);
         }
     }
 
     /// Sets the options for all future requests, including those of a running workload.
-    pub(super) fn set_request_options(&mut self, asking: Asking) {
-        self.model.borrow_mut().asking = asking;
+    pub(super) fn set_request_options(&mut self, consistency: ConsistencyOptions) {
+        self.model.borrow_mut().asking = consistency;
         let working = self.model.borrow().playback.workload;
         if let Some(workload) = working {
-            self.send(Command::Workload(Some(Workload { asking, ..workload })));
+            self.send(Command::Workload(Some(Workload { asking: consistency, ..workload })));
         }
     }
 

@@ -42,7 +42,7 @@ impl App {
             LessonMsg::Tip => self.on_course(Course::reveal_tip),
             LessonMsg::ShowMe => self.try_lesson(ActionSource::Shown),
             LessonMsg::Again => self.try_lesson(ActionSource::Own),
-            LessonMsg::Bet(choice) => self.bet(choice),
+            LessonMsg::Bet(choice) => self.quiz(choice),
             LessonMsg::Beside => self.show_replay_beside(),
         }
     }
@@ -87,12 +87,13 @@ impl App {
         // A lesson opened from a file is not built in, so send its source along.
         let known = self.course.as_ref().filter(|course| course.handout.id == invitation.id);
         let source = known.and_then(|course| course.handout.source.clone());
-        let asked = FileRequest::Lesson { id: invitation.id.clone(), source, solution: solution.clone().map(Box::new) };
+        let request =
+            FileRequest::Lesson { id: invitation.id.clone(), source, solution: solution.clone().map(Box::new) };
         self.pending_lesson = PendingLesson { invitation, solution };
         if !self.is_learning() {
             self.wait_with("Loading the lesson …".into());
         }
-        self.ask_for_files(context, &asked);
+        self.request_files(context, &request);
     }
 
     /// Starts a lesson once it has loaded, or replays the requested solution.
@@ -256,7 +257,7 @@ impl App {
     }
 
     /// Replays the learner's actions with the settings of the chosen answer.
-    fn bet(&mut self, choice: usize) {
+    fn quiz(&mut self, choice: usize) {
         let (home, setting) = {
             let model = self.model.borrow();
             (model.record.branch, model.setting.clone())
@@ -265,11 +266,11 @@ impl App {
         course.choice = Some(choice);
         let Some(reached) = course.reached().filter(|_| course.answer().is_none()) else { return };
         let (at, until) = (reached.at, reached.at + RESPONSE_MAX);
-        let chosen = course.handout.bet.as_ref().and_then(|bet| bet.choices.get(choice));
+        let chosen = course.handout.bet.as_ref().and_then(|quiz| quiz.choices.get(choice));
         let Some(setting) = chosen.and_then(|choice| choose(choice.quorums, choice.leaders_ask, &setting)) else {
             return;
         };
-        course.ask(choice, home, until);
+        course.await_replay(choice, home, until);
         // Seek to the goal first: every action precedes it, whichever moment the learner is viewing.
         self.send(Command::Seek(at));
         self.send(Command::Change(setting));

@@ -92,7 +92,7 @@ pub struct App {
     pending_actions: Vec<Action>,
     remark: Option<String>,
     /// A count of client selections on the stage, and the client selected last.
-    asker: (u32, &'static str),
+    selected_client: (u32, &'static str),
     /// The latest screen reader announcement and its time.
     announcement: (String, f64),
     dialog: Option<Dialog>,
@@ -149,7 +149,7 @@ impl Component for App {
             failure: None,
             pending_actions: Vec::new(),
             remark: None,
-            asker: (0, ""),
+            selected_client: (0, ""),
             announcement: (String::new(), 0.0),
             dialog: None,
             openings: 0,
@@ -203,7 +203,7 @@ impl Component for App {
                 self.send(Command::Change(*setting));
             }
             Msg::Workload(workload) => self.set_workload(workload),
-            Msg::Asking(asking) => self.set_request_options(asking),
+            Msg::Asking(consistency) => self.set_request_options(consistency),
             Msg::Close(dialog) => self.dialog = self.dialog.filter(|open| *open != dialog),
             Msg::Closed(opening) => self.dialog = self.dialog.filter(|_| opening != self.openings),
             Msg::Seek(moment) => self.seek(moment),
@@ -211,7 +211,7 @@ impl Component for App {
             Msg::Address => self.open_address(context),
             Msg::Lesson(msg) => self.learn(context, msg),
             Msg::OpenText(text) if is_demo(&text) => context.props().on_demo.emit(text),
-            Msg::OpenText(text) => self.ask_for_files(context, &FileRequest::Open(text)),
+            Msg::OpenText(text) => self.request_files(context, &FileRequest::Open(text)),
             Msg::Parent(line) => self.handle_parent_message(&line),
             Msg::Taken(taken) => self.take(taken),
         }
@@ -220,10 +220,10 @@ impl Component for App {
 
     fn view(&self, context: &Context<Self>) -> Html {
         let snapshot = Snapshot { model: Rc::clone(&self.model), revision: self.revision };
-        let tell = context.link().callback(|msg: Msg| msg);
+        let dispatch = context.link().callback(|msg: Msg| msg);
         let on_view = context.link().callback(Msg::View);
         let on_shortcut = context.link().callback(Msg::Shortcut);
-        let panel = PanelProps { snapshot: snapshot.clone(), tell: tell.clone() };
+        let panel = PanelProps { snapshot: snapshot.clone(), tell: dispatch.clone() };
         let model = self.model.borrow();
         let state = if model.frames == 0 || model.playback.settling { "starting" } else { "ready" };
         let course = self.course.as_ref().filter(|course| course.is_shown() && !model.is_real);
@@ -237,18 +237,18 @@ impl Component for App {
         );
         html! {
             <div class={classes} data-pane={self.panes.current.name()} data-open={self.panes.open_names()} data-state={state}
-                ondragover={|event: DragEvent| event.prevent_default()} ondrop={runs::dropped(&tell)}>
-                <Header snapshot={snapshot.clone()} tell={tell.clone()}>{pane_buttons::toggles(&self.panes, &on_shortcut)}</Header>
+                ondragover={|event: DragEvent| event.prevent_default()} ondrop={runs::dropped(&dispatch)}>
+                <Header snapshot={snapshot.clone()} tell={dispatch.clone()}>{pane_buttons::toggles(&self.panes, &on_shortcut)}</Header>
                 {self.goal(&panel, course)}
                 <aside class="left" aria-label="Faults and client requests">
                     if model.is_real {
                         <p class="remark" role="status">{self.remark.clone()}</p>
                     } else {
                         if let Some(course) = course {
-                            <LessonPanel course={course.clone()} progress={self.progress.clone()} tell={tell.clone()} />
+                            <LessonPanel course={course.clone()} progress={self.progress.clone()} tell={dispatch.clone()} />
                         }
-                        <Faults snapshot={snapshot.clone()} tell={tell.clone()} remark={self.remark.clone()} lesson={lesson.clone()} />
-                        <Console {panel} {lesson} asker={self.asker} />
+                        <Faults snapshot={snapshot.clone()} tell={dispatch.clone()} remark={self.remark.clone()} lesson={lesson.clone()} />
+                        <Console {panel} {lesson} asker={self.selected_client} />
                     }
                 </aside>
                 <main>
@@ -264,7 +264,7 @@ impl Component for App {
                     {status_line(&model, self.remark.as_deref(), &on_view)}
                     <LanesPane snapshot={snapshot.clone()} tell={on_view.clone()} theme={self.theme}
                         reduced_motion={self.reduced_motion} />
-                    <Transport snapshot={snapshot.clone()} tell={tell.clone()} />
+                    <Transport snapshot={snapshot.clone()} tell={dispatch.clone()} />
                 </main>
                 <aside class="right" aria-label="Inspector">
                     {pane_buttons::close_inspector(&on_shortcut)}
@@ -305,7 +305,7 @@ impl App {
             ViewMsg::Inspect(selection) => self.inspect(selection),
             ViewMsg::ToggleMark(node) => self.model.borrow_mut().toggle_mark(&node),
             ViewMsg::Mark(nodes) => self.model.borrow_mut().marked = nodes,
-            ViewMsg::Asker(client) => self.asker = (self.asker.0 + 1, client),
+            ViewMsg::Asker(client) => self.selected_client = (self.selected_client.0 + 1, client),
             ViewMsg::Do(actions) => self.act(actions),
             ViewMsg::Look(selection, moment) => {
                 self.select(selection);
@@ -378,7 +378,7 @@ impl App {
         if self.embedded {
             post_to_parent(&format!("quorate at {} {}", now.as_ms(), if playing { "playing" } else { "paused" }));
         }
-        if now == Time::ZERO + Schedule::SPAN_MAX {
+        if now == Time::ZERO + Schedule::DURATION_MAX {
             self.remark = Some("The run has reached its limit of one day.".into());
         }
         if let Some(condition) = misses.filter(|_| missed != misses) {

@@ -30,14 +30,14 @@ impl App {
     /// Saves the run after the simulator has failed, by rebuilding it from the model.
     pub(super) fn save_failed_run(&mut self, context: &Context<Self>) {
         let run = crate::playground::recovery::run(&self.model.borrow(), &self.pending_actions);
-        self.ask_for_files(context, &FileRequest::Save(Box::new(run)));
+        self.request_files(context, &FileRequest::Save(Box::new(run)));
     }
 
     /// Starts the file worker and sends it a request.
-    pub(super) fn ask_for_files(&mut self, context: &Context<Self>, asked: &FileRequest) {
+    pub(super) fn request_files(&mut self, context: &Context<Self>, request: &FileRequest) {
         let link = context.link().clone();
         match Link::open(worker::FILES, move |response| link.send_message(Msg::Files(response))) {
-            Ok(files) => self.files.insert(files).say(asked),
+            Ok(files) => self.files.insert(files).say(request),
             Err(reason) => {
                 (self.remark, self.opening) = (Some(format!("Files cannot be read here: {reason}.")), None);
             }
@@ -115,7 +115,7 @@ impl App {
                 }
                 self.show_share(text);
             }
-            Some(Export::File) => self.ask_for_files(context, &FileRequest::Save(Box::new(run))),
+            Some(Export::File) => self.request_files(context, &FileRequest::Save(Box::new(run))),
             Some(Export::Check(hash)) => {
                 let same = "This run matches the link: same seed, same actions, same hash.";
                 let other = "The link was made by another version of Quorate, so this run differs from the original.";
@@ -214,13 +214,13 @@ impl App {
 }
 
 /// Returns a callback that opens a file dropped on the playground.
-pub(super) fn dropped(tell: &Dispatch) -> Callback<DragEvent> {
-    let tell = tell.clone();
+pub(super) fn dropped(dispatch: &Dispatch) -> Callback<DragEvent> {
+    let dispatch = dispatch.clone();
     Callback::from(move |event: DragEvent| {
         event.prevent_default();
         if let Some(file) = event.data_transfer().and_then(|data| data.files()).and_then(|files| files.get(0)) {
-            let tell = tell.clone();
-            read(&file, move |text| tell.emit(Msg::OpenText(text.unwrap_or_default())));
+            let dispatch = dispatch.clone();
+            read(&file, move |text| dispatch.emit(Msg::OpenText(text.unwrap_or_default())));
         }
     })
 }

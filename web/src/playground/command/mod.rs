@@ -8,7 +8,7 @@ mod syntax;
 use std::collections::BTreeSet;
 
 use quorate_core::id::{Key, NodeId};
-use quorate_core::sim::{Action, ClientOperation, DiskFate, RequestOptions};
+use quorate_core::sim::{Action, ClientOperation, CrashEffect, RequestOptions};
 
 use crate::model::clients::CLIENTS;
 use crate::model::faults;
@@ -151,8 +151,8 @@ fn each(
 
 fn crash(rest: &str, context: &Context<'_>) -> Result<Vec<Action>, CommandError> {
     let (rest, disk) = match rest.strip_suffix("lose-disk") {
-        Some(before) => (before, DiskFate::Lost),
-        None => (rest, DiskFate::Kept),
+        Some(before) => (before, CrashEffect::Lost),
+        None => (rest, CrashEffect::Kept),
     };
     each(rest, context, "crash B", |node| Action::Crash { node, disk })
 }
@@ -242,8 +242,8 @@ mod tests {
         let cut = |from, to| faults::link(&node(from), &node(to), true, 0);
         let healed = |from, to| faults::link(&node(from), &node(to), false, 0);
         for (line, meant) in [
-            ("crash B", vec![Action::Crash { node: node("B"), disk: DiskFate::Kept }]),
-            ("crash b lose-disk", vec![Action::Crash { node: node("B"), disk: DiskFate::Lost }]),
+            ("crash B", vec![Action::Crash { node: node("B"), disk: CrashEffect::Kept }]),
+            ("crash b lose-disk", vec![Action::Crash { node: node("B"), disk: CrashEffect::Lost }]),
             ("stop A, B", vec![Action::Stop { node: node("A") }, Action::Stop { node: node("B") }]),
             ("restart B", vec![Action::Restart { node: node("B") }]),
             ("cut A D", vec![cut("A", "D"), cut("D", "A")]),

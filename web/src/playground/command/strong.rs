@@ -98,7 +98,7 @@ mod tests {
         Ok(actions.into_iter().next().expect("one request"))
     }
 
-    fn asked(at: &str, operation: StrongOperation) -> Result<Action, String> {
+    fn request(at: &str, operation: StrongOperation) -> Result<Action, String> {
         Ok(Action::Strong { client: "alice".into(), node: node(at), operation, retry: vec![] })
     }
 
@@ -117,7 +117,7 @@ mod tests {
             ("Strong get lock @b", "B", StrongOperation::Get { key: "lock".into() }),
             ("strong del lock", "A", StrongOperation::Delete { key: "lock".into() }),
         ] {
-            assert_eq!(typed(line), asked(at, operation), "{line}");
+            assert_eq!(typed(line), request(at, operation), "{line}");
         }
     }
 

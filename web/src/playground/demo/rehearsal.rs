@@ -115,7 +115,7 @@ impl Rehearsal {
     fn send(&mut self, mut commands: Vec<Command>) {
         while !commands.is_empty() {
             commands.drain(..).for_each(|command| self.player.command(command));
-            while self.player.is_in_a_hurry() {
+            while self.player.is_fast_forwarding() {
                 self.player.turn(Duration::ZERO, || false);
             }
             while let Some(update) = self.player.update() {

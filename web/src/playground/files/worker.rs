@@ -29,8 +29,8 @@ impl FileWorker {
     }
 
     /// Handles a request from the UI.
-    pub fn answer(&mut self, asked: FileRequest) -> Option<FileResponse> {
-        Some(match asked {
+    pub fn handle(&mut self, request: FileRequest) -> Option<FileResponse> {
+        Some(match request {
             FileRequest::Open(text) if recording::is_recording(&text) => match Tape::read(&text, self.zone_ms) {
                 Ok(tape) => {
                     let replication = tape.server().map_or_else(Replication::default, |server| server.replication);

@@ -218,7 +218,7 @@ impl Course {
     }
 
     /// Starts waiting for the replay of the learner's actions with other quorums. `home` is the learner's branch.
-    pub fn ask(&mut self, choice: usize, home: u32, until: Time) {
+    pub fn await_replay(&mut self, choice: usize, home: u32, until: Time) {
         self.replay = Some(Replay { choice, home, branch: None, until });
     }
 
@@ -396,13 +396,13 @@ mod tests {
         let home = visit.frame.as_ref().and_then(|frame| frame.record.as_ref()).map_or(1, |record| record.branch);
         let until = visit.player.playback().now + Duration::from_secs(12);
         visit.course.choice = Some(1);
-        visit.course.ask(1, home, until);
+        visit.course.await_replay(1, home, until);
         let replication = Replication::new(3, 2, 1).expect("in range");
         let setting = Setting { replication, ..visit.course.handout.setting.clone() };
         visit.player.command(Command::Change(setting));
         visit.player.command(Command::Seek(until));
-        let answered = (0..100).map(|_| visit.turn()).find(|effect| matches!(effect, FrameEffect::Answered(_)));
-        assert_eq!(answered, Some(FrameEffect::Answered(home)));
+        let replayed = (0..100).map(|_| visit.turn()).find(|effect| matches!(effect, FrameEffect::Answered(_)));
+        assert_eq!(replayed, Some(FrameEffect::Answered(home)));
         assert_eq!(visit.course.answer().map(|answer| answer.response.as_str()), Some("Bob gets no response."));
     }
 }

@@ -120,9 +120,9 @@ impl Handout {
             is_calm: lesson.calm,
             solved: lesson.solved.clone(),
             insight: lesson.insight.clone(),
-            bet: lesson.bet.as_ref().map(|bet| Question {
-                ask: bet.ask.clone(),
-                choices: bet
+            bet: lesson.bet.as_ref().map(|quiz| Question {
+                ask: quiz.ask.clone(),
+                choices: quiz
                     .choices
                     .iter()
                     .map(|choice| Choice {
@@ -175,8 +175,8 @@ fn steps_of(lesson: &Lesson, run: &Schedule) -> Vec<Step> {
 }
 
 /// Encodes the command that starts a lesson.
-fn learn(lesson: &Lesson, deeds: Vec<Step>, moment: Time) -> Vec<u8> {
-    let command = Command::Learn { lesson: Box::new(lesson.clone()), deeds, moment };
+fn learn(lesson: &Lesson, timed_actions: Vec<Step>, moment: Time) -> Vec<u8> {
+    let command = Command::Learn { lesson: Box::new(lesson.clone()), deeds: timed_actions, moment };
     postcard::to_allocvec(&command).expect("commands are serialisable")
 }
 

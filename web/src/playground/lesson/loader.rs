@@ -48,7 +48,7 @@ pub fn is_lesson(text: &str) -> bool {
 pub fn read(text: &str) -> Result<Lesson, String> {
     let lesson: Lesson =
         serde_json::from_str(text).map_err(|error| format!("This lesson cannot be read: {error}. Fix the file."))?;
-    lesson.check().map_err(|flaw| format!("This lesson cannot be played: {flaw}."))?;
+    lesson.check().map_err(|error| format!("This lesson cannot be played: {error}."))?;
     Ok(lesson)
 }
 

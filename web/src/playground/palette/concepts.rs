@@ -9,7 +9,7 @@ use crate::model::freshness::Sight;
 use crate::model::{Model, NodeStatus, Selection, StageView};
 
 /// A concept in the palette.
-pub(super) struct Notion {
+pub(super) struct Concept {
     /// The title shown in the palette.
     pub(super) title: &'static str,
     /// Search synonyms, the most common first.
@@ -19,8 +19,8 @@ pub(super) struct Notion {
 }
 
 /// All concepts.
-pub(super) const NOTIONS: [Notion; 11] = [
-    Notion {
+pub(super) const CONCEPTS: [Concept; 11] = [
+    Concept {
         title: "Stale reads: old values that missed a newer write",
         names: "stale outdated staleness inconsistent inconsistency lag obsolete expired",
         leads_to: |model| {
@@ -28,7 +28,7 @@ pub(super) const NOTIONS: [Notion; 11] = [
             old.map_or(view(StageView::History), |read| Taken::Select(Selection::Operation(read.id)))
         },
     },
-    Notion {
+    Concept {
         title: "Siblings: several values of one key, side by side",
         names: "conflict siblings merge concurrent split-brain diverge fork resolve reconcile",
         leads_to: |model| {
@@ -38,7 +38,7 @@ pub(super) const NOTIONS: [Notion; 11] = [
             read.map_or(view(StageView::Versions), |read| Taken::Select(Selection::Key(read.key.clone())))
         },
     },
-    Notion {
+    Concept {
         title: "Replicas of a key: its owners, and what each holds",
         names: "copies primary coordinator preference list holders placement",
         leads_to: |model| {
@@ -46,7 +46,7 @@ pub(super) const NOTIONS: [Notion; 11] = [
             last.map_or(view(StageView::Ring), |last| Taken::Select(Selection::Key(last.key.clone())))
         },
     },
-    Notion {
+    Concept {
         title: "Unhealthy nodes",
         names: "dead down failed failure failover unhealthy suspected crashed outage not well",
         leads_to: |model| {
@@ -54,38 +54,38 @@ pub(super) const NOTIONS: [Notion; 11] = [
             ill.map_or(view(StageView::Gossip), |node| Taken::Select(Selection::Node(node.node.clone())))
         },
     },
-    Notion {
+    Concept {
         title: "Guarantees: what clients can rely on",
         names: "consistency consistent guarantees promises linearizable linearizability eventual cap acid durability lost \
                 write data loss isolation serializable verdict",
         leads_to: |_| Taken::Select(Selection::Nothing),
     },
-    Notion {
+    Concept {
         title: "What happened, newest first",
         names: "log events story news timeline",
         leads_to: |_| Taken::Select(Selection::Nothing),
     },
-    Notion {
+    Concept {
         title: "Write a value: put cart milk",
         names: "set insert update store save",
         leads_to: |_| Taken::Shortcut(Shortcut::Console),
     },
-    Notion {
+    Concept {
         title: "Read a value: get cart",
         names: "fetch query lookup select",
         leads_to: |_| Taken::Shortcut(Shortcut::Console),
     },
-    Notion {
+    Concept {
         title: "Delete a value: del cart",
         names: "remove erase tombstone",
         leads_to: |_| Taken::Shortcut(Shortcut::Console),
     },
-    Notion {
+    Concept {
         title: "Write a strong key: strong put lock alice",
         names: "lock mutex compare-and-set cas transaction strict serializable",
         leads_to: |_| Taken::Shortcut(Shortcut::Console),
     },
-    Notion {
+    Concept {
         title: "Write a value with a TTL: put cart milk ttl=10",
         names: "expire expiry expiration time-to-live lifetime deadline let end after",
         leads_to: |_| Taken::Shortcut(Shortcut::Console),

@@ -13,7 +13,7 @@ use crate::model::{Model, Selection};
 use crate::playground::command::{self, Context};
 use crate::playground::demo::catalog;
 use crate::text::format;
-use concepts::{NOTIONS, Notion};
+use concepts::{CONCEPTS, Concept};
 pub use entry::{Offer, Taken};
 
 /// Maximum number of results shown.
@@ -24,8 +24,8 @@ const OFFERS_MAX: usize = 9;
 pub fn find(typed: &str, model: &Model) -> Vec<Offer> {
     let (line, typed) = (line(typed.trim(), model), typed.trim().to_lowercase());
     let commands = everything(model).into_iter().map(|offer| (names_of(&offer), offer));
-    let notions = NOTIONS.iter().map(|notion| {
-        let Notion { title, names, leads_to } = notion;
+    let notions = CONCEPTS.iter().map(|concept| {
+        let Concept { title, names, leads_to } = concept;
         (*names, Offer { title: (*title).into(), keys: "", taken: leads_to(model) })
     });
     let mut found: Vec<_> = commands
@@ -75,7 +75,7 @@ fn everything(model: &Model) -> Vec<Offer> {
     keys.dedup();
     offers.extend(keys.into_iter().map(|key| inspect(format!("Inspect key {key}"), Selection::Key(key.clone()))));
     offers.extend(model.operations.values().rev().map(|operation| {
-        let verb = format::asked(operation);
+        let verb = format::operation_verb(operation);
         let at = format::moment(operation.started_at);
         inspect(
             format!("Inspect {}’s {verb} of {} at {at}", operation.client, operation.key),

@@ -70,17 +70,17 @@ fn run(model: &Model) -> Html {
 
 /// Renders the run's first invariant violation as a button that seeks to it, or else the worst of the guarantees. A
 /// recording has only its invariants.
-fn verdict(model: &Model, tell: &Dispatch) -> Html {
+fn verdict(model: &Model, dispatch: &Dispatch) -> Html {
     let Some(first) = model.violations.first() else {
         if !model.is_real {
-            return guarantees::chip(model, &tell.reform(Msg::View));
+            return guarantees::chip(model, &dispatch.reform(Msg::View));
         }
         let title = "Checked from events alone: no duplicate response, no dot issued twice, no early acknowledgement";
         return html! { <span class="chip verdict ok" {title}><i aria-hidden="true"></i><b>{"no violations"}</b></span> };
     };
     let (at, sentence) = (first.at, first.invariant.sentence());
     let selection = first.key.clone().map_or(Selection::Nothing, Selection::Key);
-    let onclick = tell.reform(move |_: MouseEvent| Msg::View(ViewMsg::Look(selection.clone(), at)));
+    let onclick = dispatch.reform(move |_: MouseEvent| Msg::View(ViewMsg::Look(selection.clone(), at)));
     html! {
         <button class="chip verdict broken" {onclick} title={sentence}>
             <i aria-hidden="true"></i><b>{format!("violation at {}", format::moment(at))}</b>

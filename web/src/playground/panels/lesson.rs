@@ -29,17 +29,17 @@ pub struct Props {
 /// Renders the lesson panel.
 #[component]
 pub fn LessonPanel(props: &Props) -> Html {
-    let Props { course, progress, in_sheet, tell } = props;
+    let Props { course, progress, in_sheet, tell: dispatch } = props;
     let close = if *in_sheet {
-        let onclick = tell.reform(|_: MouseEvent| Msg::Close(Dialog::Lesson));
+        let onclick = dispatch.reform(|_: MouseEvent| Msg::Close(Dialog::Lesson));
         html! { <button class="guide-close" {onclick} aria-label="Back to the cluster" title="Close (Esc)">{"×"}</button> }
     } else {
-        let onclick = on_click(tell, LessonMsg::Leave);
+        let onclick = on_click(dispatch, LessonMsg::Leave);
         html! { <button class="guide-close" {onclick} aria-label="Leave the lesson" title="Leave the lesson">{"×"}</button> }
     };
     let (heading, content) = match course.reached() {
-        Some(reached) => (&course.handout.solved, solved(course, reached, tell)),
-        None => (&course.handout.task, task(course, tell)),
+        Some(reached) => (&course.handout.solved, solved(course, reached, dispatch)),
+        None => (&course.handout.task, task(course, dispatch)),
     };
     let section = use_node_ref();
     // A new task or its result is read from the top, wherever the learner had scrolled to.
@@ -49,7 +49,7 @@ pub fn LessonPanel(props: &Props) -> Html {
         }
     });
     let leave = in_sheet.then(|| {
-        html! { <button class="beside" onclick={on_click(tell, LessonMsg::Leave)}>{"Leave the lesson"}</button> }
+        html! { <button class="beside" onclick={on_click(dispatch, LessonMsg::Leave)}>{"Leave the lesson"}</button> }
     });
     html! {
         <section class="guide lesson" ref={section} aria-label="Lesson" aria-busy={course.is_loading().to_string()}>
@@ -67,26 +67,26 @@ pub fn LessonPanel(props: &Props) -> Html {
 /// Renders the task or its completion on one line, with the feedback on a mistake.
 #[component]
 pub fn LessonStrip(props: &Props) -> Html {
-    let Props { course, tell, .. } = props;
+    let Props { course, tell: dispatch, .. } = props;
     let (state, above, text, word) = match course.reached() {
         Some(_) => ("done", course.cost(), &course.handout.solved, "Takeaway"),
         None => ("now", course.handout.title.clone(), &course.handout.task, "Tip"),
     };
     let first_tip = course.reached().is_none() && course.tips == 0 && !course.invitation.without_tips;
     let more = {
-        let tell = tell.clone();
+        let dispatch = dispatch.clone();
         Callback::from(move |_: MouseEvent| {
             if first_tip {
-                tell.emit(Msg::Lesson(LessonMsg::Tip));
+                dispatch.emit(Msg::Lesson(LessonMsg::Tip));
             }
-            tell.emit(Msg::Lesson(LessonMsg::Open));
+            dispatch.emit(Msg::Lesson(LessonMsg::Open));
         })
     };
     let word = if course.invitation.without_tips && course.reached().is_none() { "Task" } else { word };
     let quiet = course.reached().is_none().then_some("quiet");
     html! {
         <section class="lesson-strip" aria-label="Lesson">
-            <button class="goals lesson-line" onclick={on_click(tell, LessonMsg::Open)}>
+            <button class="goals lesson-line" onclick={on_click(dispatch, LessonMsg::Open)}>
                 <span class={state}><i></i></span><span><small>{above}</small><b>{rich(text)}</b></span>
             </button>
             {feedback(course)}
@@ -95,12 +95,12 @@ pub fn LessonStrip(props: &Props) -> Html {
     }
 }
 
-fn on_click(tell: &Dispatch, msg: LessonMsg) -> Callback<MouseEvent> {
-    tell.reform(move |_| Msg::Lesson(msg.clone()))
+fn on_click(dispatch: &Dispatch, msg: LessonMsg) -> Callback<MouseEvent> {
+    dispatch.reform(move |_| Msg::Lesson(msg.clone()))
 }
 
-fn button(tell: &Dispatch, class: &'static str, text: impl Into<AttrValue>, msg: LessonMsg) -> Html {
-    html! { <button class={classes!("button", class)} onclick={on_click(tell, msg)}>{text.into()}</button> }
+fn button(dispatch: &Dispatch, class: &'static str, text: impl Into<AttrValue>, msg: LessonMsg) -> Html {
+    html! { <button class={classes!("button", class)} onclick={on_click(dispatch, msg)}>{text.into()}</button> }
 }
 
 /// Renders text, with backquoted parts as code and `**terms**` in bold.
@@ -147,36 +147,36 @@ fn bars(course: &Course, progress: &Progress) -> Html {
     html! { <div class="bars" aria-hidden="true">{for catalog::all().map(bar)}</div> }
 }
 
-fn task(course: &Course, tell: &Dispatch) -> Html {
-    let Handout { told, goal, tips, .. } = &*course.handout;
+fn task(course: &Course, dispatch: &Dispatch) -> Html {
+    let Handout { told: description, goal, tips, .. } = &*course.handout;
     let help = if course.invitation.without_tips {
         html! {}
     } else if course.tips < tips.len() {
-        button(tell, "quiet", format!("Tip {} of {}", course.tips + 1, tips.len()), LessonMsg::Tip)
+        button(dispatch, "quiet", format!("Tip {} of {}", course.tips + 1, tips.len()), LessonMsg::Tip)
     } else {
-        button(tell, "quiet", "Show me", LessonMsg::ShowMe)
+        button(dispatch, "quiet", "Show me", LessonMsg::ShowMe)
     };
     let again = if course.source == ActionSource::Own { "Start again" } else { "Try it yourself" };
     html! {<>
-        <p class="told">{rich(told)}</p>
+        <p class="told">{rich(description)}</p>
         <p class="goals lesson-line"><span class="now"><i></i></span><span><b>{"Goal:"}</b>{" "}{rich(goal)}</span></p>
         <ul class="tips">{for tips.iter().take(course.tips).map(|tip| html! { <li>{rich(tip)}</li> })}</ul>
-        <div class="actions">{help}{button(tell, "quiet", again, LessonMsg::Again)}{demo_link(course)}</div>
+        <div class="actions">{help}{button(dispatch, "quiet", again, LessonMsg::Again)}{demo_link(course)}</div>
     </>}
 }
 
-fn solved(course: &Course, reached: &ReachedView, tell: &Dispatch) -> Html {
-    let Handout { id, insight, bet, .. } = &*course.handout;
+fn solved(course: &Course, reached: &ReachedView, dispatch: &Dispatch) -> Html {
+    let Handout { id, insight, bet: quiz, .. } = &*course.handout;
     let again = if course.source == ActionSource::Own { "Start again" } else { "Try it yourself" };
     let next = catalog::place(id).and_then(|place| catalog::all().nth(place + 1)).filter(|_| !course.invitation.alone);
     let next_button = match next {
         Some(next) => {
-            let onclick = on_click(tell, LessonMsg::Begin(next.id));
+            let onclick = on_click(dispatch, LessonMsg::Begin(next.id));
             html! { <button class="button" title={next.title} {onclick}>{"Next lesson"}</button> }
         }
         None if course.invitation.alone => html! {},
         None => {
-            let onclick = tell.reform(|_: MouseEvent| Msg::Shortcut(Shortcut::Lessons));
+            let onclick = dispatch.reform(|_: MouseEvent| Msg::Shortcut(Shortcut::Lessons));
             html! { <button class="button" {onclick}>{"Choose another lesson"}</button> }
         }
     };
@@ -185,30 +185,30 @@ fn solved(course: &Course, reached: &ReachedView, tell: &Dispatch) -> Html {
             <span class="done"><i></i></span><span>{rich(&reached.said)}<small>{course.cost()}</small></span>
         </p>
         <p class="told">{rich(insight)}</p>
-        {for bet.iter().map(|bet| question(course, bet, tell))}
-        <div class="actions">{next_button}{button(tell, "quiet", again, LessonMsg::Again)}{demo_link(course)}</div>
+        {for quiz.iter().map(|quiz| question(course, quiz, dispatch))}
+        <div class="actions">{next_button}{button(dispatch, "quiet", again, LessonMsg::Again)}{demo_link(course)}</div>
     </>}
 }
 
 /// Renders the quiz, with the answer for the selected choice.
-fn question(course: &Course, bet: &Question, tell: &Dispatch) -> Html {
+fn question(course: &Course, quiz: &Question, dispatch: &Dispatch) -> Html {
     let choice = |(at, choice): (usize, &crate::playground::lesson::handout::Choice)| {
         let pressed = (course.choice == Some(at)).to_string();
-        html! { <button onclick={on_click(tell, LessonMsg::Bet(at))} aria-pressed={pressed}>{&choice.label}</button> }
+        html! { <button onclick={on_click(dispatch, LessonMsg::Bet(at))} aria-pressed={pressed}>{&choice.label}</button> }
     };
-    let chosen = course.choice.and_then(|at| bet.choices.get(at));
+    let chosen = course.choice.and_then(|at| quiz.choices.get(at));
     let answer = chosen.map(|chosen| match (course.answer(), chosen.is_played()) {
         (None, true) => html! { {"Replaying your actions …"} },
         (played, _) => html! {<>
             if let Some(played) = played { {rich(&played.response)}{" "} }
             {rich(&chosen.answer)}
-            if played.is_some() { {" "}<button class="beside" onclick={on_click(tell, LessonMsg::Beside)}>{"Side by side"}</button> }
+            if played.is_some() { {" "}<button class="beside" onclick={on_click(dispatch, LessonMsg::Beside)}>{"Side by side"}</button> }
         </>},
     });
     html! {
         <div class="bet">
-            <h3>{rich(&bet.ask)}</h3>
-            <div class="segmented" role="group" aria-label={bet.ask.clone()}>{for bet.choices.iter().enumerate().map(choice)}</div>
+            <h3>{rich(&quiz.ask)}</h3>
+            <div class="segmented" role="group" aria-label={quiz.ask.clone()}>{for quiz.choices.iter().enumerate().map(choice)}</div>
             <p class="told" role="status">{answer}</p>
         </div>
     }

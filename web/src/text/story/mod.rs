@@ -11,8 +11,8 @@ use std::collections::btree_map::{BTreeMap, Entry};
 
 use quorate_core::event::{Event, EventId, EventKind, OperationKind};
 use quorate_core::id::{Key, NodeId};
-use quorate_core::membership::{Change, ChangeKind, Why};
-use quorate_core::sim::{Action, DiskFate, DiskFault, LayoutChange, MessageFate};
+use quorate_core::membership::{Change, ChangeCause, ChangeKind};
+use quorate_core::sim::{Action, CrashEffect, DiskFault, LayoutChange, MessageFault};
 use quorate_core::time::Time;
 
 use crate::text::format;
@@ -215,7 +215,7 @@ impl Story {
         let (kind, text, tone) = match change.kind {
             ChangeKind::Joined | ChangeKind::Updated => return None,
             ChangeKind::Suspected => ("suspected", format!("{by} suspects {member}{}", because(change)), Tone::Bad),
-            ChangeKind::Died if change.why == Why::Stopped => return None,
+            ChangeKind::Died if change.why == ChangeCause::Stopped => return None,
             ChangeKind::Died => ("died", format!("{by} declares {member} dead{}", because(change)), Tone::Bad),
             ChangeKind::Refuted if observer == member => {
                 ("refuted", format!("{member} refutes the suspicion"), Tone::Good)
@@ -256,11 +256,13 @@ pub fn alone(event: &Event) -> Option<String> {
 /// Returns the clause that gives the reason for a membership change, or nothing if it came by gossip.
 fn because(change: &Change) -> String {
     match &change.why {
-        Why::ProbeTimeout { helpers: 0, .. } => ": its probe timed out".into(),
-        Why::ProbeTimeout { helpers, .. } => {
+        ChangeCause::ProbeTimeout { helpers: 0, .. } => ": its probe timed out".into(),
+        ChangeCause::ProbeTimeout { helpers, .. } => {
             format!(": no ack to {} or {}", change.by, format::count(*helpers, "indirect probe"))
         }
-        Why::SuspicionTimeout { waited, .. } => format!(" after {} without a response", format::span(*waited)),
+        ChangeCause::SuspicionTimeout { waited, .. } => {
+            format!(" after {} without a response", format::duration(*waited))
+        }
         _ => String::new(),
     }
 }
@@ -297,9 +299,9 @@ pub fn describe_action(action: &Action) -> Option<String> {
         | Action::Stop { .. }
         | Action::Restart { .. }
         | Action::PowerFailure => None,
-        Action::Crash { disk: DiskFate::Kept, .. } => None,
-        Action::Crash { node, disk: DiskFate::Lost } => Some(format!("you wiped {node}’s disk")),
-        Action::Crash { node, disk: DiskFate::RolledBack } => {
+        Action::Crash { disk: CrashEffect::Kept, .. } => None,
+        Action::Crash { node, disk: CrashEffect::Lost } => Some(format!("you wiped {node}’s disk")),
+        Action::Crash { node, disk: CrashEffect::RolledBack } => {
             Some(format!("you restored an old copy of {node}’s disk"))
         }
         Action::AddApart => Some("you started a node without seeds".into()),
@@ -322,13 +324,13 @@ pub fn describe_action(action: &Action) -> Option<String> {
         Action::Link { from, to, loss_per_million, .. } => {
             Some(format!("link {from} → {to} drops {} % of messages", loss_per_million / 10_000))
         }
-        Action::Message { fate, .. } => Some(
-            match fate {
-                MessageFate::Drop => "you dropped a message",
-                MessageFate::Hold => "you held a message back",
-                MessageFate::Release => "you released a message",
-                MessageFate::Deliver => "you delivered a message at once",
-                MessageFate::Duplicate => "you duplicated a message",
+        Action::Message { fate: fault, .. } => Some(
+            match fault {
+                MessageFault::Drop => "you dropped a message",
+                MessageFault::Hold => "you held a message back",
+                MessageFault::Release => "you released a message",
+                MessageFault::Deliver => "you delivered a message at once",
+                MessageFault::Duplicate => "you duplicated a message",
             }
             .into(),
         ),

@@ -12,7 +12,7 @@ fn narrated(events: &[(&str, EventKind)]) -> Vec<String> {
 }
 
 fn change(member: &str, kind: ChangeKind, incarnation: u64, by: &str) -> EventKind {
-    let why = Why::Told { teller: node(by) };
+    let why = ChangeCause::Told { teller: node(by) };
     EventKind::MemberChanged { change: Change { node: node(member), kind, incarnation, by: node(by), why } }
 }
 
@@ -41,10 +41,10 @@ fn a_suspicion_gives_its_reason() {
         let change = Change { node: node("B"), kind: ChangeKind::Suspected, incarnation: 1, by: node("A"), why };
         narrated(&[("A", EventKind::MemberChanged { change })])
     };
-    let probed = |helpers| Why::ProbeTimeout { helpers, nacks: 0 };
+    let probed = |helpers| ChangeCause::ProbeTimeout { helpers, nacks: 0 };
     assert_eq!(suspected(probed(0)), ["A suspects B: its probe timed out"]);
     assert_eq!(suspected(probed(3)), ["A suspects B: no ack to A or 3 indirect probes"]);
-    assert_eq!(suspected(Why::Told { teller: node("C") }), ["A suspects B"]);
+    assert_eq!(suspected(ChangeCause::Told { teller: node("C") }), ["A suspects B"]);
 }
 
 #[test]

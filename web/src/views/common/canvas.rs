@@ -12,6 +12,8 @@ use web_sys::{HtmlCanvasElement, ResizeObserver};
 use yew::prelude::*;
 
 use super::drawing::{Drawing, Size};
+#[doc(hidden)]
+pub use crate::aliases::views_common_canvas::*;
 use crate::model::{Model, Snapshot};
 use crate::render::draw_list::DrawList;
 use crate::render::painter::Painter;
@@ -23,7 +25,7 @@ const COUNTED_STEP_MS: f64 = 50.0;
 
 /// The content of a canvas at one time.
 #[derive(Clone, Debug, Default)]
-pub struct Picture {
+pub struct CanvasContent {
     /// The draw list.
     pub list: DrawList,
     /// True if messages are aggregated, because they are too fast or too many to follow.
@@ -34,7 +36,7 @@ pub struct Picture {
 #[derive(Clone, Copy)]
 pub enum Subject {
     /// A view that moves with time. The arguments are the size of the canvas and the time to show.
-    Animated(fn(&Model, (f64, f64), Time) -> Picture),
+    Animated(fn(&Model, (f64, f64), Time) -> CanvasContent),
     /// One of the shared drawings.
     Sheet(&'static Drawing),
 }
@@ -197,11 +199,12 @@ impl Canvas {
             return;
         }
         let Some(painter) = &self.painter else { return };
-        let Picture { list, flow } = match props.subject {
+        let CanvasContent { list, flow } = match props.subject {
             Subject::Animated(draw) => draw(&model, self.size, now),
-            Subject::Sheet(drawing) => {
-                Picture { list: (drawing.draw)(&model, Size::new(self.size.0, self.size.1), now).list, flow: false }
-            }
+            Subject::Sheet(drawing) => CanvasContent {
+                list: (drawing.draw)(&model, Size::new(self.size.0, self.size.1), now).list,
+                flow: false,
+            },
         };
         painter.paint(&list, self.size.0, self.size.1);
         self.shown = moment;

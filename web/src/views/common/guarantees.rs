@@ -1,7 +1,7 @@
 //! Shows each guarantee with its status and the operation that demonstrates it. The findings arrive with every frame;
 //! nothing is checked here.
 
-use quorate_core::sim::{Finding, Guarantee, Judgement};
+use quorate_core::sim::{Finding, Guarantee, GuaranteeStatus};
 use yew::prelude::*;
 
 use crate::model::{Model, Selection};
@@ -34,21 +34,23 @@ const fn meaning(guarantee: Guarantee) -> &'static str {
 /// Returns a finding's status in a word or two.
 const fn word(finding: &Finding) -> &'static str {
     match (finding.judgement, finding.promised) {
-        (Judgement::Holds, _) => "so far",
-        (Judgement::Unknown, _) if finding.key.is_none() => "untested",
-        (Judgement::Unknown, _) => "unknown",
-        (Judgement::Broken, true) => "violated",
+        (GuaranteeStatus::Holds, _) => "so far",
+        (GuaranteeStatus::Unknown, _) if finding.key.is_none() => "untested",
+        (GuaranteeStatus::Unknown, _) => "unknown",
+        (GuaranteeStatus::Broken, true) => "violated",
         // Only a lesson can turn off the check that leaders make before a read.
-        (Judgement::Broken, false) if matches!(finding.guarantee, Guarantee::StrongAnswers) => "violated: check is off",
-        (Judgement::Broken, false) => "violated, not guaranteed here",
+        (GuaranteeStatus::Broken, false) if matches!(finding.guarantee, Guarantee::StrongAnswers) => {
+            "violated: check is off"
+        }
+        (GuaranteeStatus::Broken, false) => "violated, not guaranteed here",
     }
 }
 
-const fn class(judgement: Judgement) -> &'static str {
+const fn class(judgement: GuaranteeStatus) -> &'static str {
     match judgement {
-        Judgement::Holds => "ok",
-        Judgement::Unknown => "unknown",
-        Judgement::Broken => "broken",
+        GuaranteeStatus::Holds => "ok",
+        GuaranteeStatus::Unknown => "unknown",
+        GuaranteeStatus::Broken => "broken",
     }
 }
 
@@ -72,7 +74,7 @@ fn findings(model: &Model) -> Vec<Finding> {
     }
     let untested = |guarantee: Guarantee| Finding {
         guarantee,
-        judgement: Judgement::Unknown,
+        judgement: GuaranteeStatus::Unknown,
         promised: guarantee.is_promised(),
         at: None,
         operation: None,
@@ -85,9 +87,9 @@ fn findings(model: &Model) -> Vec<Finding> {
 /// Returns a finding's severity; higher is worse.
 const fn severity(finding: &Finding) -> u8 {
     match (finding.judgement, finding.promised) {
-        (Judgement::Broken, true) => 2,
-        (Judgement::Broken, false) => 1,
-        (Judgement::Holds | Judgement::Unknown, _) => 0,
+        (GuaranteeStatus::Broken, true) => 2,
+        (GuaranteeStatus::Broken, false) => 1,
+        (GuaranteeStatus::Holds | GuaranteeStatus::Unknown, _) => 0,
     }
 }
 
@@ -102,7 +104,7 @@ fn worst(findings: &[Finding]) -> Option<&Finding> {
 }
 
 /// Renders the worst finding as a chip for the header.
-pub fn chip(model: &Model, tell: &Dispatch) -> Html {
+pub fn chip(model: &Model, dispatch: &Dispatch) -> Html {
     let findings = findings(model);
     let Some(finding) = worst(&findings) else { return html! {} };
     let content = html! { <><i aria-hidden="true"></i><b>{title(finding.guarantee)}</b><span class="wide">{word(finding)}</span></> };
@@ -112,11 +114,11 @@ pub fn chip(model: &Model, tell: &Dispatch) -> Html {
     if target_of(finding).is_none() {
         return html! { <span class={classes} {title}>{content}</span> };
     }
-    html! { <button class={classes} {title} onclick={navigate(finding, tell)}>{content}</button> }
+    html! { <button class={classes} {title} onclick={navigate(finding, dispatch)}>{content}</button> }
 }
 
 /// Renders all findings with their reasons.
-pub fn list(model: &Model, tell: &Dispatch) -> Html {
+pub fn list(model: &Model, dispatch: &Dispatch) -> Html {
     let findings = findings(model);
     if findings.is_empty() {
         return html! {};
@@ -125,11 +127,11 @@ pub fn list(model: &Model, tell: &Dispatch) -> Html {
         let sign = classes!("verdict", class(finding.judgement));
         let words = html! { <><span class={sign}><i aria-hidden="true"></i></span><b>{title(finding.guarantee)}</b><span class="word">{word(finding)}</span></> };
         let head = if target_of(finding).is_some() {
-            html! { <button class="finding" onclick={navigate(finding, tell)}>{words}</button> }
+            html! { <button class="finding" onclick={navigate(finding, dispatch)}>{words}</button> }
         } else {
             html! { <p class="finding">{words}</p> }
         };
-        let is_tested = finding.judgement != Judgement::Unknown || target_of(finding).is_some();
+        let is_tested = finding.judgement != GuaranteeStatus::Unknown || target_of(finding).is_some();
         let reason = if is_tested { &finding.detail } else { meaning(finding.guarantee) };
         html! { <li key={title(finding.guarantee)}>{head}<p class="reason">{reason}</p></li> }
     };
@@ -141,9 +143,9 @@ pub fn list(model: &Model, tell: &Dispatch) -> Html {
     }
 }
 
-fn navigate(finding: &Finding, tell: &Dispatch) -> Callback<MouseEvent> {
-    let (finding, tell) = (finding.clone(), tell.clone());
-    Callback::from(move |_: MouseEvent| target_of(&finding).into_iter().for_each(|msg| tell.emit(msg)))
+fn navigate(finding: &Finding, dispatch: &Dispatch) -> Callback<MouseEvent> {
+    let (finding, dispatch) = (finding.clone(), dispatch.clone());
+    Callback::from(move |_: MouseEvent| target_of(&finding).into_iter().for_each(|msg| dispatch.emit(msg)))
 }
 
 #[cfg(test)]
@@ -151,8 +153,8 @@ mod tests {
     use super::*;
     use quorate_core::id::Key;
 
-    fn found(judged: [(Judgement, bool); 6]) -> Vec<Finding> {
-        let finding = |(guarantee, (judgement, has_key)): (Guarantee, (Judgement, bool))| Finding {
+    fn found(judged: [(GuaranteeStatus, bool); 6]) -> Vec<Finding> {
+        let finding = |(guarantee, (judgement, has_key)): (Guarantee, (GuaranteeStatus, bool))| Finding {
             guarantee,
             judgement,
             promised: guarantee.is_promised(),
@@ -166,7 +168,7 @@ mod tests {
 
     #[test]
     fn the_header_always_shows_the_worst_finding() {
-        use Judgement::{Broken, Holds, Unknown};
+        use GuaranteeStatus::{Broken, Holds, Unknown};
         let calm = [(Holds, true); 6];
         let untested = [(Unknown, false); 6];
         for judged in [calm, untested] {

@@ -48,12 +48,12 @@ pub enum ViewMsg {
 pub type Dispatch = Callback<ViewMsg>;
 
 /// Returns a click handler that selects `selection`.
-pub fn select(tell: &Dispatch, selection: Selection) -> Callback<MouseEvent> {
-    tell.reform(move |_| ViewMsg::Select(selection.clone()))
+pub fn select(dispatch: &Dispatch, selection: Selection) -> Callback<MouseEvent> {
+    dispatch.reform(move |_| ViewMsg::Select(selection.clone()))
 }
 
 /// Returns an event handler that emits the message that `to_msg` returns, if any.
-pub fn filter_map<E, M: 'static>(tell: &Callback<M>, to_msg: impl Fn(E) -> Option<M> + 'static) -> Callback<E> {
-    let tell = tell.clone();
-    Callback::from(move |event| to_msg(event).into_iter().for_each(|msg| tell.emit(msg)))
+pub fn filter_map<E, M: 'static>(dispatch: &Callback<M>, to_msg: impl Fn(E) -> Option<M> + 'static) -> Callback<E> {
+    let dispatch = dispatch.clone();
+    Callback::from(move |event| to_msg(event).into_iter().for_each(|msg| dispatch.emit(msg)))
 }

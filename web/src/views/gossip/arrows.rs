@@ -8,7 +8,7 @@ use quorate_core::view::{Endpoint, LinkView, MessageView};
 use super::area::{right_of, shifted};
 use super::circle::Circle;
 use super::labels::Labels;
-use super::probe::{Fate, Kind, Probe};
+use super::probe::{DeliveryOutcome, Kind, Probe};
 use super::rumour::{Rumour, index_of};
 use super::subject::Subject;
 use crate::model::Model;
@@ -84,7 +84,7 @@ pub(super) fn draw_probe(
 ) {
     let width = (circle.font * 0.13).max(1.5);
     let arrows = probe.messages.iter().filter_map(|message| {
-        let is_lost = matches!(message.fate, Fate::Lost(_));
+        let is_lost = matches!(message.outcome, DeliveryOutcome::Lost(_));
         let (token, dash): (Token, &'static [f64]) = match message.kind {
             _ if is_lost => (Token::Lost, &[6.0, 5.0]),
             Kind::Ping => (Token::Ink, &[]),
@@ -92,11 +92,11 @@ pub(super) fn draw_probe(
             Kind::Ack => (Token::RepairLine, &[]),
             Kind::Nack => (Token::Ink3, &[3.0, 4.0]),
         };
-        let progress = match message.fate {
-            Fate::Delivered(_) => 1.0,
-            Fate::Lost(LossReason::Down | LossReason::Full) => 0.92,
-            Fate::Lost(LossReason::Cut | LossReason::Loss) => LOST_AT,
-            Fate::Pending => {
+        let progress = match message.outcome {
+            DeliveryOutcome::Delivered(_) => 1.0,
+            DeliveryOutcome::Lost(LossReason::Down | LossReason::Full) => 0.92,
+            DeliveryOutcome::Lost(LossReason::Cut | LossReason::Loss) => LOST_AT,
+            DeliveryOutcome::Pending => {
                 let flight = model.view.messages.iter().find(|flight| flight.cause == Some(message.id));
                 flight.map_or(1.0, |flight| progress(model, flight, now))
             }

@@ -2,7 +2,7 @@
 
 use std::f64::consts::{FRAC_PI_2, TAU};
 
-use quorate_core::membership::Why;
+use quorate_core::membership::ChangeCause;
 
 use super::area::Area;
 use super::labels::{Labels, named_radius};
@@ -231,7 +231,7 @@ fn suspicion_time(subject: &Subject<'_>, node: usize) -> Option<Line> {
     let (event, change) = changes.rfind(|(event, change)| event.node == *observer && change.node == *subject.name())?;
     let (word, time) = match (subject.belief(node), &change.why) {
         (SeenState::Suspect, _) => ("for", model.playback.now.since(event.at)),
-        (SeenState::Dead, Why::SuspicionTimeout { waited, .. }) => ("after", *waited),
+        (SeenState::Dead, ChangeCause::SuspicionTimeout { waited, .. }) => ("after", *waited),
         _ => return None,
     };
     let tenths = time.as_millis() / 100;

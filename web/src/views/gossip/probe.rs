@@ -29,7 +29,7 @@ pub(super) enum Kind {
 
 /// What has become of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum DeliveryOutcome {
     /// In flight, or queued at a paused process.
     Pending,
     Delivered(Time),
@@ -44,7 +44,7 @@ pub(super) struct Message<'a> {
     pub(super) kind: Kind,
     pub(super) from: &'a NodeId,
     pub(super) to: &'a NodeId,
-    pub(super) fate: Fate,
+    pub(super) outcome: DeliveryOutcome,
 }
 
 impl Message<'_> {
@@ -55,7 +55,7 @@ impl Message<'_> {
             Kind::Ack => "ack",
             Kind::Nack => "nack",
         };
-        if matches!(self.fate, Fate::Lost(_)) { format!("{name} lost") } else { name.to_owned() }
+        if matches!(self.outcome, DeliveryOutcome::Lost(_)) { format!("{name} lost") } else { name.to_owned() }
     }
 }
 
@@ -81,12 +81,13 @@ impl<'a> Probe<'a> {
 
     /// Returns the acks that have reached the prober.
     pub(super) fn acks(&self) -> impl Iterator<Item = &Message<'a>> {
-        let is_ack = |sent: &&Message<'_>| sent.kind == Kind::Ack && matches!(sent.fate, Fate::Delivered(_));
+        let is_ack =
+            |sent: &&Message<'_>| sent.kind == Kind::Ack && matches!(sent.outcome, DeliveryOutcome::Delivered(_));
         self.messages.iter().filter(is_ack).filter(|ack| ack.to == self.prober)
     }
 
     fn is_open(&self, model: &Model, at: Time) -> bool {
-        let is_acked = self.acks().any(|ack| matches!(ack.fate, Fate::Delivered(acked) if acked <= at));
+        let is_acked = self.acks().any(|ack| matches!(ack.outcome, DeliveryOutcome::Delivered(acked) if acked <= at));
         !is_acked && at.since(self.last_sent) < model.setting.timing.probe_timeout
     }
 
@@ -101,8 +102,9 @@ impl<'a> Probe<'a> {
                 continue;
             }
             if *message == MessageKind::ProbeAnswer {
-                let asked = |probe: &&mut Self| probe.prober == to && probe.has(Kind::PingReq, &event.node);
-                if let Some(probe) = probes.iter_mut().rfind(asked).filter(|probe| probe.is_open(model, event.at)) {
+                let is_indirect = |probe: &&mut Self| probe.prober == to && probe.has(Kind::PingReq, &event.node);
+                if let Some(probe) = probes.iter_mut().rfind(is_indirect).filter(|probe| probe.is_open(model, event.at))
+                {
                     probe.follow(log, number, Kind::Nack);
                 }
                 continue;
@@ -134,14 +136,19 @@ impl<'a> Probe<'a> {
     /// Adds a message and the chain of those that it caused.
     fn follow(&mut self, log: &'a Log, sent: u64, kind: Kind) {
         let Some(Event { id, node: from, kind: EventKind::Sent { to, .. }, .. }) = log.get(sent) else { return };
-        let fate = log.effects(sent).filter_map(|effect| log.get(effect)).find_map(|effect| match effect.kind {
-            EventKind::Delivered { .. } => Some(Fate::Delivered(effect.at)),
-            EventKind::Lost { reason, .. } => Some(Fate::Lost(reason)),
+        let outcome = log.effects(sent).filter_map(|effect| log.get(effect)).find_map(|effect| match effect.kind {
+            EventKind::Delivered { .. } => Some(DeliveryOutcome::Delivered(effect.at)),
+            EventKind::Lost { reason, .. } => Some(DeliveryOutcome::Lost(reason)),
             _ => None,
         });
-        let message = Message { id: *id, kind, from, to, fate: fate.unwrap_or(Fate::Pending) };
+        let message = Message { id: *id, kind, from, to, outcome: outcome.unwrap_or(DeliveryOutcome::Pending) };
         match self.messages.iter_mut().find(|known| (known.kind, known.from, known.to) == (kind, from, to)) {
-            Some(known) if matches!((known.fate, message.fate), (Fate::Lost(_), Fate::Delivered(_))) => {
+            Some(known)
+                if matches!(
+                    (known.outcome, message.outcome),
+                    (DeliveryOutcome::Lost(_), DeliveryOutcome::Delivered(_))
+                ) =>
+            {
                 *known = message;
             }
             Some(_) => {}

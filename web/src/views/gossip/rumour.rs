@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use quorate_core::event::Event;
 use quorate_core::id::NodeId;
-use quorate_core::membership::{Change, ChangeKind, State, Version, Why};
+use quorate_core::membership::{Change, ChangeCause, ChangeKind, State, Version};
 use quorate_core::time::Time;
 use quorate_core::view::{MemberView, ProcessState};
 
@@ -72,11 +72,11 @@ impl<'a> Rumour<'a> {
     }
 
     /// Returns what it says about the subject.
-    pub(super) const fn news(&self) -> &'static str {
+    pub(super) const fn update(&self) -> &'static str {
         match self.first.kind {
             ChangeKind::Joined => "has joined",
             ChangeKind::Suspected => "is suspected",
-            ChangeKind::Died if matches!(self.first.why, Why::Stopped) => "has shut down",
+            ChangeKind::Died if matches!(self.first.why, ChangeCause::Stopped) => "has shut down",
             ChangeKind::Died => "is dead",
             ChangeKind::Refuted | ChangeKind::Revived => "is alive",
             ChangeKind::Left => "has left",
@@ -132,9 +132,12 @@ const fn state_after(change: &Change) -> State {
 
 fn receipt(model: &Model, earlier: &BTreeMap<usize, Receipt>, event: &Event, change: &Change) -> Receipt {
     let sender = match &change.why {
-        Why::Told { teller } => Some(teller),
-        Why::Announced | Why::Stopped => Some(&change.node).filter(|subject| **subject != event.node),
-        Why::ProbeTimeout { .. } | Why::SuspicionTimeout { .. } | Why::Accused { .. } | Why::OtherLife { .. } => None,
+        ChangeCause::Told { teller } => Some(teller),
+        ChangeCause::Announced | ChangeCause::Stopped => Some(&change.node).filter(|subject| **subject != event.node),
+        ChangeCause::ProbeTimeout { .. }
+        | ChangeCause::SuspicionTimeout { .. }
+        | ChangeCause::Accused { .. }
+        | ChangeCause::OtherLife { .. } => None,
     };
     let from = sender.and_then(|sender| index_of(model, sender));
     let round = match (sender, from.and_then(|from| earlier.get(&from))) {

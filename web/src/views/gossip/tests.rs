@@ -1,10 +1,10 @@
 //! Tests of the Gossip view, on simulated clusters and on hand-built ones.
 
 use quorate_core::event::{Event, EventKind};
-use quorate_core::membership::{Change, ChangeKind, State, Why};
+use quorate_core::membership::{Change, ChangeCause, ChangeKind, State};
 use quorate_core::sim::player::{Command, Player, Update};
 use quorate_core::sim::script::{EventPattern, Instruction, Script, Trigger};
-use quorate_core::sim::{Action, DiskFate, Setting};
+use quorate_core::sim::{Action, CrashEffect, Setting};
 use quorate_core::view::ProcessState;
 
 use super::probe::Kind;
@@ -34,7 +34,7 @@ impl Run {
 
     fn send(&mut self, command: Command) {
         self.player.command(command);
-        while self.player.is_in_a_hurry() {
+        while self.player.is_fast_forwarding() {
             self.player.turn(Duration::ZERO, || false);
         }
         while let Some(update) = self.player.update() {
@@ -57,11 +57,12 @@ fn wait(ms: u64) -> Instruction {
 }
 
 fn crash() -> Instruction {
-    Instruction::Do(Action::Crash { node: node("B"), disk: DiskFate::Kept })
+    Instruction::Do(Action::Crash { node: node("B"), disk: CrashEffect::Kept })
 }
 
-fn heard(number: u32, at: &str, about: &str, kind: ChangeKind, from: Option<&str>) -> Event {
-    let why = from.map_or(Why::ProbeTimeout { helpers: 3, nacks: 3 }, |from| Why::Told { teller: node(from) });
+fn received(number: u32, at: &str, about: &str, kind: ChangeKind, from: Option<&str>) -> Event {
+    let why = from
+        .map_or(ChangeCause::ProbeTimeout { helpers: 3, nacks: 3 }, |from| ChangeCause::Told { teller: node(from) });
     let change = Change { node: node(about), kind, incarnation: 1, by: node("A"), why };
     event(number, None, 2_000 + u64::from(number), at, EventKind::MemberChanged { change })
 }
@@ -78,7 +79,7 @@ fn a_failed_probe_has_the_helpers_and_nacks_that_the_prober_counted() {
         let probe = Probe::current(&run.model, &node("B")).expect("a probe has failed");
         let count = |kind| u8::try_from(probe.messages.iter().filter(|sent| sent.kind == kind).count()).expect("few");
         assert_eq!(*probe.prober, event.node);
-        assert_eq!(change.why, Why::ProbeTimeout { helpers: count(Kind::PingReq), nacks: count(Kind::Nack) });
+        assert_eq!(change.why, ChangeCause::ProbeTimeout { helpers: count(Kind::PingReq), nacks: count(Kind::Nack) });
         assert_eq!((count(Kind::Ping), count(Kind::Ack)), (count(Kind::PingReq) + 1, 0), "{nodes} nodes");
     }
 }
@@ -129,7 +130,7 @@ fn the_subject_is_the_selected_node_or_the_one_in_focus_or_the_one_that_changed_
     let mut model = model(cluster(5));
     let subject = |model: &Model| Subject::of(model).expect("there are nodes").name().to_string();
     assert_eq!(subject(&model), "A");
-    model.absorb(Update::Frame(cluster(5).frame(vec![heard(1, "A", "C", ChangeKind::Suspected, None)])), 0.0);
+    model.absorb(Update::Frame(cluster(5).frame(vec![received(1, "A", "C", ChangeKind::Suspected, None)])), 0.0);
     assert_eq!(subject(&model), "C");
     model.focus.nodes = vec![node("D")];
     assert_eq!(subject(&model), "D");
@@ -141,7 +142,8 @@ fn the_subject_is_the_selected_node_or_the_one_in_focus_or_the_one_that_changed_
 #[test]
 fn spots_and_words_state_each_belief_and_its_source() {
     let fixture = cluster(5).believed(&["A", "C"], "B", State::Suspect).believed(&["D", "E"], "B", State::Dead);
-    let events = vec![heard(1, "D", "B", ChangeKind::Died, None), heard(2, "E", "B", ChangeKind::Died, Some("D"))];
+    let events =
+        vec![received(1, "D", "B", ChangeKind::Died, None), received(2, "E", "B", ChangeKind::Died, Some("D"))];
     let mut model = Model::default();
     model.absorb(Update::Frame(fixture.down("C", ProcessState::Crashed).frame(events)), 0.0);
     let sheet = sheet(&model, DESK);
@@ -189,7 +191,7 @@ fn real_cluster(count: usize) -> Model {
         if (1..=count / 2).contains(&index) {
             viewer.members[0].state = State::Dead;
             let (number, from) = (u32::try_from(index).expect("few"), (index > 1).then(|| name(index / 2)));
-            events.push(heard(number, &name(index), &name(0), ChangeKind::Died, from.as_deref()));
+            events.push(received(number, &name(index), &name(0), ChangeKind::Died, from.as_deref()));
         }
     }
     let mut model = Model::of_running_cluster();

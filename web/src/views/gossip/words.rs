@@ -1,9 +1,9 @@
 //! The view as text: its text alternative, the descriptions of its spots, and the facts that demos quote.
 
 use quorate_core::id::NodeId;
-use quorate_core::membership::{ChangeKind, GOSSIP_FANOUT, Why};
+use quorate_core::membership::{ChangeCause, ChangeKind, GOSSIP_FANOUT};
 
-use super::probe::{Fate, Kind, Probe};
+use super::probe::{DeliveryOutcome, Kind, Probe};
 use super::subject::Subject;
 use crate::model::membership::SeenState;
 use crate::model::{Model, member};
@@ -18,9 +18,9 @@ pub(super) fn lines(subject: &Subject<'_>, probe: Option<&Probe<'_>>) -> Vec<Str
     let summary = subject.rumour.as_ref().map_or_else(
         || format!("No membership update about {} has spread recently.", subject.name()),
         |rumour| {
-            let (rounds, time) = (format::count(rumour.rounds(), "round"), format::span(rumour.duration()));
-            let (news, informed, all) = (rumour.news(), rumour.informed(), rumour.population);
-            format!("{} {news}: known to {informed} of {all} after {rounds} ({time}).", subject.name())
+            let (rounds, time) = (format::count(rumour.rounds(), "round"), format::duration(rumour.duration()));
+            let (update, informed, all) = (rumour.update(), rumour.informed(), rumour.population);
+            format!("{} {update}: known to {informed} of {all} after {rounds} ({time}).", subject.name())
         },
     );
     let mut lines = vec![summary];
@@ -103,7 +103,7 @@ pub(super) fn facts(model: &Model) -> Facts {
         facts.set("incarnation", own.incarnation);
     }
     facts.set("fanout", GOSSIP_FANOUT);
-    facts.set("probe_interval", format::span(model.setting.timing.probe_interval));
+    facts.set("probe_interval", format::duration(model.setting.timing.probe_interval));
     for state in [SeenState::Alive, SeenState::Suspect, SeenState::Dead] {
         facts.set(state.name(), (0..nodes.len()).filter(|observer| subject.belief(*observer) == state).count());
     }
@@ -124,19 +124,21 @@ pub(super) fn facts(model: &Model) -> Facts {
                 "none"
             },
         );
-        facts.set("lost", probe.messages.iter().filter(|sent| matches!(sent.fate, Fate::Lost(_))).count());
+        facts
+            .set("lost", probe.messages.iter().filter(|sent| matches!(sent.outcome, DeliveryOutcome::Lost(_))).count());
         facts.set("nacks", probe.messages.iter().filter(|sent| sent.kind == Kind::Nack).count());
     }
     if let Some(rumour) = &subject.rumour {
-        facts.set("rumour", rumour.news());
+        facts.set("rumour", rumour.update());
         facts.set("informed", rumour.informed());
         facts.set("others", rumour.population);
         facts.set("rounds", rumour.rounds());
         let origins = rumour.receipts.iter().filter(|(_, receipt)| receipt.from.is_none());
         let origins: Vec<_> = origins.map(|(at, _)| &nodes[*at].node).collect();
         facts.set("origin", format::list(&origins));
-        if let (ChangeKind::Died, Why::SuspicionTimeout { waited, .. }) = (rumour.first.kind, &rumour.first.why) {
-            facts.set("waited", format::span(*waited));
+        if let (ChangeKind::Died, ChangeCause::SuspicionTimeout { waited, .. }) = (rumour.first.kind, &rumour.first.why)
+        {
+            facts.set("waited", format::duration(*waited));
         }
     }
     facts

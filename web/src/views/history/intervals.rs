@@ -161,7 +161,7 @@ pub fn layout(model: &Model) -> History {
             left,
             width: (share(end) - left).max(WIDTH_MIN),
             verdict: Verdict::of(model, operation),
-            label: format!("{} {}", format::asked(operation), format::short(operation.key.as_str(), 14)),
+            label: format!("{} {}", format::operation_verb(operation), format::short(operation.key.as_str(), 14)),
             sentence: sentence(model, operation),
         };
         let rows = clients.entry(&operation.client).or_default();
@@ -176,13 +176,13 @@ pub fn layout(model: &Model) -> History {
 
 fn sentence(model: &Model, operation: &OperationView) -> String {
     let took = match operation.ended_at {
-        Some(ended) => format!("took {}", format::span(ended.since(operation.started_at))),
+        Some(ended) => format!("took {}", format::duration(ended.since(operation.started_at))),
         None => "still running".into(),
     };
     format!(
         "{}: {} {} at {}, {took}: {}",
         operation.client,
-        format::asked(operation),
+        format::operation_verb(operation),
         operation.key,
         format::moment(operation.started_at),
         Verdict::of(model, operation).word()

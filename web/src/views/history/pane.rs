@@ -24,14 +24,14 @@ pub fn HistoryPane(props: &StageProps) -> Html {
     let stop = selected.filter(|id| history.rows.iter().flat_map(|row| &row.intervals).any(|one| one.id == *id));
     let stop = stop.or_else(|| intervals::step(&history, None, "End"));
     let onkeydown = {
-        let (tell, history) = (props.tell.clone(), history.clone());
+        let (dispatch, history) = (props.tell.clone(), history.clone());
         move |event: KeyboardEvent| {
             let Some(goal) = intervals::step(&history, selected, &event.key()).filter(|_| is_arrow(&event.key()))
             else {
                 return;
             };
             event.prevent_default();
-            tell.emit(ViewMsg::Select(Selection::Operation(goal)));
+            dispatch.emit(ViewMsg::Select(Selection::Operation(goal)));
             focus_on(".intervals [aria-current='true']");
         }
     };

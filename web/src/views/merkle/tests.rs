@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorate_core::hash::Position;
 use quorate_core::id::{Key, NodeId};
 use quorate_core::sim::player::Update;
-use quorate_core::sim::{Action, ClientOperation, DiskFate, RequestOptions, Setting, World};
+use quorate_core::sim::{Action, ClientOperation, CrashEffect, RequestOptions, Setting, World};
 use quorate_core::view::{ExchangeStage, MerkleNodeView, MerkleView, TreePair, TreePairView};
 
 use super::*;
@@ -131,7 +131,7 @@ fn the_trees_stay_on_display_after_the_repair_with_its_cost() {
     let pair = wanted(&model).expect("there are two replicas");
     // Only these two can exchange the key.
     let third = model.watched_key().into_iter().flat_map(|key| &key.primaries).find(|node| !pair.nodes.contains(node));
-    world.apply(&Action::Crash { node: third.expect("there are three replicas").clone(), disk: DiskFate::Kept });
+    world.apply(&Action::Crash { node: third.expect("there are three replicas").clone(), disk: CrashEffect::Kept });
     world.apply(&Action::Heal);
     run_until(&mut world, |world| {
         let replicas = world.key_view(&key("cart")).expect("there is a ring").replicas;

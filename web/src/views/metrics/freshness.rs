@@ -1,6 +1,6 @@
 //! A chart of how soon reads see an acknowledged write: measured in this run, and predicted for a fault-free cluster.
 
-use quorate_core::sim::{Asking, Setting};
+use quorate_core::sim::{ConsistencyOptions, Setting};
 use yew::prelude::*;
 
 use super::chart::{HEIGHT, WIDTH, edges};
@@ -13,7 +13,7 @@ pub struct Props {
     /// The measured freshness.
     pub freshness: Freshness,
     /// The inputs for the prediction. Only a simulated run has them, since its network latencies are known.
-    pub expected_for: Option<(Setting, Asking)>,
+    pub expected_for: Option<(Setting, ConsistencyOptions)>,
 }
 
 /// Renders the chart, or nothing before the first read.
@@ -21,7 +21,7 @@ pub struct Props {
 pub fn FreshnessChart(props: &Props) -> Html {
     let Props { freshness, expected_for } = props;
     let expected = use_memo(expected_for.clone(), |expected_for| {
-        expected_for.as_ref().map(|(setting, asking)| expected(setting, *asking))
+        expected_for.as_ref().map(|(setting, consistency)| expected(setting, *consistency))
     });
     if freshness.is_empty() {
         return html! {};

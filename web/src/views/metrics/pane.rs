@@ -16,17 +16,17 @@ use crate::views::common::props::StageProps;
 struct Chart {
     title: &'static str,
     unit: &'static str,
-    figures: &'static [(Metric, &'static str)],
+    metrics: &'static [(Metric, &'static str)],
     most: Option<f64>,
 }
 
 const fn chart(
     title: &'static str,
     unit: &'static str,
-    figures: &'static [(Metric, &'static str)],
+    metrics: &'static [(Metric, &'static str)],
     most: Option<f64>,
 ) -> Chart {
-    Chart { title, unit, figures, most }
+    Chart { title, unit, metrics, most }
 }
 
 const CHARTS: [Chart; 9] = [
@@ -51,7 +51,7 @@ pub fn MetricsPane(props: &StageProps) -> Html {
         return html! { <p class="notice">{"Nothing to measure yet."}</p> };
     }
     let markers = markers(&model, start, end);
-    let note = format!("Each step is {}.", format::span(metrics.stretch()));
+    let note = format!("Each step is {}.", format::duration(metrics.stretch()));
     let missing = (metrics.missing > 0)
         .then(|| format!(" {} went by too fast to be counted.", format::count(metrics.missing, "event")));
     html! {
@@ -108,7 +108,7 @@ fn of_node(action: &Action) -> String {
 }
 
 fn draw(metrics: &Metrics, chart: &Chart, markers: &[Marker]) -> Html {
-    let series: Vec<_> = chart.figures.iter().map(|(figure, name)| (metrics.series(*figure), *name)).collect();
+    let series: Vec<_> = chart.metrics.iter().map(|(figure, name)| (metrics.series(*figure), *name)).collect();
     let values = series.iter().flat_map(|(series, _)| series.iter().copied().flatten());
     let greatest = values.fold(0.0, f64::max);
     let most = chart.most.unwrap_or_else(|| ceiling(greatest));

@@ -23,7 +23,7 @@ pub(super) fn of(model: &Model) -> Facts {
         let requests = scene.requests.iter().filter(|request| purposes.contains(&request.purpose));
         let requests = requests.filter(|request| match request.delivery(scene.now) {
             Delivery::InFlight => !has_arrived,
-            Delivery::Delivered | Delivery::Answered => has_arrived,
+            Delivery::Delivered | Delivery::Responded => has_arrived,
             Delivery::Lost(_) => false,
         });
         requests.map(|request| request.to).collect()

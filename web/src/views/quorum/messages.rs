@@ -51,7 +51,7 @@ pub(super) enum Delivery {
     Lost(LossReason),
     Delivered,
     /// Its response has arrived.
-    Answered,
+    Responded,
 }
 
 /// A request from one node to another.
@@ -78,7 +78,7 @@ impl Request<'_> {
         let has_arrived = |arrow: &Arrow| matches!(arrow.end, End::Arrives(at) if at <= now);
         match self.arrow.end {
             End::Lost(at, reason) if at <= now => Delivery::Lost(reason),
-            _ if self.response.is_some_and(has_arrived) => Delivery::Answered,
+            _ if self.response.is_some_and(has_arrived) => Delivery::Responded,
             _ if self.response.is_some() || has_arrived(self.arrow) => Delivery::Delivered,
             _ => Delivery::InFlight,
         }
@@ -106,12 +106,12 @@ pub(super) fn recent<'a>(model: &'a Model, key: &Key, since: Time, now: Time) ->
         if from == to || requests.iter().any(|later| (later.from, later.to) == (from, to) && replaces(later)) {
             continue;
         }
-        let answers = |other: &&Arrow| {
+        let responders = |other: &&Arrow| {
             Some(other.kind) == response_kind
                 && (&other.from, &other.to) == (&arrow.to, &arrow.from)
                 && arrow.end.at().is_none_or(|end| end <= other.sent_at)
         };
-        requests.push(Request { from, to, purpose, arrow, response: responses.iter().copied().rfind(answers) });
+        requests.push(Request { from, to, purpose, arrow, response: responses.iter().copied().rfind(responders) });
         if requests.len() == REQUESTS_MAX {
             break;
         }

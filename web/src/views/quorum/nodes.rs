@@ -1,7 +1,7 @@
 //! Draws the nodes: a disc, a role and the value held for each column, and a strip of dots for the rest.
 
 use quorate_core::id::NodeId;
-use quorate_core::sim::{Action, DiskFate};
+use quorate_core::sim::{Action, CrashEffect};
 use quorate_core::view::{NodeView, ProcessState};
 
 use super::holdings::{Freshness, Holding};
@@ -72,7 +72,7 @@ fn has_lost_disk(model: &Model, crashed: &NodeId) -> bool {
     let steps = &model.record.steps;
     let past = steps[..steps.partition_point(|step| step.at <= model.playback.now)].iter().rev();
     let last = past.take(ACTIONS_MAX).find_map(|step| match &step.action {
-        Action::Crash { node, disk } if node == crashed => Some(*disk == DiskFate::Lost),
+        Action::Crash { node, disk } if node == crashed => Some(*disk == CrashEffect::Lost),
         Action::Restart { node } if node == crashed => Some(false),
         _ => None,
     });

@@ -7,7 +7,7 @@ use quorate_core::event::{EventKind, OperationKind};
 use quorate_core::id::NodeId;
 use quorate_core::sim::player::{Command, Player};
 use quorate_core::sim::script::{Instruction, Script};
-use quorate_core::sim::{Action, ClientOperation, DiskFate, RequestOptions, Setting};
+use quorate_core::sim::{Action, ClientOperation, CrashEffect, RequestOptions, Setting};
 use quorate_core::time::Time;
 use quorate_core::view::{NodeView, ProcessState};
 
@@ -51,7 +51,7 @@ impl Run {
 
     fn send(&mut self, command: Command) {
         self.player.command(command);
-        while self.player.is_in_a_hurry() {
+        while self.player.is_fast_forwarding() {
             self.player.turn(Duration::ZERO, || false);
         }
         while let Some(update) = self.player.update() {
@@ -121,7 +121,7 @@ fn a_stale_read_has_sets_that_do_not_overlap() {
 
 #[test]
 fn a_crashed_replica_keeps_its_value_and_a_fallback_node_has_its_hint() {
-    let crash = Instruction::Do(Action::Crash { node: node("D"), disk: DiskFate::Kept });
+    let crash = Instruction::Do(Action::Crash { node: node("D"), disk: CrashEffect::Kept });
     let run = after_milk(vec![crash, request("alice", "A", put("eggs", true), Some(3)), wait(400)]);
     let fallback = &run.model.watched_key().expect("it is watched").fallbacks[0];
     assert_eq!(run.model.node(fallback).expect("it exists").hints[&node("D")], 1);

@@ -38,7 +38,7 @@ pub(super) fn draw(sheet: &mut Sheet, requests: &[&Request<'_>], layout: &Layout
         wires.extend(requests.iter().filter_map(|request| Wire::new(request, layout, y, PORTS[index] * layout.radius)));
     }
     // Solid lines cover the dashed ones on the part of a lane that they share.
-    wires.sort_by_key(|wire| matches!(wire.request.delivery(now), Delivery::Delivered | Delivery::Answered));
+    wires.sort_by_key(|wire| matches!(wire.request.delivery(now), Delivery::Delivered | Delivery::Responded));
     for wire in &wires {
         wire.draw_line(&mut sheet.list, layout, now);
     }
@@ -93,7 +93,7 @@ impl<'a> Wire<'a> {
         let delivery = self.request.delivery(now);
         let solid = Style::stroke(colour(self.request.purpose), (0.12 * layout.unit).max(1.6));
         let style = match delivery {
-            Delivery::Delivered | Delivery::Answered => solid,
+            Delivery::Delivered | Delivery::Responded => solid,
             Delivery::InFlight | Delivery::Lost(_) => Style { width: 0.7 * solid.width, ..solid.dashed(&[4.0, 5.0]) },
         };
         let radius = (0.6 * layout.unit).min((start.y - up.y) / 2.0).max(0.0);
@@ -125,12 +125,12 @@ impl<'a> Wire<'a> {
             (Delivery::Lost(LossReason::Down), _) => (": node is down", "lost", Token::Lost),
             (Delivery::Lost(LossReason::Cut), _) => (": link is cut", "lost", Token::Lost),
             (Delivery::Lost(_), _) => (", lost", "lost", Token::Lost),
-            (Delivery::Answered, Purpose::Write) => (", acknowledged", short_name, Token::Ink),
-            (Delivery::Answered, Purpose::Read) => (", answered", short_name, Token::Ink),
+            (Delivery::Responded, Purpose::Write) => (", acknowledged", short_name, Token::Ink),
+            (Delivery::Responded, Purpose::Read) => (", answered", short_name, Token::Ink),
             (Delivery::Delivered, Purpose::Read) if response.is_some() => {
                 (", response in flight", short_name, Token::Ink2)
             }
-            (Delivery::Answered | Delivery::Delivered, _) => ("", short_name, Token::Ink),
+            (Delivery::Responded | Delivery::Delivered, _) => ("", short_name, Token::Ink),
         };
         let wordings = [format!("{name}{state}"), format!("{short_name}{state}"), short.into(), short_name.into()];
         let at = Point::new(self.label_x, self.path[1].y - label_height(layout) + 0.5 * layout.font);

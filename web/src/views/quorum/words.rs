@@ -108,7 +108,7 @@ pub(super) fn message(request: &Request<'_>, now: Time) -> String {
         Delivery::InFlight => "in flight",
         Delivery::Lost(_) => "lost",
         Delivery::Delivered => "delivered",
-        Delivery::Answered => "answered",
+        Delivery::Responded => "answered",
     };
     format!("{} from {} to {}: {delivery}.", format::sentence(request.purpose.names()[0]), request.from, request.to)
 }

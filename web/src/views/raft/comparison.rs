@@ -9,6 +9,8 @@ use quorate_core::sim::{Action, ClientOperation, RequestOptions, Schedule, Setti
 use quorate_core::time::Time;
 use quorate_core::view::OperationView;
 
+#[doc(hidden)]
+pub use crate::aliases::views_raft_comparison::*;
 use crate::model::{Model, outcome};
 use crate::text::format;
 
@@ -23,14 +25,14 @@ pub struct Pair {
     /// The description of the request.
     pub asked: String,
     /// The response for the eventual key.
-    pub eventual: Answer,
+    pub eventual: Response,
     /// The response for the strong key.
-    pub strong: Answer,
+    pub strong: Response,
 }
 
 /// The response to one request of a pair.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Answer {
+pub struct Response {
     /// The id of the operation.
     pub operation: u64,
     /// A summary of the response.
@@ -39,7 +41,7 @@ pub struct Answer {
     pub class: &'static str,
 }
 
-impl Answer {
+impl Response {
     fn of(model: &Model, operation: &OperationView) -> Self {
         let (said, class) = outcome::summary(operation, &model.operations);
         let said = if said == "quorum not met" { "failed: no majority".into() } else { said };
@@ -63,8 +65,8 @@ pub fn pairs(model: &Model) -> Vec<Pair> {
         let verb = format::verb(eventual.operation);
         Some(Pair {
             asked: format!("{} at {}: {verb} {}{value}", eventual.client, eventual.node, eventual.key),
-            eventual: Answer::of(model, eventual),
-            strong: Answer::of(model, strong),
+            eventual: Response::of(model, eventual),
+            strong: Response::of(model, strong),
         })
     };
     let mut pairs: Vec<Pair> = eventual.iter().filter_map(pair).collect();
@@ -98,7 +100,7 @@ fn both(client: &str, node: &NodeId, kind: OperationKind, value: &str) -> [Actio
 pub fn example() -> (Schedule, Time) {
     let node = node_name;
     let at = |ms, actions: Vec<Action>| actions.into_iter().map(move |action| Step { at: Time::from_ms(ms), action });
-    let put = |client, asked: u8, value| both(client, &node(asked), OperationKind::Put, value).to_vec();
+    let put = |client, target: u8, value| both(client, &node(target), OperationKind::Put, value).to_vec();
     let steps = at(3_000, vec![Action::Partition { groups: vec![vec![node(0), node(1)]] }])
         // By then each side has declared the other dead.
         .chain(at(10_000, [put("alice", 0, "Alice"), put("bob", 4, "Bob")].concat()))
@@ -120,7 +122,7 @@ mod tests {
         let (schedule, end) = example();
         let mut player = Player::new(&Setting::default());
         player.command(Command::Open(schedule, end));
-        while player.is_in_a_hurry() {
+        while player.is_fast_forwarding() {
             player.turn(Duration::from_millis(16), || false);
         }
         let mut model = Model::default();
@@ -138,6 +140,6 @@ mod tests {
             ("bob at E: put lock Bob", "ok", "ok"),
             ("carol at D: get lock", "Alice | Bob", "Bob"),
         ];
-        assert_eq!(said, expected.map(|(asked, eventual, strong)| (asked.into(), eventual.into(), strong.into())));
+        assert_eq!(said, expected.map(|(target, eventual, strong)| (target.into(), eventual.into(), strong.into())));
     }
 }

@@ -5,12 +5,12 @@ use yew::prelude::*;
 
 use crate::model::{Model, Selection};
 use crate::views::common::msg::{Dispatch, ViewMsg};
-use crate::views::raft::comparison::{self, Answer, Pair};
+use crate::views::raft::comparison::{self, Pair, Response};
 
 /// Renders the comparison, and a button that loads an example run.
-pub(super) fn panel(model: &Model, tell: &Dispatch) -> Html {
+pub(super) fn panel(model: &Model, dispatch: &Dispatch) -> Html {
     let pairs = comparison::pairs(model);
-    let onclick = tell.reform(|_: MouseEvent| ViewMsg::Compare);
+    let onclick = dispatch.reform(|_: MouseEvent| ViewMsg::Compare);
     html! {
         <div class="compare">
             if pairs.is_empty() {
@@ -19,7 +19,7 @@ pub(super) fn panel(model: &Model, tell: &Dispatch) -> Html {
             } else {
                 <table>
                     <thead><tr><th scope="col">{"Request"}</th><th scope="col">{"Eventual key"}</th><th scope="col">{"Strong key"}</th></tr></thead>
-                    <tbody>{for pairs.iter().map(|pair| row(model, pair, tell))}</tbody>
+                    <tbody>{for pairs.iter().map(|pair| row(model, pair, dispatch))}</tbody>
                 </table>
                 <p class="quiet-text">{"Select a response to see its cause."}</p>
             }
@@ -32,12 +32,12 @@ pub(super) fn panel(model: &Model, tell: &Dispatch) -> Html {
     }
 }
 
-fn row(model: &Model, pair: &Pair, tell: &Dispatch) -> Html {
-    let cell = |answer: &Answer| {
-        let id = answer.operation;
-        let onclick = tell.reform(move |_: MouseEvent| ViewMsg::Select(Selection::Operation(id)));
+fn row(model: &Model, pair: &Pair, dispatch: &Dispatch) -> Html {
+    let cell = |response: &Response| {
+        let id = response.operation;
+        let onclick = dispatch.reform(move |_: MouseEvent| ViewMsg::Select(Selection::Operation(id)));
         let current = (model.selection == Selection::Operation(id)).then_some("true");
-        html! { <td><button class={classes!("outcome", answer.class)} {onclick} aria-current={current}>{&answer.said}</button></td> }
+        html! { <td><button class={classes!("outcome", response.class)} {onclick} aria-current={current}>{&response.said}</button></td> }
     };
     html! { <tr><th scope="row">{&pair.asked}</th>{cell(&pair.eventual)}{cell(&pair.strong)}</tr> }
 }

@@ -3,8 +3,8 @@
 use quorate_core::id::NodeId;
 use quorate_core::sim::player::Speed;
 use quorate_core::view::{
-    CampaignView, ContentView, ElectionTimerView, EntryView, OperationView, ProcessState, RaftActivityView, SeatRole,
-    SeatView, StepView, StrongView, VoteDecision,
+    CampaignView, ContentView, ElectionTimerView, EntryView, OperationView, ProcessState, RaftActivityView,
+    RaftMemberView, RaftRole, StepView, StrongView, VoteDecision,
 };
 
 use crate::model::Model;
@@ -33,7 +33,7 @@ pub(super) struct Group<'a> {
 pub(super) struct Member<'a> {
     pub(super) node: &'a NodeId,
     /// Its state. For a member that is down this is what its disk holds, if that is known.
-    pub(super) state: Option<&'a SeatView>,
+    pub(super) state: Option<&'a RaftMemberView>,
     pub(super) is_running: bool,
     pub(super) timer: Option<&'a ElectionTimerView>,
     /// Its role, or the reason why it has none.
@@ -42,11 +42,11 @@ pub(super) struct Member<'a> {
 
 impl<'a> Member<'a> {
     /// Returns its state, if it is running.
-    pub(super) fn live(&self) -> Option<&'a SeatView> {
+    pub(super) fn live(&self) -> Option<&'a RaftMemberView> {
         self.state.filter(|_| self.is_running)
     }
 
-    pub(super) fn has_role(&self, role: SeatRole) -> bool {
+    pub(super) fn has_role(&self, role: RaftRole) -> bool {
         self.live().is_some_and(|state| state.role == role)
     }
 
@@ -68,13 +68,13 @@ impl<'a> Group<'a> {
         let running = view.seats.iter().map(|state| {
             let timer = activity.timers.iter().find(|timer| timer.node == state.node);
             let role = match state.role {
-                SeatRole::Follower => "follower",
-                SeatRole::Candidate if timer.is_some_and(|timer| timer.is_pre_candidate) => "pre-vote",
-                SeatRole::Candidate => "candidate",
-                SeatRole::Leader => "leader",
-                SeatRole::Learner => "learner",
+                RaftRole::Follower => "follower",
+                RaftRole::Candidate if timer.is_some_and(|timer| timer.is_pre_candidate) => "pre-vote",
+                RaftRole::Candidate => "candidate",
+                RaftRole::Leader => "leader",
+                RaftRole::Learner => "learner",
             };
-            let timer = timer.filter(|_| state.role != SeatRole::Learner);
+            let timer = timer.filter(|_| state.role != RaftRole::Learner);
             Member { node: &state.node, state: Some(state), is_running: true, timer, role }
         });
         let down = view.down.iter().map(|node| {
@@ -96,7 +96,7 @@ impl<'a> Group<'a> {
     }
 
     pub(super) fn voters(&self) -> impl Iterator<Item = &Member<'a>> {
-        self.members.iter().filter(|member| !member.has_role(SeatRole::Learner))
+        self.members.iter().filter(|member| !member.has_role(RaftRole::Learner))
     }
 
     /// Returns true if the link between two nodes is cut in either direction.
@@ -123,8 +123,8 @@ impl<'a> Group<'a> {
             let is_sequel = |other: &CampaignView| {
                 !other.is_pre_vote && (&other.candidate, other.term) == (&campaign.candidate, campaign.term)
             };
-            let was_heard = campaign.ballots.iter().any(|ballot| ballot.decision.is_some());
-            !campaign.is_pre_vote || was_heard && !all.iter().any(is_sequel)
+            let had_contact = campaign.ballots.iter().any(|ballot| ballot.decision.is_some());
+            !campaign.is_pre_vote || had_contact && !all.iter().any(is_sequel)
         })
     }
 

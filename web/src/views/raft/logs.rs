@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use quorate_core::limits::STRONG_SHOWN_MAX;
-use quorate_core::view::{ContentView, EntryView, SeatRole};
+use quorate_core::view::{ContentView, EntryView, RaftRole};
 
 use super::group::{Group, Member, entry_label};
 use super::layout::{LINE, Layout};
@@ -103,7 +103,7 @@ pub(super) fn draw(sheet: &mut Sheet, group: &Group<'_>, layout: &Layout) {
                 Some(state) => (member.role.into(), format!("term {}", state.term)),
                 None => (member.role.into(), String::new()),
             };
-            let weight = if member.has_role(SeatRole::Leader) { 700 } else { 400 };
+            let weight = if member.has_role(RaftRole::Leader) { 700 } else { 400 };
             for (text, offset) in [(upper, -0.55), (lower, 0.55)] {
                 let at = Point::new(at.x + radius + font * 0.4, middle + offset * font);
                 sheet.list.label(at, fit(&text, font, weight, roles), font, weight, Align::Start, Token::Ink2);

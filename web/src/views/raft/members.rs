@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_core::id::NodeId;
 use quorate_core::time::Time;
-use quorate_core::view::{CampaignView, SeatRole, VoteDecision};
+use quorate_core::view::{CampaignView, RaftRole, VoteDecision};
 
 use super::group::{Group, Member};
 use super::layers;
@@ -71,7 +71,7 @@ pub(super) fn draw(
         let list = &mut sheet.list;
         node_badge::draw(list, group.model, member.node, place.at, circle.radius);
         let ring = Shape::Disc(place.at, circle.timer_radius);
-        if member.has_role(SeatRole::Leader) {
+        if member.has_role(RaftRole::Leader) {
             list.push(ring, Style::stroke(node_badge::colour(group.model, member.node), circle.radius * 0.2));
         } else if let Some(timer) = member.timer.filter(|_| group.model.focus.shows(&layers::TIMERS)) {
             let left = timer.due_at.since(now).div_duration_f64(timer.due_at.since(timer.reset_at).max(FULL_RING));
@@ -111,7 +111,7 @@ fn draw_label(
     (mut notes, colour): Note,
     font: f64,
 ) {
-    let is_active = member.has_role(SeatRole::Leader) || member.has_role(SeatRole::Candidate);
+    let is_active = member.has_role(RaftRole::Leader) || member.has_role(RaftRole::Candidate);
     let title = if is_active { (member.title(), 700, Token::Ink) } else { (member.title(), 400, Token::Ink2) };
     if member.node.as_str().len() > 2 && group.model.is_real {
         notes.insert(0, member.node.to_string());

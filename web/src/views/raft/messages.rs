@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_core::id::NodeId;
 use quorate_core::time::Time;
-use quorate_core::view::{CampaignView, RaftMessageContent, RaftMessageView, SeatRole, VoteDecision, WaitView};
+use quorate_core::view::{CampaignView, RaftMessageContent, RaftMessageView, RaftRole, VoteDecision, WaitView};
 
 use super::group::{Group, entry_label};
 use super::layers;
@@ -171,7 +171,7 @@ impl<'a> Painter<'a> {
     /// Draws an `AppendEntries` that has arrived or was lost. Once the leader has the ack, that is drawn instead.
     fn append(&mut self, message: &'a RaftMessageView, now: Time) {
         let focus = &self.group.model.focus;
-        let Some(leader) = self.group.member(&message.from).filter(|member| member.has_role(SeatRole::Leader)) else {
+        let Some(leader) = self.group.member(&message.from).filter(|member| member.has_role(RaftRole::Leader)) else {
             return;
         };
         let (label, is_acked) = match message.content {
@@ -180,7 +180,7 @@ impl<'a> Painter<'a> {
                 let is_recent = focus.step_start.is_some() || now.since(message.due_at) < ENTRIES_SHOWN_FOR;
                 let Some(entry) = leader.entry(last).filter(|_| is_latest && is_recent) else { return };
                 let is_awaited = matches!(&entry.wait, Some(WaitView::Votes { of, .. }) if of.contains(&message.to));
-                let has_it = self.group.view.seat(&message.to).is_some_and(|state| state.saved >= last);
+                let has_it = self.group.view.member(&message.to).is_some_and(|state| state.saved >= last);
                 (entry_label(&entry.content), has_it && !is_awaited)
             }
             RaftMessageContent::Heartbeat
@@ -255,7 +255,7 @@ impl<'a> Painter<'a> {
             RaftMessageContent::Entries { .. } => focus.shows(&layers::REPLICATION),
             RaftMessageContent::Heartbeat => focus.shows(&layers::HEARTBEATS),
             RaftMessageContent::Appended
-                if self.group.view.seat(&message.to).is_some_and(|to| to.committed < to.last) =>
+                if self.group.view.member(&message.to).is_some_and(|to| to.committed < to.last) =>
             {
                 focus.shows(&layers::REPLICATION)
             }
@@ -273,9 +273,9 @@ impl<'a> Painter<'a> {
     fn followers(&mut self) {
         let view = self.group.view;
         for follower in &view.seats {
-            let leader = follower.leader.as_ref().and_then(|node| view.seat(node));
+            let leader = follower.leader.as_ref().and_then(|node| view.member(node));
             if let Some(leader) =
-                leader.filter(|leader| leader.role == SeatRole::Leader && leader.node != follower.node)
+                leader.filter(|leader| leader.role == RaftRole::Leader && leader.node != follower.node)
                 && let Some(path) = self.path(&leader.node, &follower.node)
                 && !self.group.is_cut(&leader.node, &follower.node)
                 && self.link(&leader.node, &follower.node)

@@ -1,7 +1,7 @@
 //! Tallies against the majority: the votes of an election, and the members that have an entry.
 
 use quorate_core::id::NodeId;
-use quorate_core::view::{CampaignView, ContentView, EntryView, SeatRole, SeatView, VoteDecision, WaitView};
+use quorate_core::view::{CampaignView, ContentView, EntryView, RaftMemberView, RaftRole, VoteDecision, WaitView};
 
 use super::group::{Group, entry_label, refusals, supporters};
 use super::layers;
@@ -30,7 +30,7 @@ pub(super) fn tallies<'a>(group: &Group<'a>) -> Vec<Tally<'a>> {
     let focus = &group.model.focus;
     let (mut pending, mut committed) = (Vec::new(), None);
     if focus.shows(&layers::REPLICATION) {
-        let leaders = group.view.seats.iter().filter(|state| state.role == SeatRole::Leader);
+        let leaders = group.view.seats.iter().filter(|state| state.role == RaftRole::Leader);
         pending.extend(leaders.filter_map(|leader| of_pending(group, leader)));
         committed = of_committed(group).filter(|_| pending.is_empty());
     }
@@ -87,7 +87,7 @@ pub(super) fn reason(decision: &VoteDecision, candidate: &NodeId) -> String {
 }
 
 /// Counts the acks that a leader has for its first uncommitted entry.
-pub(super) fn of_pending<'a>(group: &Group<'a>, leader: &'a SeatView) -> Option<Tally<'a>> {
+pub(super) fn of_pending<'a>(group: &Group<'a>, leader: &'a RaftMemberView) -> Option<Tally<'a>> {
     let (entry, wait) = leader.log.iter().find_map(|entry| Some((entry, entry.wait.as_ref()?)))?;
     let (supporters, detail) = match wait {
         WaitView::Votes { needed, of } => {

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use quorate_core::id::NodeId;
-use quorate_core::sim::{Action, DiskFate, Setting, StrongOperation, World};
-use quorate_core::view::{ClusterView, RaftActivityView, RaftMessageContent, SeatRole, StrongView, VoteDecision};
+use quorate_core::sim::{Action, CrashEffect, Setting, StrongOperation, World};
+use quorate_core::view::{ClusterView, RaftActivityView, RaftMessageContent, RaftRole, StrongView, VoteDecision};
 
 use super::DRAWING;
 use crate::fixture::node;
@@ -43,10 +43,10 @@ fn run_until(world: &mut World, condition: impl Fn(&ClusterView) -> bool) {
 fn cluster(nodes: u8) -> World {
     let mut world = World::new(&Setting { nodes, ..Setting::playground() });
     run_until(&mut world, |view| {
-        let seats = &group(view).seats;
+        let members = &group(view).seats;
         let last = group(view).leader().map(|leader| leader.last);
-        seats.len() == usize::from(nodes)
-            && seats.iter().all(|seat| seat.role != SeatRole::Learner && Some(seat.applied) == last)
+        members.len() == usize::from(nodes)
+            && members.iter().all(|member| member.role != RaftRole::Learner && Some(member.applied) == last)
     });
     assert_eq!(fact(&world, "leader"), "A");
     world
@@ -87,8 +87,8 @@ fn assert_readable(model: &Model) {
     for size in SIZES {
         let sheet = sheet(model, size);
         assert_eq!(layout_problems(&sheet.list, size.width, size.height, size.font()), [""; 0], "{size:?}");
-        for seat in &group(&model.view).seats {
-            assert!(sheet.spots.iter().any(|spot| spot.selects == Selection::Node(seat.node.clone())), "{size:?}");
+        for member in &group(&model.view).seats {
+            assert!(sheet.spots.iter().any(|spot| spot.selects == Selection::Node(member.node.clone())), "{size:?}");
         }
     }
 }
@@ -96,7 +96,7 @@ fn assert_readable(model: &Model) {
 #[test]
 fn a_follower_starts_its_pre_vote_when_its_timer_expires() {
     let mut world = cluster(3);
-    world.apply(&Action::Crash { node: node("A"), disk: DiskFate::Kept });
+    world.apply(&Action::Crash { node: node("A"), disk: CrashEffect::Kept });
     run_until(&mut world, |view| activity(view).in_flight.is_empty());
     let first = activity(&world.view()).timers.iter().min_by_key(|timer| timer.due_at).cloned().expect("two timers");
     assert!((500..1_000).contains(&first.due_at.since(first.reset_at).as_millis()));
@@ -141,7 +141,7 @@ fn a_refusal_stays_visible_after_the_next_election() {
     put(&mut world, "lock", "Alice");
     run_until(&mut world, has_response);
     assert_readable(&model(&world));
-    world.apply(&Action::Crash { node: node("A"), disk: DiskFate::Kept });
+    world.apply(&Action::Crash { node: node("A"), disk: CrashEffect::Kept });
     world.apply(&Action::Heal);
     run_until(&mut world, |view| activity(view).in_flight.is_empty());
     world.apply(&Action::Elect { node: node("E") });
@@ -171,9 +171,9 @@ fn a_deposed_leader_shows_the_entry_that_it_lost() {
 #[test]
 fn a_lost_disk_leaves_no_log_to_show() {
     let mut world = cluster(3);
-    world.apply(&Action::Crash { node: node("B"), disk: DiskFate::Kept });
-    world.apply(&Action::Crash { node: node("C"), disk: DiskFate::Lost });
-    assert_eq!(activity(&world.view()).down.iter().map(|seat| seat.node.as_str()).collect::<Vec<_>>(), ["B"]);
+    world.apply(&Action::Crash { node: node("B"), disk: CrashEffect::Kept });
+    world.apply(&Action::Crash { node: node("C"), disk: CrashEffect::Lost });
+    assert_eq!(activity(&world.view()).down.iter().map(|member| member.node.as_str()).collect::<Vec<_>>(), ["B"]);
 }
 
 #[test]
@@ -198,7 +198,7 @@ fn a_real_cluster_shows_only_what_its_members_report() {
     for running in [2, 4, 6] {
         let mut strong = group(&world.view()).clone();
         strong.seats.resize(running, strong.seats[1].clone());
-        strong.seats.iter_mut().enumerate().for_each(|(number, seat)| seat.node = name(number));
+        strong.seats.iter_mut().enumerate().for_each(|(number, member)| member.node = name(number));
         strong.down = vec![name(9)];
         let mut model = Model::of_running_cluster();
         model.view.strong = Some(strong);

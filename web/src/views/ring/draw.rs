@@ -10,16 +10,16 @@ use super::positions::Places;
 use super::{band, center, charts, keys, large_cluster, links, modulo, nodes, traffic, walk};
 use crate::model::Model;
 use crate::render::draw_list::DrawList;
-use crate::views::common::canvas::Picture;
+use crate::views::common::canvas::CanvasContent;
 use crate::views::common::drawing::Size;
 
 /// Draws the ring as it is at `now`.
 #[must_use]
-pub fn picture(model: &Model, size: Size, now: Time) -> Picture {
+pub fn canvas_content(model: &Model, size: Size, now: Time) -> CanvasContent {
     let (mut list, change) = (DrawList::default(), Change::of(model));
     if model.focus.shows(&MODULO) {
         modulo::draw(&mut list, model, size, change.as_ref(), now);
-        return Picture { list, flow: false };
+        return CanvasContent { list, flow: false };
     }
     let (layout, shares) = (Layout::of(model, size), Shares::of(&model.view.ring));
     let marked = change.as_ref().filter(|_| model.focus.shows(&MOVES));
@@ -57,5 +57,5 @@ pub fn picture(model: &Model, size: Size, now: Time) -> Picture {
     if let Some(area) = layout.charts {
         charts::draw(&mut list, model, area, layout.font, &shares, change.as_ref());
     }
-    Picture { list, flow }
+    CanvasContent { list, flow }
 }

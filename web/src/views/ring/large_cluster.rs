@@ -154,8 +154,8 @@ fn states(model: &Model) -> Vec<State> {
 }
 
 fn bars_of(layout: &Layout, order: &[usize], shares: &[f64], states: &[State]) -> Vec<Bar> {
-    let room = TAU * layout.circle / BAR_SPACING;
-    let most = (1..=order.len()).rfind(|bars| *bars as f64 <= room).unwrap_or(1);
+    let capacity = TAU * layout.circle / BAR_SPACING;
+    let most = (1..=order.len()).rfind(|bars| *bars as f64 <= capacity).unwrap_or(1);
     let each = order.len().div_ceil(most).max(1);
     let angle =
         |bar: usize, nodes: usize| TAU * ((bar * each) as f64 + (nodes as f64 - 1.0) / 2.0) / order.len() as f64;

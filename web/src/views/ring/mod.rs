@@ -27,15 +27,17 @@ mod tests;
 pub mod traffic;
 mod walk;
 
-pub use draw::picture;
+pub use draw::canvas_content;
 
+#[doc(hidden)]
+pub use crate::aliases::views_ring::*;
 use crate::views::common::drawing::Drawing;
 use crate::views::common::sheet::Sheet;
 
 /// The drawing of the ring.
 pub const DRAWING: Drawing = Drawing {
     draw: |model, size, now| Sheet {
-        list: picture(model, size, now).list,
+        list: canvas_content(model, size, now).list,
         spots: Vec::new(),
         words: facts::words(model),
     },

@@ -172,7 +172,7 @@ fn part(
     let coordinates = operation.is_some_and(|operation| operation.coordinator.as_ref() == Some(name));
     let vote = operation.and_then(|operation| {
         let vote = operation.votes.iter().rev().find(|vote| vote.node == *name)?;
-        Some(format!("+{}", format::span(vote.at.since(operation.started_at))))
+        Some(format!("+{}", format::duration(vote.at.since(operation.started_at))))
     });
     let replica = place_words(place);
     let title = match (coordinates, place, holding) {

@@ -132,7 +132,8 @@ pub(super) fn clients(list: &mut DrawList, labels: &mut Labels, model: &Model, l
         list.push(Shape::Rounded(area.from, area.to, font), Style::stroke(outline, 1.3).filled(Token::Stage));
         list.label(area.center(), *name, font, 500, Align::Middle, Token::Ink);
         let Some(operation) = waiting else { continue };
-        let line = Line::detail(format!("{} {}", format::asked(operation), operation.key), font).within(font * 8.0);
+        let line =
+            Line::detail(format!("{} {}", format::operation_verb(operation), operation.key), font).within(font * 8.0);
         let is_above = area.center().y < layout.center.y;
         let (edge, side) = if is_above { (area.to.y, PI) } else { (area.from.y, 0.0) };
         let _ =

@@ -18,7 +18,7 @@ use super::{draw, facts, large_cluster, links, traffic};
 use crate::model::{Model, NodeStatus, Selection};
 use crate::platform::browser::now_ms;
 use crate::render::draw_list::Point;
-use crate::views::common::canvas::{Canvas, Picture, Subject};
+use crate::views::common::canvas::{Canvas, CanvasContent, Subject};
 use crate::views::common::drawing::Size;
 use crate::views::common::msg::{Dispatch, ViewMsg};
 use crate::views::common::props::StageProps;
@@ -104,7 +104,7 @@ impl Component for RingPane {
                 <div class="ground" ref={self.ground.clone()}
                     onpointerdown={on.callback(Msg::Down)} onpointermove={on.callback(Msg::Moved)}
                     onpointerup={on.callback(Msg::Up)} onpointercancel={on.callback(|_: PointerEvent| Msg::Lost)}>
-                    <Canvas subject={Subject::Animated(picture)} snapshot={props.snapshot.clone()} theme={props.theme}
+                    <Canvas subject={Subject::Animated(canvas_content)} snapshot={props.snapshot.clone()} theme={props.theme}
                         reduced_motion={props.reduced_motion} on_size={on.callback(Msg::Sized)} on_flow={on.callback(Msg::Flow)} />
                     {for clients.map(|(area, name)| client(&props.tell, *area, name))}
                     <div class="nodes" role="group"
@@ -296,8 +296,8 @@ fn position(area: Area) -> String {
 }
 
 /// Renders the button that makes a client send the next request.
-fn client(tell: &Dispatch, area: Area, name: &'static str) -> Html {
-    let onclick = tell.reform(move |event: MouseEvent| {
+fn client(dispatch: &Dispatch, area: Area, name: &'static str) -> Html {
+    let onclick = dispatch.reform(move |event: MouseEvent| {
         event.stop_propagation();
         ViewMsg::Asker(name)
     });
@@ -305,6 +305,6 @@ fn client(tell: &Dispatch, area: Area, name: &'static str) -> Html {
     html! { <button class="chooses" style={position(area)} {onclick} tabindex="-1" aria-label={label.clone()} title={label} /> }
 }
 
-fn picture(model: &Model, (width, height): (f64, f64), now: Time) -> Picture {
-    draw::picture(model, Size::new(width, height), now)
+fn canvas_content(model: &Model, (width, height): (f64, f64), now: Time) -> CanvasContent {
+    draw::canvas_content(model, Size::new(width, height), now)
 }

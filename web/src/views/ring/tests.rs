@@ -17,7 +17,7 @@ use super::layout::Layout;
 use super::ownership::{Shares, owner_at};
 use super::positions::Places;
 use super::walk::Walk;
-use super::{DRAWING, large_cluster, links, messages, nodes, picture, traffic};
+use super::{DRAWING, canvas_content, large_cluster, links, messages, nodes, traffic};
 use crate::fixture::{Fixture, cart, cluster, ending, key, model, name, node};
 use crate::model::{Model, Selection};
 use crate::playground::demo::control::Positions;
@@ -38,7 +38,7 @@ const SIZES: [Size; 6] = [
 ];
 
 fn drawn(model: &Model) -> DrawList {
-    picture(model, DESK, model.playback.now).list
+    canvas_content(model, DESK, model.playback.now).list
 }
 
 fn count(list: &DrawList, is: impl Fn(&Shape) -> bool) -> usize {
@@ -91,7 +91,7 @@ fn no_label_overlaps_or_is_cut_off_at_any_size() {
             let all: Vec<_> = DRAWING.layers.iter().map(|layer| layer.name).filter(|name| *name != "modulo").collect();
             let compared = showing(model.clone(), if size.width > 800.0 { &all } else { &["ranges", "comparison"] });
             for model in [watching(model.clone(), ending(long_key, 0, 9_000)), compared, model] {
-                let list = picture(&model, size, model.playback.now).list;
+                let list = canvas_content(&model, size, model.playback.now).list;
                 let problems = layout_problems(&list, size.width, size.height, 9.0);
                 assert_eq!(problems, [""; 0], "{nodes} nodes on {size:?}, {:?}", model.selection);
             }
@@ -142,7 +142,7 @@ fn owners_and_walks_agree_with_the_simulator() {
         player.command(Command::Cue { step: 0, number: 1 });
         for number in 0..40 {
             player.command(Command::Watch(Some(key(&format!("key-{number}")))));
-            while player.is_in_a_hurry() {
+            while player.is_fast_forwarding() {
                 player.turn(std::time::Duration::ZERO, || false);
             }
             std::iter::from_fn(|| player.update()).for_each(|update| model.absorb(update, 0.0));
@@ -195,7 +195,7 @@ fn nodes_show_their_status_and_their_share() {
         assert!(has_word(&list, word), "{word}: {:?}", Vec::from_iter(list.words()));
     }
     for size in SIZES {
-        let list = picture(&model(cluster(5)), size, Time::ZERO).list;
+        let list = canvas_content(&model(cluster(5)), size, Time::ZERO).list;
         assert!(list.words().filter(|word| word.ends_with("20 %")).count() >= 5, "{size:?}");
     }
 }
@@ -204,7 +204,7 @@ fn nodes_show_their_status_and_their_share() {
 fn a_message_follows_simulated_time_and_is_hit_where_it_is_drawn() {
     let model = model(with_write());
     let layout = Layout::of(&model, DESK);
-    let at = |ms| picture(&model, DESK, Time::from_ms(ms)).list;
+    let at = |ms| canvas_content(&model, DESK, Time::from_ms(ms)).list;
     assert!(glyphs(&at(2_399)).is_empty() && glyphs(&at(2_408)).is_empty(), "not sent yet, and arrived");
     let [(Glyph::Square, early)] = glyphs(&at(2_401))[..] else { panic!("it is in flight") };
     let [(Glyph::Square, late)] = glyphs(&at(2_405))[..] else { panic!("it is in flight") };
@@ -235,7 +235,7 @@ fn a_lost_message_leaves_a_cross_that_stays_and_fades() {
     let mut model = model(with_write().lost(2_404, LossReason::Loss));
     model.playback.speed = Speed::Hundredth;
     for (ms, expected) in [(2_403, (1, 0)), (2_404, (0, 1)), (2_411, (0, 1)), (2_413, (0, 0))] {
-        let list = picture(&model, DESK, Time::from_ms(ms)).list;
+        let list = canvas_content(&model, DESK, Time::from_ms(ms)).list;
         assert_eq!((glyphs(&list).len(), crosses(&list)), expected, "at {ms}");
     }
 }
@@ -247,8 +247,8 @@ fn fast_traffic_is_aggregated_unless_paused() {
     {
         let mut model = model(with_write());
         (model.playback.speed, model.playback.behind) = (speed, is_running);
-        let picture = picture(&model, DESK, Time::from_ms(2_404));
-        assert_eq!((picture.flow, glyphs(&picture.list).is_empty()), (flow, flow), "{speed:?}");
+        let content = canvas_content(&model, DESK, Time::from_ms(2_404));
+        assert_eq!((content.flow, glyphs(&content.list).is_empty()), (flow, flow), "{speed:?}");
     }
 }
 

@@ -78,7 +78,7 @@ fn note_of(scene: &Scene<'_>, number: u64, event: &Event, sign: EventSign) -> St
         (EventKind::StandInAsked { target, .. }, _) => {
             let log = scene.model.trace.log();
             let began = log.get(log.root(number)).map_or(event.at, |root| root.at);
-            format!("{} without {target}", format::span(event.at.since(began)))
+            format!("{} without {target}", format::duration(event.at.since(began)))
         }
         (EventKind::HintStored { target, .. }, _) => format!("hint for {target} stored"),
         (EventKind::HintDelivered { to, .. }, _) => format!("handed off to {to}"),

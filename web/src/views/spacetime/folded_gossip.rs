@@ -25,7 +25,7 @@ pub fn unfolded(lanes: &Lanes, at: Point) -> Option<Change> {
 /// Draws the dots and their caption.
 pub(super) fn draw(list: &mut DrawList, scene: &Scene<'_>) {
     let lanes = scene.lanes;
-    let radius = RADIUS.min(lanes.room() * 0.8).min(lanes.pitch() * 0.4);
+    let radius = RADIUS.min(lanes.event_spacing() * 0.8).min(lanes.pitch() * 0.4);
     for quiet in lanes.quiet() {
         let middle = (lanes.along(quiet.since) + lanes.along(quiet.until)) / 2.0;
         // Keyed by lane. The bit patterns of non-negative floats sort like their values.

@@ -59,10 +59,10 @@ impl Lanes {
     /// Returns the lane spacing, in pixels.
     #[must_use]
     pub fn pitch(&self) -> f64 {
-        let room = self.across - BEFORE_FIRST - AFTER_LAST;
+        let available = self.across - BEFORE_FIRST - AFTER_LAST;
         // A diagram that fills a page spreads out; one in a pane stays compact.
         let widest = if self.downward { 44.0 } else { ((self.across - 280.0) / 2.0).clamp(44.0, 120.0) };
-        (room / (self.count.max(2) - 1) as f64).min(widest)
+        (available / (self.count.max(2) - 1) as f64).min(widest)
     }
 
     /// Returns whether the lanes are far enough apart for labels.
@@ -145,7 +145,7 @@ impl Lanes {
 
     /// Returns the spacing of events on the event-order axis, in pixels.
     #[must_use]
-    pub fn room(&self) -> f64 {
+    pub fn event_spacing(&self) -> f64 {
         (self.along - HEAD - TAIL) * LAST / self.gaps()
     }
 
@@ -203,8 +203,8 @@ impl Lanes {
     #[must_use]
     pub fn ticks(&self) -> Vec<Time> {
         if self.is_by_order() {
-            let room = ((self.along - HEAD - TAIL) / TICK_SPACING).max(1.0);
-            let each = (self.moments.len() as f64 / room).ceil().max(1.0);
+            let available = ((self.along - HEAD - TAIL) / TICK_SPACING).max(1.0);
+            let each = (self.moments.len() as f64 / available).ceil().max(1.0);
             let spread = self.moments.iter().scan(0.0_f64, |left, at| {
                 let due = *left <= 0.0;
                 *left = if due { each - 1.0 } else { *left - 1.0 };
@@ -212,9 +212,9 @@ impl Lanes {
             });
             return spread.flatten().collect();
         }
-        let span = self.end.since(self.start).as_nanos();
-        let room = ((self.along - HEAD - TAIL) / TICK_SPACING).max(1.0);
-        let wanted = u64::try_from(span).unwrap_or(u64::MAX) as f64 / room;
+        let duration = self.end.since(self.start).as_nanos();
+        let available = ((self.along - HEAD - TAIL) / TICK_SPACING).max(1.0);
+        let wanted = u64::try_from(duration).unwrap_or(u64::MAX) as f64 / available;
         let step = round_step(wanted);
         let first = self.start.0.div_ceil(step);
         (first..).map(|index| Time(index.saturating_mul(step))).take_while(|at| *at <= self.end).take(100).collect()
@@ -269,7 +269,7 @@ mod tests {
         let [first, since, until, last] = [1, 10, 90, 91].map(Time::from_ms);
         let scale = Scale::Order { moments: vec![first, since, until, last], quiet: vec![Quiet { since, until }] };
         let lanes = Lanes::new(816.0, 296.0, false, 3, last, scale);
-        assert!((lanes.along(until) - lanes.along(since) - lanes.room()).abs() < 1e-6);
+        assert!((lanes.along(until) - lanes.along(since) - lanes.event_spacing()).abs() < 1e-6);
         assert_eq!([9, 10, 90, 91].map(|ms| lanes.is_quiet(Time::from_ms(ms))), [false, true, true, false]);
     }
 

@@ -20,8 +20,11 @@ pub mod positions;
 mod scale;
 mod scene;
 
-pub use draw::{lane_count, lanes, picture};
+pub use draw::{canvas_content, lane_count, lanes};
 pub use folded_gossip::unfolded;
 pub use lanes::Lanes;
 pub use positions::under;
 pub use scale::Scale;
+
+#[doc(hidden)]
+pub use crate::aliases::views_spacetime::*;

@@ -5,14 +5,14 @@ use quorate_core::time::Time;
 use web_sys::{PointerEvent, WheelEvent};
 use yew::prelude::*;
 
-use super::draw::{lanes, picture};
+use super::draw::{canvas_content, lanes};
 use crate::model::camera::{Axis, Change};
 use crate::model::filter::Family;
 use crate::model::{Model, Selection};
 use crate::platform::browser::{now_ms, value_of};
 use crate::render::draw_list::Point;
 use crate::text::{describe, format};
-use crate::views::common::canvas::{Canvas, Picture, Subject};
+use crate::views::common::canvas::{Canvas, CanvasContent, Subject};
 use crate::views::common::msg::{Dispatch, ViewMsg};
 use crate::views::common::props::StageProps;
 use crate::views::spacetime::navigation::{self, Direction};
@@ -195,11 +195,11 @@ fn place(event: &MouseEvent) -> Point {
 
 /// Returns a key handler that emits the message from `to_msg`, if any, and prevents the default action.
 fn taken(props: &StageProps, to_msg: fn(&Model, &KeyboardEvent) -> Option<ViewMsg>) -> Callback<KeyboardEvent> {
-    let StageProps { snapshot, tell, .. } = props.clone();
+    let StageProps { snapshot, tell: dispatch, .. } = props.clone();
     Callback::from(move |event: KeyboardEvent| {
         if let Some(wanted) = to_msg(&snapshot.model.borrow(), &event) {
             event.prevent_default();
-            tell.emit(wanted);
+            dispatch.emit(wanted);
         }
     })
 }
@@ -293,7 +293,7 @@ fn bar(context: &Context<LanesPane>, model: &Model, as_text: bool) -> Html {
 }
 
 /// Renders the newest matching events as text.
-fn list(model: &Model, tell: &Dispatch) -> Html {
+fn list(model: &Model, dispatch: &Dispatch) -> Html {
     let log = model.trace.log();
     let shown = log.between(Time::ZERO, model.playback.now).rev().filter(|(number, event)| {
         let is_wanted = !model.camera.filter.is_open() || navigation::is_notable(&event.kind);
@@ -301,7 +301,7 @@ fn list(model: &Model, tell: &Dispatch) -> Html {
     });
     let row = |(number, event): (u64, &quorate_core::event::Event)| {
         let id = event.id;
-        let onclick = tell.reform(move |_: MouseEvent| ViewMsg::Select(Selection::Event(id)));
+        let onclick = dispatch.reform(move |_: MouseEvent| ViewMsg::Select(Selection::Event(id)));
         let current = (model.selection == Selection::Event(id)).then_some("true");
         html! {
             <li key={number}><button {onclick} aria-current={current}>
@@ -319,6 +319,6 @@ fn list(model: &Model, tell: &Dispatch) -> Html {
     }
 }
 
-fn draw(model: &Model, size: (f64, f64), now: Time) -> Picture {
-    picture(model, &lanes(model, size, now))
+fn draw(model: &Model, size: (f64, f64), now: Time) -> CanvasContent {
+    canvas_content(model, &lanes(model, size, now))
 }

@@ -221,7 +221,7 @@ impl<'a> History<'a> {
         let Some(gap) = dots.iter().copied().find(|dot| dot.counter < highest && !vector.covers(*dot)) else {
             return highest.to_string();
         };
-        let before = vector.spans_of(actor).map(|span| span.upto).filter(|upto| *upto < gap.counter).max();
+        let before = vector.ranges_of(actor).map(|range| range.upto).filter(|upto| *upto < gap.counter).max();
         dots.insert(Dot { actor, counter: highest });
         let after: Vec<Dot> = dots.range(gap..).copied().collect();
         let runs = after.split(|dot| !vector.covers(*dot)).filter_map(|run| match run {
@@ -314,10 +314,10 @@ fn link_parents(versions: &mut [Version]) {
 
 fn actors(model: &Model, key: &KeyView, versions: &[Version]) -> Vec<Actor> {
     let mut nodes: BTreeMap<ActorId, Option<NodeId>> = BTreeMap::new();
-    for span in versions.iter().flat_map(|version| version.vector.iter()) {
-        let current = || model.view.nodes.iter().find(|node| node.actor == span.actor).map(|node| node.node.clone());
-        let former = || versions.iter().find(|version| version.dot.actor == span.actor)?.issuer.clone();
-        nodes.entry(span.actor).or_insert_with(|| former().or_else(current));
+    for range in versions.iter().flat_map(|version| version.vector.iter()) {
+        let current = || model.view.nodes.iter().find(|node| node.actor == range.actor).map(|node| node.node.clone());
+        let former = || versions.iter().find(|version| version.dot.actor == range.actor)?.issuer.clone();
+        nodes.entry(range.actor).or_insert_with(|| former().or_else(current));
     }
     for replica in key.primaries.iter().filter_map(|name| model.node(name)) {
         if !nodes.values().flatten().any(|node| *node == replica.node) {

@@ -4,7 +4,7 @@ use anyhow::Result;
 
 use super::{CONNECTIONS, FEW_CONNECTIONS, Nodes, READS, Run, SIZE, WRITES};
 use crate::bench::load::Load;
-use crate::bench::table::Figures;
+use crate::bench::table::Statistics;
 use crate::support::progress::Progress;
 
 const BATCH_KEYS: u32 = 5_000;
@@ -42,10 +42,10 @@ impl Run<'_> {
         nodes.cluster.stop()
     }
 
-    fn measure_workload(&self, nodes: &Nodes, (_, connections, flags): &Workload) -> Result<Figures> {
+    fn measure_workload(&self, nodes: &Nodes, (_, connections, flags): &Workload) -> Result<Statistics> {
         // A single connection would take minutes to preload as many keys as the other workloads use.
         let keys = if *connections == 1 { FEW_KEYS } else { BATCH_KEYS };
         let load = Load { keys, ..self.load(&nodes.addresses, *connections, self.length, flags) };
-        load.run(&nodes.cluster.process_ids(), || Ok(()), |_| Ok(()))?.figures()
+        load.run(&nodes.cluster.process_ids(), || Ok(()), |_| Ok(()))?.statistics()
     }
 }

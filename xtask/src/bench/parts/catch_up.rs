@@ -112,8 +112,9 @@ fn lose_disk(nodes: &mut Nodes, plan: &Plan, what: &str, rate: Option<u32>) -> R
 fn wait_for_catch_up(addresses: &[SocketAddr]) -> Result<Instant> {
     let is_caught_up = |address: &SocketAddr| {
         let status = http::get_json(*address, "/api/v1/strong/status", REQUEST_TIMEOUT).unwrap_or_default();
-        let votes =
-            status["seats"].as_array().map_or(0, |seats| seats.iter().filter(|seat| seat["votes"] == true).count());
+        let votes = status["seats"]
+            .as_array()
+            .map_or(0, |members| members.iter().filter(|member| member["votes"] == true).count());
         votes == addresses.len() && status["revision"].as_u64() > Some(u64::from(MANY_KEYS / STEPS))
     };
     wait_until("the new voter has caught up", CATCH_UP_TIMEOUT, || addresses.iter().all(is_caught_up))?;

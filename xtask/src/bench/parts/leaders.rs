@@ -23,8 +23,8 @@ const PAUSE: Duration = Duration::from_secs(2);
 pub(super) fn leader(addresses: &[SocketAddr]) -> Result<String> {
     let status = |address: &SocketAddr| http::get_json(*address, "/api/v1/strong/status", REQUEST_TIMEOUT);
     let is_leader = |status: &Value| {
-        let seats = status["seats"].as_array().map_or(0, Vec::len);
-        status["leader"] == status["node_id"] && seats == addresses.len()
+        let members = status["seats"].as_array().map_or(0, Vec::len);
+        status["leader"] == status["node_id"] && members == addresses.len()
     };
     let mut all: Vec<Value> = Vec::new();
     let name = poll(SETTLE_TIMEOUT, POLL_INTERVAL, || {

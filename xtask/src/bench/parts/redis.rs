@@ -17,7 +17,7 @@ use super::others::start_redis;
 use super::speed::{Line, Servers};
 use super::{CONNECTIONS, KEYS, Run, SIZE, STRONG_READS, STRONG_WRITES, VALUE_BYTES};
 use crate::bench::load::Client;
-use crate::bench::table::Figures;
+use crate::bench::table::Statistics;
 use crate::support::cluster::Plan;
 use crate::support::progress::Progress;
 use crate::support::{command, usage};
@@ -83,7 +83,7 @@ fn hot_counter(port: &str, servers: &Servers<'_>) -> Result<[Line; 2]> {
 }
 
 /// Runs one test of `redis-benchmark`, which fails at the first error response.
-fn benchmark(servers: &Servers<'_>, test: &str) -> Result<Figures> {
+fn benchmark(servers: &Servers<'_>, test: &str) -> Result<Statistics> {
     let mut benchmark = Command::new("redis-benchmark");
     benchmark.args(["-p", &servers.addresses[0].port().to_string(), "-t", test, "-n", &REQUESTS.to_string()]);
     benchmark.args(["-c", &CONNECTIONS.to_string(), "-d", &VALUE_BYTES.to_string()]);
@@ -93,8 +93,8 @@ fn benchmark(servers: &Servers<'_>, test: &str) -> Result<Figures> {
     let before = usage::cpu_time(&servers.ids)?;
     let report = command::output(&mut benchmark)?;
     let used = usage::cpu_time(&servers.ids)?.saturating_sub(before);
-    let figures = parse_report(&report).and_then(|figures| Figures::of(&figures, used));
-    figures.with_context(|| format!("the output of redis-benchmark lacks the expected figures:\n{report}"))
+    let statistics = parse_report(&report).and_then(|statistics| Statistics::of(&statistics, used));
+    statistics.with_context(|| format!("the output of redis-benchmark lacks the expected figures:\n{report}"))
 }
 
 /// Converts a report of `redis-benchmark` to the form of `quorate bench --json`.
@@ -123,9 +123,9 @@ mod tests {
         let report = "50.000% <= 0.503 milliseconds (cumulative count 5)\n99.219% <= 2.015 milliseconds\n\
                       100.000% <= 9.007 milliseconds\n\n99.100% <= 1.903 milliseconds\n\
                       Summary:\n  throughput summary: 41666.67 requests per second\n";
-        let figures = parse_report(report).expect("a report");
-        assert_eq!(figures["operations_per_second"], 41_666.67);
-        assert_eq!(figures["writes"], json!({ "p50_us": 503, "p99_us": 1_903, "p99_9_us": 9_007 }));
+        let statistics = parse_report(report).expect("a report");
+        assert_eq!(statistics["operations_per_second"], 41_666.67);
+        assert_eq!(statistics["writes"], json!({ "p50_us": 503, "p99_us": 1_903, "p99_9_us": 9_007 }));
         assert_eq!(parse_report("Error from server"), None);
     }
 }

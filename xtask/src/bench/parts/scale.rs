@@ -16,7 +16,7 @@ use super::{
     wait_until,
 };
 use crate::bench::load::Load;
-use crate::bench::table::{Figures, Row};
+use crate::bench::table::{Row, Statistics};
 use crate::support::cluster::Plan;
 use crate::support::progress::Progress;
 use crate::support::{directory, usage};
@@ -109,7 +109,7 @@ impl Run<'_> {
         nodes.cluster.stop()
     }
 
-    pub(super) fn on_keys(&self, nodes: &Nodes, what: &str, keys: u32, flags: &[&str]) -> Result<Figures> {
+    pub(super) fn on_keys(&self, nodes: &Nodes, what: &str, keys: u32, flags: &[&str]) -> Result<Statistics> {
         let load = Load { keys, ..self.load(&nodes.addresses, CONNECTIONS, self.length, flags) };
         self.measure_profiled(&nodes.cluster.process_ids(), what, &load)
     }
@@ -143,7 +143,7 @@ impl Run<'_> {
             "a replacement node caught up in {} s; the highest p99 of {} measurements was {:.1} ms",
             began.elapsed().as_secs(),
             rounds.len(),
-            rounds.iter().map(Figures::p99_us).max().unwrap_or_default() as f64 / 1e3
+            rounds.iter().map(Statistics::p99_us).max().unwrap_or_default() as f64 / 1e3
         ));
         self.rows.push(Row { what: "1,000/s during catch-up".into(), rounds, baseline: Vec::new() });
         Ok(())

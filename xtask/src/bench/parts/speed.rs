@@ -10,7 +10,7 @@ use super::{
 use crate::bench::bare_quorum::Bare;
 use crate::bench::load::{Client, Load};
 use crate::bench::profile::Profile;
-use crate::bench::table::{Figures, Row};
+use crate::bench::table::{Row, Statistics};
 use crate::support::progress::Progress;
 use crate::support::usage;
 
@@ -47,7 +47,7 @@ const COMPARISONS: &[Comparison] = &[
 ];
 
 /// The name of a row, its figures, and those of its baseline if it has one.
-pub(super) type Line = (String, Figures, Option<Figures>);
+pub(super) type Line = (String, Statistics, Option<Statistics>);
 
 /// Servers under load.
 pub(super) struct Servers<'a> {
@@ -109,7 +109,7 @@ impl Run<'_> {
         Servers { client: Client::Quorate(&self.binary), addresses: bare.addresses(), ids: bare.process_ids() }
     }
 
-    fn measure(&self, servers: &Servers<'_>, comparison: &Comparison) -> Result<Figures> {
+    fn measure(&self, servers: &Servers<'_>, comparison: &Comparison) -> Result<Statistics> {
         self.measure_load(servers, comparison.what, comparison.connections, comparison.flags)
     }
 
@@ -120,13 +120,13 @@ impl Run<'_> {
         what: &str,
         connections: u32,
         flags: &[&str],
-    ) -> Result<Figures> {
+    ) -> Result<Statistics> {
         let load = Load { client: servers.client, ..self.load(servers.addresses, connections, self.length, flags) };
         self.measure_profiled(&servers.ids, what, &load)
     }
 
     /// Runs a load against the processes `ids`, with profiling if requested.
-    pub(super) fn measure_profiled(&self, ids: &[u32], what: &str, load: &Load<'_>) -> Result<Figures> {
+    pub(super) fn measure_profiled(&self, ids: &[u32], what: &str, load: &Load<'_>) -> Result<Statistics> {
         let (file, mut profile) = (self.data.join("profile"), None);
         let begins = || {
             profile = self.is_profiled.then(|| Profile::start(ids, file)).transpose()?;
@@ -136,7 +136,7 @@ impl Run<'_> {
         if let Some(profile) = profile {
             println!("{what}:\n{}", profile.end()?);
         }
-        outcome.figures()
+        outcome.statistics()
     }
 
     /// Calls `measure` once per round, and adds its measurements to the table.

@@ -30,15 +30,15 @@ impl Run<'_> {
         let sizes: &[u32] = if self.is_brief { &BRIEF_VALUE_SIZES } else { &VALUE_SIZES };
         for &value_bytes in sizes {
             let size = format!("{} kB", f64::from(value_bytes) / 1e3);
-            progress.say(&format!("values of {size}"));
+            progress.log(&format!("values of {size}"));
             let connections = if value_bytes < LARGE_BYTES { CONNECTIONS } else { LARGE_VALUE_CONNECTIONS };
             for round in 0..self.rounds {
                 for (what, flags) in [("writes", if round == 0 { BLIND } else { OVERWRITES }), ("reads", REREADS)] {
                     let what = format!("{what} of {size}, {connections} connections");
                     let load = self.load(&nodes.addresses, connections, self.length, flags);
                     let load = Load { keys: KEYS.min(ALL_VALUES_BYTES / value_bytes), value_bytes, ..load };
-                    let figures = self.measure_profiled(&nodes.cluster.process_ids(), &what, &load)?;
-                    self.add_rows(vec![(what, figures, None)]);
+                    let statistics = self.measure_profiled(&nodes.cluster.process_ids(), &what, &load)?;
+                    self.add_rows(vec![(what, statistics, None)]);
                 }
             }
         }

@@ -44,7 +44,7 @@ pub(crate) fn build(
     })?;
     let wasm_opt = if quality == Quality::Release { tools::wasm_opt(workspace) } else { None };
     if quality == Quality::Release && wasm_opt.is_none() {
-        progress.say(
+        progress.log(
             "wasm-opt was not found: the web UI is built without it and is larger \
              (`npm install --global binaryen@123` provides it)",
         );

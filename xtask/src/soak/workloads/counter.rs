@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use anyhow::{Result, ensure};
 
-use super::{Workload, insist};
+use super::{Workload, retry_read};
 use crate::soak::connection::Connection;
 
 pub(super) const KEY: &str = "counter";
@@ -43,7 +43,7 @@ impl Workload for Counter {
     }
 
     fn finish(&mut self, connection: &mut Connection) -> Result<()> {
-        self.check(&insist(|| connection.get(KEY))?)
+        self.check(&retry_read(|| connection.get(KEY))?)
     }
 }
 

@@ -81,6 +81,6 @@ pub(super) fn mix() -> Vec<Client> {
 }
 
 /// Retries a read of the final checks, which must not be skipped.
-fn insist<T>(read: impl FnMut() -> Option<T>) -> Result<T> {
+fn retry_read<T>(read: impl FnMut() -> Option<T>) -> Result<T> {
     quorate_local::poll(STALL_MAX, Duration::from_millis(100), read).context("a final read keeps failing")
 }

@@ -5,7 +5,7 @@ use std::hash::{DefaultHasher, Hasher as _};
 
 use anyhow::{Result, ensure};
 
-use super::{Workload, insist};
+use super::{Workload, retry_read};
 use crate::soak::connection::Connection;
 
 pub(super) struct Registers {
@@ -77,7 +77,7 @@ impl Workload for Registers {
     }
 
     fn finish(&mut self, connection: &mut Connection) -> Result<()> {
-        (0..self.keys.len()).try_for_each(|index| self.check(index, &insist(|| connection.get(&self.key(index)))?))
+        (0..self.keys.len()).try_for_each(|index| self.check(index, &retry_read(|| connection.get(&self.key(index)))?))
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::{Result, ensure};
 
-use super::{Workload, insist};
+use super::{Workload, retry_read};
 use crate::soak::connection::Connection;
 
 const KEY: &str = "set";
@@ -48,6 +48,6 @@ impl Workload for Set {
     }
 
     fn finish(&mut self, connection: &mut Connection) -> Result<()> {
-        self.check(insist(|| connection.members(KEY))?).map(drop)
+        self.check(retry_read(|| connection.members(KEY))?).map(drop)
     }
 }

@@ -42,9 +42,9 @@ impl Key {
     }
 
     fn check_absent(&self, connection: &mut Connection) -> Result<()> {
-        let (fate, age) = (if self.expires { "has expired" } else { "was deleted" }, self.since.elapsed());
+        let (outcome, age) = (if self.expires { "has expired" } else { "was deleted" }, self.since.elapsed());
         let is_found = connection.get(&self.name).is_some_and(|found| !found.is_empty());
-        ensure!(!is_found, "{} {fate}, but is readable {age:.0?} after it was written", self.name);
+        ensure!(!is_found, "{} {outcome}, but is readable {age:.0?} after it was written", self.name);
         Ok(())
     }
 }

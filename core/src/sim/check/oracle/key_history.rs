@@ -5,7 +5,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::causality::{Dot, Stamp, VersionVector};
+use crate::causality::{Dot, Timestamp, VersionVector};
 use crate::id::{ActorId, RequestKey};
 use crate::sorted::SortedMap;
 use crate::time::{Time, WallTime};
@@ -33,7 +33,7 @@ pub(super) struct Minted {
     pub(super) deletes: Option<bool>,
     pub(super) at: Time,
     /// Its timestamp and its value's expiry time, once a node has revealed them.
-    pub(super) stamp: Option<Stamp>,
+    pub(super) timestamp: Option<Timestamp>,
     pub(super) deadline: Option<WallTime>,
 }
 

@@ -159,9 +159,9 @@ impl Oracle {
         }
         let fresh = self.dots.entry(Position::of(key).slice()).or_default().insert(dot);
         self.remembered += usize::from(fresh);
-        let (replaces, deletes, stamp, deadline) = (replaces.clone(), None, None, None);
+        let (replaces, deletes, timestamp, deadline) = (replaces.clone(), None, None, None);
         let minted =
-            Minted { number: self.writes, replaces, widened: None, request, deletes, at: now, stamp, deadline };
+            Minted { number: self.writes, replaces, widened: None, request, deletes, at: now, timestamp, deadline };
         self.keys.entry(key.clone()).or_default().minted.entry(dot).or_insert_with(|| Arc::new(minted));
         (!fresh).then(|| violation(Invariant::DotsAreUnique, now, key, dot, "a second write got this dot"))
     }
@@ -278,7 +278,7 @@ impl Oracle {
     }
 
     /// Checks the dot ranges in the store of a dot's actor just after the write.
-    pub(super) fn check_spans(
+    pub(super) fn check_ranges(
         &self,
         now: Time,
         key: &Key,
@@ -287,9 +287,9 @@ impl Oracle {
         max: usize,
     ) -> Option<Violation> {
         let history = self.history(key)?;
-        let spans = set.context().spans_of(dot.actor).count();
-        let detail = || format!("its actor has {spans} dot ranges after {} writes", history.minted.len());
-        (spans > max).then(|| violation(Invariant::OneSpanEach, now, key, dot, &detail()))
+        let ranges = set.context().ranges_of(dot.actor).count();
+        let detail = || format!("its actor has {ranges} dot ranges after {} writes", history.minted.len());
+        (ranges > max).then(|| violation(Invariant::OneSpanEach, now, key, dot, &detail()))
     }
 
     /// Records whether a write is a delete, even if it is never acknowledged.
@@ -303,7 +303,7 @@ impl Oracle {
     pub(super) fn know_version(&mut self, key: &Key, dot: Dot, version: &Version) {
         if let Some(minted) = self.keys.get_mut(key).and_then(|history| history.minted.get_mut(&dot)) {
             let minted = Arc::make_mut(minted);
-            (minted.stamp, minted.deadline) = (Some(version.stamp), version.value.deadline());
+            (minted.timestamp, minted.deadline) = (Some(version.stamp), version.value.expires_at());
             minted.deletes = minted.deletes.or(Some(version.value == Content::Deleted));
         }
     }
@@ -349,7 +349,7 @@ impl Oracle {
         let history = self.history(read.key).filter(|_| read.strict)?;
         let (shown, version) = read.set.live().next().filter(|(_, version)| version.value.value().is_some())?;
         let mut before = history.expiring().filter(|(write, ..)| write.strict && write.order <= read.before);
-        let is_newer = |minted: &Minted| minted.stamp.is_some_and(|stamp| stamp > version.stamp);
+        let is_newer = |minted: &Minted| minted.timestamp.is_some_and(|timestamp| timestamp > version.stamp);
         let (newer, ..) = before.find(|(write, minted, _)| {
             is_newer(minted) && read.set.context().covers(write.dot) && history.stands_alone(write.dot)
         })?;
@@ -470,7 +470,7 @@ impl Oracle {
             let minted = history.minted.get(&dot);
             has_deadlines
                 && minted.is_none_or(|minted| {
-                    minted.deadline.is_some_and(|at| may_expire(dot, at)) || minted.stamp.is_none()
+                    minted.deadline.is_some_and(|at| may_expire(dot, at)) || minted.timestamp.is_none()
                 })
         };
         let is_kept = |write: &Acknowledged| {
@@ -480,8 +480,8 @@ impl Oracle {
                 let number = minted.widened.as_ref().map_or(minted.number, |(number, _)| *number);
                 first.is_none_or(|first| number > first)
             };
-            let own = history.minted.get(&write.dot).and_then(|minted| minted.stamp);
-            let is_older = |minted: &Minted| minted.stamp.zip(own).is_some_and(|(stamp, own)| stamp < own);
+            let own = history.minted.get(&write.dot).and_then(|minted| minted.timestamp);
+            let is_older = |minted: &Minted| minted.timestamp.zip(own).is_some_and(|(timestamp, own)| timestamp < own);
             let hides = |dot, minted| last_writer_wins && !history.is_past(dot, write.dot) && !is_older(minted);
             let takes_away = |dot| history.may_be_deletion(dot) || may_lapse(dot);
             let mut others = history.minted.iter().filter(|(dot, _)| **dot != write.dot);

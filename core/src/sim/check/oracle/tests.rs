@@ -1,7 +1,7 @@
 //! Tests of the oracle, on histories that are written by hand.
 
 use super::*;
-use crate::causality::{Issuer, Stamp};
+use crate::causality::{Issuer, Timestamp};
 use crate::sim::check::fixtures::{cart, dot, value, vector};
 
 /// A key whose writes are identified by the counters of one actor.
@@ -18,7 +18,7 @@ fn set(live: &[u64], known: &[u64]) -> SiblingSet {
     issuer.extended(10_000);
     for counter in live {
         let fresh = issuer.next(counter - 1).expect("leased");
-        let version = Version { stamp: Stamp::default(), value: Content::Value(value(*counter)), request: None };
+        let version = Version { stamp: Timestamp::default(), value: Content::Value(value(*counter)), request: None };
         set.update(&vector(known), fresh, version).expect("it is fresh");
     }
     set
@@ -86,7 +86,7 @@ fn a_request_that_was_sent_once_supersedes_nothing_newer_under_a_second_dot() {
 fn a_store_that_has_every_write_of_its_actor_has_one_dot_range() {
     let fixture = Fixture::new().write(1, &[]).write(3, &[1]);
     let check = |known: &[u64]| {
-        let found = fixture.oracle.check_spans(Time::ZERO, &fixture.key, dot(3), &set(&[3], known), 1);
+        let found = fixture.oracle.check_ranges(Time::ZERO, &fixture.key, dot(3), &set(&[3], known), 1);
         found.map(|violation| violation.invariant)
     };
     assert_eq!(check(&[1, 2]), None);
@@ -104,8 +104,8 @@ fn an_acknowledged_write_is_live_or_superseded_by_a_live_one() {
     assert_eq!(chain.end(&[3]), [], "superseded transitively");
     let beside = Fixture::new().write(1, &[]).acknowledged(1).write(2, &[]).acknowledged(2);
     assert_eq!((beside.end(&[1, 2]), beside.end(&[2])), (alloc::vec![], alloc::vec![AcknowledgedIsKept]));
-    let unanswered = Fixture::new().write(1, &[]);
-    assert_eq!(unanswered.end(&[]), [], "it was never acknowledged");
+    let pending = Fixture::new().write(1, &[]);
+    assert_eq!(pending.end(&[]), [], "it was never acknowledged");
 }
 
 #[test]

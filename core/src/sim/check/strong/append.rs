@@ -6,11 +6,11 @@ use alloc::format;
 use alloc::string::String;
 
 use crate::sim::clients::{Appended, Appending, StrongInFlight, list_row, numbers};
-use crate::transaction::StrongAnswer;
+use crate::transaction::StrongResponse;
 
 /// Describes the anomaly in the list of a response, if there is one.
-pub(crate) fn list_anomaly(appended: &Appended, asked: &StrongInFlight, answer: &StrongAnswer) -> Option<String> {
-    let (appending, list) = (asked.appending.as_ref()?, numbers(list_row(answer)?));
+pub(crate) fn list_anomaly(appended: &Appended, request: &StrongInFlight, response: &StrongResponse) -> Option<String> {
+    let (appending, list) = (request.appending.as_ref()?, numbers(list_row(response)?));
     let place = |other: &Appending| list.iter().position(|number| *number == other.number);
     let earlier = |than: &Appending| appended.0.iter().take(than.after).filter(|other| other.key == appending.key);
     let fault = if list.iter().collect::<BTreeSet<_>>().len() < list.len() {

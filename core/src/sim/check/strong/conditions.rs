@@ -6,10 +6,10 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::log::Log;
-use crate::id::SeatId;
-use crate::raft::Seats;
+use crate::id::RaftMemberId;
+use crate::raft::RaftConfiguration;
 use crate::sim::world::{Cluster, Host, HostIndex};
-use crate::storage::Room;
+use crate::storage::SpaceClass;
 use crate::strong::Strong;
 use crate::time::Time;
 use crate::transaction::{Program, StrongKey, StrongQuery};
@@ -47,7 +47,7 @@ pub(crate) struct Conditions {
     /// for an old backup, which must then drop its replica.
     lost_disks: BTreeSet<HostIndex>,
     /// Replicas that were corrupted or restored from an old backup. Their nodes may drop them.
-    pub(super) doubtful: BTreeSet<SeatId>,
+    pub(super) doubtful: BTreeSet<RaftMemberId>,
     /// The last time at which a client began a program with each key.
     program_keys: BTreeMap<StrongKey, Time>,
 }
@@ -87,7 +87,7 @@ impl Conditions {
         let is_smooth = cluster.network.is_reliable()
             && cluster.network.is_healed()
             && running.iter().all(|host| is_fast(&cluster.hosts[*host]))
-            && self.is_majority(cluster, log, &running, Room::Tombstones);
+            && self.is_majority(cluster, log, &running, SpaceClass::Tombstones);
         let leader = self.leader.filter(|host| cluster.hosts[*host].is_running());
         self.set(cluster.now, is_smooth, leader);
     }
@@ -120,39 +120,55 @@ impl Conditions {
 
     /// Returns, for the committed configuration and that of each of these nodes, whether their voters are a majority of
     /// it.
-    fn majorities(&self, cluster: &Cluster, log: &Log, hosts: &[HostIndex], room: Room) -> Vec<bool> {
+    fn majorities(&self, cluster: &Cluster, log: &Log, hosts: &[HostIndex], space_class: SpaceClass) -> Vec<bool> {
         let hosts = || hosts.iter().map(|host| &cluster.hosts[*host]);
-        let members: Vec<_> =
-            hosts().filter(|host| host.disk_accepts(room)).filter_map(|host| host.strong()?.seats()).collect();
-        let decides =
-            |seats: &Seats| !seats.is_empty() && seats.decides(|id| members.iter().any(|(own, _)| *own == id));
-        let own = hosts().filter_map(|host| host.strong()?.seats()).map(|(_, seats)| seats);
-        own.chain([&log.seats]).map(decides).collect()
+        let members: Vec<_> = hosts()
+            .filter(|host| host.disk_accepts(space_class))
+            .filter_map(|host| host.strong()?.configuration())
+            .collect();
+        let decides = |configuration: &RaftConfiguration| {
+            !configuration.is_empty() && configuration.has_quorum(|id| members.iter().any(|(own, _)| *own == id))
+        };
+        let own = hosts().filter_map(|host| host.strong()?.configuration()).map(|(_, configuration)| configuration);
+        own.chain([&log.configuration]).map(decides).collect()
     }
 
     /// Returns true if these nodes are a majority of every such configuration, and none has a replica that was
     /// corrupted.
-    fn is_majority(&self, cluster: &Cluster, log: &Log, hosts: &[HostIndex], room: Room) -> bool {
-        !self.majorities(cluster, log, hosts, room).contains(&false)
+    fn is_majority(&self, cluster: &Cluster, log: &Log, hosts: &[HostIndex], space_class: SpaceClass) -> bool {
+        !self.majorities(cluster, log, hosts, space_class).contains(&false)
             && !hosts.iter().any(|host| self.has_suspect_replica(cluster, *host))
     }
 
     /// Returns true if a node has had no chance of a leader since the last fault or reconfiguration.
     pub(super) fn is_in_minority(&self, cluster: &Cluster, log: &Log, host: HostIndex) -> bool {
-        let side = self.side_of(cluster, host).filter(|_| !log.seats.is_empty());
-        side.is_some_and(|side| !self.majorities(cluster, log, &side, Room::None).contains(&true))
+        let side = self.side_of(cluster, host).filter(|_| !log.configuration.is_empty());
+        side.is_some_and(|side| !self.majorities(cluster, log, &side, SpaceClass::None).contains(&true))
     }
 
     /// Returns true if the running nodes that this one can send to are a majority with enough free space.
-    pub(super) fn reaches_majority(&self, cluster: &Cluster, log: &Log, host: HostIndex, room: Room) -> bool {
+    pub(super) fn reaches_majority(
+        &self,
+        cluster: &Cluster,
+        log: &Log,
+        host: HostIndex,
+        space_class: SpaceClass,
+    ) -> bool {
         let is_reached =
             |other: &HostIndex| cluster.hosts[*other].is_running() && !cluster.network.is_cut(host, *other);
         let side: Vec<HostIndex> = (0..cluster.hosts.len()).filter(is_reached).collect();
-        !self.majorities(cluster, log, &side, room).contains(&false)
+        !self.majorities(cluster, log, &side, space_class).contains(&false)
     }
 
     /// Returns true if a request must succeed, given its node, the time it was sent, and its space requirement.
-    pub(super) fn must_serve(&self, cluster: &Cluster, log: &Log, host: HostIndex, sent_at: Time, room: Room) -> bool {
+    pub(super) fn must_serve(
+        &self,
+        cluster: &Cluster,
+        log: &Log,
+        host: HostIndex,
+        sent_at: Time,
+        space_class: SpaceClass,
+    ) -> bool {
         let Self { disturbed_at, reconfigured_at, .. } = *self;
         let has_recovered =
             disturbed_at.max(reconfigured_at) + RECOVERS_WITHIN + cluster.hop() * RECOVERY_HOPS <= sent_at;
@@ -164,7 +180,7 @@ impl Conditions {
         has_recovered
             && self
                 .side_of(cluster, host)
-                .is_some_and(|side| side.iter().all(is_member) && self.is_majority(cluster, log, &side, room))
+                .is_some_and(|side| side.iter().all(is_member) && self.is_majority(cluster, log, &side, space_class))
     }
 
     pub(super) fn note_program(&mut self, now: Time, program: &Program) {
@@ -184,7 +200,7 @@ impl Conditions {
 
     /// Records that the replica on this node's disk is corrupt or rolled back.
     pub(crate) fn excuse_replica(&mut self, cluster: &Cluster, host: HostIndex) {
-        self.doubtful.extend(cluster.hosts[host].seat());
+        self.doubtful.extend(cluster.hosts[host].member_id());
     }
 
     /// Records that this node has a new disk.
@@ -201,12 +217,12 @@ impl Conditions {
 
     pub(super) fn has_suspect_replica(&self, cluster: &Cluster, host: HostIndex) -> bool {
         let replica = cluster.hosts[host].strong().and_then(Strong::replica);
-        replica.is_some_and(|(_, seat)| self.doubtful.contains(&seat))
+        replica.is_some_and(|(_, member_id)| self.doubtful.contains(&member_id))
     }
 }
 
 /// Returns true if the process handles its inputs without delay, and its disks are within the documented limits.
 fn is_responsive(host: &Host) -> bool {
     let is_prompt = !host.paused && !host.ending && host.slow_by.is_zero() && host.slow_control_by.is_zero();
-    is_prompt && host.longest_sync() <= SYNC_MAX && host.disk_accepts(Room::Tombstones)
+    is_prompt && host.longest_sync() <= SYNC_MAX && host.disk_accepts(SpaceClass::Tombstones)
 }

@@ -13,9 +13,9 @@ use crate::sim::check::exemption::Exemption;
 use crate::sim::check::invariant::Invariant;
 use crate::sim::clients::StrongClients;
 use crate::sim::world::{Cluster, Host, HostIndex, StepCost};
-use crate::storage::{Room, Space};
+use crate::storage::{Space, SpaceClass};
 use crate::time::Time;
-use crate::transaction::{Done, Found, Revision, Stored, StrongAnswer};
+use crate::transaction::{OpResult, ResponsePayload, Revision, Stored, StrongResponse};
 
 const MIB: usize = 1_024 * 1_024;
 /// The maximum size of the values in one response, and of one message. The changes buffered during a snapshot arrive in
@@ -116,18 +116,18 @@ impl Costs {
 }
 
 /// Describes a response that is too large.
-pub(super) fn oversized(answer: &StrongAnswer) -> Option<String> {
+pub(super) fn oversized(response: &StrongResponse) -> Option<String> {
     let size = |stored: &Stored| stored.value.bytes.len();
-    let result = |done: &Done| match done {
-        Done::Found(Some(stored)) => size(stored),
-        Done::Reply(reply) => reply.len(),
+    let result = |done: &OpResult| match done {
+        OpResult::Found(Some(stored)) => size(stored),
+        OpResult::Reply(reply) => reply.len(),
         _ => 0,
     };
-    let bytes = match &answer.found {
-        Found::Keys(page) => page.keys.iter().map(|(_, stored)| size(stored)).sum(),
-        Found::Values(values) => values.iter().flatten().map(size).sum(),
-        Found::Outcome(outcome) => outcome.results.iter().map(result).sum(),
-        Found::Changes(changes) | Found::Events { changes, .. } => {
+    let bytes = match &response.found {
+        ResponsePayload::Keys(page) => page.keys.iter().map(|(_, stored)| size(stored)).sum(),
+        ResponsePayload::Values(values) => values.iter().flatten().map(size).sum(),
+        ResponsePayload::Outcome(outcome) => outcome.results.iter().map(result).sum(),
+        ResponsePayload::Changes(changes) | ResponsePayload::Events { changes, .. } => {
             changes.iter().flat_map(|(_, keys)| keys).flat_map(|(_, stored)| stored).map(size).sum()
         }
         _ => 0,
@@ -162,7 +162,7 @@ pub(super) fn check_slots(
     }
     let taken = |host: HostIndex| Some((usize::try_from(cluster.hosts[host].strong()?.status().requests).ok()?, host));
     let Some((taken, host)) = (0..cluster.hosts.len()).filter_map(taken).max() else { return };
-    if taken > open + open / 2 && conditions.must_serve(cluster, log, host, cluster.now, Room::Values) {
+    if taken > open + open / 2 && conditions.must_serve(cluster, log, host, cluster.now, SpaceClass::Values) {
         let what = format!("reports {taken} requests in flight, though clients have only {open}");
         exceeds(cluster, checker, host, &what);
     }

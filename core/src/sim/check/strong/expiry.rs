@@ -14,7 +14,8 @@ use crate::sim::clients::{put, reads_the_past};
 use crate::sim::world::{Receipt, Script};
 use crate::time::Time;
 use crate::transaction::{
-    Condition, Done, Found, Op, Outcome, Program, Revision, Stored, StrongKey, StrongQuery, Test, Transaction,
+    Compare, Condition, Op, OpResult, Outcome, Program, ResponsePayload, Revision, Stored, StrongKey, StrongQuery,
+    Transaction,
 };
 
 /// The maximum delay of an expiry while there is a leader.
@@ -82,7 +83,9 @@ impl Leases {
                 !writes.overlapped
             };
             let ttl_ms = match (step, outcome.results.get(index).filter(|_| outcome.succeeded)) {
-                (Op::Put { ttl_ms, .. }, Some(_)) | (Op::Renew { ttl_ms, .. }, Some(Done::Renewed(true))) => *ttl_ms,
+                (Op::Put { ttl_ms, .. }, Some(_)) | (Op::Renew { ttl_ms, .. }, Some(OpResult::Renewed(true))) => {
+                    *ttl_ms
+                }
                 _ => continue,
             };
             if is_alone && writes.lease.is_none_or(|before| before.revision <= lease.revision) {
@@ -93,14 +96,14 @@ impl Leases {
 
     /// Describes a wrong TTL in a response, if there is one. Records the TTLs that the response grants.
     pub(super) fn check_ttls(&mut self, context: ResponseContext<'_>, excuses: &mut Excuses) -> Option<String> {
-        let ResponseContext { cluster, asked, reply, .. } = context;
-        let answer = reply.as_ref().ok().filter(|_| asked.epoch == context.clients.epoch)?;
-        let check = |(key, stored)| self.check_ttl_of(context, key, stored, answer.clock_ms, excuses);
-        let fault = shown(&asked.query, &answer.found).into_iter().find_map(check);
-        if let Found::Outcome(outcome) = &answer.found {
-            let (sent_at, acknowledged_at, leaderless) = (asked.sent.first_at, cluster.now, asked.sent.leaderless);
+        let ResponseContext { cluster, request, reply, .. } = context;
+        let response = reply.as_ref().ok().filter(|_| request.epoch == context.clients.epoch)?;
+        let check = |(key, stored)| self.check_ttl_of(context, key, stored, response.clock_ms, excuses);
+        let fault = shown(&request.query, &response.found).into_iter().find_map(check);
+        if let ResponsePayload::Outcome(outcome) = &response.found {
+            let (sent_at, acknowledged_at, leaderless) = (request.sent.first_at, cluster.now, request.sent.leaderless);
             let lease = Lease { revision: outcome.revision, ttl: Duration::ZERO, sent_at, acknowledged_at, leaderless };
-            match &asked.query {
+            match &request.query {
                 StrongQuery::Transact { transaction, .. } => self.acknowledge(transaction, outcome, lease),
                 StrongQuery::Run { program, .. } => {
                     self.acknowledge(&as_transaction(program), &as_outcome(outcome), lease);
@@ -119,9 +122,9 @@ impl Leases {
         clock_ms: u64,
         excuses: &mut Excuses,
     ) -> Option<String> {
-        let ResponseContext { cluster, conditions, asked, .. } = context;
-        let asked_at = asked.sent.first_at;
-        let lease = self.0.get(key)?.lease.filter(|lease| lease.acknowledged_at < asked_at)?;
+        let ResponseContext { cluster, conditions, request, .. } = context;
+        let requested_at = request.sent.first_at;
+        let lease = self.0.get(key)?.lease.filter(|lease| lease.acknowledged_at < requested_at)?;
         let left = match stored {
             Some(stored) if stored.revision > lease.revision => return None,
             Some(stored) => Duration::from_millis(
@@ -133,8 +136,8 @@ impl Leases {
         let latest = lease.acknowledged_at + lease.ttl + LATE_MAX + cluster.hop() * LATE_HOPS;
         let is_early = cluster.now + left + ROUNDING < lease.sent_at + lease.ttl;
         let is_late = stored.is_some()
-            && asked_at + left > latest
-            && !excuses.excuse_strong(&[(Exemption::Leaderless, asked_at + left <= latest + leaderless)]);
+            && requested_at + left > latest
+            && !excuses.excuse_strong(&[(Exemption::Leaderless, requested_at + left <= latest + leaderless)]);
         (is_early || is_late).then(|| {
             let state = if stored.is_some() { format!("has {left:?} left") } else { "has expired".into() };
             let (ttl, at) = (lease.ttl, lease.acknowledged_at);
@@ -160,10 +163,10 @@ pub(super) fn as_transaction(program: &Program) -> Transaction {
 
 /// Converts the outcome of a program into that of its [`as_transaction`].
 fn as_outcome(outcome: &Outcome) -> Outcome {
-    let receipt = if let [Done::Reply(reply)] = &outcome.results[..] { Receipt::decode(reply) } else { None };
+    let receipt = if let [OpResult::Reply(reply)] = &outcome.results[..] { Receipt::decode(reply) } else { None };
     let done = receipt.and_then(|receipt| match (&receipt.script.commands[..], &receipt.found?[..]) {
-        ([ProgramCommand::Acquire { .. }], [None]) => Some(Done::Put(outcome.revision)),
-        ([ProgramCommand::Renew { .. }], [Some(_)]) => Some(Done::Renewed(true)),
+        ([ProgramCommand::Acquire { .. }], [None]) => Some(OpResult::Put(outcome.revision)),
+        ([ProgramCommand::Renew { .. }], [Some(_)]) => Some(OpResult::Renewed(true)),
         _ => None,
     });
     Outcome { succeeded: done.is_some(), revision: outcome.revision, results: done.into_iter().collect() }
@@ -171,7 +174,7 @@ fn as_outcome(outcome: &Outcome) -> Outcome {
 
 /// Returns the key that a transaction writes only if it is absent. Such a write cannot change a running TTL.
 fn acquired(transaction: &Transaction) -> Option<&StrongKey> {
-    let [Condition { key, test: Test::Exists(false) }] = &transaction.conditions[..] else { return None };
+    let [Condition { key, test: Compare::Exists(false) }] = &transaction.conditions[..] else { return None };
     let is_put = matches!(&transaction.then[..], [Op::Put { key: put, .. }] if put == key);
     (is_put && transaction.otherwise.iter().all(|step| matches!(step, Op::Get(read) if read == key))).then_some(key)
 }
@@ -182,17 +185,17 @@ fn writes(transaction: &Transaction) -> impl Iterator<Item = (usize, &Op)> {
 }
 
 /// Returns the keys that a response reports, whether present or absent.
-fn shown<'a>(query: &'a StrongQuery, found: &'a Found) -> Vec<(&'a StrongKey, Option<&'a Stored>)> {
+fn shown<'a>(query: &'a StrongQuery, found: &'a ResponsePayload) -> Vec<(&'a StrongKey, Option<&'a Stored>)> {
     match (query, found) {
         _ if reads_the_past(query) => Vec::new(),
-        (StrongQuery::Get { key, .. }, Found::Key(stored)) => [(key, stored.as_ref())].into(),
-        (StrongQuery::Read { keys, .. }, Found::Values(values)) => {
+        (StrongQuery::Get { key, .. }, ResponsePayload::Key(stored)) => [(key, stored.as_ref())].into(),
+        (StrongQuery::Read { keys, .. }, ResponsePayload::Values(values)) => {
             keys.iter().zip(values.iter().map(Option::as_ref)).collect()
         }
-        (_, Found::Keys(page)) => page.keys.iter().map(|(key, stored)| (key, Some(stored))).collect(),
-        (StrongQuery::Transact { transaction, .. }, Found::Outcome(outcome)) => {
+        (_, ResponsePayload::Keys(page)) => page.keys.iter().map(|(key, stored)| (key, Some(stored))).collect(),
+        (StrongQuery::Transact { transaction, .. }, ResponsePayload::Outcome(outcome)) => {
             match (acquired(transaction), outcome.results.first()) {
-                (Some(key), Some(Done::Found(stored))) => [(key, stored.as_ref())].into(),
+                (Some(key), Some(OpResult::Found(stored))) => [(key, stored.as_ref())].into(),
                 (Some(key), _) if outcome.succeeded => [(key, None)].into(),
                 _ => Vec::new(),
             }

@@ -10,7 +10,7 @@ use core::time::Duration;
 
 use super::programs::{AppliedEntry, Programs};
 use crate::id::GroupId;
-use crate::raft::{Entry, Index, Payload, Seats};
+use crate::raft::{Entry, Index, Payload, RaftConfiguration};
 use crate::sim::check::checker::Checker;
 use crate::sim::check::exemption::Exemption;
 use crate::sim::check::invariant::Invariant;
@@ -20,8 +20,8 @@ use crate::sim::world::{Cluster, Host, HostIndex};
 use crate::strong::model::{Keys, Model, holds};
 use crate::time::Time;
 use crate::transaction::{
-    Changed, Done, Found, KeyRange, Moment, Op, Outcome, Revision, Stored, StrongAnswer, StrongKey, StrongQuery,
-    Transaction, TransactionError, TransactionName,
+    Changed, KeyRange, Op, OpResult, Outcome, ReadConsistency, ResponsePayload, Revision, Stored, StrongIdempotencyKey,
+    StrongKey, StrongQuery, StrongResponse, Transaction, TransactionError,
 };
 use crate::value::Value;
 
@@ -42,7 +42,7 @@ pub(crate) struct Log {
     pub(crate) logs: BTreeMap<GroupId, BTreeMap<Index, Entry>>,
     /// The last entry applied to the model.
     pub(crate) applied: Index,
-    pub(crate) seats: Seats,
+    pub(crate) configuration: RaftConfiguration,
     pub(crate) model: Model,
     pub(super) programs: Programs,
     /// A wrong result of a program that has not been reported yet.
@@ -61,7 +61,7 @@ impl Log {
             cluster.now < Time::ZERO + HISTORY
         };
         let is_early = is_recent || cluster.now < Time::ZERO + HISTORY;
-        revision >= model.floor
+        revision >= model.compaction_revision
             || is_early && is_unbroken() && !checker.excuses.excuse_strong(&[(Exemption::ShortHistory, !is_recent)])
     }
 
@@ -70,17 +70,23 @@ impl Log {
         if cluster.hosts.iter().enumerate().any(|(other, machine)| other != host && machine.has_corrupt_strong_rows()) {
             return false;
         }
-        let has_seat = |id| {
-            let holds = |(other, machine): (usize, &Host)| other != host && machine.seat() == Some(id);
+        let is_member = |id| {
+            let holds = |(other, machine): (usize, &Host)| other != host && machine.member_id() == Some(id);
             cluster.hosts.iter().enumerate().any(holds)
         };
-        let latest = cluster.hosts.iter().filter_map(|host| host.strong()?.seats()).map(|(_, seats)| seats);
-        latest.chain([&self.seats]).all(|seats| seats.is_empty() || seats.decides(has_seat))
+        let latest = cluster
+            .hosts
+            .iter()
+            .filter_map(|host| host.strong()?.configuration())
+            .map(|(_, configuration)| configuration);
+        latest
+            .chain([&self.configuration])
+            .all(|configuration| configuration.is_empty() || configuration.has_quorum(is_member))
     }
 
     /// Checks that a node that has left the cluster is no voter in the last applied configuration.
     pub(crate) fn check_voter_departure(&self, cluster: &Cluster, checker: &mut Checker, host: HostIndex) {
-        if cluster.hosts[host].seat().is_some_and(|seat| self.seats.may_vote(seat)) {
+        if cluster.hosts[host].member_id().is_some_and(|member_id| self.configuration.may_vote(member_id)) {
             let detail = format!("{} left while it was still a voter", cluster.host_name(host));
             checker.breaks(Invariant::StrongVotersStay, cluster.now, detail);
         }
@@ -115,7 +121,7 @@ impl Log {
 
     /// Drops old entries, and the revisions that were compacted a while ago. Returns the oldest remaining revision.
     pub(super) fn prune(&mut self) -> Revision {
-        let oldest = Revision(self.model.floor.0.saturating_sub(PRUNING_MARGIN));
+        let oldest = Revision(self.model.compaction_revision.0.saturating_sub(PRUNING_MARGIN));
         self.model.maps.retain(|revision, _| *revision >= oldest);
         self.model.transient.retain(|(revision, _)| *revision >= oldest);
         self.model.names.retain(|_, (_, outcome)| outcome.as_ref().is_ok_and(|outcome| outcome.revision >= oldest));
@@ -151,8 +157,8 @@ impl Log {
         }
         let Some(log) = self.logs.get(&group) else { return };
         while let Some(entry) = log.get(&self.applied.next()) {
-            if let Payload::Seats(seats) = &entry.content {
-                self.seats = seats.clone();
+            if let Payload::Seats(configuration) = &entry.content {
+                self.configuration = configuration.clone();
             }
             let (index, revision) = (self.applied.next(), self.model.revision());
             if let Some((before, replies)) = self.model.apply_entry(entry)
@@ -166,32 +172,33 @@ impl Log {
     }
 
     /// Describes how a response differs from the model, if it does.
-    pub(super) fn mismatch(&self, asked: &StrongInFlight, answer: &StrongAnswer) -> Option<String> {
-        let StrongAnswer { revision, found, .. } = answer;
+    pub(super) fn mismatch(&self, request: &StrongInFlight, response: &StrongResponse) -> Option<String> {
+        let StrongResponse { revision, found, .. } = response;
         if self.model.at(*revision).is_none() {
             return Some(format!("with revision {revision}, which does not exist yet"));
         }
         let visible = || self.model.visible(*revision).unwrap_or_default();
-        let is_late = *revision < asked.known && watched(&asked.query).is_none() && !reads_the_past(&asked.query);
+        let is_late = *revision < request.known && watched(&request.query).is_none() && !reads_the_past(&request.query);
         if is_late {
             return Some(format!(
                 "with revision {revision}, although revision {} had already been observed",
-                asked.known
+                request.known
             ));
         }
-        if let StrongQuery::Get { at: Moment::At(at), .. } | StrongQuery::List { at: Moment::At(at), .. } = &asked.query
+        if let StrongQuery::Get { at: ReadConsistency::At(at), .. }
+        | StrongQuery::List { at: ReadConsistency::At(at), .. } = &request.query
             && at != revision
         {
             return Some(format!("with revision {revision}, although revision {at} was requested"));
         }
         let show =
             |stored: Option<&Stored>| stored.map(|stored| (stored.revision, stored.created, stored.value.clone()));
-        let expected = match (&asked.query, found) {
-            (StrongQuery::Get { key, .. }, Found::Key(stored)) => {
+        let expected = match (&request.query, found) {
+            (StrongQuery::Get { key, .. }, ResponsePayload::Key(stored)) => {
                 let expected = show(visible().get(key));
                 (show(stored.as_ref()) != expected).then(|| format!("{expected:?}"))
             }
-            (StrongQuery::List { range, .. }, Found::Keys(page)) => {
+            (StrongQuery::List { range, .. }, ResponsePayload::Keys(page)) => {
                 let all: Keys = page.keys.iter().cloned().collect();
                 // A page ends before a corrupt key.
                 let keys = visible();
@@ -200,31 +207,33 @@ impl Log {
                     .retain(|(key, ..)| range.has(key) && page.next.as_ref().is_none_or(|next| key.as_bytes() < next));
                 (plain(&all) != listed).then(|| format!("{keys:?}"))
             }
-            (StrongQuery::Transact { name: Some(name), transaction }, Found::Outcome(outcome)) => {
+            (StrongQuery::Transact { name: Some(name), transaction }, ResponsePayload::Outcome(outcome)) => {
                 let expected = self.outcome_of(*name);
                 let is_it = matches!(expected, Some(Ok(expected)) if expected == outcome);
                 (!is_it && !self.is_correct_read(transaction, outcome)).then(|| format!("{expected:?}"))
             }
-            (StrongQuery::Read { keys, .. }, Found::Values(values)) => {
+            (StrongQuery::Read { keys, .. }, ResponsePayload::Values(values)) => {
                 let visible = visible();
                 let expected: Vec<_> = keys.iter().map(|key| show(visible.get(key))).collect();
                 let actual: Vec<_> = values.iter().map(|stored| show(stored.as_ref())).collect();
                 (actual != expected).then(|| format!("{expected:?}"))
             }
-            (StrongQuery::Run { program, .. }, Found::Outcome(outcome)) => self.programs.mismatch(program, outcome),
-            (StrongQuery::Watch { range, since }, Found::Changes(changes)) => {
+            (StrongQuery::Run { program, .. }, ResponsePayload::Outcome(outcome)) => {
+                self.programs.mismatch(program, outcome)
+            }
+            (StrongQuery::Watch { range, since }, ResponsePayload::Changes(changes)) => {
                 let expected = since.map(|since| self.changes(range, since, *revision));
                 let is_it = expected.as_ref().is_none_or(|expected| same_changes(expected, changes));
                 (!is_it).then(|| format!("{expected:?}"))
             }
-            (StrongQuery::Events { range, since, .. }, Found::Events { changes, expired }) => {
+            (StrongQuery::Events { range, since, .. }, ResponsePayload::Events { changes, expired }) => {
                 let expected = self.changes(range, *since, *revision);
                 let keys = expected.iter().flat_map(|(at, keys)| keys.iter().map(|(key, _)| (*at, key.clone())));
                 let expiries: Vec<_> = keys.filter(|(at, key)| self.model.expires(key, *at)).collect();
                 (!same_changes(&expected, changes) || expiries != *expired)
                     .then(|| format!("{expected:?}, {expiries:?}"))
             }
-            (StrongQuery::FoundAgain { .. }, Found::Founded { .. }) => None,
+            (StrongQuery::FoundAgain { .. }, ResponsePayload::Founded { .. }) => None,
             (StrongQuery::Advance { beyond }, _) => (revision <= beyond).then(|| format!("more than {beyond}")),
             _ => Some("a response of another kind".into()),
         };
@@ -237,7 +246,7 @@ impl Log {
         let steps = if outcome.succeeded { &transaction.then } else { &transaction.otherwise };
         let Some(keys) = self.model.at(outcome.revision).filter(|_| transaction.is_read()) else { return false };
         let show = |stored: &Stored| (stored.revision, stored.created, stored.value.clone());
-        let fits = |(step, done): (&Op, &Done)| matches!(done, Done::Found(found) if found.as_ref().map(show) == keys.get(step.key()).map(show));
+        let fits = |(step, done): (&Op, &OpResult)| matches!(done, OpResult::Found(found) if found.as_ref().map(show) == keys.get(step.key()).map(show));
         let succeeds = transaction.conditions.iter().all(|condition| holds(condition, keys.get(&condition.key)));
         outcome.succeeded == succeeds
             && steps.len() == outcome.results.len()
@@ -265,7 +274,7 @@ impl Log {
         changes
     }
 
-    pub(super) fn outcome_of(&self, name: TransactionName) -> Option<&Result<Outcome, TransactionError>> {
+    pub(super) fn outcome_of(&self, name: StrongIdempotencyKey) -> Option<&Result<Outcome, TransactionError>> {
         self.model.names.get(&name.id.0).map(|(_, outcome)| outcome)
     }
 }

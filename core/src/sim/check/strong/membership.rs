@@ -9,10 +9,10 @@ use core::time::Duration;
 
 use super::conditions::Conditions;
 use super::log::Log;
-use crate::id::{ClusterId, GroupId, NodeId, SeatId};
+use crate::id::{ClusterId, GroupId, NodeId, RaftMemberId};
 use crate::layout::Rings;
 use crate::node::Node;
-use crate::raft::{Entry, Index, Seats};
+use crate::raft::{Entry, Index, RaftConfiguration};
 use crate::sim::check::checker::Checker;
 use crate::sim::check::exemption::Exemption;
 use crate::sim::check::invariant::Invariant;
@@ -33,7 +33,7 @@ pub(crate) struct Members {
     /// The last time at which each node ceased to be an owner.
     departed: BTreeMap<NodeId, Time>,
     /// The replica of each process after its last step, with the number of that process.
-    replicas: BTreeMap<HostIndex, (u64, GroupId, SeatId)>,
+    replicas: BTreeMap<HostIndex, (u64, GroupId, RaftMemberId)>,
     /// The log that live nodes held when an operator last requested a force.
     held: Option<Held>,
     /// True once an operator has requested a force.
@@ -66,9 +66,15 @@ impl Members {
 
     /// Checks a committed configuration change: it may reduce the voters only if there are fewer owners. Of five
     /// voters, those that are no longer owners may be removed before their replacements are ready.
-    pub(super) fn check_voters(&mut self, cluster: &Cluster, checker: &mut Checker, log: &Log, former: &Seats) {
+    pub(super) fn check_voters(
+        &mut self,
+        cluster: &Cluster,
+        checker: &mut Checker,
+        log: &Log,
+        former: &RaftConfiguration,
+    ) {
         let before = former.voters().count();
-        let voters = log.seats.voters().count();
+        let voters = log.configuration.voters().count();
         let is_recent = |at: Time| cluster.now.since(at) < IN_FLIGHT_FOR;
         if voters >= before {
             return;
@@ -101,20 +107,20 @@ impl Members {
         host: HostIndex,
     ) {
         let Some(strong) = cluster.hosts[host].strong() else { return };
-        let life = cluster.hosts[host].life;
-        let replica = strong.replica().map(|(group, seat)| (life, group, seat));
+        let boot = cluster.hosts[host].boot;
+        let replica = strong.replica().map(|(group, member_id)| (boot, group, member_id));
         let before = self.replicas.get(&host).copied();
         if before == replica {
             return;
         }
         self.replicas.remove(&host);
         self.replicas.extend(replica.map(|replica| (host, replica)));
-        let Some((_, group, seat)) = before.filter(|(of, ..)| *of == life) else { return };
+        let Some((_, group, member_id)) = before.filter(|(of, ..)| *of == boot) else { return };
         let is_replaced = self.was_forced && strong.status().group != Some(group);
-        let is_needed = log.group == Some(group) && log.seats.node(seat).is_some();
+        let is_needed = log.group == Some(group) && log.configuration.node(member_id).is_some();
         let exemptions = [
             (Exemption::ForcedRecovery, is_replaced),
-            (Exemption::SuspectReplica, conditions.doubtful.contains(&seat)),
+            (Exemption::SuspectReplica, conditions.doubtful.contains(&member_id)),
         ];
         if is_needed && !checker.excuses.excuse_strong(&exemptions) {
             let detail =
@@ -124,15 +130,15 @@ impl Members {
     }
 
     /// Records an operator's force request, and the longest log among the owners that the node can reach.
-    pub(crate) fn note_force(&mut self, cluster: &Cluster, log: &Log, conditions: &Conditions, asked: HostIndex) {
+    pub(crate) fn note_force(&mut self, cluster: &Cluster, log: &Log, conditions: &Conditions, target: HostIndex) {
         let is_known = conditions.disturbed_at + KNOWN_ALIVE_AFTER <= cluster.now;
         let holds = |host: HostIndex| {
             let strong = cluster.hosts[host].strong().filter(|_| !conditions.has_suspect_replica(cluster, host))?;
             let group = strong.replica().map(|(group, _)| group).filter(|group| log.group == Some(*group))?;
             let is_owner = cluster.rings()?.layout().is_owner(cluster.host_name(host));
-            is_owner.then(|| Held { asked_at: cluster.now, host, group, upto: strong.status().applied_index })
+            is_owner.then(|| Held { requested_at: cluster.now, host, group, upto: strong.status().applied_index })
         };
-        let live = conditions.side_of(cluster, asked).filter(|_| is_known).unwrap_or_default();
+        let live = conditions.side_of(cluster, target).filter(|_| is_known).unwrap_or_default();
         self.held = live.into_iter().filter_map(holds).max_by_key(|held| held.upto);
         self.was_forced = true;
     }
@@ -149,7 +155,7 @@ impl Members {
     ) -> Option<String> {
         let held = self.held.filter(|held| held.group != group && index <= held.upto)?;
         let before = log.logs.get(&held.group).and_then(|log| log.get(&index));
-        let stayed_alive = conditions.disturbed_at < held.asked_at;
+        let stayed_alive = conditions.disturbed_at < held.requested_at;
         let is_erased = log.group == Some(group) && stayed_alive && before.is_some_and(|before| before != entry);
         self.held.take_if(|_| is_erased)?;
         let (node, upto) = (cluster.host_name(held.host), held.upto);
@@ -160,7 +166,7 @@ impl Members {
 /// The entries that a force must keep.
 #[derive(Clone, Copy, Debug)]
 struct Held {
-    asked_at: Time,
+    requested_at: Time,
     host: HostIndex,
     group: GroupId,
     upto: Index,

@@ -30,7 +30,7 @@ use super::exemption::Exemption;
 use super::invariant::Invariant;
 use crate::id::GroupId;
 use crate::raft::{Entry, Index, Payload};
-use crate::sim::clients::{Sent, StrongClients, StrongInFlight, StrongResponse, WATCH_TIMEOUT};
+use crate::sim::clients::{Sent, StrongClients, StrongInFlight, StrongReplyInFlight, WATCH_TIMEOUT};
 use crate::sim::world::{Cluster, HostIndex};
 use crate::time::Time;
 use crate::transaction::{Revision, StrongError, StrongQuery};
@@ -56,28 +56,30 @@ impl StrongChecker {
         checker: &mut Checker,
         clients: &StrongClients,
         host: HostIndex,
-        asked: &StrongInFlight,
-        response: &StrongResponse,
+        request: &StrongInFlight,
+        response: &StrongReplyInFlight,
     ) {
         let reply = &response.reply;
         checker.excuses.strong_requests += 1;
         let broken = match reply {
-            _ if checker.excuses.excuse_strong(&[(Exemption::ForcedRecovery, asked.epoch != clients.epoch)]) => None,
-            Ok(answer) => self.log.mismatch(asked, answer).or_else(|| list_anomaly(&clients.appended, asked, answer)),
+            _ if checker.excuses.excuse_strong(&[(Exemption::ForcedRecovery, request.epoch != clients.epoch)]) => None,
+            Ok(result) => {
+                self.log.mismatch(request, result).or_else(|| list_anomaly(&clients.appended, request, result))
+            }
             Err(StrongError::Compacted { revision, .. }) if self.log.is_in_history(cluster, checker, *revision) => {
                 Some(format!("with `compacted` for revision {revision}, which must still be in the history"))
             }
             Err(_) => None,
         };
         if let Some(detail) = broken {
-            self.wrong.get_or_insert((cluster.now, asked.shown));
-            let detail = format!("{} responded to {} {detail}", cluster.host_name(host), asked.client);
+            self.wrong.get_or_insert((cluster.now, request.shown));
+            let detail = format!("{} responded to {} {detail}", cluster.host_name(host), request.client);
             if !cluster.setting.blind_leaders {
                 checker.breaks(Invariant::StrongAnswersFit, cluster.now, detail);
             }
         }
         let (log, conditions, replied_at) = (&self.log, &self.conditions, response.sent_at);
-        let context = ResponseContext { cluster, clients, log, conditions, host, asked, reply, replied_at };
+        let context = ResponseContext { cluster, clients, log, conditions, host, request, reply, replied_at };
         check_guarantees(checker, &mut self.responses, &mut self.leases, context);
     }
 
@@ -91,7 +93,7 @@ impl StrongChecker {
         applied: Vec<(GroupId, Index, Entry)>,
     ) {
         for (group, index, entry) in applied {
-            if let Some(before) = cluster.hosts[host].strong().and_then(|strong| strong.heir_of(group))
+            if let Some(before) = cluster.hosts[host].strong().and_then(|strong| strong.predecessor_of(group))
                 && self.log.is_successor(before, group)
             {
                 self.responses.check_rejections(cluster, checker, &self.log);
@@ -105,7 +107,7 @@ impl StrongChecker {
             {
                 checker.breaks(Invariant::StrongReplicasAreKept, cluster.now, detail);
             }
-            let seats = matches!(entry.content, Payload::Seats(_)).then(|| self.log.seats.clone());
+            let configuration = matches!(entry.content, Payload::Seats(_)).then(|| self.log.configuration.clone());
             if let Some(detail) = self.log.compare(group, index, entry) {
                 let detail = format!("{}: {detail}", cluster.host_name(host));
                 checker.breaks(Invariant::StrongOrderIsOne, cluster.now, detail);
@@ -116,7 +118,7 @@ impl StrongChecker {
             if let Some(detail) = self.log.wrong_program.take() {
                 checker.breaks(Invariant::StrongProgramsAreAtomic, cluster.now, detail);
             }
-            if let Some(before) = seats.filter(|before| *before != self.log.seats) {
+            if let Some(before) = configuration.filter(|before| *before != self.log.configuration) {
                 self.conditions.reconfigured_at = cluster.now;
                 self.members.check_voters(cluster, checker, &self.log, &before);
             }
@@ -141,21 +143,21 @@ impl StrongChecker {
     }
 
     /// Records an attempt of a request.
-    pub(crate) fn note_attempt(&mut self, clients: &StrongClients, now: Time, asked: &mut StrongInFlight) {
-        asked.sent.at = now;
-        if matches!(asked.query, StrongQuery::List { .. }) {
+    pub(crate) fn note_attempt(&mut self, clients: &StrongClients, now: Time, request: &mut StrongInFlight) {
+        request.sent.at = now;
+        if matches!(request.query, StrongQuery::List { .. }) {
             self.costs.listed_at = Some(now + WATCH_TIMEOUT);
         }
-        if asked.tries > 0 {
+        if request.tries > 0 {
             return;
         }
         let leaderless = self.conditions.leaderless(now);
-        asked.sent = Sent { first_at: now, at: now, leaderless, ..Sent::default() };
-        if let StrongQuery::Transact { name: Some(name), transaction } = &asked.query {
-            asked.sent.reuses = clients.used_name(&asked.client, now) == Some(*name);
+        request.sent = Sent { first_at: now, at: now, leaderless, ..Sent::default() };
+        if let StrongQuery::Transact { name: Some(name), transaction } = &request.query {
+            request.sent.reuses = clients.used_name(&request.client, now) == Some(*name);
             self.leases.begin(transaction);
             self.costs.changed_at = Some(now);
-        } else if let StrongQuery::Run { program, .. } = &asked.query {
+        } else if let StrongQuery::Run { program, .. } = &request.query {
             self.leases.begin(&as_transaction(program));
             self.conditions.note_program(now, program);
             self.costs.changed_at = Some(now);
@@ -170,7 +172,7 @@ fn check_guarantees(
     leases: &mut Leases,
     context: ResponseContext<'_>,
 ) {
-    let ResponseContext { cluster, host, asked, reply, .. } = context;
+    let ResponseContext { cluster, host, request, reply, .. } = context;
     let faults = [
         (Invariant::StrongCostsAreBounded, reply.as_ref().ok().and_then(oversized)),
         (Invariant::StrongResponsesAreTrue, responses.check_write(context)),
@@ -182,7 +184,7 @@ fn check_guarantees(
     for (invariant, fault) in faults {
         if let Some(fault) = fault.filter(|_| !cluster.setting.blind_leaders) {
             let node = cluster.host_name(host);
-            let detail = format!("request from {} to {node} at {}: {fault}", asked.client, asked.sent.at);
+            let detail = format!("request from {} to {node} at {}: {fault}", request.client, request.sent.at);
             checker.breaks(invariant, cluster.now, detail);
         }
     }

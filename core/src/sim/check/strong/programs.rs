@@ -11,7 +11,7 @@ use bytes::Bytes;
 use crate::raft::Index;
 use crate::sim::world::{Receipt, Script};
 use crate::strong::model::{Keys, Model};
-use crate::transaction::{Done, Item, Outcome, Program, Revision, Stored, StrongKey, Watched, Write};
+use crate::transaction::{Item, OpResult, Outcome, Program, Revision, Stored, StrongKey, Watched, Write};
 
 /// The programs that have taken effect.
 #[derive(Clone, Debug, Default)]
@@ -57,7 +57,7 @@ impl AppliedEntry<'_> {
     fn may_have_changed(&self, Watched { key, at, version }: &Watched) -> bool {
         let is_transient = |(revision, other): &(Revision, StrongKey)| revision > at && other == key;
         version.is_none()
-            && (*at < self.model.floor
+            && (*at < self.model.compaction_revision
                 || self.model.at(*at).is_none_or(|keys| keys.contains_key(key))
                 || self.model.transient.iter().any(is_transient))
     }
@@ -110,7 +110,7 @@ impl Programs {
         let expected = self.applied.get(&Script::of(program)?.id).map(|(revision, reply)| Outcome {
             succeeded: true,
             revision: *revision,
-            results: [Done::Reply(reply.clone())].into(),
+            results: [OpResult::Reply(reply.clone())].into(),
         });
         (expected.as_ref() != Some(outcome)).then(|| format!("{expected:?}"))
     }

@@ -7,17 +7,18 @@ use alloc::string::String;
 
 use super::conditions::Conditions;
 use super::log::Log;
-use crate::level::Level;
+use crate::cluster_version::ClusterVersion;
 use crate::sim::ProgramCommand;
 use crate::sim::check::checker::Checker;
 use crate::sim::check::exemption::{Excuses, Exemption};
 use crate::sim::check::invariant::Invariant;
 use crate::sim::clients::{StrongClients, StrongInFlight, is_rejection, watched};
 use crate::sim::world::{Cluster, Host, HostIndex, Script};
-use crate::storage::Room;
+use crate::storage::SpaceClass;
 use crate::time::Time;
 use crate::transaction::{
-    Done, Found, Op, Revision, StrongAnswer, StrongError, StrongQuery, StrongReply, TransactionName,
+    Op, OpResult, ResponsePayload, Revision, StrongError, StrongIdempotencyKey, StrongQuery, StrongReply,
+    StrongResponse,
 };
 
 /// The number of open watches, or of other requests, from which a node may reject more of that kind.
@@ -31,7 +32,7 @@ pub(super) struct ResponseContext<'a> {
     pub(super) log: &'a Log,
     pub(super) conditions: &'a Conditions,
     pub(super) host: HostIndex,
-    pub(super) asked: &'a StrongInFlight,
+    pub(super) request: &'a StrongInFlight,
     pub(super) reply: &'a StrongReply,
     pub(super) replied_at: Time,
 }
@@ -40,7 +41,7 @@ pub(super) struct ResponseContext<'a> {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Responses {
     /// The idempotency keys of writes whose attempts were all rejected.
-    rejected: BTreeSet<TransactionName>,
+    rejected: BTreeSet<StrongIdempotencyKey>,
     /// The ids of such programs.
     rejected_programs: BTreeSet<u64>,
     /// The highest revision that a client saw before the last force.
@@ -55,15 +56,15 @@ impl Responses {
 
     /// Records the outcome of a write, and checks that one that reuses an idempotency key fails.
     pub(super) fn check_write(&mut self, context: ResponseContext<'_>) -> Option<String> {
-        let ResponseContext { clients, asked, reply, .. } = context;
-        let is_current = asked.epoch == clients.epoch;
+        let ResponseContext { clients, request, reply, .. } = context;
+        let is_current = request.epoch == clients.epoch;
         match reply {
-            Ok(answer) if asked.sent.reuses && is_current => {
-                return Some(format!("a reused idempotency key got the response {:?}", answer.found));
+            Ok(response) if request.sent.reuses && is_current => {
+                return Some(format!("a reused idempotency key got the response {:?}", response.found));
             }
-            Err(error) if is_rejection(error) && !asked.sent.is_in_doubt && !asked.sent.reuses => {
-                let is_retried = error.is_retryable() && asked.tries < asked.retry.len();
-                match &asked.query {
+            Err(error) if is_rejection(error) && !request.sent.is_in_doubt && !request.sent.reuses => {
+                let is_retried = error.is_retryable() && request.tries < request.retry.len();
+                match &request.query {
                     _ if is_retried => {}
                     StrongQuery::Transact { name, .. } => self.rejected.extend(*name),
                     StrongQuery::Run { program, .. } => {
@@ -93,18 +94,18 @@ impl Responses {
 
     /// Checks that after a force no revision is reused, and no watch resumes at an earlier one.
     pub(super) fn check_after_force(&self, context: ResponseContext<'_>) -> Option<String> {
-        let ResponseContext { cluster, clients, log, host, asked, reply, .. } = context;
-        let before = self.before_force.filter(|_| asked.epoch == clients.epoch)?;
-        let since = watched(&asked.query).and_then(|(_, since)| since).filter(|since| *since <= before);
+        let ResponseContext { cluster, clients, log, host, request, reply, .. } = context;
+        let before = self.before_force.filter(|_| request.epoch == clients.epoch)?;
+        let since = watched(&request.query).and_then(|(_, since)| since).filter(|since| *since <= before);
         let knows_force = || cluster.hosts[host].strong().is_some_and(|strong| strong.status().group == log.group);
         match (reply, since) {
-            (Ok(StrongAnswer { found: Found::Outcome(outcome), .. }), _) => {
-                let is_put = outcome.results.iter().any(|done| matches!(done, Done::Put(_) | Done::Sum(_)));
+            (Ok(StrongResponse { found: ResponsePayload::Outcome(outcome), .. }), _) => {
+                let is_put = outcome.results.iter().any(|done| matches!(done, OpResult::Put(_) | OpResult::Sum(_)));
                 let revision = outcome.revision;
                 (is_put && revision <= before)
                     .then(|| format!("a write got revision {revision}, after a force at {before}"))
             }
-            (Ok(answer), Some(since)) if answer.revision > since && knows_force() => {
+            (Ok(response), Some(since)) if response.revision > since && knows_force() => {
                 Some(format!("a watch resumed at revision {since}, from before a force"))
             }
             (Err(StrongError::Future { .. }), Some(since)) if knows_force() => {
@@ -116,40 +117,42 @@ impl Responses {
 }
 
 /// Returns the space requirement of a request.
-fn room_for(query: &StrongQuery) -> Room {
+fn space_class_for(query: &StrongQuery) -> SpaceClass {
     match query {
         StrongQuery::Transact { transaction, .. }
             if transaction.then.iter().any(|step| matches!(step, Op::Put { .. } | Op::Add { .. })) =>
         {
-            Room::Values
+            SpaceClass::Values
         }
         StrongQuery::Run { program, .. } => {
             let frees = |command: &_| matches!(command, ProgramCommand::Delete { .. } | ProgramCommand::Renew { .. });
             let only_frees = Script::of(program).is_some_and(|script| script.commands.iter().all(frees));
-            if only_frees { Room::Tombstones } else { Room::Values }
+            if only_frees { SpaceClass::Tombstones } else { SpaceClass::Values }
         }
-        _ => Room::Tombstones,
+        _ => SpaceClass::Tombstones,
     }
 }
 
 /// Checks that a request fails for lack of a majority, capacity or free space only if that is really lacking.
 pub(super) fn check_failure(context: ResponseContext<'_>, excuses: &mut Excuses) -> Option<String> {
-    let ResponseContext { cluster, clients, log, conditions, host, asked, reply, .. } = context;
+    let ResponseContext { cluster, clients, log, conditions, host, request, reply, .. } = context;
     let error = reply.as_ref().err().filter(|error| error.is_retryable())?;
-    let is_alike =
-        |(_, other): &&(HostIndex, StrongInFlight)| watched(&other.query).is_some() == watched(&asked.query).is_some();
+    let is_alike = |(_, other): &&(HostIndex, StrongInFlight)| {
+        watched(&other.query).is_some() == watched(&request.query).is_some()
+    };
     let is_crowded = || clients.open.values().filter(is_alike).count() >= OPEN_MAX;
-    let is_old = |host: &Host| host.control().is_some_and(|control| control.level() < Level::PROGRAMS);
-    let needs_upgrade = matches!(asked.query, StrongQuery::Read { .. } | StrongQuery::Run { .. })
+    let is_old =
+        |host: &Host| host.control().is_some_and(|control| control.cluster_version() < ClusterVersion::PROGRAMS);
+    let needs_upgrade = matches!(request.query, StrongQuery::Read { .. } | StrongQuery::Run { .. })
         && matches!(error, StrongError::NotFounded { .. })
         && cluster.hosts.iter().any(is_old);
-    let room = room_for(&asked.query);
-    let is_wrong = conditions.reaches_majority(cluster, log, host, room)
+    let space_class = space_class_for(&request.query);
+    let is_wrong = conditions.reaches_majority(cluster, log, host, space_class)
         && !excuses.excuse_strong(&[
             (Exemption::Upgrade, needs_upgrade),
-            (Exemption::RecentFault, !conditions.must_serve(cluster, log, host, asked.sent.at, room)),
+            (Exemption::RecentFault, !conditions.must_serve(cluster, log, host, request.sent.at, space_class)),
             (Exemption::Overload, is_crowded()),
-            (Exemption::SlowPrograms, conditions.may_wait_too_long(cluster, &asked.query, asked.sent.at)),
+            (Exemption::SlowPrograms, conditions.may_wait_too_long(cluster, &request.query, request.sent.at)),
         ]);
     let since = conditions.disturbed_at;
     is_wrong.then(|| format!("it failed with `{}`, although a majority has been up since {since}", error.code()))

@@ -11,19 +11,21 @@ use crate::sim::clients::strong::key;
 use crate::sim::clients::{Sent, StrongClients, StrongInFlight, put};
 use crate::strong::model::Model;
 use crate::time::Time;
-use crate::transaction::{Found, Moment, Op, Revision, StrongAnswer, StrongQuery, Transaction, TransactionName};
+use crate::transaction::{
+    Op, ReadConsistency, ResponsePayload, Revision, StrongIdempotencyKey, StrongQuery, StrongResponse, Transaction,
+};
 
 /// A completed operation, with its start and end times.
 struct Finished {
     query: StrongQuery,
-    answer: StrongAnswer,
+    response: StrongResponse,
     began: usize,
     ended: usize,
 }
 
 /// The bug of a simulated store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Flaw {
+enum Bug {
     None,
     /// Reads may be served from a stale state.
     StaleReads,
@@ -31,7 +33,7 @@ enum Flaw {
     StaleWrites,
 }
 
-fn asked(query: StrongQuery, known: Revision) -> StrongInFlight {
+fn request(query: StrongQuery, known: Revision) -> StrongInFlight {
     let (client, retry) = ("client".into(), Vec::new());
     StrongInFlight {
         client,
@@ -48,10 +50,10 @@ fn asked(query: StrongQuery, known: Revision) -> StrongInFlight {
     }
 }
 
-fn draw_query(rng: &mut Rng, name: TransactionName) -> StrongQuery {
+fn draw_query(rng: &mut Rng, name: StrongIdempotencyKey) -> StrongQuery {
     let (one, other) = if rng.chance(700_000) { (key("a"), key("b")) } else { (key("b"), key("a")) };
     let transaction = match rng.below(6) {
-        0 | 1 => return StrongQuery::Get { key: one, at: Moment::Now },
+        0 | 1 => return StrongQuery::Get { key: one, at: ReadConsistency::Now },
         2 => Transaction::of([Op::Add { key: one, amount: -1 }, Op::Add { key: other, amount: 1 }].into()),
         3 => Transaction::of([Op::Delete(one)].into()),
         _ => put(one, format!("{}", rng.below(9)), rng.chance(500_000).then(|| Revision(rng.below(3))), None),
@@ -59,22 +61,22 @@ fn draw_query(rng: &mut Rng, name: TransactionName) -> StrongQuery {
     StrongQuery::Transact { name: Some(name), transaction }
 }
 
-fn execute(model: &mut Model, query: &StrongQuery) -> StrongAnswer {
+fn execute(model: &mut Model, query: &StrongQuery) -> StrongResponse {
     let found = match query {
-        StrongQuery::Get { key, .. } => Found::Key(model.now().get(key).cloned()),
+        StrongQuery::Get { key, .. } => ResponsePayload::Key(model.now().get(key).cloned()),
         StrongQuery::Transact { name: Some(name), transaction } => {
-            let outcome = model.carry_out(transaction);
+            let outcome = model.execute(transaction);
             model.names.insert(name.id.0, (name.number, outcome.clone()));
-            Found::Outcome(outcome.expect("all values are numbers"))
+            ResponsePayload::Outcome(outcome.expect("all values are numbers"))
         }
         _ => unreachable!("no other query is drawn"),
     };
-    StrongAnswer { revision: model.revision(), clock_ms: 0, found }
+    StrongResponse { revision: model.revision(), clock_ms: 0, found }
 }
 
 /// Interleaves the start, effect and end of six operations at random. Returns them, and true if the checker accepted
 /// all responses.
-fn history(rng: &mut Rng, flaw: Flaw) -> (Vec<Finished>, bool) {
+fn history(rng: &mut Rng, bug: Bug) -> (Vec<Finished>, bool) {
     let mut log = Log::default();
     let (mut clients, mut states) = (StrongClients::default(), Vec::from([Model::default()]));
     let mut moments: Vec<u64> = (0..6).flat_map(|operation| [operation; 3]).collect();
@@ -84,24 +86,23 @@ fn history(rng: &mut Rng, flaw: Flaw) -> (Vec<Finished>, bool) {
         match open.remove(&operation) {
             None => {
                 let query = draw_query(rng, clients.new_name());
-                open.insert(operation, (asked(query, clients.known), moment, None));
+                open.insert(operation, (request(query, clients.known), moment, None));
             }
-            Some((asked, began, None)) => {
-                let is_read = matches!(asked.query, StrongQuery::Get { .. });
-                let is_stale =
-                    (flaw == Flaw::StaleWrites || flaw == Flaw::StaleReads && is_read) && rng.chance(400_000);
+            Some((request, began, None)) => {
+                let is_read = matches!(request.query, StrongQuery::Get { .. });
+                let is_stale = (bug == Bug::StaleWrites || bug == Bug::StaleReads && is_read) && rng.chance(400_000);
                 let mut earlier = rng.pick(&states).expect("the empty one").clone();
-                let answer = execute(if is_stale { &mut earlier } else { &mut log.model }, &asked.query);
+                let response = execute(if is_stale { &mut earlier } else { &mut log.model }, &request.query);
                 if is_stale && rng.chance(500_000) {
-                    execute(&mut log.model, &asked.query);
+                    execute(&mut log.model, &request.query);
                 }
                 states.push(log.model.clone());
-                open.insert(operation, (asked, began, Some(answer)));
+                open.insert(operation, (request, began, Some(response)));
             }
-            Some((asked, began, Some(answer))) => {
-                is_accepted &= log.mismatch(&asked, &answer).is_none();
-                clients.learn(Time::ZERO, Token(operation), &asked, &answer);
-                finished.push(Finished { query: asked.query, answer, began, ended: moment });
+            Some((request, began, Some(response))) => {
+                is_accepted &= log.mismatch(&request, &response).is_none();
+                clients.learn(Time::ZERO, Token(operation), &request, &response);
+                finished.push(Finished { query: request.query, response, began, ended: moment });
             }
         }
     }
@@ -112,9 +113,9 @@ fn history(rng: &mut Rng, flaw: Flaw) -> (Vec<Finished>, bool) {
 fn has_an_order(model: &Model, left: &[&Finished]) -> bool {
     let may_be_first = |first: usize| {
         let (mut model, mut rest) = (model.clone(), left.to_vec());
-        let Finished { query, answer, began, .. } = rest.remove(first);
+        let Finished { query, response, began, .. } = rest.remove(first);
         rest.iter().all(|other| other.ended > *began)
-            && execute(&mut model, query) == *answer
+            && execute(&mut model, query) == *response
             && has_an_order(&model, &rest)
     };
     left.is_empty() || (0..left.len()).any(may_be_first)
@@ -122,18 +123,17 @@ fn has_an_order(model: &Model, left: &[&Finished]) -> bool {
 
 #[test]
 fn the_checker_rejects_non_linearizable_histories_and_accepts_those_of_a_correct_store() {
-    for (flaw, refused_expected) in
-        [(Flaw::None, 0..=0), (Flaw::StaleReads, 10..=1_000), (Flaw::StaleWrites, 100..=2_000)]
+    for (bug, refused_expected) in [(Bug::None, 0..=0), (Bug::StaleReads, 10..=1_000), (Bug::StaleWrites, 100..=2_000)]
     {
         let mut refused = 0;
         for seed in 0..2_000 {
-            let (finished, is_accepted) = history(&mut Rng::labelled(seed, "history"), flaw);
+            let (finished, is_accepted) = history(&mut Rng::labelled(seed, "history"), bug);
             let has_an_order = has_an_order(&Model::default(), &finished.iter().collect::<Vec<_>>());
             // With faulty writes the checker is stricter: a response may fit some order, but not that of the log.
-            let may_differ = flaw == Flaw::StaleWrites && !is_accepted;
-            assert!(is_accepted == has_an_order || may_differ, "seed {seed} with {flaw:?}: accepted is {is_accepted}");
+            let may_differ = bug == Bug::StaleWrites && !is_accepted;
+            assert!(is_accepted == has_an_order || may_differ, "seed {seed} with {bug:?}: accepted is {is_accepted}");
             refused += u32::from(!has_an_order);
         }
-        assert!(refused_expected.contains(&refused), "{refused} histories with {flaw:?} have no order");
+        assert!(refused_expected.contains(&refused), "{refused} histories with {bug:?} have no order");
     }
 }

@@ -57,7 +57,7 @@ pub struct Cluster {
     processes: Vec<Process>,
     network: Network,
     pub(super) counters: Counters,
-    happenings: u64,
+    event_count: u64,
     /// The per-message overhead in bytes.
     envelope_bytes: u64,
 }
@@ -71,7 +71,7 @@ impl Cluster {
         let processes = Vec::new();
         let (counters, envelope_bytes) = (Counters::default(), envelope_bytes());
         let mut cluster =
-            Self { setting, now: Time::ZERO, rng, processes, network, counters, happenings: 0, envelope_bytes };
+            Self { setting, now: Time::ZERO, rng, processes, network, counters, event_count: 0, envelope_bytes };
         let members: Vec<Arc<Member>> = (0..setting.nodes).map(|index| Arc::new(record(index, 1))).collect();
         for index in 0..setting.nodes {
             cluster.processes.push(Process::new(name(index)));
@@ -89,9 +89,8 @@ impl Cluster {
 
     /// Returns the number of deliveries and timers processed so far.
     #[must_use]
-    #[doc(alias = "events")]
-    pub const fn happenings(&self) -> u64 {
-        self.happenings
+    pub const fn event_count(&self) -> u64 {
+        self.event_count
     }
 
     /// Advances the simulation by the given duration.
@@ -99,7 +98,7 @@ impl Cluster {
         let until = self.now + duration;
         while let Some((at, event)) = self.network.next(until) {
             self.now = at;
-            self.happenings += 1;
+            self.event_count += 1;
             match event {
                 GossipEvent::Wake(index) => self.on_wake(index),
                 GossipEvent::Arrival { from, to, message } => self.on_arrival(from, to, message),
@@ -161,9 +160,9 @@ impl Cluster {
         }
         self.start(index, core::iter::empty());
         let own = self.membership(index).me().clone();
-        self.call(seed, |list, now, out| list.absorb(now, &name(index), alloc::vec![own], out));
+        self.call(seed, |list, now, out| list.merge(now, &name(index), alloc::vec![own], out));
         let list = self.membership(seed).push_pull_state();
-        self.call(index, |joiner, now, out| joiner.absorb(now, &name(seed), list, out));
+        self.call(index, |joiner, now, out| joiner.merge(now, &name(seed), list, out));
     }
 
     /// Crashes a process.

@@ -26,7 +26,7 @@ pub struct Turnover {
 /// Runs `trials` trials. In each a random member crashes and rejoins, and a new member joins and leaves.
 #[must_use]
 pub fn turnover(setting: Setting, trials: u32) -> Turnover {
-    trial(&mut Cluster::new(setting), trials)
+    measure_turnover(&mut Cluster::new(setting), trials)
 }
 
 /// Runs idle for the given duration, then runs the trials of [`turnover`] on the same cluster, since a large cluster is
@@ -34,10 +34,10 @@ pub fn turnover(setting: Setting, trials: u32) -> Turnover {
 #[must_use]
 pub fn watch(setting: Setting, duration: Duration, trials: u32) -> (Quiet, Turnover) {
     let mut cluster = Cluster::new(setting);
-    (rest(&mut cluster, duration), trial(&mut cluster, trials))
+    (rest(&mut cluster, duration), measure_turnover(&mut cluster, trials))
 }
 
-fn trial(cluster: &mut Cluster, trials: u32) -> Turnover {
+fn measure_turnover(cluster: &mut Cluster, trials: u32) -> Turnover {
     let mut turnover = Turnover::default();
     let newcomer = cluster.count();
     for _ in 0..trials {

@@ -14,7 +14,7 @@ use self::mix::Mix;
 use crate::change::Edit;
 use crate::id::Key;
 use crate::request::Request;
-use crate::sim::{Action, DiskFate, Invariant, Setting, Verdict, Violation, World, node_name};
+use crate::sim::{Action, CrashEffect, Invariant, Setting, Verdict, Violation, World, node_name};
 use crate::time::Time;
 
 const NODES: u8 = 3;
@@ -114,7 +114,9 @@ impl Soak {
     fn increment(&mut self) {
         let key = Key::new("counter").expect("a valid key");
         let (acknowledged, unknown) = &mut self.increments;
-        let Ok(success) = self.world.ask(&self.mix.node(), Request::change_of(key.clone(), Edit::Add(1).into())) else {
+        let Ok(success) =
+            self.world.send_request(&self.mix.node(), Request::change_of(key.clone(), Edit::Add(1).into()))
+        else {
             *unknown += 1;
             return;
         };
@@ -133,7 +135,7 @@ fn restart(second: u64) -> Option<Action> {
     let round = second / RESTART_EVERY_S;
     let node = node_name(u8::from(round % 2 == 1));
     match second % RESTART_EVERY_S {
-        DOWN_AT_S if matches!(round % 4, 0 | 3) => Some(Action::Crash { node, disk: DiskFate::Kept }),
+        DOWN_AT_S if matches!(round % 4, 0 | 3) => Some(Action::Crash { node, disk: CrashEffect::Kept }),
         DOWN_AT_S => Some(Action::Stop { node }),
         UP_AT_S => Some(Action::Restart { node }),
         _ => None,

@@ -16,7 +16,7 @@ use crate::sim::lesson::{Lesson, LessonProgress};
 use crate::sim::playback::nemesis::Nemesis;
 use crate::sim::playback::script::{Script, ScriptRun};
 use crate::sim::playback::timeline::Timeline;
-use crate::sim::{Action, Judgement, Schedule, Setting, Step};
+use crate::sim::{Action, GuaranteeStatus, Schedule, Setting, Step};
 use crate::time::Time;
 use crate::view::TreePair;
 
@@ -28,7 +28,7 @@ const ELAPSED_MAX: Duration = Duration::from_millis(100);
 /// The maximum simulated time per turn at full speed.
 const TURN_DURATION_MAX: Duration = Duration::from_secs(60);
 /// The end of every run: a longer one could not be replayed.
-const END: Time = Time::from_ms(Schedule::SPAN_MAX.as_secs() * 1_000);
+const END: Time = Time::from_ms(Schedule::DURATION_MAX.as_secs() * 1_000);
 /// The maximum number of steps per turn, however much time it has.
 const TURN_STEPS_MAX: u32 = 50_000;
 /// The number of steps between checks of the turn's time budget.
@@ -182,7 +182,7 @@ impl Player {
             }
             Command::Nemesis(wanted) => self.set_nemesis(wanted),
             Command::Share => self.share_is_due = true,
-            Command::Learn { lesson, deeds, moment } => self.learn(lesson, deeds, moment),
+            Command::Learn { lesson, deeds: timed_actions, moment } => self.learn(lesson, timed_actions, moment),
             Command::Script(script) => self.start_script(*script),
             Command::Cue { step, number } => self.cue(step, number),
         }
@@ -229,8 +229,8 @@ impl Player {
         if !has_view_changed {
             return clock.then(|| Update::Clock(self.playback()));
         }
-        let outages = if self.sent.next == NextEvents::News { Vec::new() } else { self.timeline.past_outages() };
-        let retells = self.sent.next == NextEvents::All;
+        let outages = if self.sent.next == NextEvents::New { Vec::new() } else { self.timeline.past_outages() };
+        let resends = self.sent.next == NextEvents::All;
         let (events, events_skipped) = self.events_for_frame();
         let world = self.timeline.world();
         let record = core::mem::take(&mut self.record_changed).then(|| self.record());
@@ -243,7 +243,7 @@ impl Player {
             trees: self.watched_trees.as_ref().map(|pair| world.trees_view(pair)),
             events,
             events_skipped,
-            retells,
+            retells: resends,
             outages,
             record,
             violations: world.violations().to_vec(),
@@ -318,9 +318,9 @@ impl Player {
 
     /// Starts a lesson and replays earlier actions. Retrying the current lesson creates a branch. Switching to another
     /// lesson keeps the same previous run.
-    fn learn(&mut self, lesson: Box<Lesson>, deeds: Vec<Step>, moment: Time) {
+    fn learn(&mut self, lesson: Box<Lesson>, timed_actions: Vec<Step>, moment: Time) {
         let mut schedule = lesson.opening();
-        schedule.steps.extend(deeds);
+        schedule.steps.extend(timed_actions);
         let moment = moment.max(lesson.begin);
         if self.learning.as_ref().is_some_and(|learning| learning.is_of(&lesson)) {
             schedule.setting.trace = true;
@@ -366,7 +366,7 @@ impl Player {
 
     /// Returns true while running at full speed, when there is no point in waiting for the display.
     #[must_use]
-    pub const fn is_in_a_hurry(&self) -> bool {
+    pub const fn is_fast_forwarding(&self) -> bool {
         self.settling.is_some() || self.search.is_some()
     }
 
@@ -526,8 +526,8 @@ impl Player {
             // When replaying, the nemesis's actions are already in the schedule.
             let known = self.timeline.is_in_the_past().then(|| self.timeline.end());
             let stop = known.or_else(|| self.next_fault_at()).filter(|stop| *stop < goal);
-            let things = self.timeline.next_at().is_some_and(|at| at <= stop.unwrap_or(goal));
-            self.view_changed |= things;
+            let steps = self.timeline.next_at().is_some_and(|at| at <= stop.unwrap_or(goal));
+            self.view_changed |= steps;
             if !run_until(&mut self.timeline, stop.unwrap_or(goal), out_of_time) {
                 return false;
             }
@@ -604,7 +604,7 @@ impl Player {
         broken: usize,
         out_of_time: &mut impl FnMut() -> bool,
     ) -> bool {
-        for things in 1..=TURN_STEPS_MAX {
+        for steps in 1..=TURN_STEPS_MAX {
             if self.timeline.next_at().is_none_or(|at| at > last) {
                 self.timeline.pass_to(last);
                 self.missed = Some(condition);
@@ -618,7 +618,7 @@ impl Player {
             if may_be_met && (condition != Condition::Broken || self.broken() > broken) {
                 return true;
             }
-            if things % STEPS_PER_CLOCK_CHECK == 0 && out_of_time() {
+            if steps % STEPS_PER_CLOCK_CHECK == 0 && out_of_time() {
                 return false;
             }
         }
@@ -629,7 +629,7 @@ impl Player {
     fn broken(&self) -> usize {
         let world = self.timeline.world();
         let findings = world.findings();
-        let broken = findings.iter().filter(|finding| finding.judgement == Judgement::Broken).count();
+        let broken = findings.iter().filter(|finding| finding.judgement == GuaranteeStatus::Broken).count();
         broken + world.violations().len()
     }
 
@@ -652,14 +652,14 @@ impl Player {
         let known = sent.events.filter(|_| sent.branch == self.branch.id).unwrap_or(0).min(happened);
         let newest = happened.saturating_sub(FIRST_EVENTS_MAX);
         let backfill_in = match sent.next {
-            NextEvents::News => sent.backfill_in,
+            NextEvents::New => sent.backfill_in,
             // A demo's sentence is computed from the first frame, which therefore needs all events.
             NextEvents::Newest => (newest > known && self.script.is_none()).then_some(BACKFILL_AFTER),
             NextEvents::All => None,
         };
         let (events_known, branch) = (backfill_in.is_none().then_some(happened), self.branch.id);
-        self.sent = SentEvents { events: events_known, branch, next: NextEvents::News, backfill_in };
-        if sent.next == NextEvents::News {
+        self.sent = SentEvents { events: events_known, branch, next: NextEvents::New, backfill_in };
+        if sent.next == NextEvents::New {
             return (events, skipped);
         }
         let (events, missing) = self.timeline.events_since(if backfill_in.is_some() { newest } else { known });
@@ -697,7 +697,7 @@ struct SentEvents {
 enum NextEvents {
     /// Those since the last frame.
     #[default]
-    News,
+    New,
     /// After a seek: those that the UI lacks, or only the newest if there are many.
     Newest,
     /// All that the UI lacks.
@@ -706,13 +706,13 @@ enum NextEvents {
 
 /// Runs up to `goal`. Returns false if it ran out of time.
 fn run_until(timeline: &mut Timeline, goal: Time, out_of_time: &mut impl FnMut() -> bool) -> bool {
-    let mut things = 0;
+    let mut steps = 0;
     while timeline.next_at().is_some_and(|at| at <= goal) {
-        if things == TURN_STEPS_MAX || (things % STEPS_PER_CLOCK_CHECK == STEPS_PER_CLOCK_CHECK - 1 && out_of_time()) {
+        if steps == TURN_STEPS_MAX || (steps % STEPS_PER_CLOCK_CHECK == STEPS_PER_CLOCK_CHECK - 1 && out_of_time()) {
             return false;
         }
         timeline.step();
-        things += 1;
+        steps += 1;
     }
     timeline.pass_to(goal);
     true

@@ -9,9 +9,9 @@ use super::*;
 use crate::config::Replication;
 use crate::event::{EventId, EventKind};
 use crate::id::NodeId;
-use crate::membership::{Change, ChangeKind, Why};
+use crate::membership::{Change, ChangeCause, ChangeKind};
 use crate::sim::playback::archive::is_lasting;
-use crate::sim::{ClientOperation, DiskFate, MessageFate, Mode, RequestOptions, Step, Workload, World, node_name};
+use crate::sim::{ClientOperation, CrashEffect, MessageFault, Mode, RequestOptions, Step, Workload, World, node_name};
 use crate::view::ProcessState;
 
 const FRAME: Duration = Duration::from_millis(16);
@@ -142,7 +142,7 @@ fn only_the_clock_is_sent_when_only_time_passed() {
 fn commands_reach_the_simulation_and_the_watched_key_comes_with_every_frame() {
     let mut player = settled(3);
     let (node, key) = (NodeId::new("B").expect("a name"), Key::new("cart").expect("a key"));
-    player.command(Command::Act(Action::Crash { node: node.clone(), disk: DiskFate::Kept }));
+    player.command(Command::Act(Action::Crash { node: node.clone(), disk: CrashEffect::Kept }));
     player.command(Command::Watch(Some(key.clone())));
     let shown = frame(&mut player);
     let seen = shown.view.nodes.iter().find(|seen| seen.node == node).map(|seen| seen.process);
@@ -157,7 +157,7 @@ fn the_watched_trees_come_with_every_frame_and_a_node_that_is_down_has_none() {
     let mut player = settled(3);
     let name = |name| NodeId::new(name).expect("a name");
     let pair = TreePair { slice: 63, nodes: [name("A"), name("B")] };
-    player.command(Command::Act(Action::Crash { node: name("B"), disk: DiskFate::Kept }));
+    player.command(Command::Act(Action::Crash { node: name("B"), disk: CrashEffect::Kept }));
     player.command(Command::WatchTrees(Some(pair.clone())));
     let shown = frame(&mut player).trees.expect("they are watched");
     assert_eq!(shown.pair, pair);
@@ -206,7 +206,7 @@ fn hash(player: &mut Player) -> (Time, u64) {
 }
 
 fn crash(name: &str) -> Command {
-    Command::Act(Action::Crash { node: NodeId::new(name).expect("a name"), disk: DiskFate::Kept })
+    Command::Act(Action::Crash { node: NodeId::new(name).expect("a name"), disk: CrashEffect::Kept })
 }
 
 /// Returns a player that has crashed B and run on for a few seconds.
@@ -331,8 +331,8 @@ fn a_run_with_nemesis_and_workload_replays_from_its_schedule() {
     go_to(&mut player, middle);
     let then = hash(&mut player);
     let run = shared(&mut player);
-    let asked = run.schedule.steps.iter().filter(|step| matches!(step.action, Action::Clients { .. })).count();
-    assert_eq!(asked, 1, "one step for the whole workload");
+    let requests = run.schedule.steps.iter().filter(|step| matches!(step.action, Action::Clients { .. })).count();
+    assert_eq!(requests, 1, "one step for the whole workload");
     assert!((2..60).contains(&run.schedule.steps.len()), "{}", run.schedule.steps.len());
     let mut other = Player::new(&Setting::default());
     other.command(Command::Open(run.schedule, run.moment));
@@ -401,7 +401,7 @@ fn time_runs_until_a_guarantee_is_violated() {
     let key = Key::new("cart").expect("a key");
     let operation = ClientOperation::Put { key, value: "milk".into(), informed: false };
     let put = Action::Client { client: "alice".into(), node: node(), operation, options: RequestOptions::default() };
-    let lost = Action::Crash { node: node(), disk: DiskFate::Lost };
+    let lost = Action::Crash { node: node(), disk: CrashEffect::Lost };
     let steps = [(3_000, put), (4_000, lost)].map(|(ms, action)| Step { at: Time::from_ms(ms), action });
     let mut player = settled(3);
     player.command(Command::Open(Schedule { setting, steps: steps.into() }, Time::from_ms(2_500)));
@@ -454,7 +454,7 @@ fn only_suspicion_and_death_meet_the_doubted_condition() {
         (ChangeKind::Left, false),
         (ChangeKind::Updated, false),
     ] {
-        let why = Why::Announced;
+        let why = ChangeCause::Announced;
         let change = Change { node: NodeId::new("B").expect("a name"), kind, incarnation: 1, by: by.clone(), why };
         assert_eq!(Condition::Doubted.is_met_by(&EventKind::MemberChanged { change }), is_doubt, "{kind:?}");
     }
@@ -479,11 +479,11 @@ fn message_in_flight() -> (World, EventId) {
 fn an_in_flight_message_can_be_dropped_held_delivered_and_duplicated() {
     let (world, sending) = message_in_flight();
     let later = world.now() + Duration::from_secs(5);
-    let arrivals = |fates: &[(Time, MessageFate)]| {
+    let arrivals = |faults: &[(Time, MessageFault)]| {
         let mut world = world.clone();
-        for (at, fate) in fates {
+        for (at, fault) in faults {
             world.run_until(*at);
-            world.apply(&Action::Message { sending, fate: *fate });
+            world.apply(&Action::Message { sending, fate: *fault });
         }
         world.run_until(later + Duration::from_secs(1));
         let events = world.take_events().into_iter().filter(|event| event.cause == Some(sending));
@@ -495,12 +495,16 @@ fn an_in_flight_message_can_be_dropped_held_delivered_and_duplicated() {
     let now = world.now();
     let undisturbed = arrivals(&[]);
     assert_eq!(undisturbed.len(), 1);
-    assert_eq!(arrivals(&[(now, MessageFate::Drop)]), []);
-    assert_eq!(arrivals(&[(now, MessageFate::Deliver)]), [now]);
-    assert_eq!(arrivals(&[(now, MessageFate::Duplicate)]).len(), 2);
-    assert_eq!(arrivals(&[(now, MessageFate::Hold)]), []);
-    assert_eq!(arrivals(&[(now, MessageFate::Hold), (now, MessageFate::Release)]), undisturbed, "at its original time");
-    assert_eq!(arrivals(&[(now, MessageFate::Hold), (later, MessageFate::Release)]), [later], "or at once");
+    assert_eq!(arrivals(&[(now, MessageFault::Drop)]), []);
+    assert_eq!(arrivals(&[(now, MessageFault::Deliver)]), [now]);
+    assert_eq!(arrivals(&[(now, MessageFault::Duplicate)]).len(), 2);
+    assert_eq!(arrivals(&[(now, MessageFault::Hold)]), []);
+    assert_eq!(
+        arrivals(&[(now, MessageFault::Hold), (now, MessageFault::Release)]),
+        undisturbed,
+        "at its original time"
+    );
+    assert_eq!(arrivals(&[(now, MessageFault::Hold), (later, MessageFault::Release)]), [later], "or at once");
 }
 
 #[track_caller]
@@ -613,7 +617,7 @@ fn the_ui_has_the_same_history_after_seeking_as_after_opening_a_link() {
     }
     assert_eq!(healed, 8, "four others in both directions");
     let moment = player.playback().now;
-    player.command(Command::Act(Action::Crash { node: node_name(1), disk: DiskFate::Kept }));
+    player.command(Command::Act(Action::Crash { node: node_name(1), disk: CrashEffect::Kept }));
     page.learn(&mut player);
     assert!(page.lasting() == Page::opened(&mut player).lasting(), "on a new branch");
     player.command(Command::Branch(0));

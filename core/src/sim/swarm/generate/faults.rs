@@ -6,7 +6,7 @@ use core::time::Duration;
 use super::{SETTLING, small};
 use crate::id::NodeId;
 use crate::rng::Rng;
-use crate::sim::{Action, DiskFate, DiskFault, SimStore, Step};
+use crate::sim::{Action, CrashEffect, DiskFault, SimStore, Step};
 use crate::time::Time;
 
 /// A kind of fault.
@@ -102,7 +102,7 @@ impl Disturbance<'_> {
                 let loss_per_million = small(rng.between(50_000, 600_000));
                 (Action::Link { from, to, cut: false, loss_per_million, latency: nothing }, healed)
             }
-            Kind::Crash => (Action::Crash { node, disk: DiskFate::Kept }, restart),
+            Kind::Crash => (Action::Crash { node, disk: CrashEffect::Kept }, restart),
             Kind::PowerFailure => {
                 for node in nodes.iter().cloned() {
                     let back = end + ms(rng, 0, 2_000);
@@ -119,11 +119,11 @@ impl Disturbance<'_> {
                 Action::SlowControl { node: node.clone(), by: ms(rng, 50, 3_000) },
                 Action::SlowControl { node, by: nothing },
             ),
-            Kind::DiskLost => (Action::Crash { node, disk: DiskFate::Lost }, restart),
+            Kind::DiskLost => (Action::Crash { node, disk: CrashEffect::Lost }, restart),
             Kind::DiskRolledBack => {
                 let copied = Time(rng.between((Time::ZERO + SETTLING).0, begin.0));
                 steps.push(Step { at: copied, action: disk(DiskFault::Copied) });
-                (Action::Crash { node, disk: DiskFate::RolledBack }, restart)
+                (Action::Crash { node, disk: CrashEffect::RolledBack }, restart)
             }
             Kind::BitRot if begin.0.is_multiple_of(3) => (disk(DiskFault::CorruptBlock), disk(DiskFault::Healthy)),
             Kind::BitRot => (disk(DiskFault::Rot), disk(DiskFault::Rot)),

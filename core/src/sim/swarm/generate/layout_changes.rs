@@ -8,7 +8,7 @@ use core::time::Duration;
 use super::{Draw, Mode, SETTLING, ns};
 use crate::id::NodeId;
 use crate::rng::Rng;
-use crate::sim::{Action, DiskFate, LayoutChange, Step};
+use crate::sim::{Action, CrashEffect, LayoutChange, Step};
 use crate::time::Time;
 
 /// The maximum number of layout changes that operators request.
@@ -24,7 +24,7 @@ impl Draw {
         if !restless && !self.scale.all_kinds && rng.chance(300_000) {
             return;
         }
-        let last = if self.mode == Mode::Liveness { self.scale.span / 2 } else { self.scale.span };
+        let last = if self.mode == Mode::Liveness { self.scale.duration / 2 } else { self.scale.duration };
         let mut first = SETTLING;
         // With an odd number of nodes, two majorities can overlap in exactly one.
         if restless && self.nodes.len() % 2 == 1 {
@@ -99,7 +99,7 @@ impl Draw {
         let decided = apart + step(rng);
         self.weigh_at(decided, common, rng);
         let forgotten = decided + step(rng);
-        self.at(forgotten, Action::Crash { node: common.clone(), disk: DiskFate::Lost });
+        self.at(forgotten, Action::Crash { node: common.clone(), disk: CrashEffect::Lost });
         self.at(forgotten, Action::Heal);
         self.at(forgotten, Action::Partition { groups: [first.to_vec()].into() });
         self.at(forgotten, Action::Restart { node: common.clone() });
@@ -109,10 +109,10 @@ impl Draw {
     }
 
     /// Requests a weight change for a random node.
-    fn weigh_at(&mut self, at: Time, asked: &NodeId, rng: &mut Rng) {
+    fn weigh_at(&mut self, at: Time, target: &NodeId, rng: &mut Rng) {
         let node = rng.pick(&self.nodes).expect("a cluster has nodes").clone();
         let change = LayoutChange::Weigh { node, weight: weight(rng) };
-        self.at(at, Action::Layout { node: asked.clone(), change });
+        self.at(at, Action::Layout { node: target.clone(), change });
     }
 }
 

@@ -8,7 +8,7 @@ use super::{Draw, SETTLING, ns, small};
 use crate::hash::Position;
 use crate::id::NodeId;
 use crate::rng::Rng;
-use crate::sim::{Action, DiskFate, Step};
+use crate::sim::{Action, CrashEffect, Step};
 use crate::time::Time;
 
 /// The maximum number of listings per run.
@@ -23,7 +23,7 @@ impl Draw {
     /// Draws the listings of a run.
     pub(super) fn list(&mut self) {
         let mut rng = Rng::labelled(self.setting.seed, "lists");
-        let (begin, end) = (Time::ZERO + SETTLING, Time::ZERO + self.scale.span);
+        let (begin, end) = (Time::ZERO + SETTLING, Time::ZERO + self.scale.duration);
         let (back, empty) = self.returning_nodes();
         for _ in 0..rng.between(2, LISTS_MAX) {
             let at = Time(begin.0 + rng.below(ns(end.since(begin))));
@@ -50,7 +50,7 @@ impl Draw {
         let (mut back, mut empty, mut lost) = (Vec::new(), Vec::new(), BTreeSet::new());
         for step in steps {
             match &step.action {
-                Action::Crash { node, disk: DiskFate::Lost } => _ = lost.insert(node),
+                Action::Crash { node, disk: CrashEffect::Lost } => _ = lost.insert(node),
                 Action::Restart { node } | Action::Resume { node } => {
                     let list = if lost.remove(node) { &mut empty } else { &mut back };
                     list.push((step.at, node.clone()));

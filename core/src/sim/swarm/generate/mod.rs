@@ -31,7 +31,7 @@ use self::keys::Keys;
 use crate::config::{Placement, Repair, Replication, Timing};
 use crate::id::{Key, NodeId, RequestKey};
 use crate::rng::Rng;
-use crate::sim::{Action, ClientOperation, DiskFate, Network, RequestOptions, Schedule, Setting, Step, node_name};
+use crate::sim::{Action, ClientOperation, CrashEffect, Network, RequestOptions, Schedule, Setting, Step, node_name};
 use crate::time::Time;
 
 /// The focus of a swarm.
@@ -54,7 +54,7 @@ pub enum Mode {
 /// The length and intensity of a run.
 #[derive(Clone, Copy, Debug)]
 struct Scale {
-    span: Duration,
+    duration: Duration,
     operations: u64,
     disturbances: (u64, u64),
     /// True to use every kind of fault, not only those that the seed selects.
@@ -62,24 +62,25 @@ struct Scale {
 }
 
 const FULL: Scale =
-    Scale { span: Duration::from_secs(600), operations: 2_000, disturbances: (32, 64), all_kinds: false };
+    Scale { duration: Duration::from_secs(600), operations: 2_000, disturbances: (32, 64), all_kinds: false };
 
 /// One minute of constant layout changes.
 const RECONFIGURING: Scale =
-    Scale { span: Duration::from_secs(63), operations: 1_500, disturbances: (8, 16), all_kinds: false };
+    Scale { duration: Duration::from_secs(63), operations: 1_500, disturbances: (8, 16), all_kinds: false };
 
 /// Two minutes, mostly of operations on strong keys.
 const STRONG: Scale =
-    Scale { span: Duration::from_secs(120), operations: 100, disturbances: (16, 40), all_kinds: false };
+    Scale { duration: Duration::from_secs(120), operations: 100, disturbances: (16, 40), all_kinds: false };
 
 /// A minute of changes to CRDTs, on fewer nodes.
-const CRDT: Scale = Scale { span: Duration::from_secs(60), operations: 0, disturbances: (3, 16), all_kinds: false };
+const CRDT: Scale = Scale { duration: Duration::from_secs(60), operations: 0, disturbances: (3, 16), all_kinds: false };
 
 /// Runs with strong keys that have no eventual keys, per million.
 const STRONG_ONLY_PER_MILLION: u32 = 800_000;
 
 /// Just enough to use every random stream and inject every kind of fault.
-const SHORT: Scale = Scale { span: Duration::from_secs(15), operations: 100, disturbances: (32, 32), all_kinds: true };
+const SHORT: Scale =
+    Scale { duration: Duration::from_secs(15), operations: 100, disturbances: (32, 32), all_kinds: true };
 
 /// Names of clients.
 const CLIENTS: [&str; 5] = ["alice", "bob", "carol", "dave", "erin"];
@@ -158,7 +159,7 @@ impl Draw {
             setting.nodes = (setting.nodes - 2).max(setting.replication.n.get());
         }
         let nodes = (0..setting.nodes).map(node_name).collect();
-        let operations_end = Time::ZERO + scale.span;
+        let operations_end = Time::ZERO + scale.duration;
         Self { rng, mode, scale, nodes, setting, keys, operations_end, steps: Vec::new(), broken: Vec::new() }
     }
 
@@ -198,7 +199,7 @@ impl Draw {
 
     /// Returns the time at which the core is healed permanently.
     fn healed_at(&self) -> Time {
-        Time::ZERO + self.scale.span / 3 * 2
+        Time::ZERO + self.scale.duration / 3 * 2
     }
 
     fn at(&mut self, at: Time, action: Action) {
@@ -207,7 +208,7 @@ impl Draw {
 
     /// Crashes a node, which keeps its disk, and restarts it at `back`.
     fn crash_and_restart(&mut self, at: Time, back: Time, node: NodeId) {
-        self.at(at, Action::Crash { node: node.clone(), disk: DiskFate::Kept });
+        self.at(at, Action::Crash { node: node.clone(), disk: CrashEffect::Kept });
         self.at(back, Action::Restart { node });
     }
 
@@ -249,7 +250,7 @@ impl Draw {
             self.disturbance(kind, &mut rng);
         }
         if matches!(self.mode, Mode::Safety | Mode::Crdt) && rng.chance(250_000) {
-            let at = Time::ZERO + SETTLING + Duration::from_nanos(rng.below(ns(self.scale.span / 2)));
+            let at = Time::ZERO + SETTLING + Duration::from_nanos(rng.below(ns(self.scale.duration / 2)));
             self.at(at, Action::Add);
         }
     }
@@ -257,14 +258,14 @@ impl Draw {
     /// Draws one fault, with its start and end.
     fn disturbance(&mut self, kind: Kind, rng: &mut Rng) {
         let last = match self.mode {
-            Mode::Safety | Mode::Reconfiguration | Mode::Strong | Mode::Crdt => self.scale.span,
+            Mode::Safety | Mode::Reconfiguration | Mode::Strong | Mode::Crdt => self.scale.duration,
             // Lost data must be pulled again before other nodes fail permanently.
-            Mode::Liveness if kind.loses() => self.scale.span / 3,
-            Mode::Liveness => self.scale.span / 2,
+            Mode::Liveness if kind.loses() => self.scale.duration / 3,
+            Mode::Liveness => self.scale.duration / 2,
         };
         let begin = Time::ZERO + SETTLING + Duration::from_nanos(rng.below(ns(last - SETTLING)));
         // Most are short, some are long.
-        let longest = ns(self.scale.span / 15);
+        let longest = ns(self.scale.duration / 15);
         let lasts = rng.below(longest).min(rng.below(longest)).max(ns(Duration::from_millis(100)));
         let end = begin + Duration::from_nanos(lasts);
         let disturbance = Disturbance { kind, nodes: &self.nodes, begin, end };

@@ -8,7 +8,7 @@ use super::{Draw, ns};
 use crate::config::Replication;
 use crate::id::NodeId;
 use crate::rng::Rng;
-use crate::sim::{Action, DiskFate, DiskFault, LayoutChange, node_name};
+use crate::sim::{Action, CrashEffect, DiskFault, LayoutChange, node_name};
 use crate::time::Time;
 
 /// The final scenario of a liveness run.
@@ -90,11 +90,11 @@ impl Draw {
         self.broken = self.nodes[..count].to_vec();
         let core = self.nodes[count..].to_vec();
         let healed_at = self.healed_at();
-        let before = self.scale.span / 30;
+        let before = self.scale.duration / 30;
         for node in self.broken.clone() {
             let at = Time(healed_at.0 - self.rng.below(ns(before)));
             let action = match self.rng.below(3) {
-                0 => Action::Crash { node, disk: DiskFate::Kept },
+                0 => Action::Crash { node, disk: CrashEffect::Kept },
                 1 => Action::Pause { node },
                 _ => Action::Partition { groups: [[node].into()].into() },
             };
@@ -108,7 +108,7 @@ impl Draw {
     }
 
     fn crash(&mut self, at: Time, node: &NodeId) {
-        self.at(at, Action::Crash { node: node.clone(), disk: DiskFate::Kept });
+        self.at(at, Action::Crash { node: node.clone(), disk: CrashEffect::Kept });
     }
 
     /// Crashes as many nodes as requests can tolerate, and removes them. If requests need every owner, crashes one.
@@ -171,7 +171,7 @@ impl Draw {
         let (broken, core) = self.nodes.split_at(usize::try_from(count).expect("few nodes"));
         let (broken, core) = (broken.to_vec(), core.to_vec());
         for node in &broken {
-            let at = Time(self.healed_at().0 - rng.below(ns(self.scale.span / 30)));
+            let at = Time(self.healed_at().0 - rng.below(ns(self.scale.duration / 30)));
             self.crash(at, node);
         }
         self.broken = broken;

@@ -10,7 +10,7 @@ use super::Draw;
 use crate::id::NodeId;
 use crate::rng::Rng;
 use crate::sim::schedule::action::LeaderFault;
-use crate::sim::{Action, DiskFate, DiskFault, LayoutChange, StrongOperation, node_name};
+use crate::sim::{Action, CrashEffect, DiskFault, LayoutChange, StrongOperation, node_name};
 use crate::time::Time;
 
 /// Runs in which the cluster is forced apart at the start, per million.
@@ -69,7 +69,7 @@ impl Draw {
 
     /// Makes more nodes leave at once than the Raft group can tolerate.
     fn leave_together(&mut self, rng: &mut Rng) {
-        let at = Time::ZERO + self.scale.span + seconds(rng, 1, 5);
+        let at = Time::ZERO + self.scale.duration + seconds(rng, 1, 5);
         // The first nodes by name are the Raft members, unless a fault has changed that.
         for place in 0..3 {
             let node = self.nodes[place].clone();
@@ -91,7 +91,7 @@ impl Draw {
         let mut nodes = self.nodes.clone();
         rng.shuffle(&mut nodes);
         let (left, lost) = nodes.split_at(nodes.len() / 2);
-        let at = Time::ZERO + self.scale.span + seconds(rng, 5, 10);
+        let at = Time::ZERO + self.scale.duration + seconds(rng, 5, 10);
         self.at(at, Action::Heal);
         for node in self.nodes.clone() {
             self.at(at, Action::Disk { node: node.clone(), fault: DiskFault::Healthy });
@@ -101,7 +101,7 @@ impl Draw {
         let at = at + seconds(rng, 10, 20);
         for node in lost {
             let soon = at + Duration::from_millis(rng.below(1_000));
-            self.at(soon, Action::Crash { node: node.clone(), disk: DiskFate::Kept });
+            self.at(soon, Action::Crash { node: node.clone(), disk: CrashEffect::Kept });
         }
         let forced = at + seconds(rng, 10, 20);
         let change = LayoutChange::Force { lost: lost.to_vec() };

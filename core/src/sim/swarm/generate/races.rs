@@ -26,7 +26,7 @@ impl Draw {
     /// Draws the races of a run, if it has any.
     pub(super) fn meet(&mut self) {
         let mut rng = Rng::labelled(self.setting.seed, "meetings");
-        let (begin, end) = (Time::ZERO + SETTLING, Time::ZERO + self.scale.span);
+        let (begin, end) = (Time::ZERO + SETTLING, Time::ZERO + self.scale.duration);
         if self.nodes.len() == 1 {
             for _ in 0..rng.between(1, QUEUES_MAX) {
                 let at = Time(rng.between(begin.0, end.0));

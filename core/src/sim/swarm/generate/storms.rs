@@ -10,7 +10,7 @@ use super::{CLIENTS, Draw, SETTLING, ns};
 use crate::id::NodeId;
 use crate::rng::Rng;
 use crate::sim::schedule::action::LeaderFault;
-use crate::sim::{Action, DiskFate, DiskFault, LayoutChange, StrongOperation};
+use crate::sim::{Action, CrashEffect, DiskFault, LayoutChange, StrongOperation};
 use crate::time::Time;
 
 /// The range of the number of storms per run.
@@ -37,7 +37,7 @@ pub(super) fn link(from: &NodeId, to: &NodeId, cut: bool, latency: Duration) -> 
 impl Draw {
     pub(super) fn storms(&mut self) {
         let mut rng = Rng::labelled(self.setting.seed, "storms");
-        let window = ns(self.scale.span - SETTLING * 4);
+        let window = ns(self.scale.duration - SETTLING * 4);
         for _ in 0..rng.between(STORMS.0, STORMS.1) {
             let begin = Time::ZERO + SETTLING + Duration::from_nanos(rng.below(window));
             self.storm(begin, &mut rng);
@@ -221,7 +221,7 @@ impl Draw {
                 let fault = DiskFault::Slow { sync_max: Duration::from_millis(800) };
                 self.at(at, Action::Disk { node: slow.clone(), fault });
                 let then = soon(rng);
-                self.at(then, Action::Crash { node: slow.clone(), disk: DiskFate::Kept });
+                self.at(then, Action::Crash { node: slow.clone(), disk: CrashEffect::Kept });
                 self.at(then, Action::Partition { groups: [Vec::from([cut])].into() });
                 self.at(then + Duration::from_millis(rng.between(1, 50)), Action::Restart { node: slow.clone() });
                 self.at(then, Action::Disk { node: slow, fault: DiskFault::Healthy });

@@ -27,7 +27,7 @@ impl Draw {
     /// Draws the operations on strong keys.
     pub(super) fn use_strong_keys(&mut self) {
         let mut rng = Rng::labelled(self.setting.seed, "strong");
-        let (begin, end) = (Time::ZERO + SETTLING / 2, Time::ZERO + self.scale.span);
+        let (begin, end) = (Time::ZERO + SETTLING / 2, Time::ZERO + self.scale.duration);
         for number in 0..OPERATIONS {
             let mut at = Time(rng.between(begin.0, end.0));
             let together = if rng.chance(200_000) { rng.between(2, 8) } else { 1 };
@@ -38,7 +38,7 @@ impl Draw {
             }
         }
         for _ in 0..WATCHERS {
-            let at = Time(begin.0 + rng.below(ns(self.scale.span / 2)));
+            let at = Time(begin.0 + rng.below(ns(self.scale.duration / 2)));
             self.send_strong_request(at, StrongOperation::Watch, &mut rng);
         }
     }
@@ -52,7 +52,7 @@ impl Draw {
             return;
         }
         for _ in 0..rng.between(2, 12) {
-            let at = Time::ZERO + SETTLING + Duration::from_nanos(rng.below(ns(self.scale.span - SETTLING)));
+            let at = Time::ZERO + SETTLING + Duration::from_nanos(rng.below(ns(self.scale.duration - SETTLING)));
             let node = rng.pick(&self.nodes).expect("a cluster has nodes").clone();
             self.at(at, Action::Disk { node: node.clone(), fault: DiskFault::CorruptStrong });
             if rng.chance(500_000) {

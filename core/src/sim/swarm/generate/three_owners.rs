@@ -9,7 +9,7 @@ use crate::change::Edit;
 use crate::id::{Key, NodeId};
 use crate::rng::Rng;
 use crate::sim::check::CRDT_PREFIX;
-use crate::sim::{Action, ClientOperation, DiskFate, DiskFault, RequestOptions, Schedule, Setting, Step, node_name};
+use crate::sim::{Action, ClientOperation, CrashEffect, DiskFault, RequestOptions, Schedule, Setting, Step, node_name};
 use crate::time::Time;
 
 /// One in this many consecutive seeds is such a run.
@@ -80,7 +80,7 @@ impl Script {
         self.put(c, &key, true);
         self.wait(170).cut(&[(b, a), (a, b), (a, c)]);
         self.wait(250).get(c, &key, 2);
-        self.wait(100).restart(a, DiskFate::Lost);
+        self.wait(100).restart(a, CrashEffect::Lost);
         self.wait(500).act(Action::Heal);
         self.wait(2_000).get(c, &key, 3);
     }
@@ -106,7 +106,7 @@ impl Script {
         self.wait(1_000).act(Action::Disk { node: a.clone(), fault: DiskFault::Copied });
         keys.iter().for_each(|key| self.request(a, ClientOperation::Delete { key: key.clone(), informed: false }, 2));
         // The simulator restores a copy only after 20 calm seconds, when the other nodes can tell that it is old.
-        self.wait(25_000).restart(a, DiskFate::RolledBack);
+        self.wait(25_000).restart(a, CrashEffect::RolledBack);
         keys.iter().for_each(|key| self.wait(3).request(a, add(key, 4), 2));
     }
 
@@ -140,7 +140,7 @@ impl Script {
         links.iter().for_each(|(from, to)| self.link(from, to, None));
     }
 
-    fn restart(&mut self, node: &NodeId, disk: DiskFate) {
+    fn restart(&mut self, node: &NodeId, disk: CrashEffect) {
         self.act(Action::Crash { node: node.clone(), disk });
         self.wait(100).act(Action::Restart { node: node.clone() });
     }

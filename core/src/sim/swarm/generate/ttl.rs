@@ -49,7 +49,7 @@ impl Draw {
 
     /// Sets clocks far off and corrects them later: all clocks, one, or that of the first node from its start.
     pub(super) fn set_clocks_wrong(&mut self, rng: &mut Rng) {
-        let any_time = Time::ZERO + SETTLING + Duration::from_nanos(rng.below(ns(self.scale.span / 2)));
+        let any_time = Time::ZERO + SETTLING + Duration::from_nanos(rng.below(ns(self.scale.duration / 2)));
         let (begin, nodes): (Time, Vec<NodeId>) = match rng.below(5) {
             0 | 1 => (any_time, self.nodes.clone()),
             2 | 3 => (any_time, rng.pick(&self.nodes).cloned().into_iter().collect()),

@@ -27,9 +27,9 @@ impl Draw {
         }
         self.setting.older = self.setting.nodes;
         if rng.chance(500_000) {
-            self.setting.raise_after = Some(Duration::from_nanos(rng.below(ns(self.scale.span / 4))));
+            self.setting.raise_after = Some(Duration::from_nanos(rng.below(ns(self.scale.duration / 4))));
         }
-        let (begin, end) = (Time::ZERO + SETTLING, Time::ZERO + self.scale.span / 2);
+        let (begin, end) = (Time::ZERO + SETTLING, Time::ZERO + self.scale.duration / 2);
         for node in self.nodes.clone() {
             let at = Time(rng.between(begin.0, end.0));
             self.install(at, &node, false, &mut rng);
@@ -40,11 +40,11 @@ impl Draw {
             }
         }
         for _ in 0..rng.below(RAISES_MAX + 1) {
-            let at = Time(rng.between(begin.0, (Time::ZERO + self.scale.span).0));
+            let at = Time(rng.between(begin.0, (Time::ZERO + self.scale.duration).0));
             self.request_change(at, LayoutChange::Raise, &mut rng);
             // No client uses these keys: their conflict resolution is not what this tests.
             let change = LayoutChange::Strategy { prefix: String::from("newest/"), strategy: Strategy::Lww };
-            self.request_change(at + Duration::from_nanos(rng.below(ns(self.scale.span / 4))), change, &mut rng);
+            self.request_change(at + Duration::from_nanos(rng.below(ns(self.scale.duration / 4))), change, &mut rng);
         }
     }
 

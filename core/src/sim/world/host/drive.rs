@@ -7,7 +7,7 @@ use core::time::Duration;
 use super::{Host, SHARDS, STRONG};
 use crate::rng::Rng;
 use crate::sim::world::disk::{Corruption, CorruptionTarget, SimStore};
-use crate::storage::{MemoryStore, Room};
+use crate::storage::{MemoryStore, SpaceClass};
 use crate::time::Time;
 
 /// The minimum fsync latency.
@@ -96,8 +96,8 @@ impl Host {
     }
 
     /// Returns true if the disks are readable and accept batches with this space requirement.
-    pub(crate) fn disk_accepts(&self, room: Room) -> bool {
-        let lasts = || room != Room::Values && self.stores().into_iter().all(SimStore::has_only_reserve);
+    pub(crate) fn disk_accepts(&self, space_class: SpaceClass) -> bool {
+        let lasts = || space_class != SpaceClass::Values && self.stores().into_iter().all(SimStore::has_only_reserve);
         !self.drive.unreadable && !self.drive.has_corrupt_block && (!self.drive.full || lasts())
     }
 

@@ -13,12 +13,12 @@ use core::num::NonZeroU16;
 use core::time::Duration;
 
 use crate::causality::Dot;
+use crate::cluster_version::ClusterVersion;
 use crate::config::{ClusterConfig, Config, Trace};
 use crate::event::Event;
 use crate::hash::Slice;
-use crate::id::{Address, GroupId, NodeId, SeatId, Token};
+use crate::id::{Address, GroupId, NodeId, RaftMemberId, Token};
 use crate::layout::{Layout, LayoutId, Rings};
-use crate::level::Level;
 use crate::listing::{ListError, ListPage, ListRequest};
 use crate::message::{Envelope, Message};
 use crate::node::{self, Node, ShardEvent, ToShard};
@@ -152,10 +152,10 @@ impl Release {
         if older { Self::Older } else { Self::Newest }
     }
 
-    const fn speaks(self) -> Level {
+    const fn max_cluster_version(self) -> ClusterVersion {
         match self {
-            Self::Older => Level::FIRST,
-            Self::Newest => Level::NEWEST,
+            Self::Older => ClusterVersion::FIRST,
+            Self::Newest => ClusterVersion::NEWEST,
         }
     }
 }
@@ -164,9 +164,9 @@ impl Release {
 #[derive(Clone, Copy, Debug)]
 struct RequiredVersions {
     /// The version required by this host's disks. It outlives the process.
-    stored: Level,
+    stored: ClusterVersion,
     /// The version required of peers.
-    peers: Level,
+    peers: ClusterVersion,
 }
 
 /// The wall clock of a host: an offset from the true time, and a constant drift.
@@ -201,7 +201,7 @@ pub(crate) struct Host {
     pub(crate) node: NodeId,
     pub(crate) state: ProcessState,
     /// The number of processes started here. Events for an earlier process are dropped.
-    pub(crate) life: u64,
+    pub(crate) boot: u64,
     /// The time at which it entered its current state.
     pub(crate) since: Time,
     /// True if the process is paused.
@@ -226,7 +226,7 @@ pub(crate) struct Host {
     pub(crate) installed: Release,
     needs: RequiredVersions,
     /// The cluster versions that peers have announced.
-    heard: BTreeMap<NodeId, Level>,
+    peer_versions: BTreeMap<NodeId, ClusterVersion>,
     /// True if its store was lost or rolled back and no layout has named it since, so it may not vote.
     pub(crate) forgot_votes: bool,
     /// The current wake-up time of each state machine. Other queued wake-ups are stale.
@@ -281,7 +281,7 @@ impl Host {
         let drive = Drive::new(stream("disk"), setting.sync_max);
         Self {
             state: ProcessState::Crashed,
-            life: 0,
+            boot: 0,
             has_slow_reads: super::slow_reads::SLOW_READ_SEEDS.contains(&setting.seed),
             since: Time::ZERO,
             paused: false,
@@ -294,8 +294,8 @@ impl Host {
             forgot_writes: false,
             cost: StepCost::default(),
             installed: Release::Newest,
-            needs: RequiredVersions { stored: Level::FIRST, peers: Level::FIRST },
-            heard: BTreeMap::new(),
+            needs: RequiredVersions { stored: ClusterVersion::FIRST, peers: ClusterVersion::FIRST },
+            peer_versions: BTreeMap::new(),
             forgot_votes: false,
             wakes: Vec::new(),
             process: None,
@@ -335,32 +335,33 @@ impl Host {
     }
 
     /// Returns the highest cluster version that the running release supports.
-    pub(crate) const fn speaks(&self) -> Level {
+    pub(crate) const fn max_cluster_version(&self) -> ClusterVersion {
         self.config.speaks
     }
 
     /// Returns true if the releases on the two hosts are compatible.
     pub(crate) fn talks_to(&self, other: &Self) -> bool {
-        self.speaks() >= other.needs.peers && other.speaks() >= self.needs.peers
+        self.max_cluster_version() >= other.needs.peers && other.max_cluster_version() >= self.needs.peers
     }
 
     /// Returns true if the installed release refuses to start on these disks.
     pub(crate) fn refuses_disks(&self) -> bool {
-        self.installed.speaks() < self.needs.stored
+        self.installed.max_cluster_version() < self.needs.stored
     }
 
     /// Returns true if the installed release would accept the disks but could not decode some control-plane rows.
     pub(crate) fn unreadable_rows(&self) -> bool {
-        self.installed == Release::Older && node::level_of_rows(self.disks[0].memory()) > self.installed.speaks()
+        self.installed == Release::Older
+            && node::version_required_by_rows(self.disks[0].memory()) > self.installed.max_cluster_version()
     }
 
     /// Starts a process on the disks as they are.
     pub(crate) fn start(&mut self, now: Time, seeds: Vec<Address>) -> Vec<HostOutput> {
         assert!(self.process.is_none(), "one process per host");
-        self.life += 1;
-        self.config.speaks = self.installed.speaks();
-        self.needs.peers = Level::FIRST;
-        self.heard.clear();
+        self.boot += 1;
+        self.config.speaks = self.installed.max_cluster_version();
+        self.needs.peers = ClusterVersion::FIRST;
+        self.peer_versions.clear();
         (self.restored, self.left) = (false, false);
         self.enter(now, ProcessState::Running);
         let mut disks = core::mem::take(&mut self.disks).into_iter();
@@ -441,7 +442,7 @@ impl Host {
     /// Erases the disks of a host that is down.
     pub(crate) fn lose_disks(&mut self) {
         self.restored = false;
-        self.needs.stored = Level::FIRST;
+        self.needs.stored = ClusterVersion::FIRST;
         self.replace_disks((0..parts(self.config.strong_keys)).map(|_| MemoryStore::default()).collect());
     }
 
@@ -523,13 +524,23 @@ impl Host {
         self.wakes[usize::try_from(part).expect("few parts")].take_if(|wake| *wake == at).is_some()
     }
 
-    pub(crate) fn deliver(&mut self, now: Time, from: NodeId, speaks: Level, envelope: Envelope) -> Vec<HostOutput> {
-        if self.heard.get(&from) != Some(&speaks)
+    pub(crate) fn deliver(
+        &mut self,
+        now: Time,
+        from: NodeId,
+        max_cluster_version: ClusterVersion,
+        envelope: Envelope,
+    ) -> Vec<HostOutput> {
+        if self.peer_versions.get(&from) != Some(&max_cluster_version)
             && let Some(process) = &mut self.process
         {
-            self.heard.insert(from.clone(), speaks);
+            self.peer_versions.insert(from.clone(), max_cluster_version);
             let (node, address) = (from.clone(), address_of(&from));
-            process.inputs.push_back(ProcessInput::Node(node::Input::Speaks { node, address, level: speaks }));
+            process.inputs.push_back(ProcessInput::Node(node::Input::Speaks {
+                node,
+                address,
+                level: max_cluster_version,
+            }));
         }
         let input = match &envelope.message {
             Message::Node(_) => ProcessInput::Node(node::Input::Message { from, envelope }),
@@ -588,8 +599,8 @@ impl Host {
     }
 
     /// Submits an operator's layout change.
-    pub(crate) fn wish(&mut self, now: Time, wish: node::Wish) -> Vec<HostOutput> {
-        self.run(now, ProcessInput::Node(node::Input::Wish { token: Token(0), wish }))
+    pub(crate) fn request_layout_change(&mut self, now: Time, request: node::LayoutRequest) -> Vec<HostOutput> {
+        self.run(now, ProcessInput::Node(node::Input::Wish { token: Token(0), wish: request }))
     }
 
     /// Submits an operator's request to leave the cluster.
@@ -715,8 +726,8 @@ impl Host {
     }
 
     /// Returns the Raft member id on the disks, whether or not a process is running.
-    pub(crate) fn seat(&self) -> Option<SeatId> {
-        strong::seat_of(*self.stores().get(usize::try_from(STRONG).expect("few parts"))?)
+    pub(crate) fn member_id(&self) -> Option<RaftMemberId> {
+        strong::member_id_of(*self.stores().get(usize::try_from(STRONG).expect("few parts"))?)
     }
 
     /// Returns all disks, whether or not a process is running.
@@ -761,8 +772,8 @@ impl Host {
     pub(crate) fn has_forgotten(&self, slice: Slice, dot: Dot) -> bool {
         let shard = usize::try_from(u32::from(slice.number()) % SHARDS).expect("few shards");
         match self.shards().get(shard) {
-            Some(shard) => shard.floor(slice).covers(dot),
-            None => shard::floor_of(self.store_of(slice).memory(), slice).covers(dot),
+            Some(shard) => shard.gc_watermark(slice).covers(dot),
+            None => shard::watermark_of(self.store_of(slice).memory(), slice).covers(dot),
         }
     }
 
@@ -848,7 +859,7 @@ const fn parts(has_strong_keys: bool) -> Part {
 
 /// Reports the layout that the shards route by from now on, if it differs from `before`.
 fn new_route(event: &ShardEvent, before: &mut LayoutId) -> Option<HostOutput> {
-    let ToShard::Picture(snapshot) = &event.0 else { return None };
+    let ToShard::RoutingSnapshot(snapshot) = &event.0 else { return None };
     let is_new = core::mem::replace(before, snapshot.rings.id) != snapshot.rings.id;
     is_new.then(|| HostOutput::Routed(snapshot.rings.clone()))
 }

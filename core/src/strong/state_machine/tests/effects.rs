@@ -13,12 +13,14 @@ use super::super::map::Map;
 use super::super::model::Model;
 use super::super::rows::{Generation, Table};
 use super::{ALL, apply, check, entry_of, key, op, ttl, value};
+use crate::cluster_version::ClusterVersion;
 use crate::id::RequestKey;
-use crate::level::Level;
 use crate::planted::Planted;
-use crate::raft::Seats;
+use crate::raft::RaftConfiguration;
 use crate::storage::{MemoryStore, Space, Storage as _};
-use crate::transaction::{Condition, Op, Revision, Stored, StrongKey, Test, Transaction, TransactionName, Watched};
+use crate::transaction::{
+    Compare, Condition, Op, Revision, Stored, StrongIdempotencyKey, StrongKey, Transaction, Watched,
+};
 use crate::value::Value;
 
 /// What programs do to one key.
@@ -63,7 +65,7 @@ fn effects(model: &Model, changes: BTreeMap<StrongKey, Change>, programs: BTreeM
         let version = model.now().get(&key).filter(is_live).map(Stored::version);
         transaction
             .conditions
-            .push(Condition { key: key.clone(), test: version.map_or(Test::Exists(false), Test::Version) });
+            .push(Condition { key: key.clone(), test: version.map_or(Compare::Exists(false), Compare::Version) });
         match change {
             Change::None => {}
             Change::Put(value, ttl_ms) => transaction.then.push(Op::Put { key, value, ttl_ms }),
@@ -75,7 +77,7 @@ fn effects(model: &Model, changes: BTreeMap<StrongKey, Change>, programs: BTreeM
         }
     }
     let reply = |(id, (number, bytes)): (u128, (u64, usize))| ProgramReply {
-        name: TransactionName { id: RequestKey(id), number },
+        name: StrongIdempotencyKey { id: RequestKey(id), number },
         fingerprint: bytes as u64,
         bytes: Bytes::from(alloc::vec![7; bytes]),
     };
@@ -85,7 +87,7 @@ fn effects(model: &Model, changes: BTreeMap<StrongKey, Change>, programs: BTreeM
 /// Checks, for each key that is absent now and was so at an earlier revision, whether it has existed in between.
 fn check_watches(map: &Map, storage: &MemoryStore, model: &Model, keys: &[StrongKey]) {
     for key in keys.iter().filter(|key| !model.now().contains_key(key)) {
-        for (&at, _) in model.maps.range(model.floor..).filter(|(_, keys)| !keys.contains_key(key)) {
+        for (&at, _) in model.maps.range(model.compaction_revision..).filter(|(_, keys)| !keys.contains_key(key)) {
             let has_existed = |(revision, keys): (&Revision, &BTreeMap<StrongKey, Stored>)| {
                 keys.contains_key(key) || model.transient.contains(&(*revision, key.clone()))
             };
@@ -105,7 +107,7 @@ proptest! {
         watched in vec(key(), 2),
     ) {
         let mut storage = MemoryStore::default();
-        let mut map = Map::read(&storage, Generation::default(), Seats::default(), Planted::default()).expect("reads");
+        let mut map = Map::read(&storage, Generation::default(), RaftConfiguration::default(), Planted::default()).expect("reads");
         let mut models = Vec::from([Model::default()]);
         let last = steps.len() as u64 + 1;
         for (number, (passed, step)) in (1..).zip(steps.into_iter().chain([(0, Step::Maintain)])) {
@@ -113,14 +115,14 @@ proptest! {
             let clock_ms = model.clock_ms + passed;
             let action = match step {
                 Step::Transact(op) => Action::Transact { name: None, transaction: Transaction::of([op].into()) },
-                Step::Maintain if number == last => Action::Maintain { floor: model.revision(), expire_before: Bytes::new() },
+                Step::Maintain if number == last => Action::Maintain { compaction_revision: model.revision(), expire_before: Bytes::new() },
                 Step::Maintain => {
-                    let floor = Revision(model.revision().0.saturating_sub(10));
-                    Action::Maintain { floor, expire_before: position_after(clock_ms) }
+                    let compaction_revision = Revision(model.revision().0.saturating_sub(10));
+                    Action::Maintain { compaction_revision, expire_before: position_after(clock_ms) }
                 }
                 Step::Effects(changes, age, programs) => effects(&models[age.min(models.len() - 1)], changes, programs),
             };
-            let command = Command { level: Level::NEWEST, clock_ms, action };
+            let command = Command { cluster_version: ClusterVersion::NEWEST, clock_ms, action };
             let expected: Applied = model.apply(&command);
             prop_assert_eq!(apply(&mut map, &mut storage, &[entry_of(number, &command)]), [expected]);
             check(&map, &storage, &model);

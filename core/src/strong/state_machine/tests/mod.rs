@@ -16,14 +16,16 @@ use super::idempotency_cache::IdempotencyCache;
 use super::map::{ChangesRow, Map, Progress, State};
 use super::model::Model;
 use super::rows::Generation;
+use crate::cluster_version::ClusterVersion;
 use crate::id::RequestKey;
-use crate::level::Level;
 use crate::planted::Planted;
-use crate::raft::{Entry, Index, Payload, Point, Seats, Term};
+use crate::raft::{Entry, Index, LogId, Payload, RaftConfiguration, Term};
 use crate::rng::Rng;
 use crate::storage::{MemoryStore, PageLimit, Space, Storage as _};
 use crate::strong::replica::MemberRow;
-use crate::transaction::{Condition, KeyRange, Op, Revision, Stored, StrongKey, Test, Transaction, TransactionName};
+use crate::transaction::{
+    Compare, Condition, KeyRange, Op, Revision, Stored, StrongIdempotencyKey, StrongKey, Transaction,
+};
 use crate::value::Value;
 use crate::wire::tests::check as check_form;
 
@@ -52,9 +54,9 @@ fn op() -> impl Strategy<Value = Op> {
 
 fn condition() -> impl Strategy<Value = Condition> {
     let test = prop_oneof![
-        (0_u64..20).prop_map(|revision| Test::Revision(Revision(revision))),
-        value().prop_map(Test::Value),
-        any::<bool>().prop_map(Test::Exists),
+        (0_u64..20).prop_map(|revision| Compare::Revision(Revision(revision))),
+        value().prop_map(Compare::Value),
+        any::<bool>().prop_map(Compare::Exists),
     ];
     (key(), test).prop_map(|(key, test)| Condition { key, test })
 }
@@ -68,8 +70,8 @@ fn transaction() -> impl Strategy<Value = Transaction> {
 }
 
 /// Generates elapsed time, usually followed by a transaction with an optional idempotency key.
-fn command() -> impl Strategy<Value = (u64, Option<(Option<TransactionName>, Transaction)>)> {
-    let name = |(id, number): (u128, u64)| TransactionName { id: RequestKey(id), number };
+fn command() -> impl Strategy<Value = (u64, Option<(Option<StrongIdempotencyKey>, Transaction)>)> {
+    let name = |(id, number): (u128, u64)| StrongIdempotencyKey { id: RequestKey(id), number };
     let name = proptest::option::of((0_u128..3, 0_u64..4).prop_map(name));
     (0_u64..100, proptest::option::weighted(0.8, (name, transaction())))
 }
@@ -78,7 +80,7 @@ const ALL: PageLimit = PageLimit { rows: 1_000, bytes: u32::MAX };
 
 fn check(map: &Map, storage: &MemoryStore, model: &Model) {
     let everything = KeyRange::with_prefix(Bytes::new());
-    for (&at, keys) in model.maps.range(map.state.floor..) {
+    for (&at, keys) in model.maps.range(map.state.compaction_revision..) {
         let page = map.list(storage, &everything, at, ALL).expect("lists");
         let expected: Vec<_> = keys.clone().into_iter().collect();
         // A renewal creates no revision, so it also affects past revisions. Compare without expiry times.
@@ -92,7 +94,8 @@ fn check(map: &Map, storage: &MemoryStore, model: &Model) {
     }
     let now: Vec<_> = model.now().clone().into_iter().collect();
     assert_eq!(map.list(storage, &everything, map.state.revision, ALL).expect("lists").keys, now);
-    let Events { changes, upto, .. } = map.events(storage, &everything, map.state.floor, ALL, true).expect("reads");
+    let Events { changes, upto, .. } =
+        map.events(storage, &everything, map.state.compaction_revision, ALL, true).expect("reads");
     assert_eq!(upto, model.revision());
     for (revision, changed) in changes {
         for (key, stored) in changed {
@@ -102,17 +105,17 @@ fn check(map: &Map, storage: &MemoryStore, model: &Model) {
     }
 }
 
-fn entry(number: u64, clock_ms: u64, action: Action) -> (Point, Entry) {
-    entry_of(number, &Command { level: Level::NEWEST, clock_ms, action })
+fn entry(number: u64, clock_ms: u64, action: Action) -> (LogId, Entry) {
+    entry_of(number, &Command { cluster_version: ClusterVersion::NEWEST, clock_ms, action })
 }
 
-fn entry_of(number: u64, command: &Command) -> (Point, Entry) {
+fn entry_of(number: u64, command: &Command) -> (LogId, Entry) {
     let content = Payload::Command(postcard::to_allocvec(command).expect("serialises").into());
-    (Point { term: Term(1), index: Index(number) }, Entry { term: Term(1), content })
+    (LogId { term: Term(1), index: Index(number) }, Entry { term: Term(1), content })
 }
 
 /// Applies all entries, in as many steps as that takes.
-fn apply(map: &mut Map, storage: &mut MemoryStore, mut entries: &[(Point, Entry)]) -> Vec<Applied> {
+fn apply(map: &mut Map, storage: &mut MemoryStore, mut entries: &[(LogId, Entry)]) -> Vec<Applied> {
     let mut results = Vec::new();
     while !entries.is_empty() {
         let (applied, _) = map.apply(storage, entries, false).expect("applies");
@@ -141,16 +144,16 @@ fn old_idempotency_keys_are_removed_identically_by_a_voter_that_has_just_started
     for names in [1, 100, 300, 2_000] {
         let mut rng = Rng::labelled(names, "names");
         let mut voters = [MemoryStore::default(), MemoryStore::default()].map(|storage| {
-            let map = Map::read(&storage, Generation::default(), Seats::default(), Planted::default());
+            let map = Map::read(&storage, Generation::default(), RaftConfiguration::default(), Planted::default());
             (map.expect("reads"), storage)
         });
         let mut clock_ms = 0;
         for number in 1..6_000 {
             clock_ms += rng.below(2_000);
-            let name = TransactionName { id: RequestKey(rng.below(names).into()), number };
+            let name = StrongIdempotencyKey { id: RequestKey(rng.below(names).into()), number };
             let then = Vec::from([Op::Delete(StrongKey::new("none").expect("a valid key"))]);
             let transaction = Transaction { conditions: Vec::new(), then, otherwise: Vec::new() };
-            let pass = Action::Pass { floor: Revision::default() };
+            let pass = Action::Pass { compaction_revision: Revision::default() };
             let action = if number % 8 == 0 { pass } else { Action::Transact { name: Some(name), transaction } };
             let entry = entry(number, clock_ms, action);
             for (map, storage) in &mut voters {
@@ -171,12 +174,12 @@ fn old_idempotency_keys_are_removed_identically_by_a_voter_that_has_just_started
 fn a_replica_with_a_corrupt_key_deletes_and_expires_it_like_an_intact_one() {
     let key = StrongKey::new("key").expect("a valid key");
     let put = |ttl_ms| Op::Put { key: key.clone(), value: Value::json("1"), ttl_ms };
-    let name = TransactionName { id: RequestKey(1), number: 1 };
+    let name = StrongIdempotencyKey { id: RequestKey(1), number: 1 };
     let corrupt = || Vec::from([key.clone()]);
     let transact =
         |ops| Action::Request { name, fingerprint: 0, transaction: Transaction::of(ops), corrupt: corrupt() };
     let first = Action::Transact { name: None, transaction: Transaction::of([put(Some(100))].into()) };
-    let pass = Action::Pass { floor: Revision::default() };
+    let pass = Action::Pass { compaction_revision: Revision::default() };
     for next in [
         pass.clone(),
         transact([Op::Delete(key.clone())].into()),
@@ -185,11 +188,11 @@ fn a_replica_with_a_corrupt_key_deletes_and_expires_it_like_an_intact_one() {
     ] {
         let [intact, corrupt] = [false, true].map(|is_corrupt| {
             let mut storage = MemoryStore::default();
-            let mut map =
-                Map::read(&storage, Generation::default(), Seats::default(), Planted::default()).expect("reads");
+            let mut map = Map::read(&storage, Generation::default(), RaftConfiguration::default(), Planted::default())
+                .expect("reads");
             apply(&mut map, &mut storage, &[entry(1, 0, first.clone())]);
             if is_corrupt {
-                storage.damage(Space::Strong, &map.generation.now(&key), Bytes::new());
+                storage.corrupt(Space::Strong, &map.generation.now(&key), Bytes::new());
             }
             let results = apply(&mut map, &mut storage, &[entry(2, 50, next.clone()), entry(3, 200, pass.clone())]);
             (results, map.state.revision, map.get(&storage, &key, map.state.revision))
@@ -205,9 +208,10 @@ fn only_a_single_replica_may_fail_a_transaction_that_reads_a_corrupt_key() {
         Action::Transact { name: None, transaction: Transaction::of([Op::Add { key: key.clone(), amount: 1 }].into()) };
     for (is_only_replica, expected) in [(true, Some(Vec::from([Applied::Corrupt]))), (false, None)] {
         let mut storage = MemoryStore::default();
-        let mut map = Map::read(&storage, Generation::default(), Seats::default(), Planted::default()).expect("reads");
+        let mut map = Map::read(&storage, Generation::default(), RaftConfiguration::default(), Planted::default())
+            .expect("reads");
         apply(&mut map, &mut storage, &[entry(1, 0, add.clone())]);
-        storage.damage(Space::Strong, &map.generation.now(&key), Bytes::new());
+        storage.corrupt(Space::Strong, &map.generation.now(&key), Bytes::new());
         map.is_only_replica = is_only_replica;
         let applied = map.apply(&mut storage, &[entry(2, 0, add.clone())], false);
         assert_eq!((applied.ok().map(|(results, _)| results), map.state.revision), (expected, Revision(1)));
@@ -224,25 +228,25 @@ proptest! {
         upgraded_at in 0_u64..100,
     ) {
         let mut storage = MemoryStore::default();
-        let mut map = Map::read(&storage, Generation::default(), Seats::default(), Planted::default()).expect("reads");
+        let mut map = Map::read(&storage, Generation::default(), RaftConfiguration::default(), Planted::default()).expect("reads");
         let mut model = Model::default();
         let (mut entries, mut expected) = (Vec::new(), Vec::new());
         for (number, (passed, action)) in (1..).zip(commands) {
-            let (clock_ms, floor) = (model.clock_ms + passed, Revision(model.revision().0.saturating_sub(10)));
+            let (clock_ms, compaction_revision) = (model.clock_ms + passed, Revision(model.revision().0.saturating_sub(10)));
             let is_upgraded = number >= upgraded_at;
             let action = match action {
                 Some((Some(name), transaction)) if is_upgraded => {
                     Action::Request { name, fingerprint: fingerprint(&transaction), transaction, corrupt: Vec::new() }
                 }
                 Some((name, transaction)) => Action::Transact { name, transaction },
-                None if !is_upgraded => Action::Pass { floor },
+                None if !is_upgraded => Action::Pass { compaction_revision },
                 None if passed < 10 => Action::Advance { to: Revision(model.revision().0 + passed) },
                 None => {
                     let expire_before = Bytes::copy_from_slice(&(clock_ms + 1 - passed / 2).to_be_bytes());
-                    Action::Maintain { floor, expire_before }
+                    Action::Maintain { compaction_revision, expire_before }
                 }
             };
-            let command = Command { level: if is_upgraded { Level::NEWEST } else { Level::RECOVERY }, clock_ms, action };
+            let command = Command { cluster_version: if is_upgraded { ClusterVersion::NEWEST } else { ClusterVersion::RECOVERY }, clock_ms, action };
             expected.push(model.apply(&command));
             entries.push(entry_of(number, &command));
             if entries.len() == together {

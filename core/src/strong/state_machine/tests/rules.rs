@@ -1,4 +1,4 @@
-//! Tests of the rules of `Level::STRONG_BOUNDS`, and that commands of older cluster versions keep theirs.
+//! Tests of the rules of `ClusterVersion::STRONG_BOUNDS`, and that commands of older cluster versions keep theirs.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -11,13 +11,15 @@ use super::super::idempotency::{IDEMPOTENCY_TTL_MS, fingerprint};
 use super::super::map::Map;
 use super::super::rows::{Generation, Table};
 use super::{ALL, apply, entry_of};
+use crate::cluster_version::ClusterVersion;
 use crate::id::RequestKey;
-use crate::level::Level;
 use crate::limits;
 use crate::planted::Planted;
-use crate::raft::Seats;
+use crate::raft::RaftConfiguration;
 use crate::storage::{MemoryStore, Space, Storage as _};
-use crate::transaction::{Done, Op, Outcome, Revision, StrongKey, Transaction, TransactionError, TransactionName};
+use crate::transaction::{
+    Op, OpResult, Outcome, Revision, StrongIdempotencyKey, StrongKey, Transaction, TransactionError,
+};
 use crate::value::Value;
 
 const MIB: usize = 1_024 * 1_024;
@@ -25,26 +27,27 @@ const MIB: usize = 1_024 * 1_024;
 struct Replica {
     map: Map,
     storage: MemoryStore,
-    level: Level,
+    cluster_version: ClusterVersion,
     clock_ms: u64,
 }
 
 impl Replica {
-    fn new(level: Level) -> Self {
+    fn new(cluster_version: ClusterVersion) -> Self {
         let storage = MemoryStore::default();
-        let map = Map::read(&storage, Generation::default(), Seats::default(), Planted::default()).expect("reads");
-        Self { map, storage, level, clock_ms: 1 }
+        let map = Map::read(&storage, Generation::default(), RaftConfiguration::default(), Planted::default())
+            .expect("reads");
+        Self { map, storage, cluster_version, clock_ms: 1 }
     }
 
     fn apply(&mut self, action: Action) -> Applied {
-        let command = Command { level: self.level, clock_ms: self.clock_ms, action };
+        let command = Command { cluster_version: self.cluster_version, clock_ms: self.clock_ms, action };
         let entry = entry_of(self.map.state.applied.index.0 + 1, &command);
         apply(&mut self.map, &mut self.storage, &[entry]).remove(0)
     }
 
     fn named(&mut self, id: u128, ops: Vec<Op>) -> Result<Outcome, TransactionError> {
-        let (name, transaction) = (TransactionName { id: RequestKey(id), number: 0 }, Transaction::of(ops));
-        let action = if self.level >= Level::STRONG_BOUNDS {
+        let (name, transaction) = (StrongIdempotencyKey { id: RequestKey(id), number: 0 }, Transaction::of(ops));
+        let action = if self.cluster_version >= ClusterVersion::STRONG_BOUNDS {
             Action::Request { name, fingerprint: fingerprint(&transaction), transaction, corrupt: Vec::new() }
         } else {
             Action::Transact { name: Some(name), transaction }
@@ -61,11 +64,15 @@ impl Replica {
     fn maintain(&mut self) -> usize {
         for commands in 0..10_000 {
             let batch = self.map.next_expiry_batch(&self.storage, &Bytes::new(), self.clock_ms).expect("reads");
-            let floor = self.map.next_floor(&self.storage, self.clock_ms, 600_000).expect("reads");
-            if batch.is_empty && floor == self.map.state.floor && !self.map.has_compaction_backlog(self.clock_ms) {
+            let compaction_revision =
+                self.map.next_compaction_revision(&self.storage, self.clock_ms, 600_000).expect("reads");
+            if batch.is_empty
+                && compaction_revision == self.map.state.compaction_revision
+                && !self.map.has_compaction_backlog(self.clock_ms)
+            {
                 return commands;
             }
-            self.apply(Action::Maintain { floor, expire_before: batch.before });
+            self.apply(Action::Maintain { compaction_revision, expire_before: batch.before });
         }
         panic!("maintenance does not terminate");
     }
@@ -88,25 +95,25 @@ fn put(number: usize, bytes: usize, ttl_ms: Option<u64>) -> Op {
 fn a_transaction_beyond_its_budget_changes_nothing_unless_its_command_is_old() {
     let gets = |count| (0..count).map(|_| Op::Get(key(0))).collect::<Vec<_>>();
     let deletes = |count| (0..count).map(|number| Op::Delete(key(number))).collect::<Vec<_>>();
-    for (level, ops, error) in [
-        (Level::NEWEST, gets(4), None),
-        (Level::NEWEST, gets(5), Some(TransactionError::ReturnsTooMuch)),
-        (Level::NEWEST, deletes(8), None),
-        (Level::NEWEST, deletes(9), Some(TransactionError::ReadsTooMuch)),
-        (Level::RECOVERY, gets(5), None),
-        (Level::RECOVERY, deletes(9), None),
+    for (cluster_version, ops, error) in [
+        (ClusterVersion::NEWEST, gets(4), None),
+        (ClusterVersion::NEWEST, gets(5), Some(TransactionError::ReturnsTooMuch)),
+        (ClusterVersion::NEWEST, deletes(8), None),
+        (ClusterVersion::NEWEST, deletes(9), Some(TransactionError::ReadsTooMuch)),
+        (ClusterVersion::RECOVERY, gets(5), None),
+        (ClusterVersion::RECOVERY, deletes(9), None),
     ] {
-        let mut replica = Replica::new(level);
+        let mut replica = Replica::new(cluster_version);
         (0..9).for_each(|number| _ = replica.run([put(number, MIB, None)]));
         let outcome = replica.run(ops.into_iter().chain([Op::Add { key: key(99), amount: 1 }]));
         assert_eq!(replica.map.state.revision, Revision(9 + u64::from(error.is_none())));
-        assert_eq!(outcome.err(), error, "at level {level}");
+        assert_eq!(outcome.err(), error, "at level {cluster_version}");
     }
 }
 
 #[test]
 fn an_idempotency_key_replays_its_own_request_only() {
-    let mut replica = Replica::new(Level::NEWEST);
+    let mut replica = Replica::new(ClusterVersion::NEWEST);
     replica.run([put(0, 5_000, None)]).expect("fits");
     let request = || Vec::from([Op::Get(key(0)), Op::Add { key: key(1), amount: 1 }]);
     let first = replica.named(1, request());
@@ -126,12 +133,12 @@ fn an_idempotency_key_replays_its_own_request_only() {
 
 #[test]
 fn recorded_results_are_bounded_in_bytes() {
-    let mut replica = Replica::new(Level::NEWEST);
+    let mut replica = Replica::new(ClusterVersion::NEWEST);
     replica.run([put(0, MIB, None)]).expect("fits");
     let request = Transaction::of((0..4).map(|_| Op::Get(key(0))).chain([Op::Delete(key(1))]).collect());
     let fits = limits::STRONG_RESULTS_BYTES_MAX / (4 * MIB as u64);
     let send = |replica: &mut Replica, id: u64| {
-        let name = TransactionName { id: RequestKey(u128::from(id) << 8), number: 0 };
+        let name = StrongIdempotencyKey { id: RequestKey(u128::from(id) << 8), number: 0 };
         replica.apply(Action::Request { name, fingerprint: 0, transaction: request.clone(), corrupt: Vec::new() })
     };
     let first: Vec<Applied> = (0..=fits).map(|id| send(&mut replica, id)).collect();
@@ -144,43 +151,43 @@ fn recorded_results_are_bounded_in_bytes() {
 
 #[test]
 fn transactions_of_many_keys_drop_old_values_as_fast_as_they_add_them() {
-    let mut replica = Replica::new(Level::NEWEST);
+    let mut replica = Replica::new(ClusterVersion::NEWEST);
     for _ in 0..40 {
         replica.run((0..128).map(|number| put(number, 1, None))).expect("fits");
-        replica.map.state.floor = replica.map.state.revision;
+        replica.map.state.compaction_revision = replica.map.state.revision;
         assert!(replica.rows(Table::Past) <= 256);
     }
 }
 
 #[test]
 fn a_retry_of_a_request_from_before_the_upgrade_is_applied_once() {
-    let mut replica = Replica::new(Level::RECOVERY);
+    let mut replica = Replica::new(ClusterVersion::RECOVERY);
     let add = || Vec::from([Op::Add { key: key(0), amount: 1 }]);
     let first = replica.named(1, add());
-    replica.level = Level::NEWEST;
+    replica.cluster_version = ClusterVersion::NEWEST;
     assert_eq!(replica.named(1, add()), first);
 }
 
 #[test]
 fn a_key_does_not_wait_behind_other_expired_keys() {
-    for (level, is_absent) in [(Level::NEWEST, true), (Level::RECOVERY, false)] {
-        let mut replica = Replica::new(level);
+    for (cluster_version, is_absent) in [(ClusterVersion::NEWEST, true), (ClusterVersion::RECOVERY, false)] {
+        let mut replica = Replica::new(cluster_version);
         (0..3).for_each(|part| _ = replica.run((0..128).map(|number| put(part * 128 + number, 1, Some(10)))));
         replica.run([put(999, 1, Some(20))]).expect("fits");
         replica.clock_ms += 20;
-        replica.apply(Action::Pass { floor: Revision(0) });
+        replica.apply(Action::Pass { compaction_revision: Revision(0) });
         let Replica { map, storage, .. } = &replica;
         let stored = map.get(storage, &key(999), map.state.revision).expect("reads").expect("not removed yet");
         let is_expired_at = |revision| map.is_expired(&stored, map.time_of(storage, revision).expect("reads"));
         assert_eq!([is_expired_at(Revision(4)), is_expired_at(Revision(5))], [false, is_absent]);
         let outcome = replica.run([Op::Renew { key: key(999), ttl_ms: Some(20) }]).expect("fits");
-        assert_eq!(outcome.results, [Done::Renewed(!is_absent)]);
+        assert_eq!(outcome.results, [OpResult::Renewed(!is_absent)]);
     }
 }
 
 #[test]
 fn large_values_expire_in_small_steps() {
-    let mut replica = Replica::new(Level::NEWEST);
+    let mut replica = Replica::new(ClusterVersion::NEWEST);
     (0..12).for_each(|number| _ = replica.run([put(number, MIB / 2, Some(10))]));
     replica.clock_ms += 10;
     assert_eq!((replica.maintain(), replica.rows(Table::Now), replica.rows(Table::Ends)), (6, 0, 0));
@@ -188,15 +195,16 @@ fn large_values_expire_in_small_steps() {
 
 #[test]
 fn an_expiry_time_behind_the_cursor_still_expires() {
-    let mut replica = Replica::new(Level::NEWEST);
-    replica.apply(Action::Maintain { floor: Revision(0), expire_before: position_after(replica.clock_ms) });
+    let mut replica = Replica::new(ClusterVersion::NEWEST);
+    replica
+        .apply(Action::Maintain { compaction_revision: Revision(0), expire_before: position_after(replica.clock_ms) });
     replica.run([put(0, 1, Some(0))]).expect("fits");
     assert_eq!((replica.maintain(), replica.rows(Table::Now)), (1, 0));
 }
 
 #[test]
 fn an_idle_replica_ends_up_without_history_or_idempotency_keys() {
-    let mut replica = Replica::new(Level::NEWEST);
+    let mut replica = Replica::new(ClusterVersion::NEWEST);
     (0..3_000).for_each(|_| _ = replica.run([Op::Get(key(0)), put(0, 2_000, None)]));
     replica.run([Op::Delete(key(0))]).expect("fits");
     replica.clock_ms += 2 * IDEMPOTENCY_TTL_MS;
@@ -207,7 +215,7 @@ fn an_idle_replica_ends_up_without_history_or_idempotency_keys() {
 
 #[test]
 fn the_history_is_bounded_in_bytes() {
-    let mut replica = Replica::new(Level::NEWEST);
+    let mut replica = Replica::new(ClusterVersion::NEWEST);
     let fits = usize::try_from(limits::STRONG_HISTORY_BYTES_MAX).expect("fits") / MIB;
     let write = put(0, MIB, None);
     for _ in 0..fits + 20 {
@@ -220,10 +228,13 @@ fn the_history_is_bounded_in_bytes() {
 
 #[test]
 fn a_jump_keeps_the_keys_and_compacts_all_earlier_revisions() {
-    let mut replica = Replica::new(Level::NEWEST);
+    let mut replica = Replica::new(ClusterVersion::NEWEST);
     (0..2).for_each(|_| _ = replica.run([put(0, 1, None)]));
     [1_000, 500].into_iter().for_each(|to| _ = replica.apply(Action::Advance { to: Revision(to) }));
     replica.maintain();
-    assert_eq!((replica.map.state.floor, replica.rows(Table::Now), replica.rows(Table::Past)), (Revision(1_000), 1, 0));
-    assert_eq!(replica.run([put(1, 1, None)]).expect("fits").results, [Done::Put(Revision(1_001))]);
+    assert_eq!(
+        (replica.map.state.compaction_revision, replica.rows(Table::Now), replica.rows(Table::Past)),
+        (Revision(1_000), 1, 0)
+    );
+    assert_eq!(replica.run([put(1, 1, None)]).expect("fits").results, [OpResult::Put(Revision(1_001))]);
 }

@@ -30,7 +30,7 @@ pub(crate) use self::supervisor::run_if_helper;
 use self::supervisor::{Message, Supervisor};
 use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
-use crate::server::config::Span;
+use crate::server::config::DurationSetting;
 use crate::server::process::signals;
 use quorate_client::strong::Lock;
 
@@ -59,7 +59,7 @@ pub(crate) struct LockArguments {
     ttl: Duration,
     /// Give up if the lock is still held after this time [default: wait forever]
     #[arg(long, value_name = "DURATION")]
-    wait: Option<Span>,
+    wait: Option<DurationSetting>,
     /// Give up at once if the lock is held
     #[arg(long, conflicts_with = "wait")]
     no_wait: bool,
@@ -72,7 +72,7 @@ pub(crate) struct LockArguments {
 }
 
 fn parse_ttl(text: &str) -> Result<Duration, String> {
-    let Span(ttl) = text.parse::<Span>().map_err(|error| error.to_string())?;
+    let DurationSetting(ttl) = text.parse::<DurationSetting>().map_err(|error| error.to_string())?;
     let is_valid = ttl.subsec_nanos() == 0 && (1..=limits::TTL_S_MAX).contains(&ttl.as_secs());
     is_valid.then_some(ttl).ok_or_else(|| format!("it must be whole seconds, 1s to {}s", limits::TTL_S_MAX))
 }
@@ -126,7 +126,7 @@ async fn hold(arguments: &LockArguments, mut signals: UnboundedReceiver<Received
 }
 
 async fn acquire(arguments: &LockArguments) -> Result<Option<Lock>, ClientError> {
-    let wait = if arguments.no_wait { Some(Duration::ZERO) } else { arguments.wait.map(|Span(wait)| wait) };
+    let wait = if arguments.no_wait { Some(Duration::ZERO) } else { arguments.wait.map(|DurationSetting(wait)| wait) };
     let deadline = wait.and_then(|wait| Instant::now().checked_add(wait));
     let strong = arguments.client.connect().await?.strong();
     Ok(Lock::wait(strong, &arguments.name, arguments.ttl, deadline).await?)

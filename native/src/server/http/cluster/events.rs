@@ -18,10 +18,10 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
 use hyper::StatusCode;
 use quorate_client::api::{
-    QueryAnswer, QueryHealth, QueryRequest, QueryResponse, QueryTargets, UserEventMessage, UserEventRequest,
+    QueryHealth, QueryReply, QueryRequest, QueryResponse, QueryTargets, UserEventMessage, UserEventRequest,
     UserEventResponse,
 };
-use quorate_core::broadcast::{Asked, Audience, Health, Reply, Stamp, UserEvent};
+use quorate_core::broadcast::{Audience, EventTimestamp, Health, self, Reply, UserEvent};
 use quorate_core::id::{EventName, NodeId};
 use serde_json::value::{RawValue, to_raw_value};
 use tokio::sync::broadcast;
@@ -36,7 +36,7 @@ use crate::server::http::common::json_body::Form;
 use crate::server::http::common::query::Query;
 use crate::server::http::common::response;
 use crate::server::limits::LISTENERS_MAX;
-use crate::server::runtime::HeardEvent;
+use crate::server::runtime::ReceivedEvent;
 
 /// The maximum body size of an event. The core has its own limit on the content.
 const EVENT_BODY_BYTES_MAX: usize = 64 * 1_024;
@@ -61,14 +61,18 @@ impl Form<'_> for QueryRequest<EventName, NodeId> {
 /// Broadcasts a user event.
 pub(crate) async fn fire(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
     let UserEventRequest::<EventName> { name, payload } = app.read_json(request, EVENT_BODY_BYTES_MAX).await?;
-    let stamp = app.runtime.fire(name.clone(), bytes_of(payload)).await.ok_or_else(ApiError::interrupted)??;
-    let sent =
-        UserEventResponse { id: id_text(&stamp), name: name.into(), node_id: stamp.origin.into(), time: stamp.time };
+    let timestamp = app.runtime.fire(name.clone(), bytes_of(payload)).await.ok_or_else(ApiError::interrupted)??;
+    let sent = UserEventResponse {
+        id: id_text(&timestamp),
+        name: name.into(),
+        node_id: timestamp.origin.into(),
+        time: timestamp.time,
+    };
     Ok(response::json_with(StatusCode::ACCEPTED, &sent))
 }
 
 /// Broadcasts a query. Responds once all targets have responded, or at the timeout.
-pub(crate) async fn ask(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
+pub(crate) async fn send_query(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
     let QueryRequest::<EventName, NodeId> { name, payload, timeout_ms, to } =
         app.read_json(request, QUERY_BODY_BYTES_MAX).await?;
     let to = match to {
@@ -80,23 +84,23 @@ pub(crate) async fn ask(State(app): State<Arc<App>>, request: Request) -> Result
         }
     };
     let timeout = Duration::from_millis(timeout_ms.unwrap_or(QUERY_TIMEOUT_MS));
-    let asked = Asked { name: name.clone(), payload: bytes_of(payload), timeout, to };
-    let result = app.runtime.ask(asked).await.ok_or_else(ApiError::interrupted)??;
-    let answers = result.replies.into_iter().map(|(node, reply)| (node.into(), query_answer(reply))).collect();
-    Ok(response::json(&QueryResponse { name: name.into(), answers, missing: strings(result.missing) }))
+    let request = broadcast::QueryRequest { name: name.clone(), payload: bytes_of(payload), timeout, to };
+    let result = app.runtime.send_query(request).await.ok_or_else(ApiError::interrupted)??;
+    let query_result = result.replies.into_iter().map(|(node, reply)| (node.into(), query_reply(reply))).collect();
+    Ok(response::json(&QueryResponse { name: name.into(), answers: query_result, missing: strings(result.missing) }))
 }
 
-fn query_answer(reply: Reply) -> QueryAnswer {
+fn query_reply(reply: Reply) -> QueryReply {
     match reply {
         Reply::Answer(bytes) => {
             let (payload, payload_base64) = json_or_base64(&bytes);
-            QueryAnswer { payload, payload_base64, unknown: false }
+            QueryReply { payload, payload_base64, unknown: false }
         }
         Reply::Health(Health { is_ready, local_health, alive, suspect, dead }) => {
             let health = QueryHealth { ready: is_ready, local_health, alive, suspected: suspect, dead };
-            QueryAnswer { payload: to_raw_value(&health).ok(), ..QueryAnswer::default() }
+            QueryReply { payload: to_raw_value(&health).ok(), ..QueryReply::default() }
         }
-        Reply::Unknown => QueryAnswer { unknown: true, ..QueryAnswer::default() },
+        Reply::Unknown => QueryReply { unknown: true, ..QueryReply::default() },
     }
 }
 
@@ -129,7 +133,7 @@ pub(crate) async fn listen(State(app): State<Arc<App>>, request: Request) -> Res
 fn lines(
     name: Option<EventName>,
     remembered: Vec<Arc<UserEvent>>,
-    live: Option<broadcast::Receiver<HeardEvent>>,
+    live: Option<broadcast::Receiver<ReceivedEvent>>,
 ) -> impl Stream<Item = Result<String, Infallible>> {
     let shown = remembered.iter().map(|event| event.stamp.clone()).collect();
     let has_name = |event: &&Arc<UserEvent>| name.as_ref().is_none_or(|name| event.name == *name);
@@ -148,8 +152,8 @@ fn lines(
 struct Listener {
     name: Option<EventName>,
     /// The recent events that were sent at the start, which must not be repeated.
-    shown: BTreeSet<Stamp>,
-    live: broadcast::Receiver<HeardEvent>,
+    shown: BTreeSet<EventTimestamp>,
+    live: broadcast::Receiver<ReceivedEvent>,
 }
 
 impl Listener {
@@ -162,7 +166,7 @@ impl Listener {
         let until = Instant::now() + KEEP_ALIVE_INTERVAL;
         loop {
             match timeout_at(until, self.live.recv()).await {
-                Ok(Ok(HeardEvent { event, is_late })) => {
+                Ok(Ok(ReceivedEvent { event, is_late })) => {
                     if self.has_name(&event) && !self.shown.remove(&event.stamp) {
                         return Some((text(&event, is_late), self));
                     }
@@ -175,15 +179,15 @@ impl Listener {
 }
 
 fn text(event: &UserEvent, late: bool) -> String {
-    let UserEvent { stamp, name, payload } = event;
+    let UserEvent { stamp: timestamp, name, payload } = event;
     let (payload, payload_base64) = json_or_base64(payload);
-    let (id, name, node_id) = (id_text(stamp), name.to_string(), stamp.origin.to_string());
-    let message = UserEventMessage { id, name, payload, payload_base64, node_id, time: stamp.time, late };
+    let (id, name, node_id) = (id_text(timestamp), name.to_string(), timestamp.origin.to_string());
+    let message = UserEventMessage { id, name, payload, payload_base64, node_id, time: timestamp.time, late };
     format!("data: {}\n\n", serde_json::to_string(&message).expect("all keys are strings"))
 }
 
-fn id_text(stamp: &Stamp) -> String {
-    format!("{:016x}", stamp.id)
+fn id_text(timestamp: &EventTimestamp) -> String {
+    format!("{:016x}", timestamp.id)
 }
 
 fn bytes_of(payload: Option<Box<RawValue>>) -> Bytes {
@@ -196,11 +200,14 @@ mod tests {
 
     use super::*;
 
-    fn received(number: u64, name: &str, payload: &'static [u8]) -> HeardEvent {
+    fn received(number: u64, name: &str, payload: &'static [u8]) -> ReceivedEvent {
         let origin = NodeId::new("a").expect("a good name");
-        let stamp = Stamp { time: number, origin, id: number };
+        let timestamp = EventTimestamp { time: number, origin, id: number };
         let name = EventName::new(name).expect("a good name");
-        HeardEvent { event: Arc::new(UserEvent { stamp, name, payload: Bytes::from_static(payload) }), is_late: false }
+        ReceivedEvent {
+            event: Arc::new(UserEvent { stamp: timestamp, name, payload: Bytes::from_static(payload) }),
+            is_late: false,
+        }
     }
 
     fn data(lines: &str) -> Option<serde_json::Value> {

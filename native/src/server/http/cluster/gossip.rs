@@ -9,7 +9,7 @@ use quorate_client::api::{
     GossipTiming, JoinRequest, JoinResponse,
 };
 use quorate_core::id::NodeId;
-use quorate_core::membership::{Known, Rumor, State as MemberState};
+use quorate_core::membership::{MemberEntry, Rumor, State as MemberState};
 
 use crate::server::diagnosis::roster;
 use crate::server::http::App;
@@ -58,7 +58,7 @@ pub(crate) async fn members(State(app): State<Arc<App>>) -> Result<Response, Api
     }))
 }
 
-fn member(app: &App, me: &NodeId, known: &Known) -> GossipMember {
+fn member(app: &App, me: &NodeId, known: &MemberEntry) -> GossipMember {
     let member = &known.member;
     // A node always sees itself. For a member that was never seen, use the time of its last state change.
     let seen = if member.node == *me {

@@ -11,7 +11,7 @@ use quorate_client::api::{
 use quorate_core::hash::SLICES;
 use quorate_core::id::NodeId;
 use quorate_core::layout::{Change, ChangeError, LayoutId, Move, Plan, Progress, Role};
-use quorate_core::node::{Node, Wish};
+use quorate_core::node::{LayoutRequest, Node};
 use quorate_core::ring::Place;
 
 use super::layout_change::{self, ChangesBody, removal};
@@ -30,15 +30,15 @@ const BODY_BYTES_MAX: usize = 64 * 1_024;
 
 impl App {
     /// Proposes a layout change to the owners.
-    pub(crate) async fn propose_layout(&self, wish: Wish) -> Result<LayoutId, ApiError> {
-        Ok(self.runtime.wish(wish).await.ok_or_else(ApiError::interrupted)??)
+    pub(crate) async fn propose_layout(&self, request: LayoutRequest) -> Result<LayoutId, ApiError> {
+        Ok(self.runtime.request_layout_change(request).await.ok_or_else(ApiError::interrupted)??)
     }
 }
 
 /// Returns the newest layout and the progress of rebalancing.
 pub(crate) async fn show(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
-    let (layout, outlook) = app.runtime.node(|node| (newest_layout(node), node.outlook())).await?;
-    let RebalancingStatus { waits_for, remedy } = rebalancing::status(&outlook);
+    let (layout, layout_snapshot) = app.runtime.node(|node| (newest_layout(node), node.layout_snapshot())).await?;
+    let RebalancingStatus { waits_for, remedy } = rebalancing::status(&layout_snapshot);
     Ok(response::json(&LayoutResponse { waits_for, remedy, ..layout }))
 }
 
@@ -61,7 +61,7 @@ pub(crate) fn newest_layout(node: &Node<Store>) -> LayoutResponse {
         epoch,
         hash,
         owners,
-        level: Some(layout.level().number()),
+        level: Some(layout.cluster_version().number()),
         strategies: strategies.iter().map(|(prefix, strategy)| (prefix.into(), strategy.as_str().into())).collect(),
         active_versions: active,
         progress: LayoutProgress { slices: SLICES.into(), synced, read, passed },
@@ -83,7 +83,7 @@ fn version_of(id: LayoutId) -> LayoutVersionResponse {
 /// Previews the data movement that changes would cause, without applying them.
 pub(crate) async fn plan(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
     let body: ChangesBody = app.read_json(request, BODY_BYTES_MAX).await?;
-    let (layout, plan, outlook) = app
+    let (layout, plan, layout_snapshot) = app
         .runtime
         .node(move |node| {
             let changes = layout_change::changes(&body, node)?;
@@ -92,10 +92,10 @@ pub(crate) async fn plan(State(app): State<Arc<App>>, request: Request) -> Resul
                 return Err(ChangeError::Stale { planned, current }.into());
             }
             let (layout, plan) = node.plan(&changes)?;
-            Ok::<_, ApiError>((layout, plan, node.outlook()))
+            Ok::<_, ApiError>((layout, plan, node.layout_snapshot()))
         })
         .await??;
-    Ok(response::json(&plan_response(&app, layout.version(), &plan, &outlook.blockers_of(&layout))))
+    Ok(response::json(&plan_response(&app, layout.version(), &plan, &layout_snapshot.blockers_of(&layout))))
 }
 
 fn plan_response(app: &App, version: u64, plan: &Plan, blockers: &[NodeId]) -> PlanResponse {
@@ -136,13 +136,13 @@ pub(crate) async fn apply(State(app): State<Arc<App>>, request: Request) -> Resu
         ));
     };
     let changes = app.runtime.node(move |node| layout_change::changes(&body, node)).await??;
-    let id = app.propose_layout(Wish::Changes { base: Some(base), changes }).await?;
+    let id = app.propose_layout(LayoutRequest::Changes { base: Some(base), changes }).await?;
     Ok(response::json(&version_of(id)))
 }
 
 /// Reverts all layout changes in progress.
 pub(crate) async fn revert(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
-    Ok(response::json(&version_of(app.propose_layout(Wish::Revert).await?)))
+    Ok(response::json(&version_of(app.propose_layout(LayoutRequest::Revert).await?)))
 }
 
 impl Form<'_> for LayoutForceRequest<NodeId> {
@@ -167,13 +167,13 @@ pub(crate) async fn force(State(app): State<Arc<App>>, request: Request) -> Resu
     let replication = app.settings.core.cluster.replication;
     let planned = changes.clone();
     let risk = move |node: &Node<Store>| {
-        node.plan_force(&planned).map(|_| Risk::of(node.rings(), &node.outlook(), &lost, replication))
+        node.plan_force(&planned).map(|_| Risk::of(node.rings(), &node.layout_snapshot(), &lost, replication))
     };
     let risk = app.runtime.node(risk).await??;
     if !i_know_what_is_lost {
         return Err(ApiError::unacknowledged(&risk));
     }
-    let id = app.propose_layout(Wish::Force { changes }).await?;
+    let id = app.propose_layout(LayoutRequest::Force { changes }).await?;
     tracing::warn!("the layout was forced to version {}: {risk}", id.version);
     Ok(response::json(&version_of(id)))
 }

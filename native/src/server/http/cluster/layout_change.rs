@@ -6,7 +6,7 @@ use std::num::NonZeroU16;
 use quorate_client::api::LayoutChangeRequest;
 use quorate_core::config::Strategy;
 use quorate_core::id::{NodeId, Zone};
-use quorate_core::layout::{Change, Farewell};
+use quorate_core::layout::{Change, ExclusionReason};
 use quorate_core::membership::State as MemberState;
 use quorate_core::node::Node;
 
@@ -49,7 +49,7 @@ pub(crate) fn changes(body: &ChangesBody, node: &Node<Store>) -> Result<Vec<Chan
 
 /// Returns the change that removes a node from the ring.
 pub(crate) const fn removal(node: NodeId) -> Change {
-    Change::Remove { node, why: Farewell::Removed }
+    Change::Remove { node, why: ExclusionReason::Removed }
 }
 
 /// Returns the change that replaces `old`. The new node must be alive, which proves that its store exists.

@@ -12,7 +12,7 @@ use quorate_client::api::{
 use quorate_core::id::{Address, NodeId};
 use quorate_core::layout::Role;
 use quorate_core::membership::Member;
-use quorate_core::node::Wish;
+use quorate_core::node::LayoutRequest;
 use serde::Deserialize;
 
 use super::layout_change::{removal, replacement};
@@ -126,7 +126,7 @@ fn changed(action: &str, node: NodeId) -> MemberChangeResponse {
 }
 
 async fn remove(app: &App, node: NodeId) -> Result<Response, ApiError> {
-    let id = app.propose_layout(Wish::Changes { base: None, changes: vec![removal(node.clone())] }).await?;
+    let id = app.propose_layout(LayoutRequest::Changes { base: None, changes: vec![removal(node.clone())] }).await?;
     Ok(response::json(&MemberChangeResponse { layout_version: Some(id.version), ..changed("remove", node) }))
 }
 
@@ -145,7 +145,7 @@ async fn replace(app: &App, old: NodeId, new: Option<NodeId>, address: Option<St
     let proposal = async {
         let (old, new) = (old.clone(), new.clone());
         let change = app.runtime.node(move |node| replacement(node, &old, &new)).await??;
-        app.propose_layout(Wish::Changes { base: None, changes: vec![change] }).await
+        app.propose_layout(LayoutRequest::Changes { base: None, changes: vec![change] }).await
     };
     let joined = |error: ApiError| error.taking_effect(true).with(|body| body.message += "; the new node has joined");
     let id = proposal.await.map_err(|error| if joins { joined(error) } else { error })?;

@@ -1,16 +1,16 @@
 //! The nodes that a rebalancing waits for, as the layout and the status report them.
 
 use quorate_client::api::RebalancingStatus;
-use quorate_core::layout::Outlook;
+use quorate_core::layout::LayoutSnapshot;
 
 use crate::server::http::common::convert::strings;
 
 /// May walk the whole ring, so it is not called on the thread of the control plane.
-pub(crate) fn status(outlook: &Outlook) -> RebalancingStatus {
-    let blockers = outlook.blockers();
+pub(crate) fn status(layout_snapshot: &LayoutSnapshot) -> RebalancingStatus {
+    let blockers = layout_snapshot.blockers();
     if blockers.is_empty() {
-        RebalancingStatus { waits_for: strings(outlook.laggards()), remedy: None }
+        RebalancingStatus { waits_for: strings(layout_snapshot.laggards()), remedy: None }
     } else {
-        RebalancingStatus { waits_for: strings(blockers), remedy: Some(outlook.remedy().to_string()) }
+        RebalancingStatus { waits_for: strings(blockers), remedy: Some(layout_snapshot.remedy().to_string()) }
     }
 }

@@ -5,7 +5,7 @@ use futures_util::future::join_all;
 use quorate_client::api::LivenessResponse;
 use quorate_client::transport::PROBE;
 use quorate_core::id::{Address, NodeId};
-use quorate_core::membership::Known;
+use quorate_core::membership::MemberEntry;
 use quorate_core::node::Node;
 
 use crate::server::http::App;
@@ -15,7 +15,7 @@ use crate::server::storage::Store;
 impl App {
     /// Checks a forced layout. A peer may be listed if it runs with a new or salvaged store, since its vote is lost.
     pub(crate) async fn check_layout_force(&self, lost: Vec<NodeId>, token: Option<&str>) -> Result<(), ApiError> {
-        let is_given_up = move |node: &Node<Store>, known: &Known| {
+        let is_given_up = move |node: &Node<Store>, known: &MemberEntry| {
             let role = node.rings().layout().role(&known.member.node);
             let has_new_store = is_peer(known) && role.is_some_and(|role| role.store != known.member.actor);
             lost.contains(&known.member.node) && !has_new_store
@@ -25,15 +25,16 @@ impl App {
 
     /// Checks a recovery of the strong keys. The recovery itself queries the survivors and all other peers.
     pub(crate) async fn check_strong_force(&self, survivors: &[NodeId], token: Option<&str>) -> Result<(), ApiError> {
-        let members = self.runtime.strong_status().await?.seats.into_iter().map(|seat| seat.node);
+        let members = self.runtime.strong_status().await?.seats.into_iter().map(|member| member.node);
         let lost: Vec<NodeId> = members.filter(|node| !survivors.contains(node)).collect();
-        let is_given_up = move |_: &Node<Store>, known: &Known| lost.contains(&known.member.node) && !is_peer(known);
+        let is_given_up =
+            move |_: &Node<Store>, known: &MemberEntry| lost.contains(&known.member.node) && !is_peer(known);
         self.check_down(is_given_up, token, "Stop them first, or restore their connection to this node").await
     }
 
     async fn check_down(
         &self,
-        is_given_up: impl Fn(&Node<Store>, &Known) -> bool + Send + 'static,
+        is_given_up: impl Fn(&Node<Store>, &MemberEntry) -> bool + Send + 'static,
         token: Option<&str>,
         remedy: &str,
     ) -> Result<(), ApiError> {
@@ -62,6 +63,6 @@ impl App {
 }
 
 /// Returns true if this process is in contact with a member.
-fn is_peer(known: &Known) -> bool {
+fn is_peer(known: &MemberEntry) -> bool {
     known.last_seen.is_some() && known.member.state.is_present()
 }

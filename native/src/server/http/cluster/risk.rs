@@ -7,7 +7,7 @@ use quorate_client::api::LayoutRisk;
 use quorate_core::config::Replication;
 use quorate_core::hash::Slice;
 use quorate_core::id::NodeId;
-use quorate_core::layout::{Outlook, Rings};
+use quorate_core::layout::{LayoutSnapshot, Rings};
 use serde::Serialize;
 
 use crate::server::http::common::convert::{percent, strings};
@@ -17,7 +17,12 @@ use crate::server::http::common::convert::{percent, strings};
 pub(crate) struct Risk(LayoutRisk);
 
 impl Risk {
-    pub(crate) fn of(rings: &Rings, outlook: &Outlook, lost: &[NodeId], replication: Replication) -> Self {
+    pub(crate) fn of(
+        rings: &Rings,
+        layout_snapshot: &LayoutSnapshot,
+        lost: &[NodeId],
+        replication: Replication,
+    ) -> Self {
         let write_quorum = usize::from(replication.w.get());
         let (mut all, mut gone, mut doubtful) = (0_u128, 0_u128, 0_u128);
         for slice in Slice::all() {
@@ -26,7 +31,7 @@ impl Risk {
             for (last, owners) in rings.reading(slice).ring.arcs_of(slice) {
                 let width = u128::from(last.0 - first.0) + 1;
                 let lost_owners = owners.iter().filter(|owner| lost.contains(owner)).count();
-                let lacks = |owner: &&NodeId| lost.contains(owner) || outlook.is_still_pulling(owner, slice);
+                let lacks = |owner: &&NodeId| lost.contains(owner) || layout_snapshot.is_still_pulling(owner, slice);
                 all += width;
                 if lost_owners == owners.len() {
                     gone += width;
@@ -38,7 +43,7 @@ impl Risk {
         }
         let share = |part: u128| percent(u64::try_from(part * 1_000_000 / all.max(1)).unwrap_or(u64::MAX));
         let (no_copy_left_percent, last_writes_at_risk_percent) = (share(gone), share(doubtful));
-        let also_down = strings(outlook.down().filter(|node| !lost.contains(node)));
+        let also_down = strings(layout_snapshot.down().filter(|node| !lost.contains(node)));
         Self(LayoutRisk { lost: strings(lost), no_copy_left_percent, last_writes_at_risk_percent, also_down })
     }
 }

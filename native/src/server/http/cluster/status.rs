@@ -16,13 +16,13 @@ use quorate_client::api::{
 use quorate_core::hash::Position;
 use quorate_core::id::NodeId;
 use quorate_core::layout::Rings;
-use quorate_core::membership::{Known, State as MemberState};
+use quorate_core::membership::{MemberEntry, State as MemberState};
 use quorate_core::node::Node;
 use quorate_core::ring::{Owner, Token};
 use quorate_core::shard::Shard;
 use quorate_core::storage::Storage as _;
 use quorate_core::time::{Time, WallTime};
-use quorate_core::view::{AntiEntropyView, CollectionView};
+use quorate_core::view::{AntiEntropyView, TombstoneGcView};
 
 use super::rebalancing;
 use crate::epoch;
@@ -56,7 +56,7 @@ async fn status_fields(app: &App) -> Result<StatusResponse, ApiError> {
         .await?;
     let not_ready = diagnosis::not_ready(&app.runtime).await?;
     let handed_over = app.runtime.node(Node::slices_handed_over).await?;
-    let coordinated = app.runtime.shards(Shard::requests_under_way).await?.into_iter().sum();
+    let coordinated = app.runtime.shards(Shard::requests_in_flight).await?.into_iter().sum();
     let replication = app.settings.core.cluster.replication;
     let (n, r, w) = (replication.n.get(), replication.r.get(), replication.w.get());
     let needed = usize::from(r.max(w)).min(rings.layout().len());
@@ -76,7 +76,7 @@ async fn status_fields(app: &App) -> Result<StatusResponse, ApiError> {
         cluster: ClusterSummary {
             id: id.map(|id| id.to_string()),
             name: app.settings.core.cluster.name.to_string(),
-            level: Some(rings.layout().level().number()),
+            level: Some(rings.layout().cluster_version().number()),
             size: counts.alive + counts.suspect + counts.dead,
             alive: counts.alive,
             suspected: counts.suspect,
@@ -97,7 +97,7 @@ async fn status_fields(app: &App) -> Result<StatusResponse, ApiError> {
             corruption_s_ago: corrupt_at.map(|at| at.elapsed().as_secs()),
         },
         ring: RingSummary { layout_version: rings.id.version, virtual_nodes: rings.ring().tokens().len() },
-        rebalancing: rebalancing::status(&app.runtime.node(Node::outlook).await?),
+        rebalancing: rebalancing::status(&app.runtime.node(Node::layout_snapshot).await?),
         strong_keys: Some(strong_keys(app).await?),
         hints: hints(app).await?,
         anti_entropy: anti_entropy(app).await?,
@@ -110,7 +110,7 @@ async fn status_fields(app: &App) -> Result<StatusResponse, ApiError> {
 
 async fn strong_keys(app: &App) -> Result<StrongKeysSummary, ApiError> {
     let strong = app.runtime.strong_status().await?;
-    let members = strong.seats.iter().map(|seat| strong::member(seat, &strong)).collect();
+    let members = strong.seats.iter().map(|member| strong::member(member, &strong)).collect();
     Ok(StrongKeysSummary {
         term: Some(strong.term.0),
         members,
@@ -133,13 +133,13 @@ async fn anti_entropy(app: &App) -> Result<AntiEntropyStatus, ApiError> {
 
 /// Reports the expired values that await garbage collection, and what blocks it.
 async fn collection(app: &App) -> Result<CollectionStatus, ApiError> {
-    let shards = app.runtime.shards(|shard| (shard.collection(), shard.clock_off_ms())).await?;
+    let shards = app.runtime.shards(|shard| (shard.tombstone_gc(), shard.clock_skew_ms())).await?;
     let clock_off_ms = shards.iter().map(|(_, off)| *off).max_by_key(|off| off.abs()).unwrap_or(0);
     let views = shards.into_iter().map(|(view, _)| view);
-    let CollectionView { ended_keys, ended_bytes, held_up } =
-        views.fold(CollectionView::default(), CollectionView::with);
+    let TombstoneGcView { ended_keys: expired_keys, ended_bytes: expired_bytes, held_up } =
+        views.fold(TombstoneGcView::default(), TombstoneGcView::with);
     let held_up = held_up.map(|held| CollectionBlocker { by: held.by.into(), for_s: seconds_since(held.since) });
-    Ok(CollectionStatus { ended_keys, ended_bytes, held_up, clock_off_ms })
+    Ok(CollectionStatus { ended_keys: expired_keys, ended_bytes: expired_bytes, held_up, clock_off_ms })
 }
 
 /// Returns the seconds since a wall-clock time, by the local clock.
@@ -164,8 +164,9 @@ fn unreachable_members(node: &Node<Store>) -> Vec<String> {
 
 /// Counts the owners that are not known to be dead or to have left.
 fn live_owners(node: &Node<Store>) -> usize {
-    let lives = |owner: &NodeId| node.membership().member(owner).is_some_and(|known| known.member.state.is_present());
-    node.rings().layout().owners().filter(|owner| lives(owner)).count()
+    let is_alive =
+        |owner: &NodeId| node.membership().member(owner).is_some_and(|known| known.member.state.is_present());
+    node.rings().layout().owners().filter(|owner| is_alive(owner)).count()
 }
 
 /// Returns the ring, and the preference list of a key if one is given.
@@ -177,7 +178,7 @@ pub(crate) async fn ring(State(app): State<Arc<App>>, request: Request) -> Resul
     let (rings, addresses) = app
         .runtime
         .node(|node| {
-            let address = |known: &Known| (known.member.node.clone(), known.member.address.to_string());
+            let address = |known: &MemberEntry| (known.member.node.clone(), known.member.address.to_string());
             let addresses: BTreeMap<_, _> = node.membership().members().map(address).collect();
             (node.rings().clone(), addresses)
         })

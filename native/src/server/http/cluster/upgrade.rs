@@ -8,8 +8,8 @@ use axum::response::Response;
 use quorate_client::api::{UpgradeNode, UpgradeResponse};
 use quorate_core::id::NodeId;
 use quorate_core::layout::Change;
-use quorate_core::level::Level;
-use quorate_core::node::{Node, Wish};
+use quorate_core::cluster_version::ClusterVersion;
+use quorate_core::node::{LayoutRequest, Node};
 
 use crate::server::diagnosis::roster;
 use crate::server::http::App;
@@ -26,22 +26,25 @@ pub(crate) async fn status(State(app): State<Arc<App>>) -> Result<Response, ApiE
 pub(crate) fn progress(node: &Node<Store>) -> UpgradeResponse {
     let members = roster::members(node).map(|known| known.member.node.clone());
     let nodes: BTreeSet<NodeId> = members.chain(node.rings().layout().owners().cloned()).collect();
-    let row = |id: &NodeId| UpgradeNode { node_id: id.to_string(), speaks: node.speaks(id).map(Level::number) };
+    let row = |id: &NodeId| UpgradeNode {
+        node_id: id.to_string(),
+        speaks: node.max_cluster_version(id).map(ClusterVersion::number),
+    };
     UpgradeResponse {
-        level: node.level().number(),
-        newest: Level::NEWEST.number(),
-        finished: node.level() >= Level::NEWEST,
+        level: node.cluster_version().number(),
+        newest: ClusterVersion::NEWEST.number(),
+        finished: node.cluster_version() >= ClusterVersion::NEWEST,
         nodes: nodes.iter().map(row).collect(),
-        waits_for: strings(node.unable(Level::NEWEST)),
+        waits_for: strings(node.unable(ClusterVersion::NEWEST)),
     }
 }
 
 /// Raises the cluster version to the newest one. Nodes cannot be downgraded afterwards.
 pub(crate) async fn finish(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
-    let is_finished = app.runtime.node(|node| node.level() >= Level::NEWEST).await?;
+    let is_finished = app.runtime.node(|node| node.cluster_version() >= ClusterVersion::NEWEST).await?;
     if !is_finished {
-        let changes = vec![Change::Raise { level: Level::NEWEST }];
-        app.propose_layout(Wish::Changes { base: None, changes }).await?;
+        let changes = vec![Change::Raise { level: ClusterVersion::NEWEST }];
+        app.propose_layout(LayoutRequest::Changes { base: None, changes }).await?;
     }
     let progress = app.runtime.node(progress).await.map_err(|error| ApiError::from(error).with_unknown_outcome())?;
     Ok(response::json(&progress))

@@ -12,7 +12,7 @@ use quorate_core::id::{Key, NameError};
 use quorate_core::layout::ChangeError;
 use quorate_core::limits;
 use quorate_core::listing::ListError;
-use quorate_core::node::{JoinError, TalkError};
+use quorate_core::node::{BroadcastSendError, JoinError};
 use quorate_core::storage::StorageError;
 use quorate_core::transaction::{Revision, StrongError};
 use serde::Serialize;
@@ -22,7 +22,7 @@ use super::response::{insert_context, json_response, replication_result};
 use crate::server::http::spec::error_codes::Failure;
 use crate::server::limits::{BODY_TIMEOUT, HEAD_BYTES_MAX};
 use crate::server::memory::Exhausted;
-use crate::server::runtime::NoAnswer;
+use crate::server::runtime::NoResponse;
 
 /// A failed request.
 #[derive(Clone, Debug)]
@@ -318,15 +318,15 @@ impl From<RequestError> for ApiError {
         };
         let api = Self::new(failure, error.to_string()).retryable(error.is_retryable());
         match error {
-            RequestError::QuorumNotMet { answers, replicas, needed, primaries, .. } => api.with(|body| {
-                body.replication_result = Some(replication_result(&answers, false, |node| node.to_string().into()));
+            RequestError::QuorumNotMet { answers: responders, replicas, needed, primaries, .. } => api.with(|body| {
+                body.replication_result = Some(replication_result(&responders, false, |node| node.to_string().into()));
                 body.replication_nodes = Some(replicas.iter().map(ToString::to_string).collect());
                 (body.needed, body.needed_of_owners) = (Some(needed), Some(primaries));
             }),
             RequestError::Overloaded => api.with_limits(format_args!(
                 "{} requests and {} bytes of values in flight per shard, {} writes or {} changes waiting for one key",
                 limits::REQUESTS_MAX,
-                limits::VALUE_BYTES_UNDER_WAY_MAX,
+                limits::VALUE_BYTES_IN_FLIGHT_MAX,
                 limits::KEY_WAITERS_MAX,
                 limits::KEY_CHANGES_MAX
             )),
@@ -372,7 +372,9 @@ impl From<StrongError> for ApiError {
         match error {
             StrongError::NoMajority { write } => api.taking_effect(write),
             StrongError::NotFoundedAgain { reason } => api.taking_effect(reason.contains("still may")),
-            StrongError::Compacted { floor, .. } => api.with(|body| body.first_revision = Some(floor.0)),
+            StrongError::Compacted { floor: compaction_revision, .. } => {
+                api.with(|body| body.first_revision = Some(compaction_revision.0))
+            }
             StrongError::Corrupt { key: Some(key) } => api.with(|body| body.key = Some(key.text().to_string())),
             StrongError::Future { last, .. } => api.with_revision(last),
             StrongError::Overloaded => {
@@ -396,8 +398,8 @@ impl From<NameError> for ApiError {
     }
 }
 
-impl From<NoAnswer> for ApiError {
-    fn from(error: NoAnswer) -> Self {
+impl From<NoResponse> for ApiError {
+    fn from(error: NoResponse) -> Self {
         Self::new(Failure::NotReady, error.to_string()).retryable(true)
     }
 }
@@ -442,12 +444,12 @@ impl From<ChangeError> for ApiError {
     }
 }
 
-impl From<TalkError> for ApiError {
-    fn from(error: TalkError) -> Self {
+impl From<BroadcastSendError> for ApiError {
+    fn from(error: BroadcastSendError) -> Self {
         let (failure, retryable) = match &error {
-            TalkError::NoCluster => (Failure::NotReady, true),
-            TalkError::Refused(RefusedError::Busy { .. }) => (Failure::Overloaded, true),
-            TalkError::Refused(RefusedError::Reserved { .. } | RefusedError::Bounds(_)) => {
+            BroadcastSendError::NoCluster => (Failure::NotReady, true),
+            BroadcastSendError::Refused(RefusedError::Busy { .. }) => (Failure::Overloaded, true),
+            BroadcastSendError::Refused(RefusedError::Reserved { .. } | RefusedError::Bounds(_)) => {
                 (Failure::InvalidArgument, false)
             }
         };

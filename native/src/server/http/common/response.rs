@@ -13,7 +13,7 @@ use quorate_client::api::{
 };
 use quorate_core::causality::{SiblingSet, Version, VersionVector};
 use quorate_core::change::is_redis_key;
-use quorate_core::error::{Answers, StandIn};
+use quorate_core::error::{FallbackNode, Responders};
 use quorate_core::id::{Key, NodeId};
 use quorate_core::shard::Success;
 use quorate_core::time::WallTime;
@@ -67,7 +67,7 @@ pub(crate) fn version_value(version: &Version) -> StoredValue<'_> {
 
 /// Formats only the expiry of a version.
 pub(crate) fn expiry(version: &Version) -> StoredValue<'static> {
-    let deadline = version.value.deadline();
+    let deadline = version.value.expires_at();
     StoredValue { ttl_s: deadline.map(seconds_left), deadline_ms: deadline.map(|at| at.0), ..StoredValue::default() }
 }
 
@@ -107,21 +107,24 @@ pub(crate) fn json_of(value: &Value) -> Option<&RawValue> {
 
 /// Formats the responses of the replicas. `name` borrows or copies a node id.
 pub(crate) fn replication_result<'a, 'b>(
-    answers: &'a Answers,
+    responders: &'a Responders,
     quorum_achieved: bool,
     name: impl Fn(&'a NodeId) -> Cow<'b, str>,
 ) -> ReplicationResult<'b> {
     ReplicationResult {
-        failed_nodes: answers.failed.iter().map(&name).collect(),
+        failed_nodes: responders.failed.iter().map(&name).collect(),
         quorum_achieved,
-        stand_ins: fallback_nodes(answers, &name),
-        successful_nodes: answers.successful.iter().map(&name).collect(),
+        stand_ins: fallback_nodes(responders, &name),
+        successful_nodes: responders.successful.iter().map(&name).collect(),
     }
 }
 
-fn fallback_nodes<'a, 'b>(answers: &'a Answers, name: impl Fn(&'a NodeId) -> Cow<'b, str>) -> Vec<FallbackNode<'b>> {
-    let node = |pair: &'a StandIn| FallbackNode { owner: name(&pair.target), node_id: name(&pair.fallback) };
-    answers.stand_ins.iter().map(node).collect()
+fn fallback_nodes<'a, 'b>(
+    responders: &'a Responders,
+    name: impl Fn(&'a NodeId) -> Cow<'b, str>,
+) -> Vec<FallbackNode<'b>> {
+    let node = |pair: &'a FallbackNode| FallbackNode { owner: name(&pair.target), node_id: name(&pair.fallback) };
+    responders.stand_ins.iter().map(node).collect()
 }
 
 /// Returns the values of a sibling set, newest first.

@@ -8,7 +8,7 @@ use quorate_core::config::Replication;
 use quorate_core::hash::Slice;
 use quorate_core::id::NodeId;
 use quorate_core::node::Node;
-use quorate_core::outage::{Affected, ByService, Outage, Service};
+use quorate_core::outage::{Affected, Availability, ByAvailability, Outage};
 
 use crate::server::http::App;
 use crate::server::http::common::convert::percent;
@@ -22,8 +22,8 @@ const RANGES_MAX: usize = 64;
 #[derive(Debug, Default)]
 pub(crate) struct Served {
     outage: Outage,
-    ring: ByService,
-    keys: ByService,
+    ring: ByAvailability,
+    keys: ByAvailability,
 }
 
 impl App {
@@ -60,9 +60,9 @@ impl App {
         }
         let outage = Arc::new(outage);
         let judged = outage.clone();
-        let counted = self.runtime.shards(move |shard| shard.keys_by_service(&judged)).await?;
+        let counted = self.runtime.shards(move |shard| shard.keys_by_availability(&judged)).await?;
         // An unreadable store is reported elsewhere, and its keys are omitted here.
-        let keys = counted.into_iter().filter_map(Result::ok).fold(ByService::default(), ByService::with);
+        let keys = counted.into_iter().filter_map(Result::ok).fold(ByAvailability::default(), ByAvailability::with);
         let ring = outage.ring();
         Ok(Served { outage: Arc::unwrap_or_clone(outage), ring, keys })
     }
@@ -80,8 +80,8 @@ impl Served {
         let ring = self.ring.total().max(1);
         let amount =
             |name, ring_part: u128, keys: u128| (name, whole(ring_part.saturating_mul(1_000_000) / ring), whole(keys));
-        let place = |service: Service| service as usize;
-        let (fallbacks, nobody) = (place(Service::Fallbacks), place(Service::Nobody));
+        let place = |service: Availability| service as usize;
+        let (fallbacks, nobody) = (place(Availability::Fallbacks), place(Availability::Nobody));
         [
             amount("reads_only_newer", self.ring.reads[fallbacks], self.keys.reads[fallbacks]),
             amount("reads_refused", self.ring.reads[nobody], self.keys.reads[nobody]),
@@ -120,10 +120,10 @@ fn widest(mut affected: Vec<Affected>) -> Vec<Affected> {
 }
 
 fn range(part: &Affected) -> AffectedRange {
-    let served = |service: Service, by_fallbacks: &'static str| match service {
-        Service::Owners => "served",
-        Service::Fallbacks => by_fallbacks,
-        Service::Nobody => "refused",
+    let served = |service: Availability, by_fallbacks: &'static str| match service {
+        Availability::Owners => "served",
+        Availability::Fallbacks => by_fallbacks,
+        Availability::Nobody => "refused",
     };
     AffectedRange {
         first: part.span.first.short(),

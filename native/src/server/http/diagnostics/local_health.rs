@@ -7,8 +7,8 @@ use std::time::Duration;
 use quorate_client::api::{ClusterHealthResponse, LayoutResponse, RebalancingStatus, UpgradeResponse};
 use quorate_core::hash::Slice;
 use quorate_core::id::NodeId;
-use quorate_core::layout::{Outlook, Rings};
-use quorate_core::membership::Known;
+use quorate_core::layout::{LayoutSnapshot, Rings};
+use quorate_core::membership::MemberEntry;
 use quorate_core::node::Node;
 use quorate_core::time::Time;
 
@@ -19,9 +19,9 @@ use crate::server::storage::Store;
 
 /// A snapshot of the control plane.
 pub(crate) struct LocalFacts {
-    members: Vec<Known>,
+    members: Vec<MemberEntry>,
     rings: Arc<Rings>,
-    outlook: Outlook,
+    layout_snapshot: LayoutSnapshot,
     layout: LayoutResponse,
     upgrade: UpgradeResponse,
 }
@@ -31,7 +31,7 @@ impl LocalFacts {
         Self {
             members: roster::members(node).collect(),
             rings: node.rings().clone(),
-            outlook: node.outlook(),
+            layout_snapshot: node.layout_snapshot(),
             layout: layout::newest_layout(node),
             upgrade: upgrade::progress(node),
         }
@@ -40,15 +40,15 @@ impl LocalFacts {
     /// Walks the whole ring, so it is not called on the thread of the control plane.
     pub(crate) fn add_to(self, health: &mut ClusterHealthResponse, now: Time) {
         let (shares, layout) = (shares(&self.rings), self.rings.layout());
-        for Known { member, since, .. } in &self.members {
+        for MemberEntry { member, since, .. } in &self.members {
             let Some(row) = health.nodes.get_mut(member.node.as_str()) else { continue };
             row.status_for_s = Some(Duration::from_nanos(now.0.saturating_sub(since.0)).as_secs());
             row.stopped = member.stopped;
             row.zone = Some(member.zone.to_string());
             row.share_percent = Some(shares.get(&member.node).copied().unwrap_or(0.0));
         }
-        health.voters_wanted = Some(layout.preferred_seats(|_| true, |_| false).len());
-        let RebalancingStatus { waits_for, remedy } = rebalancing::status(&self.outlook);
+        health.voters_wanted = Some(layout.preferred_voters(|_| true, |_| false).len());
+        let RebalancingStatus { waits_for, remedy } = rebalancing::status(&self.layout_snapshot);
         health.layout = Some(LayoutResponse { waits_for, remedy, ..self.layout });
         health.upgrade = Some(self.upgrade);
     }

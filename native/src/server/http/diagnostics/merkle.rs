@@ -66,8 +66,8 @@ pub(crate) async fn tree(State(app): State<Arc<App>>, request: Request) -> Resul
     for tree in &mut trees {
         let slice = Slice::try_from(tree.slice).expect("a valid slice");
         tree.nodes.retain(|node| {
-            let span = TreeNode::try_from((node.level, node.index)).expect("a valid tree node").span(slice);
-            span.first <= last && span.last >= first
+            let range = TreeNode::try_from((node.level, node.index)).expect("a valid tree node").range(slice);
+            range.first <= last && range.last >= first
         });
     }
     // Omit empty trees.
@@ -184,8 +184,8 @@ fn part_of(key: &Key) -> Part {
 
 fn range_of(part: Part) -> MerkleRange {
     let (slice, node) = place_of(part).expect("a valid part");
-    let span = node.span(slice);
-    MerkleRange { first: format!("{:016x}", span.first.0), last: format!("{:016x}", span.last.0) }
+    let range = node.range(slice);
+    MerkleRange { first: format!("{:016x}", range.first.0), last: format!("{:016x}", range.last.0) }
 }
 
 /// Returns the entries that differ, or that only one side has.
@@ -283,8 +283,8 @@ mod tests {
         for name in ["a", "b", "cart", "user:7"] {
             let key = Key::new(name).expect("good");
             let (slice, node) = place_of(part_of(&key)).expect("a part");
-            let (span, at) = (node.span(slice), Position::of(&key));
-            assert!(span.first <= at && at <= span.last, "{name}");
+            let (range, at) = (node.range(slice), Position::of(&key));
+            assert!(range.first <= at && at <= range.last, "{name}");
         }
     }
 }

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::Response;
 use quorate_core::id::NodeId;
-use quorate_core::level::Level;
+use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::membership::State as MemberState;
 use quorate_core::node::Node;
 use quorate_core::shard::Shard;
 use quorate_core::strong::StrongStatus;
-use quorate_core::view::{AntiEntropyView, CollectionView};
+use quorate_core::view::{AntiEntropyView, TombstoneGcView};
 
 use crate::server::diagnosis::{self, roster};
 use crate::server::http::cluster::status::seconds_since;
@@ -66,7 +66,7 @@ impl ControlNumbers {
         let (membership, rings, progress) = (node.membership(), node.rings(), node.progress());
         let counts = roster::counts(node);
         let synced = progress.synced.get(node.id()).copied().unwrap_or(0);
-        let voters = rings.layout().preferred_seats(|_| true, |_| false).len();
+        let voters = rings.layout().preferred_voters(|_| true, |_| false).len();
         let alive = membership.members().filter(|known| known.member.state == MemberState::Alive);
         Self {
             foreign_seeds: node.foreign_seeds().len(),
@@ -83,7 +83,7 @@ impl ControlNumbers {
             owners: rings.layout().len(),
             virtual_nodes: rings.ring().tokens().len(),
             slices: [("synced", synced), ("read", progress.read), ("passed", progress.passed)],
-            voters_wanted: if node.level() >= Level::STRONG_KEYS { voters } else { 0 },
+            voters_wanted: if node.cluster_version() >= ClusterVersion::STRONG_KEYS { voters } else { 0 },
             alive: alive.map(|known| known.member.node.clone()).collect(),
         }
     }
@@ -109,7 +109,7 @@ impl ControlNumbers {
 struct ShardNumbers {
     hints: BTreeMap<NodeId, u64>,
     repaired: AntiEntropyView,
-    collection: CollectionView,
+    collection: TombstoneGcView,
     clock_off_ms: i64,
     coordinated: usize,
 }
@@ -117,8 +117,8 @@ struct ShardNumbers {
 impl ShardNumbers {
     fn of(shard: &Shard<Store>) -> Self {
         let (hints, repaired) = (shard.hints(), shard.anti_entropy());
-        let (collection, clock_off_ms) = (shard.collection(), shard.clock_off_ms());
-        Self { hints, repaired, collection, clock_off_ms, coordinated: shard.requests_under_way() }
+        let (collection, clock_off_ms) = (shard.tombstone_gc(), shard.clock_skew_ms());
+        Self { hints, repaired, collection, clock_off_ms, coordinated: shard.requests_in_flight() }
     }
 
     fn write(shards: &[Self], to: &LookedUp) {
@@ -128,14 +128,14 @@ impl ShardNumbers {
         }
         let repaired =
             shards.iter().map(|shard| shard.repaired).fold(AntiEntropyView::default(), AntiEntropyView::with);
-        set(&to.exchanges, repaired.exchanges);
-        set(&to.exchange_repairs, repaired.keys_repaired);
+        set(&to.anti_entropy_exchanges, repaired.exchanges);
+        set(&to.anti_entropy_repairs, repaired.keys_repaired);
         set(&to.trees_built, repaired.trees_built);
         set(&to.healed, repaired.objects_healed);
         let collection = shards.iter().map(|shard| shard.collection.clone());
-        let collection = collection.fold(CollectionView::default(), CollectionView::with);
-        to.ended_keys.set(gauged(collection.ended_keys));
-        to.ended_bytes.set(gauged(collection.ended_bytes));
+        let collection = collection.fold(TombstoneGcView::default(), TombstoneGcView::with);
+        to.expired_keys.set(gauged(collection.ended_keys));
+        to.expired_bytes.set(gauged(collection.ended_bytes));
         to.held_up.reset();
         if let Some(held_up) = &collection.held_up {
             to.held_up.with_label_values(&[held_up.by.as_str()]).set(gauged(seconds_since(held_up.since)));
@@ -148,21 +148,21 @@ impl ShardNumbers {
 fn write_strong(status: &StrongStatus, own: &NodeId, control: &ControlNumbers, to: &LookedUp) {
     to.strong.leads.set(i64::from(status.leads));
     to.strong.term.set(gauged(status.term.0));
-    let voters = status.seats.iter().filter(|seat| seat.votes).count();
+    let voters = status.seats.iter().filter(|member| member.votes).count();
     for (kind, count) in [("voter", voters), ("learner", status.seats.len() - voters)] {
-        to.strong.seats.with_label_values(&[kind]).set(gauged(count));
+        to.strong.raft_members.with_label_values(&[kind]).set(gauged(count));
     }
     to.strong.revision.set(gauged(status.revision.0));
     to.strong.lag.set(gauged(strong::lag(status)));
     to.strong.voters_wanted.set(gauged(control.voters_wanted));
-    let reachable = status.seats.iter().filter(|seat| seat.votes && control.alive.contains(&seat.node));
+    let reachable = status.seats.iter().filter(|member| member.votes && control.alive.contains(&member.node));
     to.strong.voters_reachable.set(gauged(reachable.count()));
     to.strong.replication_lag.reset();
     // Without a sample the metric would be missing on followers.
     to.strong.replication_lag.with_label_values(&[own.as_str()]).set(0);
-    for seat in status.seats.iter().filter(|_| status.leads) {
-        let lag = status.last_index.0.saturating_sub(seat.match_index.map_or(0, |index| index.0));
-        to.strong.replication_lag.with_label_values(&[seat.node.as_str()]).set(gauged(lag));
+    for member in status.seats.iter().filter(|_| status.leads) {
+        let lag = status.last_index.0.saturating_sub(member.match_index.map_or(0, |index| index.0));
+        to.strong.replication_lag.with_label_values(&[member.node.as_str()]).set(gauged(lag));
     }
 }
 

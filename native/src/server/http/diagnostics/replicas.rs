@@ -8,10 +8,10 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use futures_util::future::join_all;
 use quorate_client::api::{DotRange, LocalReplicaResponse, MergedValue, Replica, ReplicasResponse, encoded};
-use quorate_core::causality::DotSpan;
+use quorate_core::causality::DotRange;
 use quorate_core::hash::Position;
 use quorate_core::id::{Key, NodeId};
-use quorate_core::node::Picture;
+use quorate_core::node::RoutingSnapshot;
 use quorate_core::time::WallTime;
 
 use crate::server::http::App;
@@ -83,13 +83,13 @@ fn state(report: &Report, all: &[Report]) -> &'static str {
     }
 }
 
-fn dot_range(span: DotSpan) -> DotRange {
-    DotRange { actor: span.actor.to_string(), first: span.after + 1, last: span.upto }
+fn dot_range(range: DotRange) -> DotRange {
+    DotRange { actor: range.actor.to_string(), first: range.after + 1, last: range.upto }
 }
 
 impl App {
-    async fn routing(&self) -> Result<Arc<Picture>, ApiError> {
-        let snapshots = self.runtime.shards(|shard| shard.picture().cloned()).await?;
+    async fn routing(&self) -> Result<Arc<RoutingSnapshot>, ApiError> {
+        let snapshots = self.runtime.shards(|shard| shard.routing().cloned()).await?;
         let routing = snapshots.into_iter().flatten().find(|routing| !routing.rings.layout().is_empty());
         routing.ok_or_else(|| ApiError::not_ready("it has not joined a cluster"))
     }
@@ -115,7 +115,7 @@ impl App {
             node_id: self.settings.node_id.to_string(),
             vector_clock: Clocks::of(set.context(), &routing.issuers).into(),
             seen: set.context().iter().map(dot_range).collect(),
-            live: set.live().map(|(dot, _)| dot_range(DotSpan::of(dot))).collect(),
+            live: set.live().map(|(dot, _)| dot_range(DotRange::of(dot))).collect(),
             values: resolved.value_count(),
             crdt_type: crdt.map(|(kind, _)| kind),
             value: crdt.map(|(_, json)| MergedValue(json.to_owned())),

@@ -129,7 +129,7 @@ fn summary(found: &ListedKey) -> KeySummary {
         bytes: values().map(|value| value.bytes.len() as u64).sum(),
         crdt_type: values().next().and_then(response::merged_value).map(|(kind, _)| kind),
         content_type: values().next().map(|value| value.content_type.as_str().into()),
-        ttl_s: versions.first().and_then(|(_, version)| version.value.deadline()).map(response::seconds_left),
+        ttl_s: versions.first().and_then(|(_, version)| version.value.expires_at()).map(response::seconds_left),
     }
 }
 

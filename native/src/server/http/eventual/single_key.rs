@@ -363,7 +363,7 @@ impl App {
         let (newest, clocks) = self.newest(key, success)?;
         let count = success.set.value_count();
         match newest.value.value() {
-            Some(value) if count == 1 => Ok(response::raw(value, newest.value.deadline(), &success.context)),
+            Some(value) if count == 1 => Ok(response::raw(value, newest.value.expires_at(), &success.context)),
             Some(_) => {
                 let error = ApiError::siblings(&response::siblings(success));
                 Err(error.with_context(success.context.clone()))

@@ -58,7 +58,7 @@ impl Gate {
     pub(crate) async fn admit<A: Future<Output = Response>>(
         &self,
         mut request: Request,
-        answer: impl FnOnce(Request) -> A,
+        handler: impl FnOnce(Request) -> A,
     ) -> Response {
         let method = request.method().clone();
         let name = request_id::name(request.headers());
@@ -67,8 +67,8 @@ impl Gate {
         let browser = event_source::is_event_source(&request).then(|| request.headers().get(ORIGIN).cloned());
         let mut response = match self.app.audit.get().and_then(|log| log.trail(self.route, &request)) {
             // Boxed, so that the future of every other request stays small.
-            Some(trail) => Box::pin(trail.follow(self.pass(request, answer))).await,
-            None => self.pass(request, answer).await,
+            Some(trail) => Box::pin(trail.follow(self.pass(request, handler))).await,
+            None => self.pass(request, handler).await,
         };
         if let Some(origin) = browser
             && let Some(reconnect) = event_source::reconnect_instead_of(response.status())
@@ -83,7 +83,7 @@ impl Gate {
         if response.status() == StatusCode::OK && method == self.method {
             self.usual.inc();
         } else {
-            self.app.metrics.answered(method.as_str(), self.route.path, response.status().as_u16());
+            self.app.metrics.count_response(method.as_str(), self.route.path, response.status().as_u16());
         }
         response
     }
@@ -91,7 +91,7 @@ impl Gate {
     async fn pass<A: Future<Output = Response>>(
         &self,
         mut request: Request,
-        answer: impl FnOnce(Request) -> A,
+        handler: impl FnOnce(Request) -> A,
     ) -> Response {
         let Self { app, route, .. } = self;
         if let Err(error) = app.check_cluster(request.headers()) {
@@ -101,7 +101,7 @@ impl Gate {
         if route.access == Access::Anyone {
             // The dashboard reads the cluster ID from a probe before it fails over.
             let is_allowed = app.sender(request.headers()).await.is_ok();
-            let mut response = answer(request).await;
+            let mut response = handler(request).await;
             share(response.headers_mut(), origin.filter(|_| is_allowed));
             return response;
         }
@@ -122,7 +122,7 @@ impl Gate {
                 if let Some(token) = token.take_if(|_| route.about.status == StatusCode::SWITCHING_PROTOCOLS) {
                     request.extensions_mut().insert(token);
                 }
-                let mut response = crate::server::http::common::body::charge_response(route, answer(request).await);
+                let mut response = crate::server::http::common::body::charge_response(route, handler(request).await);
                 ignored.add_header(response.headers_mut());
                 match token
                     .filter(|_| route.about.content_type == "text/event-stream" && response.status().is_success())

@@ -11,7 +11,7 @@ use axum::response::Response;
 use quorate_core::event::OperationKind;
 use quorate_core::id::Key;
 use quorate_core::shard::Request as CoreRequest;
-use quorate_core::transaction::{Done, Found, Op, StrongAnswer, StrongQuery, StrongReply};
+use quorate_core::transaction::{Op, OpResult, ResponsePayload, StrongQuery, StrongReply, StrongResponse};
 use serde_json::{Map, Value};
 
 use crate::server::http::common::query::{Query, key_in_path};
@@ -218,13 +218,13 @@ pub(crate) fn end_strong(reply: Option<&StrongReply>) {
     with_trail(|trail| {
         for Change { action, key, index, is_alternative } in std::mem::take(&mut trail.pending) {
             let (result, revision) = match reply {
-                Some(Ok(StrongAnswer { found: Found::Outcome(outcome), .. })) => {
+                Some(Ok(StrongResponse { found: ResponsePayload::Outcome(outcome), .. })) => {
                     match (outcome.succeeded, is_alternative) {
                         (true, true) => continue,
                         (false, false) => (Failure::PreconditionFailed.code(), None),
                         _ if matches!(
                             outcome.results.get(index),
-                            Some(Done::Deleted(false) | Done::Renewed(false))
+                            Some(OpResult::Deleted(false) | OpResult::Renewed(false))
                         ) =>
                         {
                             (Failure::NotFound.code(), None)

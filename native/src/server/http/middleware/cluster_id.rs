@@ -5,7 +5,7 @@ use hyper::header::{AUTHORIZATION, HeaderName, HeaderValue};
 use quorate_client::api::{CLUSTER, FORMER_CLUSTER};
 use quorate_client::transport::ClusterPin;
 use quorate_core::id::Address;
-use quorate_core::level::Level;
+use quorate_core::cluster_version::ClusterVersion;
 
 use crate::server::http::App;
 use crate::server::http::common::error::ApiError;
@@ -40,8 +40,8 @@ impl App {
     /// Returns the pin for a request to a member. Until an upgrade is finished, its address counts as an endpoint,
     /// because an earlier release needs the token to report its cluster.
     pub(crate) async fn pin_for(&self, address: &Address) -> ClusterPin {
-        let level = self.runtime.node(|node| node.rings().layout().level()).await;
-        let may_be_older = level.is_ok_and(|level| level < Level::NEWEST);
+        let cluster_version = self.runtime.node(|node| node.rings().layout().cluster_version()).await;
+        let may_be_older = cluster_version.is_ok_and(|cluster_version| cluster_version < ClusterVersion::NEWEST);
         ClusterPin::new(self.runtime.cluster_ids.current(), may_be_older.then_some(address.as_str()))
     }
 }

@@ -95,9 +95,9 @@ mod tests {
         let [one, other] = [name(&headers), name(&headers)];
         assert_eq!([one.id, other.id].map(|id| id.to_string()), ["a3ce929d0e0e4736"; 2]);
         assert_ne!(one.span.map(|span| span.id), other.span.map(|span| span.id), "each request has its own span");
-        let mut answer = HeaderMap::new();
-        insert(&mut answer, one);
-        let header = answer["traceresponse"].to_str().expect("text");
+        let mut response_headers = HeaderMap::new();
+        insert(&mut response_headers, one);
+        let header = response_headers["traceresponse"].to_str().expect("text");
         assert!(header.starts_with("00-4bf92f3577b34da6a3ce929d0e0e4736-") && header.len() == 55, "{header}");
 
         headers.insert(HEADER, HeaderValue::from_static("00000000000000ff"));

@@ -254,9 +254,9 @@ mod tests {
         let ignored = check(route, &crate::server::http::spec::schema::fields(route.about.body), &mut request)
             .map_err(message)?;
         check_body(request.extensions(), body.as_bytes()).map_err(message)?;
-        let mut answer = HeaderMap::new();
-        ignored.add_header(&mut answer);
-        Ok(answer.get(HEADER).map_or_else(String::new, |value| value.to_str().expect("text").to_owned()))
+        let mut response_headers = HeaderMap::new();
+        ignored.add_header(&mut response_headers);
+        Ok(response_headers.get(HEADER).map_or_else(String::new, |value| value.to_str().expect("text").to_owned()))
     }
 
     const DATA: &str = "/api/v1/data/{*key}";

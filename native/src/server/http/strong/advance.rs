@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use quorate_client::api::StrongAdvanceResponse;
-use quorate_core::transaction::{Revision, StrongAnswer, StrongQuery};
+use quorate_core::transaction::{Revision, StrongQuery, StrongResponse};
 
 use crate::server::http::App;
 use crate::server::http::common::error::ApiError;
@@ -27,7 +27,7 @@ pub(crate) const ADVANCE: &[Parameter] = &[
 pub(crate) async fn advance(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
     let query = Query::of(request.uri())?;
     let advance = StrongQuery::Advance { beyond: Revision(query.number("beyond")?.unwrap_or(0)) };
-    let StrongAnswer { revision, .. } = app.execute_strong(advance, query.bounded_timeout()?).await?;
+    let StrongResponse { revision, .. } = app.execute_strong(advance, query.bounded_timeout()?).await?;
     tracing::info!("the revision of the strong keys was advanced to {revision}");
     Ok(response::json(&StrongAdvanceResponse { revision: revision.0 }))
 }

@@ -4,14 +4,14 @@
 use std::time::Duration;
 
 use quorate_core::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_RETURNED_BYTES_MAX};
-use quorate_core::transaction::{Moment, Op, StrongAnswer, StrongError, StrongQuery, StrongRequest};
+use quorate_core::transaction::{Op, ReadConsistency, StrongError, StrongQuery, StrongRequest, StrongResponse};
 
 use crate::server::http::App;
 use crate::server::http::common::error::ApiError;
 use crate::server::http::middleware::audit;
 use crate::server::memory::{Account, READ_COPIES, returned_bytes};
 
-type Reply = Result<StrongAnswer, StrongError>;
+type Reply = Result<StrongResponse, StrongError>;
 
 impl App {
     /// Executes a query, and charges the values of its reply to the request.
@@ -49,7 +49,9 @@ impl App {
         timeout: Option<Duration>,
     ) -> Result<Reply, ApiError> {
         let _admitted = match query {
-            StrongQuery::Get { at: Moment::Now, .. } => Some(account.admit_quorum_read(TRANSACTION_BYTES_MAX).await?),
+            StrongQuery::Get { at: ReadConsistency::Now, .. } => {
+                Some(account.admit_quorum_read(TRANSACTION_BYTES_MAX).await?)
+            }
             _ => None,
         };
         let _reserved = match reserved_bytes(&query) {

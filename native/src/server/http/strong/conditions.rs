@@ -4,13 +4,13 @@
 
 use hyper::HeaderMap;
 use hyper::header::{HeaderName, IF_MATCH, IF_NONE_MATCH};
-use quorate_core::transaction::{Condition, Revision, StrongKey, Test};
+use quorate_core::transaction::{Compare, Condition, Revision, StrongKey};
 
 use crate::server::http::common::error::ApiError;
 
 /// Returns the test for a revision. As in etcd, an absent key has revision 0.
-pub(super) const fn has_revision(revision: Revision) -> Test {
-    if revision.0 == 0 { Test::Exists(false) } else { Test::Revision(revision) }
+pub(super) const fn has_revision(revision: Revision) -> Compare {
+    if revision.0 == 0 { Compare::Exists(false) } else { Compare::Revision(revision) }
 }
 
 /// Returns the conditions that the headers of a write set for its key.
@@ -18,7 +18,7 @@ pub(super) fn of_headers(headers: &HeaderMap, key: &StrongKey) -> Result<Vec<Con
     let mut tests = Vec::new();
     match tags(headers, IF_MATCH)[..] {
         [] => {}
-        ["*"] => tests.push(Test::Exists(true)),
+        ["*"] => tests.push(Compare::Exists(true)),
         [tag] if let Some(revision) = revision(tag) => tests.push(has_revision(revision)),
         ref tags => {
             let tags = tags.join(", ");
@@ -29,7 +29,7 @@ pub(super) fn of_headers(headers: &HeaderMap, key: &StrongKey) -> Result<Vec<Con
     }
     match tags(headers, IF_NONE_MATCH)[..] {
         [] => {}
-        ["*"] => tests.push(Test::Exists(false)),
+        ["*"] => tests.push(Compare::Exists(false)),
         ref tags => {
             let tags = tags.join(", ");
             return Err(ApiError::invalid(format!(
@@ -88,15 +88,15 @@ mod tests {
     fn headers_of_a_write_are_conditions_or_rejected() {
         let key = StrongKey::new("k").expect("good");
         for (name, text, expected) in [
-            (IF_MATCH, "\"12\"", Some(Test::Revision(Revision(12)))),
-            (IF_MATCH, "12", Some(Test::Revision(Revision(12)))),
-            (IF_MATCH, "W/\"1\"", Some(Test::Revision(Revision(1)))),
-            (IF_MATCH, "\"0\"", Some(Test::Exists(false))),
-            (IF_MATCH, "*", Some(Test::Exists(true))),
+            (IF_MATCH, "\"12\"", Some(Compare::Revision(Revision(12)))),
+            (IF_MATCH, "12", Some(Compare::Revision(Revision(12)))),
+            (IF_MATCH, "W/\"1\"", Some(Compare::Revision(Revision(1)))),
+            (IF_MATCH, "\"0\"", Some(Compare::Exists(false))),
+            (IF_MATCH, "*", Some(Compare::Exists(true))),
             (IF_MATCH, "\"1\", \"2\"", None),
             (IF_MATCH, "\"1\"\n\"2\"", None),
             (IF_MATCH, "", None),
-            (IF_NONE_MATCH, "*", Some(Test::Exists(false))),
+            (IF_NONE_MATCH, "*", Some(Compare::Exists(false))),
             (IF_NONE_MATCH, "\"1\"", None),
         ] {
             let found = of_headers(&headers(&name, text), &key).ok();

@@ -9,7 +9,8 @@ use bytes::Bytes;
 use quorate_client::api::StrongDeletePrefixResponse;
 use quorate_core::limits;
 use quorate_core::transaction::{
-    Done, Found, KeyPage, KeyRange, Moment, Op, StrongAnswer, StrongError, StrongKey, StrongQuery, Transaction,
+    KeyPage, KeyRange, Op, OpResult, ReadConsistency, ResponsePayload, StrongError, StrongKey, StrongQuery,
+    StrongResponse, Transaction,
 };
 
 use crate::server::http::App;
@@ -90,9 +91,10 @@ impl Deletion {
 
     /// Returns the next keys, and the cursor after them.
     async fn page(&self, app: &App, range: KeyRange) -> Result<(Vec<StrongKey>, Option<Bytes>), ApiError> {
-        let list = StrongQuery::List { range, at: Moment::Now, limit: u32::try_from(self.step).unwrap_or(u32::MAX) };
+        let list =
+            StrongQuery::List { range, at: ReadConsistency::Now, limit: u32::try_from(self.step).unwrap_or(u32::MAX) };
         match app.strong_reply(list, self.timeout).await? {
-            Ok(StrongAnswer { found: Found::Keys(KeyPage { keys, next }), .. }) => {
+            Ok(StrongResponse { found: ResponsePayload::Keys(KeyPage { keys, next }), .. }) => {
                 Ok((keys.into_iter().map(|(key, _)| key).collect(), next))
             }
             Ok(_) => Err(ApiError::internal("unexpected reply to a list request")),
@@ -114,8 +116,8 @@ impl Deletion {
         let transaction = Transaction { conditions: Vec::new(), then, otherwise: Vec::new() };
         let transact = StrongQuery::Transact { name: None, transaction };
         match app.strong_reply(transact, self.timeout).await? {
-            Ok(StrongAnswer { found: Found::Outcome(outcome), .. }) => {
-                Ok(Ok(outcome.results.iter().map(|done| u64::from(matches!(done, Done::Deleted(true)))).sum()))
+            Ok(StrongResponse { found: ResponsePayload::Outcome(outcome), .. }) => {
+                Ok(Ok(outcome.results.iter().map(|done| u64::from(matches!(done, OpResult::Deleted(true)))).sum()))
             }
             Ok(_) => Err(ApiError::internal("unexpected reply to a transaction").with_unknown_outcome()),
             Err(error) => Ok(Err(error)),

@@ -6,7 +6,7 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use quorate_client::api::{StrongForceRequest, StrongForceResponse, StrongReplica};
 use quorate_core::id::NodeId;
-use quorate_core::transaction::{Found, Revision, StrongAnswer, StrongQuery};
+use quorate_core::transaction::{ResponsePayload, Revision, StrongQuery, StrongResponse};
 
 use crate::server::http::App;
 use crate::server::http::common::error::ApiError;
@@ -37,8 +37,8 @@ pub(crate) async fn force(State(app): State<Arc<App>>, request: Request) -> Resu
         return Err(ApiError::unacknowledged(&risk));
     }
     let recover = StrongQuery::FoundAgain { nodes, empty };
-    let StrongAnswer { found, .. } = app.execute_strong(recover, None).await?;
-    let Found::Founded { node, copies } = found else {
+    let StrongResponse { found, .. } = app.execute_strong(recover, None).await?;
+    let ResponsePayload::Founded { node, copies } = found else {
         return Err(ApiError::internal("unexpected reply to a recovery request").with_unknown_outcome());
     };
     tracing::warn!("the strong keys were recovered from the replica on {node}");

@@ -6,8 +6,8 @@ use std::sync::atomic::Ordering;
 use hyper::HeaderMap;
 use hyper::header::{AUTHORIZATION, HeaderName, SEC_WEBSOCKET_PROTOCOL};
 use quorate_core::id::RequestKey;
-use quorate_core::level::Level;
-use quorate_core::transaction::TransactionName;
+use quorate_core::cluster_version::ClusterVersion;
+use quorate_core::transaction::StrongIdempotencyKey;
 use sha2::{Digest as _, Sha256};
 
 use crate::server::http::App;
@@ -19,7 +19,7 @@ const IDEMPOTENCY_NUMBER: HeaderName = HeaderName::from_static("idempotency-numb
 
 impl App {
     /// Returns the idempotency key of a transaction. The requests of a session may share a key and increment a number.
-    pub(super) async fn transaction_name(&self, headers: &HeaderMap) -> Result<Option<TransactionName>, ApiError> {
+    pub(super) async fn transaction_name(&self, headers: &HeaderMap) -> Result<Option<StrongIdempotencyKey>, ApiError> {
         let number = headers.get(IDEMPOTENCY_NUMBER).map(|value| {
             let number = value.to_str().ok().and_then(|text| text.trim().parse().ok());
             number.ok_or_else(|| ApiError::invalid("Idempotency-Number must be a whole number"))
@@ -27,7 +27,7 @@ impl App {
         match (single_key::idempotency_key(headers)?, number.transpose()?) {
             (Some(id), number) => {
                 let id = if self.separates_callers().await? { for_caller(id, headers) } else { id };
-                Ok(Some(TransactionName { id, number: number.unwrap_or(0) }))
+                Ok(Some(StrongIdempotencyKey { id, number: number.unwrap_or(0) }))
             }
             (None, None) => Ok(None),
             (None, Some(_)) => Err(ApiError::invalid("Idempotency-Number requires an Idempotency-Key: send both")),
@@ -38,7 +38,7 @@ impl App {
     /// a node would get a different key, and be applied twice.
     async fn separates_callers(&self) -> Result<bool, ApiError> {
         if self.trust.tokens.is_some() && !self.separates_callers.load(Ordering::Relaxed) {
-            let is_upgraded = self.runtime.node(|node| node.level() >= Level::STRONG_BOUNDS).await?;
+            let is_upgraded = self.runtime.node(|node| node.cluster_version() >= ClusterVersion::STRONG_BOUNDS).await?;
             self.separates_callers.fetch_or(is_upgraded, Ordering::Relaxed);
         }
         Ok(self.separates_callers.load(Ordering::Relaxed))

@@ -8,7 +8,8 @@ use axum::response::Response;
 use bytes::Bytes;
 use quorate_client::api::{KeySummary, StrongListResponse};
 use quorate_core::transaction::{
-    Found, KeyPage, KeyRange, Moment, Revision, Stored, StrongAnswer, StrongError, StrongKey, StrongQuery,
+    KeyPage, KeyRange, ReadConsistency, ResponsePayload, Revision, Stored, StrongError, StrongKey, StrongQuery,
+    StrongResponse,
 };
 
 use super::moment;
@@ -96,15 +97,17 @@ impl App {
         loop {
             let most = u32::try_from(limit + 1 - keys.len()).unwrap_or(u32::MAX);
             let list = StrongQuery::List { range: range.clone(), at, limit: most };
-            let StrongAnswer { revision, clock_ms, found } = match (self.strong_reply(list, timeout).await?, at) {
+            let StrongResponse { revision, clock_ms, found } = match (self.strong_reply(list, timeout).await?, at) {
                 // The keys before a corrupt one are returned. The next request begins with it, and fails.
-                (Err(StrongError::Corrupt { key: next @ Some(_) }), Moment::At(revision)) if !keys.is_empty() => {
+                (Err(StrongError::Corrupt { key: next @ Some(_) }), ReadConsistency::At(revision))
+                    if !keys.is_empty() =>
+                {
                     return Ok(Listed { revision, clock_ms: last_clock_ms, keys, next });
                 }
                 (reply, _) => reply?,
             };
             last_clock_ms = clock_ms;
-            let Found::Keys(KeyPage { keys: page, next }) = found else {
+            let ResponsePayload::Keys(KeyPage { keys: page, next }) = found else {
                 return Err(ApiError::internal("unexpected reply to a list request"));
             };
             bytes += page.iter().map(|(key, stored)| escaped_bytes(key) + stored.value.bytes.len()).sum::<usize>();
@@ -115,7 +118,7 @@ impl App {
                 return Ok(Listed { revision, clock_ms, keys, next: Some(next) });
             }
             match next {
-                Some(next) if !is_full => (at, range.from) = (Moment::At(revision), next),
+                Some(next) if !is_full => (at, range.from) = (ReadConsistency::At(revision), next),
                 _ => {
                     let next = if is_full { keys.pop().map(|(key, _)| key) } else { None };
                     return Ok(Listed { revision, clock_ms, keys, next });

@@ -26,8 +26,8 @@ use quorate_core::error::RequestError;
 use quorate_core::id::Key;
 use quorate_core::limits;
 use quorate_core::transaction::{
-    Done, Found, Moment, Op, Outcome, Revision, StrongAnswer, StrongError, StrongKey, StrongQuery, Transaction,
-    TransactionError,
+    Op, OpResult, Outcome, ReadConsistency, ResponsePayload, Revision, StrongError, StrongKey, StrongQuery,
+    StrongResponse, Transaction, TransactionError,
 };
 use quorate_core::value::Value;
 use quorate_redis::object::Object;
@@ -57,7 +57,7 @@ const BODY_OVERHEAD_BYTES: usize = 64 * 1_024;
 
 impl App {
     /// Executes a request for strong keys, and records its result in the metrics.
-    async fn execute_strong(&self, query: StrongQuery, timeout: Option<Duration>) -> Result<StrongAnswer, ApiError> {
+    async fn execute_strong(&self, query: StrongQuery, timeout: Option<Duration>) -> Result<StrongResponse, ApiError> {
         Ok(self.strong_reply(query, timeout).await??)
     }
 
@@ -66,7 +66,7 @@ impl App {
         &self,
         query: StrongQuery,
         timeout: Option<Duration>,
-    ) -> Result<Result<StrongAnswer, StrongError>, ApiError> {
+    ) -> Result<Result<StrongResponse, StrongError>, ApiError> {
         let (operation, begun) = (Metrics::strong_operation(&query), Instant::now());
         let reply = self.charged_strong(query, timeout).await?;
         let failure = reply.as_ref().err().map(StrongError::code);
@@ -84,9 +84,9 @@ impl App {
         self.check_value_sizes(&transaction)?;
         let (name, timeout) = (self.transaction_name(&head.headers).await?, query.bounded_timeout()?);
         let transact = StrongQuery::Transact { name, transaction };
-        let StrongAnswer { found, clock_ms, .. } = self.execute_strong(transact, timeout).await?;
+        let StrongResponse { found, clock_ms, .. } = self.execute_strong(transact, timeout).await?;
         match found {
-            Found::Outcome(outcome) => Ok((outcome, clock_ms)),
+            ResponsePayload::Outcome(outcome) => Ok((outcome, clock_ms)),
             _ => Err(ApiError::internal("unexpected reply to a transaction").with_unknown_outcome()),
         }
     }
@@ -103,16 +103,16 @@ impl App {
     }
 
     /// Applies one operation to a key if the request's conditions hold, and returns its result.
-    async fn change(&self, key: &Key, step: Op, head: &Parts, query: &Query) -> Result<(Revision, Done), ApiError> {
+    async fn change(&self, key: &Key, step: Op, head: &Parts, query: &Query) -> Result<(Revision, OpResult), ApiError> {
         check_key(&head.extensions, key)?;
         let strong_key = step.key().clone();
         let conditions = conditions::of_headers(&head.headers, &strong_key)?;
         let otherwise = if conditions.is_empty() { Vec::new() } else { vec![Op::Get(strong_key.clone())] };
         let transaction = Transaction { conditions, then: vec![step], otherwise };
         let (outcome, clock_ms) = self.transact(transaction, head, query).await?;
-        match <[Done; 1]>::try_from(outcome.results) {
+        match <[OpResult; 1]>::try_from(outcome.results) {
             Ok([done]) if outcome.succeeded => Ok((outcome.revision, done)),
-            Ok([Done::Found(stored)]) => {
+            Ok([OpResult::Found(stored)]) => {
                 let found = stored.as_ref().map(|stored| render::entry(&strong_key, stored, clock_ms));
                 Err(ApiError::precondition_failed(key, found.as_ref(), outcome.revision))
             }
@@ -159,8 +159,8 @@ pub(crate) async fn get(State(app): State<Arc<App>>, request: Request) -> Result
     check_key(&head.extensions, &key)?;
     let (strong_key, at) = (strong(&key)?, moment(&query)?);
     let get = StrongQuery::Get { key: strong_key.clone(), at };
-    let StrongAnswer { revision, clock_ms, found } = app.execute_strong(get, query.bounded_timeout()?).await?;
-    let Found::Key(Some(stored)) = found else {
+    let StrongResponse { revision, clock_ms, found } = app.execute_strong(get, query.bounded_timeout()?).await?;
+    let ResponsePayload::Key(Some(stored)) = found else {
         return Err(ApiError::not_found(format!("strong key {key:?} not found")).with_revision(revision));
     };
     let entry = || render::entry(&strong_key, &stored, clock_ms);
@@ -177,11 +177,11 @@ pub(crate) async fn get(State(app): State<Arc<App>>, request: Request) -> Result
 }
 
 /// Parses the point in time that a read requests.
-fn moment(query: &Query) -> Result<Moment, ApiError> {
+fn moment(query: &Query) -> Result<ReadConsistency, ApiError> {
     match (query.number("at")?, query.flag("stale")?.unwrap_or(false)) {
-        (Some(revision), false) => Ok(Moment::At(Revision(revision))),
-        (None, true) => Ok(Moment::Stale),
-        (None, false) => Ok(Moment::Now),
+        (Some(revision), false) => Ok(ReadConsistency::At(Revision(revision))),
+        (None, true) => Ok(ReadConsistency::Stale),
+        (None, false) => Ok(ReadConsistency::Now),
         (Some(_), true) => Err(ApiError::invalid("at and stale cannot be combined: send only one")),
     }
 }
@@ -197,7 +197,7 @@ pub(crate) async fn put(State(app): State<Arc<App>>, request: Request) -> Result
     let ttl_ms = ttl_ms(named.agreed_ttl(query.number("ttl_s")?)?)?;
     let step = Op::Put { key: strong(&key)?, value: single_key::storable(given.value)?, ttl_ms };
     let (Revision(revision), done) = app.change(&key, step, &head, &query).await?;
-    let Done::Put(Revision(created_revision)) = done else { return Err(other_request()) };
+    let OpResult::Put(Revision(created_revision)) = done else { return Err(other_request()) };
     let mut response = response::json(&StrongPutResponse { key: key.as_str().into(), revision, created_revision });
     tag(response.headers_mut(), Revision(revision));
     Ok(response)
@@ -212,6 +212,6 @@ pub(crate) async fn delete(State(app): State<Arc<App>>, request: Request) -> Res
         super::middleware::headers::check_no_body(app.read_whole_body(&head, body, BODY_OVERHEAD_BYTES).await?.len())?;
     }
     let (Revision(revision), done) = app.change(&key, Op::Delete(strong(&key)?), &head, &query).await?;
-    let Done::Deleted(deleted) = done else { return Err(other_request()) };
+    let OpResult::Deleted(deleted) = done else { return Err(other_request()) };
     Ok(response::json(&StrongDeleteResponse { key: key.as_str().into(), revision, deleted }))
 }

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use quorate_client::api::{StoredValue, StrongEntry, TransactionResult};
-use quorate_core::transaction::{Done, Stored, StrongKey};
+use quorate_core::transaction::{OpResult, Stored, StrongKey};
 
 use crate::server::http::common::response::stored_value;
 
@@ -25,20 +25,20 @@ pub(super) fn text_of(key: &StrongKey) -> Cow<'_, str> {
 }
 
 /// Formats the result of a step on `key`; `None` for a read of an absent key.
-pub(super) fn step_result<'a>(done: &'a Done, key: &'a StrongKey, clock_ms: u64) -> Option<TransactionResult<'a>> {
+pub(super) fn step_result<'a>(done: &'a OpResult, key: &'a StrongKey, clock_ms: u64) -> Option<TransactionResult<'a>> {
     let empty = TransactionResult::default();
     Some(match done {
-        Done::Found(stored) => {
+        OpResult::Found(stored) => {
             let StrongEntry { key, value, value_base64, content_type, revision, created_revision, ttl_s } =
                 entry(key, stored.as_ref()?, clock_ms);
             let (key, revision, created_revision) = (Some(key), Some(revision), Some(created_revision));
             TransactionResult { key, value, value_base64, content_type, revision, created_revision, ttl_s, ..empty }
         }
-        Done::Put(created) => TransactionResult { created_revision: Some(created.0), ..empty },
-        Done::Deleted(deleted) => TransactionResult { deleted: Some(*deleted), ..empty },
-        Done::Sum(sum) => TransactionResult { sum: Some(*sum), ..empty },
-        Done::Renewed(renewed) => TransactionResult { renewed: Some(*renewed), ..empty },
+        OpResult::Put(created) => TransactionResult { created_revision: Some(created.0), ..empty },
+        OpResult::Deleted(deleted) => TransactionResult { deleted: Some(*deleted), ..empty },
+        OpResult::Sum(sum) => TransactionResult { sum: Some(*sum), ..empty },
+        OpResult::Renewed(renewed) => TransactionResult { renewed: Some(*renewed), ..empty },
         // Only programs have replies, and HTTP runs none.
-        Done::Reply(_) => empty,
+        OpResult::Reply(_) => empty,
     })
 }

@@ -8,18 +8,18 @@ use hyper::{HeaderMap, Uri};
 use quorate_client::api::{StrongLogResponse, StrongMember, StrongStatusResponse};
 use quorate_core::limits;
 use quorate_core::raft::Index;
-use quorate_core::strong::{SeatStatus, StrongStatus};
+use quorate_core::strong::{RaftMemberStatus, StrongStatus};
 use tokio::time::timeout;
 
 use crate::server::http::App;
 use crate::server::http::common::error::ApiError;
 use crate::server::http::common::query::Query;
 use crate::server::http::common::response;
-use crate::server::runtime::NoAnswer;
+use crate::server::runtime::NoResponse;
 
-pub(crate) fn member(seat: &SeatStatus, status: &StrongStatus) -> StrongMember {
-    let lag = seat.match_index.filter(|_| status.leads).map(|index| status.last_index.0.saturating_sub(index.0));
-    StrongMember { node_id: seat.node.to_string(), votes: seat.votes, lag }
+pub(crate) fn member(member: &RaftMemberStatus, status: &StrongStatus) -> StrongMember {
+    let lag = member.match_index.filter(|_| status.leads).map(|index| status.last_index.0.saturating_sub(index.0));
+    StrongMember { node_id: member.node.to_string(), votes: member.votes, lag }
 }
 
 /// Returns the leader, the Raft members and their replication lag.
@@ -39,7 +39,7 @@ pub(crate) async fn status(State(app): State<Arc<App>>, uri: Uri, headers: Heade
         revision: has_replica.then_some(status.revision.0),
         first_revision: has_replica.then_some(status.floor.0),
         lag: has_replica.then(|| lag(&status)),
-        seats: status.seats.iter().map(|seat| member(seat, &status)).collect(),
+        seats: status.seats.iter().map(|member| member(member, &status)).collect(),
         requests: status.requests,
         corruption: status.corruption,
     }))
@@ -52,14 +52,14 @@ pub(crate) async fn log(State(app): State<Arc<App>>, uri: Uri, headers: HeaderMa
     }
     let query = Query::of(&uri)?;
     let from = query.number("from")?.map(Index);
-    let seat = in_time(&query, app.runtime.strong_seat(from)).await?;
-    Ok(response::json(&StrongLogResponse { node_id: app.settings.node_id.to_string(), seat }))
+    let member = in_time(&query, app.runtime.raft_member(from)).await?;
+    Ok(response::json(&StrongLogResponse { node_id: app.settings.node_id.to_string(), seat: member }))
 }
 
 /// Waits for a reply from the state machine, up to the request's timeout.
-async fn in_time<T>(query: &Query, answer: impl Future<Output = Result<T, NoAnswer>>) -> Result<T, ApiError> {
+async fn in_time<T>(query: &Query, response: impl Future<Output = Result<T, NoResponse>>) -> Result<T, ApiError> {
     let limit = query.bounded_timeout()?.unwrap_or(limits::TIMEOUT_MAX);
-    Ok(timeout(limit, answer).await.map_err(|_| NoAnswer)??)
+    Ok(timeout(limit, response).await.map_err(|_| NoResponse)??)
 }
 
 /// Returns the number of entries that are committed but not yet applied on this node.

@@ -9,7 +9,7 @@ use quorate_client::api::{
 };
 use quorate_core::id::Key;
 use quorate_core::limits;
-use quorate_core::transaction::{Condition, Op, Revision, StrongKey, Test, Transaction};
+use quorate_core::transaction::{Compare, Condition, Op, Revision, StrongKey, Transaction};
 
 use super::conditions::has_revision;
 use super::render::step_result;
@@ -39,8 +39,8 @@ fn condition(
     let value = single_key::value_in_fields(given.value, given.value_base64.as_deref(), given.content_type.as_deref())?;
     let test = match (given.revision, given.exists, value) {
         (Some(revision), None, None) => has_revision(Revision(revision)),
-        (None, Some(exists), None) => Test::Exists(exists),
-        (None, None, Some(value)) => Test::Value(value),
+        (None, Some(exists), None) => Compare::Exists(exists),
+        (None, None, Some(value)) => Compare::Value(value),
         _ => {
             return Err(ApiError::invalid(
                 "a condition needs a \"key\" and one of \"revision\", \"value\" and \"exists\"",
@@ -146,9 +146,9 @@ mod tests {
         let bytes = single_key::raw_value("x/y", vec![0, 1].into()).expect("good");
         let expected = Transaction {
             conditions: vec![
-                Condition { key: key("a"), test: Test::Revision(Revision(3)) },
-                Condition { key: key("b"), test: Test::Exists(false) },
-                Condition { key: key("c"), test: Test::Value(Value::json("1.50")) },
+                Condition { key: key("a"), test: Compare::Revision(Revision(3)) },
+                Condition { key: key("b"), test: Compare::Exists(false) },
+                Condition { key: key("c"), test: Compare::Value(Value::json("1.50")) },
             ],
             then: vec![
                 Op::Put { key: key("a"), value: Value::json("null"), ttl_ms: Some(2_000) },

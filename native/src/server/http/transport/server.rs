@@ -35,14 +35,13 @@ use crate::server::security::tls::{Accepted, Tls};
 const STILL_MAX: Duration = Duration::from_millis(500);
 
 /// A request handler. Each connection has its own clone.
-#[doc(alias("handler", "service"))]
-pub trait Answer: Clone + Send + 'static {
+pub trait RequestHandler: Clone + Send + 'static {
     /// Handles a request.
-    fn answer(&mut self, request: Request) -> impl Future<Output = Response> + Send;
+    fn handle(&mut self, request: Request) -> impl Future<Output = Response> + Send;
 }
 
-impl Answer for Router {
-    async fn answer(&mut self, request: Request) -> Response {
+impl RequestHandler for Router {
+    async fn handle(&mut self, request: Request) -> Response {
         let Ok(response) = self.call(request).await;
         response
     }
@@ -56,10 +55,10 @@ pub(crate) struct ClientAddress(pub(crate) SocketAddr);
 #[derive(Clone)]
 struct Addressed<A>(A, SocketAddr);
 
-impl<A: Answer> Answer for Addressed<A> {
-    fn answer(&mut self, mut request: Request) -> impl Future<Output = Response> + Send {
+impl<A: RequestHandler> RequestHandler for Addressed<A> {
+    fn handle(&mut self, mut request: Request) -> impl Future<Output = Response> + Send {
         request.extensions_mut().insert(ClientAddress(self.1));
-        self.0.answer(request)
+        self.0.handle(request)
     }
 }
 
@@ -97,7 +96,7 @@ impl Server {
 
     /// Accepts connections until `stop` is set. Then waits for the open ones to finish their current response and
     /// close.
-    pub async fn run(self, routes: impl Answer, stop: watch::Receiver<bool>) {
+    pub async fn run(self, routes: impl RequestHandler, stop: watch::Receiver<bool>) {
         let memory = self.0.memory();
         let announcing = tokio::spawn(async move { memory.announce_shortages().await });
         let serve = move |Connection { accepted, address, permit, ends, .. }| {
@@ -151,7 +150,7 @@ async fn still(activity: &Mutex<Activity>) {
     }
 }
 
-async fn serve(accepted: Accepted, routes: impl Answer, permit: ConnectionPermit, mut ends: Ends) {
+async fn serve(accepted: Accepted, routes: impl RequestHandler, permit: ConnectionPermit, mut ends: Ends) {
     let Accepted { stream, is_certified } = accepted;
     let held = permit.clone();
     let activity = Activity::new();
@@ -172,7 +171,7 @@ async fn serve(accepted: Accepted, routes: impl Answer, permit: ConnectionPermit
             request.extensions_mut().insert(Certified);
         }
         async move {
-            let response = routes.answer(request).await;
+            let response = routes.handle(request).await;
             if response.status() == StatusCode::SWITCHING_PROTOCOLS {
                 busy.upgrade();
             }
@@ -248,8 +247,8 @@ mod tests {
         let accepted = Accepted { stream: Box::new(far), is_certified: false };
         tokio::spawn(serve(accepted, router(), ConnectionPermit(Arc::new(permit)), ends));
         near.write_all(sent).await.expect("it fits");
-        let (begun, mut answer) = (Instant::now(), Vec::new());
-        timeout(IDLE_MAX * 2, near.read_to_end(&mut answer)).await.expect("it ends").expect("reads");
+        let (begun, mut response) = (Instant::now(), Vec::new());
+        timeout(IDLE_MAX * 2, near.read_to_end(&mut response)).await.expect("it ends").expect("reads");
         begun.elapsed()
     }
 
@@ -322,17 +321,17 @@ mod tests {
         for _ in 0..5 {
             let mut stream = TcpStream::connect(address).await.expect("connects");
             stream.write_all(REQUEST).await.expect("writes");
-            let mut answer = [0; 12];
-            let read = timeout(Duration::from_secs(20), stream.read_exact(&mut answer)).await;
+            let mut response = [0; 12];
+            let read = timeout(Duration::from_secs(20), stream.read_exact(&mut response)).await;
             read.expect("a slot is freed in time").expect("answered");
-            assert_eq!(&answer, b"HTTP/1.1 200");
+            assert_eq!(&response, b"HTTP/1.1 200");
             idle.push(stream);
         }
         // The connection with a request in flight stayed open.
         release.send(true).expect("the handler is waiting");
-        let mut answer = String::new();
-        busy.read_to_string(&mut answer).await.expect("answered");
-        assert!(answer.starts_with("HTTP/1.1 200") && answer.ends_with("slow"), "{answer}");
+        let mut response = String::new();
+        busy.read_to_string(&mut response).await.expect("answered");
+        assert!(response.starts_with("HTTP/1.1 200") && response.ends_with("slow"), "{response}");
     }
 
     #[tokio::test]

@@ -75,20 +75,20 @@ pub(crate) async fn document(headers: HeaderMap) -> Response {
 
 /// Serves the asset at this path, if there is one.
 pub(crate) async fn file(method: &Method, path: &str, headers: &HeaderMap) -> Option<Response> {
-    Some(answer(page::file(path.strip_prefix('/')?)?, method, path, headers).await)
+    Some(serve_asset(page::file(path.strip_prefix('/')?)?, method, path, headers).await)
 }
 
-async fn answer(asset: Asset, method: &Method, path: &str, headers: &HeaderMap) -> Response {
+async fn serve_asset(asset: Asset, method: &Method, path: &str, headers: &HeaderMap) -> Response {
     if *method == Method::GET || *method == Method::HEAD {
         return respond(asset, headers).await;
     }
     ([(ALLOW, "GET, HEAD")], ApiError::method_not_allowed(method, path)).into_response()
 }
 
-async fn respond(asset: Asset, asked: &HeaderMap) -> Response {
-    let known = list_items(asked, IF_NONE_MATCH).any(|tag| tag.trim() == asset.etag || tag.trim() == "*");
+async fn respond(asset: Asset, request_headers: &HeaderMap) -> Response {
+    let known = list_items(request_headers, IF_NONE_MATCH).any(|tag| tag.trim() == asset.etag || tag.trim() == "*");
     let takes = |encoding: &str| {
-        list_items(asked, ACCEPT_ENCODING).any(|offered| {
+        list_items(request_headers, ACCEPT_ENCODING).any(|offered| {
             let (name, weight) = offered.split_once(';').unwrap_or((offered, ""));
             name.trim() == encoding && !matches!(weight.trim(), "q=0" | "q=0.0" | "q=0.00" | "q=0.000")
         })
@@ -150,7 +150,7 @@ mod tests {
 
     use super::*;
 
-    fn asked(headers: &[(HeaderName, &str)]) -> HeaderMap {
+    fn request_headers(headers: &[(HeaderName, &str)]) -> HeaderMap {
         headers.iter().map(|(name, value)| (name.clone(), value.parse().expect("good"))).collect()
     }
 
@@ -166,7 +166,9 @@ mod tests {
     #[test]
     fn files_honour_accept_encoding_and_if_none_match() {
         let get = |headers: &[(HeaderName, &str)]| {
-            answer(asset(), &Method::GET, "/a.html", &asked(headers)).now_or_never().expect("nothing is compressed")
+            serve_asset(asset(), &Method::GET, "/a.html", &request_headers(headers))
+                .now_or_never()
+                .expect("nothing is compressed")
         };
         let plain = get(&[]);
         assert_eq!(plain.headers()[CONTENT_TYPE], "text/html; charset=utf-8");
@@ -188,7 +190,8 @@ mod tests {
         for (offered, encoding) in
             [("gzip, deflate", Some("gzip")), ("gzip, br", Some("br")), ("gzip;q=0", None), ("", None)]
         {
-            let response = answer(asset(), &Method::GET, "/a.html", &asked(&[(ACCEPT_ENCODING, offered)])).await;
+            let response =
+                serve_asset(asset(), &Method::GET, "/a.html", &request_headers(&[(ACCEPT_ENCODING, offered)])).await;
             let found = response.headers().get(CONTENT_ENCODING).and_then(|value| value.to_str().ok());
             assert_eq!(found, encoding, "{offered}");
         }
@@ -204,13 +207,13 @@ mod tests {
         let (_release, released) = std::sync::mpsc::channel::<()>();
         runtime.spawn_blocking(move || released.recv());
         let asset = Asset { raw: vec![0; COMPRESS_MIN_BYTES].into(), etag: "W/\"aside\"".to_owned(), ..asset() };
-        let answered = respond(asset, &asked(&[(ACCEPT_ENCODING, "gzip")])).now_or_never();
-        assert!(answered.is_none(), "it was compressed although the only other thread is busy");
+        let response = respond(asset, &request_headers(&[(ACCEPT_ENCODING, "gzip")])).now_or_never();
+        assert!(response.is_none(), "it was compressed although the only other thread is busy");
     }
 
     #[tokio::test]
     async fn files_are_read_only() {
-        let put = answer(asset(), &Method::PUT, "/a.html", &HeaderMap::new()).await;
+        let put = serve_asset(asset(), &Method::PUT, "/a.html", &HeaderMap::new()).await;
         let allowed = put.headers().get(ALLOW).and_then(|value| value.to_str().ok());
         assert_eq!((put.status(), allowed), (StatusCode::METHOD_NOT_ALLOWED, Some("GET, HEAD")));
     }

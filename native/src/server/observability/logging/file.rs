@@ -262,7 +262,7 @@ mod tests {
         let moved = root.path().join("quorate.log.1");
         fs::rename(&path, &moved).expect("moves");
         log.write(b"two\n");
-        assert!(log.reload().is_ok_and(|news| news.is_some()));
+        assert!(log.reload().is_ok_and(|change| change.is_some()));
         assert_eq!(log.reload(), Ok(None));
         log.write(b"three\n");
         assert_eq!((read(&moved), read(&path)), ("one\ntwo\n".into(), "three\n".into()));
@@ -290,8 +290,8 @@ mod tests {
         assert_eq!(log.reload(), Ok(None));
         assert_eq!(log.unwritten(), Unwritten { buffered: WAITING_BYTES_MAX / line.len(), lost: 3 });
         fs::remove_file(&directory).expect("deletes");
-        let news = log.reload().expect("good").expect("news");
-        assert!(news.starts_with("3 log lines were lost"), "{news}");
+        let change = log.reload().expect("good").expect("news");
+        assert!(change.starts_with("3 log lines were lost"), "{change}");
         assert_eq!(read(&path).len(), WAITING_BYTES_MAX);
     }
 

@@ -99,7 +99,7 @@ impl Log {
     }
 
     /// Reports a fatal error on standard error, and in the log file if there is one.
-    pub fn complain(&self, reason: impl std::fmt::Display) {
+    pub fn report_error(&self, reason: impl std::fmt::Display) {
         let text = format!("quorate: {reason}\n").into_bytes();
         let text = if matches!(self.0, Destination::Journal) { marked(tracing::Level::ERROR, &text) } else { text };
         // Standard error may be closed; the exit code still reports the failure.

@@ -64,7 +64,7 @@ async fn timed_out(activity: &Mutex<Activity>) {
 }
 
 async fn run(mut pipeline: Pipeline<'_>, stop: &AtomicBool) {
-    let ended = converse(&mut pipeline, stop).await;
+    let ended = serve_requests(&mut pipeline, stop).await;
     let may_have_input = ended.is_err() || stop.load(Ordering::Relaxed);
     if let Err(error) = pipeline.executor.socket.close(may_have_input).await {
         tracing::trace!("a Redis connection ended: {error}");
@@ -72,7 +72,7 @@ async fn run(mut pipeline: Pipeline<'_>, stop: &AtomicBool) {
 }
 
 /// Serves requests. Fails if the connection must close although the client may have sent more.
-async fn converse(pipeline: &mut Pipeline<'_>, stop: &AtomicBool) -> io::Result<()> {
+async fn serve_requests(pipeline: &mut Pipeline<'_>, stop: &AtomicBool) -> io::Result<()> {
     let mut parser = Parser::default();
     let mut token_changes = pipeline.executor.service.tokens.as_ref().map(|tokens| tokens.changes());
     let statistics = &pipeline.executor.service.port(pipeline.executor.session.port).statistics;

@@ -45,7 +45,7 @@ impl<'a> Executor<'a> {
     /// Adds a step after all earlier ones.
     pub(crate) async fn push(&mut self, step: Step, label: Label) -> io::Result<()> {
         let size = Size::of(&step, &label);
-        if !self.group.has_room_for(size) {
+        if !self.group.has_capacity_for(size) {
             self.finish().await?;
         }
         self.group.push(step, label, size);
@@ -71,7 +71,7 @@ impl<'a> Executor<'a> {
     /// Runs a server command.
     pub(crate) async fn call(&mut self, command: &ServerCommand, args: &[Bytes]) -> Result<Reply, Error> {
         if command.scope == Scope::Keyspace {
-            self.service.check_level().await?;
+            self.service.check_cluster_version().await?;
         }
         let call = Call { service: self.service, session: &mut self.session, args, groups: table::GROUPS };
         match command.handler {
@@ -103,7 +103,7 @@ impl<'a> Executor<'a> {
 
     /// Runs a group, and responds unless it must be split.
     async fn execute(&mut self, group: &mut Group, watched: Vec<Watched>) -> io::Result<Progress> {
-        let responses = match (self.service.check_level().await, self.session.port) {
+        let responses = match (self.service.check_cluster_version().await, self.session.port) {
             (Err(error), _) => Err(error),
             // Boxed, so that connections of the strong port do not hold its state.
             (Ok(()), Port::Eventual) => return Box::pin(self.execute_eventual(group)).await.map(|()| Progress::Ran),

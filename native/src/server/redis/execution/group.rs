@@ -80,7 +80,7 @@ impl Group {
     }
 
     /// Returns true if a step of this size may join. An empty group takes any.
-    pub(crate) const fn has_room_for(&self, size: Size) -> bool {
+    pub(crate) const fn has_capacity_for(&self, size: Size) -> bool {
         let Size { bytes, keys, scripts } = self.size.plus(size);
         let fits = bytes <= GROUP_BYTES_MAX && keys <= PROGRAM_KEYS_MAX && scripts <= GROUP_SCRIPTS_MAX;
         self.is_empty() || fits && self.steps.len() < GROUP_STEPS_MAX

@@ -7,8 +7,8 @@ use bytes::Bytes;
 use quorate_core::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_READ_BYTES_MAX};
 use quorate_core::time::WallTime;
 use quorate_core::transaction::{
-    Done, Execution, Found, Op, Program, Revision, Snapshot, Stored, StrongAnswer, StrongError, StrongKey, StrongQuery,
-    Transaction, TransactionError, Watched,
+    Execution, Op, OpResult, Program, ResponsePayload, Revision, Snapshot, Stored, StrongError, StrongKey, StrongQuery,
+    StrongResponse, Transaction, TransactionError, Watched,
 };
 use quorate_redis::object::Object;
 use quorate_redis::{Batch, Command, Step, Task};
@@ -190,7 +190,7 @@ async fn read(service: &Service, session: &mut Session, keys: &[StrongKey]) -> R
     loop {
         let query = StrongQuery::Read { keys: keys.to_vec(), bytes_max: u32::try_from(bytes_max).unwrap_or(u32::MAX) };
         match service.strong(query).await {
-            Ok(StrongAnswer { revision, clock_ms, found: Found::Values(values) }) => {
+            Ok(StrongResponse { revision, clock_ms, found: ResponsePayload::Values(values) }) => {
                 session.read_bytes = values.iter().flatten().map(|stored| stored.value.bytes.len()).sum();
                 return Ok(Values { revision, clock_ms, values, spent_before });
             }
@@ -247,8 +247,8 @@ async fn evaluate(
 }
 
 async fn run(service: &Service, program: Program) -> Result<Bytes, StrongError> {
-    if let Found::Outcome(mut outcome) = service.strong(StrongQuery::Run { name: None, program }).await?.found
-        && let Some(Done::Reply(responses)) = outcome.results.pop()
+    if let ResponsePayload::Outcome(mut outcome) = service.strong(StrongQuery::Run { name: None, program }).await?.found
+        && let Some(OpResult::Reply(responses)) = outcome.results.pop()
     {
         return Ok(responses);
     }

@@ -151,7 +151,7 @@ impl Socket {
     /// Reads what has arrived, and returns its size.
     fn read_ahead(&mut self, context: &mut Context<'_>) -> usize {
         let mut bytes = 0;
-        while (self.input.len() < self.input.capacity() || self.make_room())
+        while (self.input.len() < self.input.capacity() || self.reserve_capacity())
             && let Poll::Ready(Ok(more @ 1..)) = self.poll_read(context)
         {
             bytes += more;
@@ -159,7 +159,7 @@ impl Socket {
         bytes
     }
 
-    fn make_room(&mut self) -> bool {
+    fn reserve_capacity(&mut self) -> bool {
         // Moving the rest is linear overall only if at least as much was consumed.
         if self.consumed < self.input.len() / 2 {
             return self.grow(PIPELINE_BYTES_MAX);

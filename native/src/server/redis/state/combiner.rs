@@ -7,8 +7,8 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use quorate_core::limits::TRANSACTION_KEYS_MAX;
 use quorate_core::transaction::{
-    Found, Op, Outcome, StrongAnswer, StrongError, StrongKey, StrongQuery, StrongReply, StrongRequest, Transaction,
-    TransactionError,
+    Op, Outcome, ResponsePayload, StrongError, StrongKey, StrongQuery, StrongReply, StrongRequest, StrongResponse,
+    Transaction, TransactionError,
 };
 use tokio::sync::{mpsc, oneshot};
 
@@ -128,25 +128,25 @@ async fn execute_group(runtime: Arc<Runtime>, group: Vec<Waiting>) {
         return;
     }
     for (index, Waiting { query, reply }) in group.into_iter().enumerate() {
-        let _ = reply.send(result.as_ref().map_err(Clone::clone).and_then(|answer| share(answer, index, &query)));
+        let _ = reply.send(result.as_ref().map_err(Clone::clone).and_then(|response| share(response, index, &query)));
     }
 }
 
 /// Returns the response to the request at `index` of a group.
-fn share(answer: &StrongAnswer, index: usize, query: &StrongQuery) -> StrongReply {
-    let found = match (&answer.found, query) {
-        (Found::Values(values), StrongQuery::Read { bytes_max, .. }) if index < values.len() => {
+fn share(response: &StrongResponse, index: usize, query: &StrongQuery) -> StrongReply {
+    let found = match (&response.found, query) {
+        (ResponsePayload::Values(values), StrongQuery::Read { bytes_max, .. }) if index < values.len() => {
             if values[index].as_ref().is_some_and(|stored| stored.value.bytes.len() > *bytes_max as usize) {
                 return Err(TransactionError::ReadsTooMuch.into());
             }
-            Found::Values(vec![values[index].clone()])
+            ResponsePayload::Values(vec![values[index].clone()])
         }
-        (Found::Outcome(outcome), _) if index < outcome.results.len() => {
-            Found::Outcome(Outcome { results: vec![outcome.results[index].clone()], ..*outcome })
+        (ResponsePayload::Outcome(outcome), _) if index < outcome.results.len() => {
+            ResponsePayload::Outcome(Outcome { results: vec![outcome.results[index].clone()], ..*outcome })
         }
         _ => return Err(StrongError::NoMajority { write: query.writes() }),
     };
-    Ok(StrongAnswer { found, ..*answer })
+    Ok(StrongResponse { found, ..*response })
 }
 
 #[cfg(test)]
@@ -199,10 +199,10 @@ mod tests {
     fn each_read_of_a_group_keeps_its_own_size_limit() {
         let revision = Revision(1);
         let stored = Some(Stored { revision, created: revision, deadline_ms: None, value: Value::json("123") });
-        let answer = |values| StrongAnswer { revision, clock_ms: 0, found: Found::Values(values) };
-        let both = answer(vec![None, stored.clone()]);
-        assert_eq!(share(&both, 0, &read(&["a"], 2)), Ok(answer(vec![None])));
-        assert_eq!(share(&both, 1, &read(&["b"], 3)), Ok(answer(vec![stored])));
+        let response = |values| StrongResponse { revision, clock_ms: 0, found: ResponsePayload::Values(values) };
+        let both = response(vec![None, stored.clone()]);
+        assert_eq!(share(&both, 0, &read(&["a"], 2)), Ok(response(vec![None])));
+        assert_eq!(share(&both, 1, &read(&["b"], 3)), Ok(response(vec![stored])));
         assert_eq!(share(&both, 1, &read(&["b"], 2)), Err(TransactionError::ReadsTooMuch.into()));
     }
 }

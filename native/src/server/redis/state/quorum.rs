@@ -13,7 +13,7 @@ use quorate_redis::key::PREFIX;
 
 use crate::server::config::Settings;
 use crate::server::redis::port::Port;
-use crate::server::runtime::{NoAnswer, Runtime};
+use crate::server::runtime::{NoResponse, Runtime};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The consecutive failed checks after which the quorum is lost. Unlike a clock, they do not count a pause of this node.
@@ -53,7 +53,7 @@ impl Quorum {
         is_missing
     }
 
-    async fn is_reachable(&self) -> Result<bool, NoAnswer> {
+    async fn is_reachable(&self) -> Result<bool, NoResponse> {
         let (nodes, owners) = self.reachable_nodes().await?;
         if self.port == Port::Eventual {
             return Ok(owners > 0 && nodes.len() >= self.replicas_min.min(owners));
@@ -65,7 +65,7 @@ impl Quorum {
     }
 
     /// Returns the reachable nodes, including this one, and the number of all owners.
-    async fn reachable_nodes(&self) -> Result<(BTreeSet<NodeId>, usize), NoAnswer> {
+    async fn reachable_nodes(&self) -> Result<(BTreeSet<NodeId>, usize), NoResponse> {
         let view = self.runtime.node(|node| {
             let alive = node.membership().members().filter(|known| known.member.state == State::Alive);
             let alive: BTreeSet<_> = alive.map(|known| known.member.node.clone()).collect();

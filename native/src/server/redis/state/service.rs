@@ -7,11 +7,11 @@ use std::time::Instant;
 
 use quorate_core::error::RequestError;
 use quorate_core::event::OperationKind;
-use quorate_core::level::Level;
+use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::limits::TRANSACTION_BYTES_MAX;
 use quorate_core::node::Node;
 use quorate_core::shard::{Reply, Request};
-use quorate_core::transaction::{StrongAnswer, StrongError, StrongQuery};
+use quorate_core::transaction::{StrongError, StrongQuery, StrongResponse};
 use quorate_redis::Error;
 
 use super::clients::Clients;
@@ -57,7 +57,7 @@ pub(crate) struct Service {
     pub(crate) scripts: ScriptCache,
     combiner: Combiner,
     /// True once the cluster version allows Redis commands.
-    has_level: AtomicBool,
+    has_cluster_version: AtomicBool,
     /// True once it allows CRDTs.
     has_crdts: AtomicBool,
 }
@@ -84,7 +84,7 @@ impl Service {
             cursors: Cursors::new(runtime.instance()),
             scripts: ScriptCache::default(),
             combiner: Combiner::start(runtime.clone()),
-            has_level: AtomicBool::new(false),
+            has_cluster_version: AtomicBool::new(false),
             has_crdts: AtomicBool::new(false),
             settings,
             runtime,
@@ -114,7 +114,7 @@ impl Service {
     pub(crate) async fn check_quorum(&self, port: Port) -> Result<(), Error> {
         if self.port(port).quorum.is_lost().await {
             // That error says more about a node that has not joined yet.
-            return self.check_level().await.and(Err(NO_QUORUM));
+            return self.check_cluster_version().await.and(Err(NO_QUORUM));
         }
         Ok(())
     }
@@ -129,36 +129,38 @@ impl Service {
     }
 
     /// Fails while nodes of earlier releases may be members.
-    pub(crate) async fn check_level(&self) -> Result<(), Error> {
-        if self.has_level.load(Ordering::Relaxed) {
+    pub(crate) async fn check_cluster_version(&self) -> Result<(), Error> {
+        if self.has_cluster_version.load(Ordering::Relaxed) {
             return Ok(());
         }
-        let (level, needed) = (self.level().await?, Level::PROGRAMS);
-        if level < needed {
+        let (cluster_version, needed) = (self.cluster_version().await?, ClusterVersion::PROGRAMS);
+        if cluster_version < needed {
             let message = format!(
-                "CLUSTERDOWN Redis commands need cluster version {needed}, and this node is at {level}: wait until it has \
+                "CLUSTERDOWN Redis commands need cluster version {needed}, and this node is at {cluster_version}: wait until it has \
                  joined its cluster, or run `quorate upgrade finish`"
             );
             return Err(Error(message.into()));
         }
-        self.has_level.store(true, Ordering::Relaxed);
+        self.has_cluster_version.store(true, Ordering::Relaxed);
         Ok(())
     }
 
     /// Returns whether the cluster version allows CRDTs, and changes of a TTL that do not rewrite the value.
     pub(crate) async fn has_crdts(&self) -> Result<bool, Error> {
-        if !self.has_crdts.load(Ordering::Relaxed) && self.level().await? >= Level::CRDTS {
+        if !self.has_crdts.load(Ordering::Relaxed) && self.cluster_version().await? >= ClusterVersion::CRDTS {
             self.has_crdts.store(true, Ordering::Relaxed);
         }
         Ok(self.has_crdts.load(Ordering::Relaxed))
     }
 
-    async fn level(&self) -> Result<Level, Error> {
-        Box::pin(self.runtime.node(Node::level)).await.map_err(|error| Error(format!("TRYAGAIN {error}").into()))
+    async fn cluster_version(&self) -> Result<ClusterVersion, Error> {
+        Box::pin(self.runtime.node(Node::cluster_version))
+            .await
+            .map_err(|error| Error(format!("TRYAGAIN {error}").into()))
     }
 
     /// Executes a request for strong keys, records it in the metrics, and charges its result to the connection.
-    pub(crate) async fn strong(&self, query: StrongQuery) -> Result<StrongAnswer, StrongError> {
+    pub(crate) async fn strong(&self, query: StrongQuery) -> Result<StrongResponse, StrongError> {
         let reserved_bytes = match &query {
             StrongQuery::Read { bytes_max, .. } => usize::try_from(*bytes_max).unwrap_or(usize::MAX),
             StrongQuery::List { .. } => 2 * TRANSACTION_BYTES_MAX,
@@ -178,7 +180,7 @@ impl Service {
     }
 
     /// Reads values within a reservation. If their memory is not free, it waits without them, and reads again.
-    async fn large_read(&self, query: StrongQuery, reserved_bytes: usize) -> Result<StrongAnswer, StrongError> {
+    async fn large_read(&self, query: StrongQuery, reserved_bytes: usize) -> Result<StrongResponse, StrongError> {
         let account = Account::current();
         loop {
             let mark = account.spent();
@@ -192,7 +194,7 @@ impl Service {
         }
     }
 
-    async fn measured(&self, query: StrongQuery) -> Result<StrongAnswer, StrongError> {
+    async fn measured(&self, query: StrongQuery) -> Result<StrongResponse, StrongError> {
         let (operation, begun) = (Metrics::strong_operation(&query), Instant::now());
         let is_bounded_read = matches!(query, StrongQuery::Read { .. });
         let reply = self.combiner.execute(query).await;

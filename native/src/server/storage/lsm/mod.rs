@@ -272,8 +272,8 @@ mod tests {
     /// Returns the number of bytes that this thread has read from files.
     #[cfg(target_os = "linux")]
     fn bytes_read() -> u64 {
-        let figures = std::fs::read_to_string("/proc/thread-self/io").expect("Linux counts them");
-        figures.lines().find_map(|line| line.strip_prefix("rchar: ")?.parse().ok()).expect("a number")
+        let statistics = std::fs::read_to_string("/proc/thread-self/io").expect("Linux counts them");
+        statistics.lines().find_map(|line| line.strip_prefix("rchar: ")?.parse().ok()).expect("a number")
     }
 
     #[test]

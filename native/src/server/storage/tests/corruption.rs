@@ -115,7 +115,7 @@ fn a_flipped_bit_in_a_key_is_corrected_on_the_disk_and_counted() {
         for corrections in [1, 0] {
             let store = open(root.path(), kind);
             assert_eq!(store.get(Space::Strong, b"the key of a row"), Ok(Some("row".into())));
-            assert_eq!(store.meters().expect("a disk").damaged_reads.get(), corrections);
+            assert_eq!(store.meters().expect("a disk").corrupt_reads.get(), corrections);
         }
     }
 }
@@ -159,7 +159,7 @@ fn a_compaction_corrects_a_flipped_bit_in_its_input() {
     merge(&[1, 2, 3]);
     assert_eq!(change_bytes(root.path(), &noise(2, 32), |bytes| bytes[0] ^= 1), 1);
     (0..10).for_each(|_| merge(&[1, 3]));
-    wait_until("a compaction reads the block", || volume.meters.damaged_reads.get() > 0);
+    wait_until("a compaction reads the block", || volume.meters.corrupt_reads.get() > 0);
     assert_eq!((engine.reclaim(), volume.failure()), (Ok(()), None));
     assert_eq!(engine.get(Table::Objects, &[2]), Ok(Some(noise(2, 500).into())));
 }

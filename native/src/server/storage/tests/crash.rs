@@ -49,7 +49,7 @@ impl CrashTest {
     fn new(kind: StorageKind, durability: Durability) -> Self {
         let root = tempfile::tempdir().expect("a directory");
         let store = Store::open(&root.path().join("data"), kind, durability).expect("opens");
-        store.need(Level::NEWEST).expect("the directory is there");
+        store.need(ClusterVersion::NEWEST).expect("the directory is there");
         let model = MemoryStore::default();
         let past = vec![everything(&model)];
         let (settled, durable, durable_bytes, needs_sync) = Default::default();
@@ -110,10 +110,10 @@ impl CrashTest {
 
     /// Copies the files, applies a crash's effects to the copy, and checks that it recovers to the state after some
     /// batch no older than `earliest`.
-    fn check_copy(&self, earliest: usize, damage: impl FnOnce(&Path)) -> Result<(), TestCaseError> {
+    fn check_copy(&self, earliest: usize, corruption: impl FnOnce(&Path)) -> Result<(), TestCaseError> {
         let copy = self.root.path().join("copy");
         copy_directory(&self.root.path().join("data"), &copy);
-        damage(&copy);
+        corruption(&copy);
         let found =
             everything(&Store::open(&copy, self.kind, self.durability).expect("the store recovers from a crash"));
         fs::remove_dir_all(&copy).expect("removes");

@@ -70,7 +70,7 @@ fn noise(seed: u64, length: usize) -> Vec<u8> {
 
 fn open(path: &Path, kind: StorageKind) -> Store {
     let store = Store::open(path, kind, Durability::Sync).expect("opens");
-    store.need(Level::NEWEST).expect("the directory is there");
+    store.need(ClusterVersion::NEWEST).expect("the directory is there");
     store
 }
 
@@ -81,7 +81,7 @@ fn open_with_free(
     free: impl Fn() -> Result<u64, StorageError> + Send + Sync + 'static,
 ) -> Store {
     let directory = DataDirectory::open(path, engine, |store| engine.make(store)).expect("opens");
-    directory.need(Level::NEWEST).expect("the directory is there");
+    directory.need(ClusterVersion::NEWEST).expect("the directory is there");
     Store::on_disk(
         Disk::open(&directory.into(), Volume::new(Box::new(free), None).into(), Durability::Os, CacheSize::MIN)
             .expect("opens"),

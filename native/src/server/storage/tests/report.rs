@@ -9,14 +9,14 @@ use super::*;
 const KEYS: u64 = 40;
 
 #[derive(Clone, Copy, Debug)]
-enum Damage {
+enum Corruption {
     Truncate,
     ZeroSector,
     ZeroAll,
     Delete,
 }
 
-impl Damage {
+impl Corruption {
     fn apply(self, file: &Path, rng: &mut Rng) {
         let mut content = fs::read(file).expect("reads");
         let used = content.chunks(512).enumerate().filter(|(_, sector)| *sector != [0; 512]);
@@ -82,7 +82,7 @@ fn check_repair(path: &Path, kind: StorageKind, rows: &BTreeMap<Bytes, Bytes>, i
 
 /// `QUORATE_SEED` chooses other files and offsets.
 #[test]
-fn a_repair_reports_the_losses_from_each_kind_of_damage_to_each_kind_of_file() {
+fn a_repair_reports_the_losses_from_each_kind_of_corruption_to_each_kind_of_file() {
     let seed = std::env::var("QUORATE_SEED").map_or(1, |seed| seed.parse().expect("a number"));
     let mut rng = Rng::labelled(seed, "repair");
     // A crash before the first merge, one after it, and a graceful shutdown.
@@ -101,11 +101,11 @@ fn a_repair_reports_the_losses_from_each_kind_of_damage_to_each_kind_of_file() {
             }
         }
         for files in kinds.values() {
-            for damage in [Damage::Truncate, Damage::ZeroSector, Damage::ZeroAll, Damage::Delete] {
+            for corruption in [Corruption::Truncate, Corruption::ZeroSector, Corruption::ZeroAll, Corruption::Delete] {
                 let file = rng.pick(files).expect("a file");
-                println!("{kind:?} after {checkpoints} checkpoints: {damage:?} {file}");
+                println!("{kind:?} after {checkpoints} checkpoints: {corruption:?} {file}");
                 copy_directory(&intact, &path);
-                damage.apply(&path.join(file), &mut rng);
+                corruption.apply(&path.join(file), &mut rng);
                 check_repair(&path, kind, &rows, checkpoints < 2);
                 fs::remove_dir_all(&path).expect("removes");
             }

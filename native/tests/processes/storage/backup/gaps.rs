@@ -27,8 +27,8 @@ fn without_quorums_every_readable_key_is_saved_and_the_older_file_stays() {
     let (node, path) = (&cluster.nodes[0], directory.path().join("backup"));
     eventually("the layout is settled and node-1 has the strong keys", TIMEOUT, || {
         let is_settled = !node.cli(&["layout", "show"]).ok()?.contains("is in progress");
-        let seats = node.get("/api/v1/strong/status").json()["seats"].as_array()?.clone();
-        (is_settled && seats.iter().filter(|seat| seat["votes"] == true).count() == 3).then_some(())
+        let members = node.get("/api/v1/strong/status").json()["seats"].as_array()?.clone();
+        (is_settled && members.iter().filter(|member| member["votes"] == true).count() == 3).then_some(())
     });
     node.cli(&["strong", "put", "config", "1"]).expect("written");
     assert_eq!(node.get("/api/v1/strong/data/config").status, 200);

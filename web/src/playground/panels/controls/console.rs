@@ -9,7 +9,7 @@ use quorate_core::view::{NodeView, OperationView};
 use web_sys::HtmlInputElement;
 use yew::prelude::*;
 
-use super::request_options::AskingPanel;
+use super::request_options::ConsistencyPanel;
 use super::scroll::ToEnd;
 use super::workload::WorkloadPanel;
 use crate::model::clients::CLIENTS;
@@ -137,19 +137,19 @@ impl Component for Console {
     fn view(&self, context: &Context<Self>) -> Html {
         let Props { panel, lesson, .. } = context.props();
         let model = panel.snapshot.model.borrow();
-        let may_ask = !verbs(lesson.as_deref()).is_empty();
-        if !may_ask && model.operations.is_empty() {
+        let may_submit = !verbs(lesson.as_deref()).is_empty();
+        if !may_submit && model.operations.is_empty() {
             return html! {};
         }
         // A lesson's task fills the column, so its responses stay in sight together with the form.
-        let is_docked = may_ask && lesson.is_some();
+        let is_docked = may_submit && lesson.is_some();
         let is_expanded = self.is_expanded;
         let expand = context.link().callback(move |_: MouseEvent| Msg::Expand(!is_expanded));
         html! {
             <section class={classes!("console", (!self.is_expanded).then_some("basic"))}>
                 <h2>{"Requests"}</h2>
                 if !is_docked { {history(&model, panel, lesson.is_some())} }
-                if may_ask {
+                if may_submit {
                     <div class="dock">
                         if is_docked { {history(&model, panel, true)} }
                         {self.choices(context, &model)}
@@ -162,7 +162,7 @@ impl Component for Console {
                     <button class="more-options" onclick={expand} aria-expanded={is_expanded.to_string()}>
                         {if is_expanded { "Fewer options" } else { "More options" }}
                     </button>
-                    <AskingPanel ..panel.clone() />
+                    <ConsistencyPanel ..panel.clone() />
                     <WorkloadPanel ..panel.clone() />
                 }
             </section>
@@ -186,7 +186,7 @@ impl Console {
         (self.is_strong, self.unchanged) = (lesson.is_strong, false);
     }
 
-    fn asked(&self, model: &Model) -> Option<NodeId> {
+    fn target(&self, model: &Model) -> Option<NodeId> {
         let chosen =
             self.node.as_ref().and_then(|name| model.view.nodes.iter().find(|node| node.node.as_str() == name));
         chosen.or_else(|| model.view.nodes.first()).map(|node| node.node.clone())
@@ -196,7 +196,7 @@ impl Console {
         let on = context.link();
         let onclient = on.callback(|event: Event| Msg::Client(value_of(&event)));
         let onnode = on.callback(|event: Event| Msg::Node(value_of(&event)));
-        let asked = self.asked(model);
+        let target = self.target(model);
         html! {
             <div class="choices">
                 <select aria-label="Client" onchange={onclient}>
@@ -206,7 +206,7 @@ impl Console {
                 <select aria-label="Target node" onchange={onnode}>
                     {for model.view.nodes.iter().map(|node| {
                         let name = node.node.to_string();
-                        html! { <option value={name.clone()} selected={asked.as_ref() == Some(&node.node)}>{name}</option> }
+                        html! { <option value={name.clone()} selected={target.as_ref() == Some(&node.node)}>{name}</option> }
                     })}
                 </select>
             </div>
@@ -329,7 +329,7 @@ impl Console {
     fn send_line(&mut self, context: &Context<Self>) {
         let props = &context.props().panel;
         let model = props.snapshot.model.borrow();
-        let Some(node) = self.asked(&model) else { return };
+        let Some(node) = self.target(&model) else { return };
         let nodes: Vec<_> = model.view.nodes.iter().map(|node| node.node.clone()).collect();
         let context = command::Context { client: &self.client, node: &node, nodes: &nodes };
         match command::parse(&self.line, &context) {
@@ -351,9 +351,9 @@ impl Console {
 
     fn send_form(&mut self, context: &Context<Self>) {
         let props = &context.props().panel;
-        let Some(node) = self.asked(&props.snapshot.model.borrow()) else { return };
-        let asked = self.request(node, &props.snapshot.model.borrow());
-        match asked {
+        let Some(node) = self.target(&props.snapshot.model.borrow()) else { return };
+        let target = self.request(node, &props.snapshot.model.borrow());
+        match target {
             Ok(action) => {
                 props.tell.emit(AppMsg::View(ViewMsg::Do(vec![action])));
                 self.error = None;
@@ -392,7 +392,7 @@ fn history(model: &Model, props: &PanelProps, is_lesson: bool) -> Html {
             <li key={id}>
                 <button {onclick} aria-current={current}>
                     <span class="who" title={operation.client.clone()}>{&operation.client}</span>
-                    <span class="what">{format::asked(operation)}{" "}{format::short(operation.key.as_str(), 20)}{value}</span>
+                    <span class="what">{format::operation_verb(operation)}{" "}{format::short(operation.key.as_str(), 20)}{value}</span>
                     <span class={classes!("outcome", class)}>{outcome}</span>
                 </button>
             </li>

@@ -99,14 +99,14 @@ pub fn Faults(props: &Props) -> Html {
 }
 
 /// Renders the nodes as toggles, so that a target can be picked whichever view is on the stage.
-fn picks(model: &Model, tell: &Dispatch) -> Html {
+fn picks(model: &Model, dispatch: &Dispatch) -> Html {
     let targets = model.targets();
     let pick = |node: &NodeView| {
         let name = node.node.clone();
         let pressed = targets.contains(&name).to_string();
         // A node that is a target only because it is selected is released by clearing the selection.
         let is_selected = model.marked.is_empty() && model.selection == Selection::Node(name.clone());
-        let onclick = tell.reform(move |_: MouseEvent| {
+        let onclick = dispatch.reform(move |_: MouseEvent| {
             Msg::View(if is_selected { ViewMsg::Select(Selection::Nothing) } else { ViewMsg::ToggleMark(name.clone()) })
         });
         html! { <button {onclick} aria-pressed={pressed}>{disc(model, &node.node)}</button> }
@@ -118,26 +118,26 @@ fn picks(model: &Model, tell: &Dispatch) -> Html {
     }
 }
 
-fn active(model: &Model, tell: &Dispatch) -> Html {
+fn active(model: &Model, dispatch: &Dispatch) -> Html {
     let faults = faults::active(&model.view);
     let several_links = faults.iter().filter(|fault| fault.is_of_network()).count() > 1;
     let heal_all = several_links.then(|| {
-        let onclick = tell.reform(|_: MouseEvent| Msg::View(ViewMsg::Do(vec![Action::Heal])));
+        let onclick = dispatch.reform(|_: MouseEvent| Msg::View(ViewMsg::Do(vec![Action::Heal])));
         html! { <li key="all"><span></span><button {onclick}>{"Heal all links"}</button></li> }
     });
     html! {
         <ul class="active-faults" aria-label="Active faults">
-            {for faults.iter().map(|fault| row(model, tell, fault))}
+            {for faults.iter().map(|fault| row(model, dispatch, fault))}
             {heal_all}
         </ul>
     }
 }
 
-fn row(model: &Model, tell: &Dispatch, fault: &Fault) -> Html {
+fn row(model: &Model, dispatch: &Dispatch, fault: &Fault) -> Html {
     let remedies = fault.remedies();
-    let onclick = tell.reform(move |_: MouseEvent| Msg::View(ViewMsg::Do(remedies.clone())));
+    let onclick = dispatch.reform(move |_: MouseEvent| Msg::View(ViewMsg::Do(remedies.clone())));
     let since = fault.since().or_else(|| down_since(model, fault));
-    let age = since.map(|since| format::span(model.playback.now.since(since)));
+    let age = since.map(|since| format::duration(model.playback.now.since(since)));
     let sign = match fault {
         Fault::Down { .. } => Some("down"),
         Fault::Machine { .. } => Some("ailing"),

@@ -60,7 +60,7 @@ impl Numbers {
 /// Renders the sliders, or nothing if the lesson allows none.
 #[component]
 pub fn Choosing(props: &Props) -> Html {
-    let Props { setting, tools, tell } = props;
+    let Props { setting, tools, tell: dispatch } = props;
     let shown = Numbers::of(setting);
     let chosen = use_state(|| shown);
     {
@@ -80,7 +80,7 @@ pub fn Choosing(props: &Props) -> Html {
     };
     let next = chosen.within(setting, tools).filter(|next| next != setting);
     let is_ready = next.is_some();
-    let onclick = filter_map(tell, move |_: MouseEvent| Some(Msg::Change(Box::new(next.clone()?))));
+    let onclick = filter_map(dispatch, move |_: MouseEvent| Some(Msg::Change(Box::new(next.clone()?))));
     let (quorums, tokens) = (tools.contains(&LessonTool::Quorums), tools.contains(&LessonTool::Tokens));
     if !quorums && !tokens {
         return html! {};

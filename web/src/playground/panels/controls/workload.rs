@@ -16,11 +16,11 @@ pub fn WorkloadPanel(props: &PanelProps) -> Html {
     let chosen = use_state(Workload::default);
     let workload = running.unwrap_or(*chosen);
     let set = {
-        let (chosen, tell) = (chosen.clone(), props.tell.clone());
+        let (chosen, dispatch) = (chosen.clone(), props.tell.clone());
         Callback::from(move |next: Workload| {
             chosen.set(next);
             if running.is_some() {
-                tell.emit(Msg::Workload(Some(next)));
+                dispatch.emit(Msg::Workload(Some(next)));
             }
         })
     };

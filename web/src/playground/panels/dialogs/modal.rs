@@ -53,29 +53,31 @@ pub fn OpenDialog(props: &Props) -> Html {
             move || element.iter().for_each(HtmlDialogElement::close)
         });
     }
-    let (dialog, opening, tell) = (props.dialog, props.opening, &props.tell);
-    let onclose = tell.reform(move |_: Event| Msg::Closed(opening));
-    let close = tell.reform(move |_: MouseEvent| Msg::Close(dialog));
+    let (dialog, opening, dispatch) = (props.dialog, props.opening, &props.tell);
+    let onclose = dispatch.reform(move |_: Event| Msg::Closed(opening));
+    let close = dispatch.reform(move |_: MouseEvent| Msg::Close(dialog));
     let remark = html! { <p class="remark" role="status">{props.remark.clone()}</p> };
     let content = match dialog {
         Dialog::NewRun => {
             let model = props.snapshot.model.borrow();
             let (setting, has_before) = (model.setting.clone(), model.playback.has_before);
-            html! { <SettingForm {setting} {has_before} tell={tell.clone()} /> }
+            html! { <SettingForm {setting} {has_before} tell={dispatch.clone()} /> }
         }
-        Dialog::Share => html! { <Share run={props.run.clone()} course={props.course.clone()} tell={tell.clone()} /> },
-        Dialog::Palette => html! { <Palette snapshot={props.snapshot.clone()} tell={tell.clone()} /> },
-        Dialog::Lessons => html! { <LessonList progress={props.progress.clone()} tell={tell.clone()} /> },
+        Dialog::Share => {
+            html! { <Share run={props.run.clone()} course={props.course.clone()} tell={dispatch.clone()} /> }
+        }
+        Dialog::Palette => html! { <Palette snapshot={props.snapshot.clone()} tell={dispatch.clone()} /> },
+        Dialog::Lessons => html! { <LessonList progress={props.progress.clone()} tell={dispatch.clone()} /> },
         Dialog::Lesson => {
             let (course, progress) = (props.course.clone(), props.progress.clone());
             return html! {
                 <dialog ref={node} {onclose} class="sheet" aria-label={dialog.label()}>
                     {remark}
-                    if let Some(course) = course { <LessonPanel {course} {progress} in_sheet={true} tell={tell.clone()} /> }
+                    if let Some(course) = course { <LessonPanel {course} {progress} in_sheet={true} tell={dispatch.clone()} /> }
                 </dialog>
             };
         }
-        Dialog::Help => help(tell),
+        Dialog::Help => help(dispatch),
     };
     html! {
         <dialog ref={node} {onclose} aria-label={dialog.label()}>
@@ -89,8 +91,8 @@ pub fn OpenDialog(props: &Props) -> Html {
     }
 }
 
-fn help(tell: &Dispatch) -> Html {
-    let find = tell.reform(|_: MouseEvent| Msg::Shortcut(Shortcut::Palette));
+fn help(dispatch: &Dispatch) -> Html {
+    let find = dispatch.reform(|_: MouseEvent| Msg::Shortcut(Shortcut::Palette));
     let row = |binding: &Binding| {
         let keys = binding.keys.split("  ").map(|key| html! { <kbd>{key}</kbd> });
         html! { <><dt>{for keys}</dt><dd>{binding.says}</dd></> }

@@ -137,12 +137,12 @@ const fn about(kind: Kind) -> &'static str {
 }
 
 /// Renders the buttons for files and images.
-fn files(tell: &Dispatch) -> Html {
-    let does = |shortcut| tell.reform(move |_: MouseEvent| Msg::Shortcut(shortcut));
+fn files(dispatch: &Dispatch) -> Html {
+    let does = |shortcut| dispatch.reform(move |_: MouseEvent| Msg::Shortcut(shortcut));
     html! {
         <div class="actions">
             <button class="button quiet" onclick={does(Shortcut::Save)}>{"Save the run as a file"}</button>
-            {open_file(tell)}
+            {open_file(dispatch)}
             <button class="button quiet" onclick={does(Shortcut::Picture(Format::Svg))}>{"Save a picture (SVG)"}</button>
             <button class="button quiet" onclick={does(Shortcut::Picture(Format::Png))}>{"Save a picture (PNG)"}</button>
         </div>
@@ -150,13 +150,13 @@ fn files(tell: &Dispatch) -> Html {
 }
 
 /// Renders the button that opens a run, a recording, a lesson or a demo.
-pub fn open_file(tell: &Dispatch) -> Html {
-    let tell = tell.clone();
+pub fn open_file(dispatch: &Dispatch) -> Html {
+    let dispatch = dispatch.clone();
     let onchange = Callback::from(move |event: Event| {
         let Some(input) = event.target_dyn_into::<HtmlInputElement>() else { return };
         if let Some(file) = input.files().and_then(|files| files.get(0)) {
-            let tell = tell.clone();
-            browser::read(&file, move |text| tell.emit(Msg::OpenText(text.unwrap_or_default())));
+            let dispatch = dispatch.clone();
+            browser::read(&file, move |text| dispatch.emit(Msg::OpenText(text.unwrap_or_default())));
         }
         // Reset the input, so that choosing the same file again after fixing it fires another change event.
         input.set_value("");

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use quorate_core::id::NodeId;
-use quorate_core::sim::{Action, DiskFault, MessageFate, Step};
+use quorate_core::sim::{Action, DiskFault, MessageFault, Step};
 use quorate_core::time::Time;
 
 /// The kind of a mark on the timeline.
@@ -62,7 +62,7 @@ pub const fn mark(action: &Action) -> Mark {
         | Action::Clients { .. }
         | Action::List { .. }
         | Action::ListPrefix { .. } => Mark::Client,
-        Action::Message { fate: MessageFate::Release | MessageFate::Deliver, .. } => Mark::Remedy,
+        Action::Message { fate: MessageFault::Release | MessageFault::Deliver, .. } => Mark::Remedy,
         Action::Restart { .. } | Action::Resume { .. } | Action::Heal => Mark::Remedy,
         Action::HealCore { .. } | Action::Install { .. } => Mark::Remedy,
         Action::Slow { by, .. } | Action::SlowControl { by, .. } if by.is_zero() => Mark::Remedy,
@@ -126,7 +126,7 @@ mod tests {
     use super::*;
     use crate::fixture::node;
     use proptest::prelude::*;
-    use quorate_core::sim::DiskFate;
+    use quorate_core::sim::CrashEffect;
     use std::time::Duration;
 
     fn step(at_ms: u64, action: Action) -> Step {
@@ -134,7 +134,7 @@ mod tests {
     }
 
     fn crash(name: &str) -> Action {
-        Action::Crash { node: node(name), disk: DiskFate::Kept }
+        Action::Crash { node: node(name), disk: CrashEffect::Kept }
     }
 
     fn line() -> Line {

@@ -21,7 +21,7 @@ use crate::model::trace::{Arrow, DowntimeKind, End};
 use crate::model::{Model, NodeStatus, Selection};
 use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
 use crate::text::format;
-use crate::views::common::canvas::Picture;
+use crate::views::common::canvas::CanvasContent;
 use crate::views::common::message_style::Look;
 use crate::views::common::node_badge;
 
@@ -44,7 +44,7 @@ pub fn lanes(model: &Model, (width, height): (f64, f64), now: Time) -> Lanes {
 
 /// Draws the diagram, and reports whether its messages are aggregated.
 #[must_use]
-pub fn picture(model: &Model, lanes: &Lanes) -> Picture {
+pub fn canvas_content(model: &Model, lanes: &Lanes) -> CanvasContent {
     let mut list = DrawList::default();
     let (cast, emphasis) = (LaneMap::new(model), Emphasis::of(model));
     let scene = Scene { model, lanes, cast, emphasis, notes: RefCell::default() };
@@ -91,7 +91,7 @@ pub fn picture(model: &Model, lanes: &Lanes) -> Picture {
     if lanes.now <= lanes.end {
         now_line(&mut list, lanes);
     }
-    Picture { list, flow: is_counted }
+    CanvasContent { list, flow: is_counted }
 }
 
 fn future(list: &mut DrawList, lanes: &Lanes) {
@@ -247,7 +247,7 @@ fn operation_bar(list: &mut DrawList, scene: &Scene<'_>, operation: &OperationVi
         return;
     }
     let at = lanes.place(start, lane);
-    let label = format!("{} {}", format::asked(operation), format::short(operation.key.as_str(), 16));
+    let label = format!("{} {}", format::operation_verb(operation), format::short(operation.key.as_str(), 16));
     let weight = if selected { 650 } else { 500 };
     let token = if selected { Token::Ink } else { Token::Ink2 };
     scene.note(Point::new(at.x, at.y - 8.0), label, weight, Align::Start, token);

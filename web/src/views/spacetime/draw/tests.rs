@@ -12,7 +12,7 @@ fn drawn(fixture: Fixture, events: Vec<Event>, selection: Selection) -> DrawList
     model.absorb(Update::Frame(fixture.frame(events)), 0.0);
     model.selection = selection;
     let lanes = lanes_at(&model, 2_420);
-    picture(&model, &lanes).list
+    canvas_content(&model, &lanes).list
 }
 
 fn lanes_at(model: &Model, ms: u64) -> Lanes {
@@ -130,7 +130,7 @@ fn the_causal_cone_of_the_focus_is_highlighted_and_the_rest_is_dimmed() {
     model.absorb(Update::Frame(cluster(5).frame(events)), 0.0);
     let focus = camera::Change::Focus(Some(Selection::Event(middle)));
     model.camera.apply(focus, Time::from_ms(2_420), model.playback.speed);
-    let list = picture(&model, &lanes_at(&model, 2_420)).list;
+    let list = canvas_content(&model, &lanes_at(&model, 2_420)).list;
     let heads = list.marks.iter().filter(|mark| matches!(mark.shape, Shape::Glyph(..)));
     let (ink, dimmed): (Vec<_>, Vec<_>) = heads.partition(|head| (head.style.opacity - 1.0).abs() < 1e-9);
     assert_eq!((ink.len(), dimmed.len()), (2, 1));
@@ -157,7 +157,7 @@ fn the_order_axis_folds_gossip_into_numbered_dots_unless_filtered() {
             model.camera.apply(change, Time::from_ms(2_420), model.playback.speed);
         }
         let lanes = lanes_at(&model, 2_420);
-        let list = picture(&model, &lanes).list;
+        let list = canvas_content(&model, &lanes).list;
         let pressed = unfolded(&lanes, lanes.place(Time::from_ms(2_320), 0.0));
         let numbers: Vec<_> = list.words().filter_map(|word| word.parse().ok()).collect();
         (numbers, count(&list, |shape| matches!(shape, Shape::Glyph(..))), pressed)
@@ -198,11 +198,11 @@ fn fifty_thousand_events_give_a_bounded_draw_list_and_a_total() {
     assert_eq!(model.trace.log().len(), 50_000);
     let now = Time::from_ms(3_100);
     model.camera.apply(camera::Change::Zoom(0.01, 0.5), now, model.playback.speed);
-    let all = picture(&model, &lanes_at(&model, 3_100)).list;
+    let all = canvas_content(&model, &lanes_at(&model, 3_100)).list;
     assert!(all.marks.len() < 3_000, "{} marks", all.marks.len());
     assert!(all.words().any(|words| words.starts_with("25000 messages")), "{:?}", all.words().collect::<Vec<_>>());
     model.camera.apply(camera::Change::Zoom(10_000.0, 0.5), now, model.playback.speed);
-    let near = picture(&model, &lanes_at(&model, 2_000)).list;
+    let near = canvas_content(&model, &lanes_at(&model, 2_000)).list;
     assert!(near.marks.len() < 3_000, "{} marks", near.marks.len());
 }
 

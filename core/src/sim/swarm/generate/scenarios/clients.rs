@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::Scene;
-use crate::sim::{Action, DiskFate, StrongOperation};
+use crate::sim::{Action, CrashEffect, StrongOperation};
 
 fn follow(prefix: &str, watchers: u64, seconds: u64) -> StrongOperation {
     let watchers = u16::try_from(watchers).expect("some thousands");
@@ -18,7 +18,7 @@ impl Scene<'_> {
     fn lock(&mut self, ttl_ms: u64) -> String {
         self.written += 1;
         let key = format!("lock/{}", self.written);
-        self.ask(StrongOperation::Acquire { key: key.clone(), ttl_ms });
+        self.send_request(StrongOperation::Acquire { key: key.clone(), ttl_ms });
         key
     }
 
@@ -29,7 +29,7 @@ impl Scene<'_> {
             self.wait(100, 900);
             self.get(&key);
         }
-        self.ask(StrongOperation::Acquire { key, ttl_ms: 1_000 });
+        self.send_request(StrongOperation::Acquire { key, ttl_ms: 1_000 });
     }
 }
 
@@ -67,7 +67,7 @@ pub(super) fn expiry_burst(scene: &mut Scene<'_>) {
     let ttl_ms = scene.rng.between(1_000, 3_000);
     for batch in 0..scene.rng.between(24, 32) {
         let prefix = format!("session/{batch}/");
-        scene.ask(StrongOperation::Fill { prefix, keys: 128, bytes: 1, ttl_ms: Some(ttl_ms) });
+        scene.send_request(StrongOperation::Fill { prefix, keys: 128, bytes: 1, ttl_ms: Some(ttl_ms) });
         scene.wait(0, 4);
     }
     scene.wait(50, 100);
@@ -81,7 +81,7 @@ pub(super) fn renewals(scene: &mut Scene<'_>) {
     let keys: Vec<String> = (0..scene.rng.between(8, 24)).map(|_| scene.lock(ttl_ms)).collect();
     for _ in 0..scene.rng.between(20, 50) {
         scene.wait(100, 300);
-        scene.ask(StrongOperation::Renew { keys: keys.clone(), ttl_ms });
+        scene.send_request(StrongOperation::Renew { keys: keys.clone(), ttl_ms });
     }
     // The leader scans for expired keys as long as any key has a TTL.
     scene.lock(30_000);
@@ -104,7 +104,7 @@ pub(super) fn mixed_requests(scene: &mut Scene<'_>) {
             37..39 => StrongOperation::List,
             _ => StrongOperation::Advance { by: 1_000_000 },
         };
-        scene.ask(operation);
+        scene.send_request(operation);
         scene.wait(1, 300);
     }
 }
@@ -136,7 +136,7 @@ pub(super) fn watch_without_leader(scene: &mut Scene<'_>) {
         scene.act(Action::Partition { groups: [[alone].into()].into() });
     } else {
         for node in scene.nodes().into_iter().filter(|node| *node != alone) {
-            scene.act(Action::Crash { node, disk: DiskFate::Kept });
+            scene.act(Action::Crash { node, disk: CrashEffect::Kept });
         }
     }
     scene.work(Duration::from_secs(12), 2_000);

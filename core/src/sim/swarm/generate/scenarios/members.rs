@@ -3,13 +3,13 @@
 use core::time::Duration;
 
 use super::{QUIET, Scene};
-use crate::sim::{Action, DiskFate, DiskFault, LayoutChange, StrongOperation};
+use crate::sim::{Action, CrashEffect, DiskFault, LayoutChange, StrongOperation};
 
 /// A voter is dead for longer than the five minutes after which it may be replaced. Then it returns, and another one dies.
 pub(super) fn dead_voter(scene: &mut Scene<'_>) {
     for (least_ms, most_ms) in [(315_000, 330_000), (0, 0)] {
         let node = scene.voter();
-        scene.act(Action::Crash { node: node.clone(), disk: DiskFate::Kept });
+        scene.act(Action::Crash { node: node.clone(), disk: CrashEffect::Kept });
         scene.wait(least_ms, most_ms);
         scene.work(QUIET + Duration::from_secs(2), 1_000);
         scene.act(Action::Restart { node });
@@ -45,7 +45,7 @@ pub(super) fn join_empty_cluster(scene: &mut Scene<'_>) {
     scene.act(if stops {
         Action::Stop { node: node.clone() }
     } else {
-        Action::Crash { node: node.clone(), disk: DiskFate::Kept }
+        Action::Crash { node: node.clone(), disk: CrashEffect::Kept }
     });
     scene.wait(300, 1_000);
     scene.act(Action::Restart { node });
@@ -75,7 +75,7 @@ pub(super) fn lost_disk(scene: &mut Scene<'_>) {
     scene.rng.shuffle(&mut nodes);
     scene.act(Action::Partition { groups: [nodes[..1].to_vec()].into() });
     scene.work(Duration::from_secs(3), 300);
-    scene.act(Action::Crash { node: nodes[1].clone(), disk: DiskFate::Lost });
+    scene.act(Action::Crash { node: nodes[1].clone(), disk: CrashEffect::Lost });
     scene.act(Action::Heal);
     scene.act(Action::Partition { groups: [nodes[2..].to_vec()].into() });
     scene.act(Action::Restart { node: nodes[1].clone() });
@@ -89,7 +89,7 @@ pub(super) fn restored_disk(scene: &mut Scene<'_>) {
     let node = scene.voter();
     scene.act(Action::Disk { node: node.clone(), fault: DiskFault::Copied });
     scene.work(Duration::from_secs(21), 1_000);
-    scene.act(Action::Crash { node: node.clone(), disk: DiskFate::RolledBack });
+    scene.act(Action::Crash { node: node.clone(), disk: CrashEffect::RolledBack });
     scene.act(Action::Restart { node });
     scene.work(QUIET, 500);
 }
@@ -105,7 +105,7 @@ pub(super) fn quorum_loss(scene: &mut Scene<'_>) {
     scene.work(Duration::from_secs(4), 400);
     scene.request_at("watcher", &lost[0], StrongOperation::Get { key: "config".into() });
     scene.wait(200, 500);
-    lost.iter().for_each(|node| scene.act(Action::Crash { node: node.clone(), disk: DiskFate::Kept }));
+    lost.iter().for_each(|node| scene.act(Action::Crash { node: node.clone(), disk: CrashEffect::Kept }));
     scene.act(Action::Heal);
     scene.wait(10_000, 15_000);
     scene.act(Action::Layout { node: behind.clone(), change: LayoutChange::Force { lost: lost.to_vec() } });

@@ -184,7 +184,7 @@ impl Scene<'_> {
     }
 
     /// Sends a request from a random client to a random node. Half of them are retried.
-    fn ask(&mut self, operation: StrongOperation) {
+    fn send_request(&mut self, operation: StrongOperation) {
         let client = String::from(*self.rng.pick(&CLIENTS).expect("the list is not empty"));
         let retry = (0..self.rng.below(2) * 2).map(|_| self.node()).collect();
         let node = self.node();
@@ -199,11 +199,11 @@ impl Scene<'_> {
 
     fn put(&mut self, key: &str) {
         let operation = self.write(key);
-        self.ask(operation);
+        self.send_request(operation);
     }
 
     fn get(&mut self, key: &str) {
-        self.ask(StrongOperation::Get { key: key.into() });
+        self.send_request(StrongOperation::Get { key: key.into() });
     }
 
     /// Reads and writes for the given duration, with pauses of up to `pause_ms`.

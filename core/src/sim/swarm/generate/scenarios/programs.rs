@@ -46,9 +46,9 @@ fn full_disks(scene: &mut Scene<'_>) {
     scene.each(|node| Action::Disk { node, fault: DiskFault::OnlyReserve });
     scene.wait(7_000, 8_000);
     for _ in 0..4 {
-        scene.ask(increment("counter"));
+        scene.send_request(increment("counter"));
         let commands = [ProgramCommand::Delete { key: "counter".into() }].into();
-        scene.ask(StrongOperation::Run { commands, watches: false });
+        scene.send_request(StrongOperation::Run { commands, watches: false });
     }
     scene.wait(5_000, 5_000);
     scene.each(|node| Action::Disk { node, fault: DiskFault::Healthy });
@@ -56,10 +56,13 @@ fn full_disks(scene: &mut Scene<'_>) {
 
 /// One revision writes as many keys as a program may have. A client watches them, and they expire together.
 fn many_keys(scene: &mut Scene<'_>) {
-    scene.ask(StrongOperation::Follow { prefix: "many/".into(), watchers: 1, lasts: Duration::from_secs(3) });
+    scene.send_request(StrongOperation::Follow { prefix: "many/".into(), watchers: 1, lasts: Duration::from_secs(3) });
     scene.wait(200, 300);
     let acquire = |number| ProgramCommand::Acquire { key: format!("many/{number}"), ttl_ms: 1_500 };
-    scene.ask(StrongOperation::Run { commands: (0..limits::PROGRAM_KEYS_MAX).map(acquire).collect(), watches: false });
+    scene.send_request(StrongOperation::Run {
+        commands: (0..limits::PROGRAM_KEYS_MAX).map(acquire).collect(),
+        watches: false,
+    });
     scene.wait(3_000, 3_000);
     scene.get("many/0");
 }

@@ -5,7 +5,7 @@ use core::time::Duration;
 
 use super::Scene;
 use crate::sim::swarm::generate::storms::link;
-use crate::sim::{Action, DiskFate, DiskFault, StrongOperation};
+use crate::sim::{Action, CrashEffect, DiskFault, StrongOperation};
 
 const MIB: u32 = 1_024 * 1_024;
 
@@ -27,10 +27,10 @@ pub(super) fn large_values(scene: &mut Scene<'_>) {
     let bytes = u32::try_from(scene.rng.between(128, 512)).expect("a small number") * 1_024;
     scene.fill("large/", bytes);
     for times in [2, 127] {
-        scene.ask(StrongOperation::ReadOften { key: "large/0".into(), times });
+        scene.send_request(StrongOperation::ReadOften { key: "large/0".into(), times });
         scene.wait(200, 500);
     }
-    scene.ask(StrongOperation::Delete { key: "large/0".into() });
+    scene.send_request(StrongOperation::Delete { key: "large/0".into() });
 }
 
 /// Every fsync takes up to 600 ms, and the leader fails.
@@ -60,7 +60,7 @@ pub(super) fn long_links(scene: &mut Scene<'_>) {
 
 /// One disk or all of them are full, and the leader may fail. Clients delete keys, read and write.
 pub(super) fn full_disks(scene: &mut Scene<'_>) {
-    scene.ask(StrongOperation::Fill { prefix: "old/".into(), keys: 16, bytes: 100, ttl_ms: None });
+    scene.send_request(StrongOperation::Fill { prefix: "old/".into(), keys: 16, bytes: 100, ttl_ms: None });
     scene.wait(200, 500);
     if scene.rng.chance(600_000) {
         scene.all_disks(DiskFault::OnlyReserve);
@@ -73,7 +73,7 @@ pub(super) fn full_disks(scene: &mut Scene<'_>) {
     }
     for number in 0..16 {
         scene.work(Duration::from_millis(600), 800);
-        scene.ask(StrongOperation::Delete { key: format!("old/{number}") });
+        scene.send_request(StrongOperation::Delete { key: format!("old/{number}") });
     }
     scene.wait(5_000, 5_000);
     scene.all_disks(DiskFault::Healthy);
@@ -101,11 +101,11 @@ pub(super) fn lost_responses(scene: &mut Scene<'_>) {
 /// A key is overwritten hundreds of times and deleted. Then no client writes for longer than the history is retained.
 pub(super) fn old_history(scene: &mut Scene<'_>) {
     for _ in 0..scene.rng.between(200, 500) {
-        scene.ask(StrongOperation::Fill { prefix: "log/".into(), keys: 1, bytes: 1_000, ttl_ms: None });
+        scene.send_request(StrongOperation::Fill { prefix: "log/".into(), keys: 1, bytes: 1_000, ttl_ms: None });
         scene.wait(0, 4);
     }
     scene.wait(500, 1_000);
-    scene.ask(StrongOperation::Delete { key: "log/0".into() });
+    scene.send_request(StrongOperation::Delete { key: "log/0".into() });
     scene.wait(790_000, 800_000);
     scene.get("config");
 }
@@ -113,7 +113,7 @@ pub(super) fn old_history(scene: &mut Scene<'_>) {
 /// A follower is down until its next entry has been compacted, and more is written before it returns.
 pub(super) fn writes_without_follower(scene: &mut Scene<'_>) {
     let node = scene.nodes()[2].clone();
-    scene.act(Action::Crash { node: node.clone(), disk: DiskFate::Kept });
+    scene.act(Action::Crash { node: node.clone(), disk: CrashEffect::Kept });
     scene.wait(2_000, 3_000);
     (0..34).for_each(|_| scene.fill("large/z", MIB));
     // These sort before the end of the first page, so a snapshot that has begun by now must buffer them.

@@ -115,7 +115,7 @@ pub(super) fn encode(report: &Report) -> Vec<u8> {
         profile = profile.bytes(6, text.as_bytes());
     }
     let began = report.timing.start_time.duration_since(UNIX_EPOCH).unwrap_or_default();
-    let nanoseconds = |span: std::time::Duration| u64::try_from(span.as_nanos()).unwrap_or(u64::MAX);
+    let nanoseconds = |duration: std::time::Duration| u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
     profile.number(9, nanoseconds(began)).number(10, nanoseconds(report.timing.duration)).0
 }
 

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_core::transaction::{Found, Revision, StrongAnswer, StrongError, StrongQuery, StrongRequest};
+use quorate_core::transaction::{ResponsePayload, Revision, StrongError, StrongQuery, StrongRequest, StrongResponse};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -145,7 +145,11 @@ impl Watchers {
             let query = StrongQuery::Events { range: read.range.clone(), since: read.since, values };
             let left = deadline.saturating_duration_since(Instant::now());
             match self.runtime.strong(StrongRequest { query, timeout: Some(left) }).await {
-                Some(Ok(StrongAnswer { revision: upto, clock_ms, found: Found::Events { changes, expired } })) => {
+                Some(Ok(StrongResponse {
+                    revision: upto,
+                    clock_ms,
+                    found: ResponsePayload::Events { changes, expired },
+                })) => {
                     return Ok(Page { changes, expired, upto, clock_ms, has_values: values });
                 }
                 Some(Err(StrongError::Overloaded)) if left > PAUSE => sleep(PAUSE).await,

@@ -21,7 +21,7 @@ use axum::response::Response;
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 use hyper::HeaderMap;
-use quorate_core::transaction::{KeyRange, Moment, Revision, StrongError, StrongQuery};
+use quorate_core::transaction::{KeyRange, ReadConsistency, Revision, StrongError, StrongQuery};
 use tokio::time::timeout;
 
 use self::event::Event;
@@ -75,14 +75,14 @@ impl App {
     /// Returns the current revision. Fails if the changes after the client's revision are not available.
     async fn open_watch(&self, known: Option<Revision>) -> Result<Revision, ApiError> {
         let _turn = self.strong_watchers.opening_turn().await;
-        let present = self.revision_at(Moment::Now).await?;
+        let present = self.revision_at(ReadConsistency::Now).await?;
         if let Some(known) = known.filter(|known| *known != present) {
-            self.revision_at(Moment::At(known)).await?;
+            self.revision_at(ReadConsistency::At(known)).await?;
         }
         Ok(present)
     }
 
-    async fn revision_at(&self, at: Moment) -> Result<Revision, ApiError> {
+    async fn revision_at(&self, at: ReadConsistency) -> Result<Revision, ApiError> {
         let range = KeyRange { from: Bytes::new(), to: Some(Bytes::new()) };
         let list = StrongQuery::List { range, at, limit: 1 };
         Ok(self.execute_strong(list, Some(OPEN_TIMEOUT)).await?.revision)

@@ -7,7 +7,7 @@ use quorate_core::limits::{PAGE_BYTES_MAX, TRANSACTION_KEYS_MAX};
 use quorate_core::listing::{Detail, ListRequest, ListedKey};
 use quorate_core::shard::Request;
 use quorate_core::transaction::{
-    Found, KeyPage, KeyRange, Moment, Op, StrongError, StrongKey, StrongQuery, Transaction,
+    KeyPage, KeyRange, Op, ReadConsistency, ResponsePayload, StrongError, StrongKey, StrongQuery, Transaction,
 };
 use quorate_redis::Error;
 use quorate_redis::object::type_name;
@@ -87,7 +87,7 @@ impl Pages<'_> {
         let listed = |ListedKey { key, set, is_lost, .. }| {
             let newest = set.newest_value().and_then(|(_, version)| version.value.value());
             let type_name = newest.map_or("string", |value| type_name(&value.content_type));
-            let expiry = set.newest_value().and_then(|(_, version)| version.value.deadline());
+            let expiry = set.newest_value().and_then(|(_, version)| version.value.expires_at());
             let ttl_ms = expiry.map(|at| at.0.saturating_sub(now_ms));
             (newest.is_some() || is_lost).then(|| Listed {
                 stored_name: Bytes::copy_from_slice(key.as_bytes()),
@@ -122,15 +122,16 @@ impl Pages<'_> {
         let mut ranges = ranges.skip_while(|range| range.to.as_ref().is_some_and(|to| to <= from));
         let Some(range) = ranges.next() else { return Ok(Page { keys: Vec::new(), next: None }) };
         let range = KeyRange { from: range.from.max(from.clone()), to: range.to };
-        let list = StrongQuery::List { range, at: Moment::Now, limit: u32::try_from(count).unwrap_or(u32::MAX) };
-        let answer = self.service.strong(list).await?;
-        let Found::Keys(KeyPage { keys, next }) = answer.found else {
+        let list =
+            StrongQuery::List { range, at: ReadConsistency::Now, limit: u32::try_from(count).unwrap_or(u32::MAX) };
+        let response = self.service.strong(list).await?;
+        let ResponsePayload::Keys(KeyPage { keys, next }) = response.found else {
             return Err(StrongError::Overloaded);
         };
         let keys = keys.iter().map(|(key, stored)| Listed {
             stored_name: Bytes::copy_from_slice(key.as_bytes()),
             type_name: type_name(&stored.value.content_type),
-            ttl_ms: stored.deadline_ms.map(|at| at.saturating_sub(answer.clock_ms)),
+            ttl_ms: stored.deadline_ms.map(|at| at.saturating_sub(response.clock_ms)),
         });
         let next = next.or_else(|| ranges.next().map(|range| range.from));
         Ok(Page { keys: keys.collect(), next: next.map(|name| Cursor { name, arc: 0 }) })

@@ -6,7 +6,7 @@ use std::hash::{BuildHasher as _, RandomState};
 use quorate_core::change::{Change, CrdtType, Edit, Expiry};
 use quorate_core::config::{Strategies, Strategy};
 use quorate_core::id::Key;
-use quorate_core::level::Level;
+use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::shard::{Request, Success};
 use quorate_core::time::WallTime;
 use quorate_core::transaction::{Execution, Item, Snapshot, StrongKey, Write};
@@ -77,7 +77,7 @@ impl KeyCommand {
             _ if kind::is_expire(self.spec) && self.command.args.len() > 3 => format!("{name} with NX, XX, GT or LT"),
             _ if self.rewrites_for_ttl => {
                 alternative = "run `quorate upgrade finish`";
-                format!("{name} below cluster version {}", Level::CRDTS)
+                format!("{name} below cluster version {}", ClusterVersion::CRDTS)
             }
             _ => name,
         };

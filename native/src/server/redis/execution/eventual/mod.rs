@@ -59,7 +59,7 @@ impl Group {
             group.add(step);
             group.step_ends.push_back(group.responses.len());
         }
-        if let Err(error) = group.adapt_to_level(service).await {
+        if let Err(error) = group.adapt_to_cluster_version(service).await {
             group.fail_pending(usize::MAX, &error);
         }
         group
@@ -158,7 +158,7 @@ impl Group {
     }
 
     /// Keeps the commands that change a TTL working until the upgrade is finished.
-    async fn adapt_to_level(&mut self, service: &Service) -> Result<(), Error> {
+    async fn adapt_to_cluster_version(&mut self, service: &Service) -> Result<(), Error> {
         if self.pending.iter().any(|(_, command)| command.changes_ttl()) && !service.has_crdts().await? {
             self.pending.iter_mut().for_each(|(_, command)| command.rewrite_for_ttl());
         }

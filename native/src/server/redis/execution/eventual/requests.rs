@@ -46,7 +46,7 @@ fn counter(success: &Success) -> Option<i64> {
 /// Returns the newest sibling, unless it has expired or was deleted. Older ones never take its place.
 pub(super) fn newest(read: &Success, now_ms: u64) -> Option<Item> {
     let (_, version) = read.set.newest_value()?;
-    let item = Item { value: version.value.value()?.clone(), deadline_ms: version.value.deadline().map(|at| at.0) };
+    let item = Item { value: version.value.value()?.clone(), deadline_ms: version.value.expires_at().map(|at| at.0) };
     item.deadline_ms.is_none_or(|at| at > now_ms).then_some(item)
 }
 

@@ -1,0 +1,211 @@
+//! The GC watermark (floor): for each actor, a counter up to which its dots no longer need to be replicated. It does
+//! not record whether they are live or superseded.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Dot, Malformed, VersionVector};
+use crate::id::ActorId;
+use crate::limits;
+
+/// A GC watermark: one counter per actor. Dots up to and including that counter are below the floor.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "Vec<(ActorId, u64)>", into = "Vec<(ActorId, u64)>")]
+pub struct GcWatermark {
+    upto: BTreeMap<ActorId, u64>,
+}
+
+impl GcWatermark {
+    /// Creates a floor that covers nothing.
+    #[must_use]
+    pub const fn new() -> Self {
+        Self { upto: BTreeMap::new() }
+    }
+
+    /// Returns `true` if the floor covers nothing.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.upto.is_empty()
+    }
+
+    /// Returns the greatest covered counter of the actor, or 0 if there is none.
+    #[must_use]
+    pub fn get(&self, actor: ActorId) -> u64 {
+        self.upto.get(&actor).copied().unwrap_or(0)
+    }
+
+    /// Returns `true` if the dot is below the floor.
+    #[must_use]
+    pub fn covers(&self, dot: Dot) -> bool {
+        dot.counter <= self.get(dot.actor)
+    }
+
+    /// Returns `true` if all dots of the vector are below the floor.
+    #[must_use]
+    pub fn covers_all(&self, known: &VersionVector) -> bool {
+        known.iter().all(|range| range.upto <= self.get(range.actor))
+    }
+
+    /// Returns `true` if this floor covers everything that `other` covers.
+    #[must_use]
+    pub fn descends(&self, other: &Self) -> bool {
+        other.upto.iter().all(|(actor, upto)| *upto <= self.get(*actor))
+    }
+
+    /// Raises the floor to cover all dots of the vector.
+    pub fn raise_above(&mut self, known: &VersionVector) {
+        let mut above = Self::new();
+        for range in known.iter() {
+            // An actor's spans are sorted, so the last one is the highest.
+            above.upto.insert(range.actor, range.upto);
+        }
+        self.raise(&above);
+    }
+
+    /// Removes one actor from the floor.
+    pub fn forget(&mut self, actor: ActorId) {
+        self.upto.remove(&actor);
+    }
+
+    /// Raises the floor to the pointwise maximum with `other`. Returns `true` if it changed.
+    ///
+    /// Beyond [`limits::ACTORS_MAX`] actors, evicts actors that `other` does not name: the floor being requested must
+    /// be covered, and new actors keep appearing. Eviction is safe, since a floor that is too low only retains more
+    /// data.
+    pub fn raise(&mut self, other: &Self) -> bool {
+        if self.descends(other) {
+            return false;
+        }
+        for (&actor, &upto) in &other.upto {
+            let own = self.upto.entry(actor).or_default();
+            *own = upto.max(*own);
+        }
+        let mut excess = self.upto.len().saturating_sub(limits::ACTORS_MAX);
+        self.upto.retain(|actor, _| {
+            let stays = excess == 0 || other.upto.contains_key(actor);
+            excess -= usize::from(!stays);
+            stays
+        });
+        true
+    }
+
+    /// Returns the pointwise minimum of the two floors.
+    #[must_use]
+    pub fn meet(&self, other: &Self) -> Self {
+        let both = self.upto.iter().map(|(&actor, &upto)| (actor, upto.min(other.get(actor))));
+        Self { upto: both.filter(|(_, upto)| *upto > 0).collect() }
+    }
+}
+
+impl From<GcWatermark> for Vec<(ActorId, u64)> {
+    fn from(watermark: GcWatermark) -> Self {
+        watermark.upto.into_iter().collect()
+    }
+}
+
+impl TryFrom<Vec<(ActorId, u64)>> for GcWatermark {
+    type Error = Malformed;
+
+    fn try_from(wire: Vec<(ActorId, u64)>) -> Result<Self, Malformed> {
+        if wire.len() > limits::ACTORS_MAX {
+            return Err(Malformed::SpanCount { found: wire.len() });
+        }
+        let mut last: Option<ActorId> = None;
+        for &(actor, upto) in &wire {
+            if upto == 0 || upto > limits::COUNTER_MAX {
+                return Err(Malformed::Span { actor, after: 0, count: upto });
+            }
+            if last.is_some_and(|last| last >= actor) {
+                return Err(Malformed::SpanOrder { actor, after: 0 });
+            }
+            last = Some(actor);
+        }
+        Ok(Self { upto: wire.into_iter().collect() })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::collections::BTreeSet;
+    use alloc::vec;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn dots() -> impl Iterator<Item = Dot> {
+        (1..=3).flat_map(|actor| (1..=8).map(move |counter| Dot { actor: ActorId(actor), counter }))
+    }
+
+    fn below(watermark: &GcWatermark) -> BTreeSet<Dot> {
+        dots().filter(|dot| watermark.covers(*dot)).collect()
+    }
+
+    fn any_watermark() -> impl Strategy<Value = GcWatermark> {
+        prop::collection::btree_map(1_u128..=3, 1_u64..=7, 0..=3).prop_map(|upto| GcWatermark {
+            upto: upto.into_iter().map(|(actor, upto)| (ActorId(actor), upto)).collect(),
+        })
+    }
+
+    proptest! {
+        #[test]
+        fn a_watermark_is_the_set_of_the_dots_below_it(one in any_watermark(), other in any_watermark()) {
+            let (of_one, of_other) = (below(&one), below(&other));
+            let mut raised = one.clone();
+            prop_assert_eq!(raised.raise(&other), !one.descends(&other));
+            prop_assert_eq!(below(&raised), &of_one | &of_other);
+            prop_assert_eq!(below(&one.meet(&other)), &of_one & &of_other);
+            prop_assert_eq!(one.descends(&other), of_other.is_subset(&of_one));
+            let wire = postcard::to_allocvec(&one).expect("serializes");
+            prop_assert_eq!(postcard::from_bytes::<GcWatermark>(&wire).expect("parses"), one);
+        }
+
+        #[test]
+        fn raise_above_covers_the_vector_and_no_more(
+            watermark in any_watermark(),
+            known in prop::collection::btree_set((1_u128..=3, 1_u64..=7), 0..6),
+        ) {
+            let mut vector = VersionVector::new();
+            for &(actor, counter) in &known {
+                vector.insert(Dot { actor: ActorId(actor), counter });
+            }
+            let mut raised = watermark.clone();
+            raised.raise_above(&vector);
+            prop_assert!(raised.covers_all(&vector) && raised.descends(&watermark));
+            for actor in (1..=3).map(ActorId) {
+                prop_assert_eq!(raised.get(actor), watermark.get(actor).max(vector.get(actor)));
+            }
+        }
+    }
+
+    #[test]
+    fn malformed_watermarks_are_rejected() {
+        let actor = ActorId;
+        for wire in [
+            vec![(actor(1), 0)],
+            vec![(actor(1), limits::COUNTER_MAX + 1)],
+            vec![(actor(2), 1), (actor(1), 1)],
+            vec![(actor(1), 1), (actor(1), 2)],
+            (0..=1_000).map(|number| (actor(number), 1)).collect(),
+        ] {
+            assert!(GcWatermark::try_from(wire.clone()).is_err(), "{wire:?}");
+        }
+    }
+
+    #[test]
+    fn a_full_watermark_evicts_old_actors_for_new_ones() {
+        let of =
+            |actors: core::ops::Range<u128>| GcWatermark { upto: actors.map(|number| (ActorId(number), 1)).collect() };
+        let mut watermark = of(0..1_000);
+        let mut vector = VersionVector::new();
+        vector.insert(Dot { actor: ActorId(5_000), counter: 1 });
+        watermark.raise_above(&vector);
+        assert!(watermark.covers_all(&vector));
+        assert_eq!(watermark.upto.len(), 1_000);
+        assert!(watermark.raise(&of(2_000..3_000)));
+        assert_eq!(watermark, of(2_000..3_000), "exchanging floors converges");
+        assert!(!watermark.raise(&of(2_500..2_600)));
+    }
+}

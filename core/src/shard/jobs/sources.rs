@@ -1,0 +1,125 @@
+//! Determines which sources a new owner must still pull from before a slice is synced. It sends nothing.
+
+use alloc::vec::Vec;
+
+use crate::hash::{Position, Slice};
+use crate::id::{ActorId, NodeId};
+use crate::layout::{Active, LayoutId, Sources};
+use crate::node::RoutingSnapshot;
+use crate::sorted::SortedSet;
+
+/// The sources that have finished sending their share of a slice.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Completed {
+    /// Synced owners that have sent everything they hold.
+    pub(super) done: SortedSet<NodeId>,
+    /// Unsynced owners that have sent what they have, which is less than what they own.
+    pub(super) bare: SortedSet<NodeId>,
+    /// Former owners that have sent the objects that they no longer own.
+    pub(super) former: SortedSet<NodeId>,
+}
+
+/// The sources that may still have needed data.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Missing {
+    pub(super) owners: Vec<NodeId>,
+    /// Former owners, from which the objects that they no longer own are pulled.
+    pub(super) former: Vec<NodeId>,
+}
+
+impl Missing {
+    pub(super) const fn is_empty(&self) -> bool {
+        self.owners.is_empty() && self.former.is_empty()
+    }
+}
+
+/// Returns the sources that may still have needed data. There are none once every new arc has enough of its owners in
+/// `done`, or once all owners have sent their data, including the partial data of those in `bare`. An unsynced owner
+/// has lost data, but fewer stores than a write quorum may have lost an acknowledged write.
+///
+/// `whole` is true if this store is synced under the layout version that it pulls from. It does not pull the node's
+/// arcs under that version again: a node that lost an arc in a change that never completed, and regains it, has
+/// received writes throughout.
+pub(super) fn missing_sources(
+    routing: &RoutingSnapshot,
+    store: ActorId,
+    slice: Slice,
+    (since, whole): (Option<LayoutId>, bool),
+    gave: &Completed,
+) -> Missing {
+    let rings = &routing.rings;
+    let me = &routing.me;
+    let owned = |at: Position| whole && rings.reading(slice).ring.preference_list(at).primaries().contains(me);
+    let kept = |at: Position| since.is_some_and(|since| rings.keeps(me, since, at)) || owned(at);
+    let mut missing = Missing::default();
+    let reading = rings.giving(slice, me, whole);
+    let has_left = |node: &NodeId| {
+        let role = reading.layout.role(node);
+        role.is_some_and(|role| routing.left.get(node) == Some(&role.store))
+    };
+    // A node that left with a different store had already lost this one, so it has nothing to send.
+    let has_given =
+        |node: &NodeId| gave.done.contains(node) || gave.bare.contains(node) || routing.left.contains_key(node);
+    for at in rings.cuts(slice).into_iter().filter(|at| rings.will_own(me, *at)) {
+        let is_kept = kept(at);
+        if is_kept && !rings.shrinks(at) {
+            continue;
+        }
+        let primaries = reading.ring.preference_list(at).primaries();
+        let others: Vec<&NodeId> = primaries.iter().filter(|node| *node != me && !has_left(node)).collect();
+        let remaining = others.iter().filter(|node| !is_lost(routing, reading, node)).count();
+        let sources = Sources { owners: primaries.len(), others: others.len(), remaining };
+        let replication = routing.config.replication;
+        let needed = if is_kept { sources.needed_beside_own(replication) } else { sources.needed(replication) };
+        let done = others.iter().filter(|node| gave.done.contains(**node)).count();
+        if done >= needed || others.iter().all(|node| has_given(node)) {
+            continue;
+        }
+        let may_give = |node: &&&NodeId| gave.done.contains(**node) || !routing.down.contains(**node);
+        let former = rings.owners_before(me, store, at).filter(|_| !is_kept);
+        let former = former.filter(|_| others.iter().filter(may_give).count() < needed);
+        if let Some(former) = former {
+            let has_all_of_before = intersects_all_quorums(routing, gave, primaries, former);
+            // One more than `done`, because this store counts too.
+            if has_all_of_before && done + 1 + min_quorum(routing, primaries) > primaries.len() {
+                continue;
+            }
+            if !has_all_of_before {
+                let silent = former.iter().filter(|node| !gave.former.contains(*node) && !primaries.contains(node));
+                missing.former.extend(silent.cloned());
+            }
+        }
+        missing.owners.extend(others.into_iter().filter(|node| !has_given(node)).cloned());
+    }
+    for nodes in [&mut missing.owners, &mut missing.former] {
+        nodes.sort_unstable();
+        nodes.dedup();
+    }
+    missing
+}
+
+/// Returns the minimum number of these owners in any quorum.
+fn min_quorum(routing: &RoutingSnapshot, owners: &[NodeId]) -> usize {
+    let replication = routing.config.replication;
+    usize::from(replication.r.min(replication.w).get()).min(owners.len())
+}
+
+/// Returns true if the completed sources intersect every quorum of the former owners. A current owner sends everything;
+/// the others send the objects that they no longer own.
+fn intersects_all_quorums(
+    routing: &RoutingSnapshot,
+    sources: &Completed,
+    owners: &[NodeId],
+    former: &[NodeId],
+) -> bool {
+    let gave = |node: &&NodeId| {
+        if owners.contains(node) { sources.done.contains(*node) } else { sources.former.contains(*node) }
+    };
+    former.iter().filter(gave).count() + min_quorum(routing, former) > former.len()
+}
+
+/// Returns true if an owner is down and excluded by the newest layout.
+fn is_lost(routing: &RoutingSnapshot, reading: &Active, node: &NodeId) -> bool {
+    let excluded = routing.rings.layout().exclusion(node).map(|exclusion| exclusion.store);
+    routing.down.contains(node) && excluded.is_some() && excluded == reading.layout.role(node).map(|role| role.store)
+}
