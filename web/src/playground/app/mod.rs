@@ -275,7 +275,7 @@ impl Component for App {
                 <p class="unseen" role="status">{course.map(Course::spoken)}</p>
                 if let Some(dialog) = self.dialog {
                     <OpenDialog key={self.openings} opening={self.openings} {dialog} {snapshot} run={self.address.clone()}
-                        course={course.cloned()} progress={self.progress.clone()} remark={self.remark.clone()} {tell} />
+                        course={course.cloned()} progress={self.progress.clone()} remark={self.remark.clone()} tell={dispatch} />
                 }
             </div>
         }

@@ -13,7 +13,7 @@ use quorate_client::api::{
 };
 use quorate_core::causality::{SiblingSet, Version, VersionVector};
 use quorate_core::change::is_redis_key;
-use quorate_core::error::{FallbackNode, Responders};
+use quorate_core::error::{self, Responders};
 use quorate_core::id::{Key, NodeId};
 use quorate_core::shard::Success;
 use quorate_core::time::WallTime;
@@ -123,7 +123,8 @@ fn fallback_nodes<'a, 'b>(
     responders: &'a Responders,
     name: impl Fn(&'a NodeId) -> Cow<'b, str>,
 ) -> Vec<FallbackNode<'b>> {
-    let node = |pair: &'a FallbackNode| FallbackNode { owner: name(&pair.target), node_id: name(&pair.fallback) };
+    let node =
+        |pair: &'a error::FallbackNode| FallbackNode { owner: name(&pair.target), node_id: name(&pair.fallback) };
     responders.stand_ins.iter().map(node).collect()
 }
 

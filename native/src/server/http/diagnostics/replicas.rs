@@ -8,7 +8,7 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use futures_util::future::join_all;
 use quorate_client::api::{DotRange, LocalReplicaResponse, MergedValue, Replica, ReplicasResponse, encoded};
-use quorate_core::causality::DotRange;
+use quorate_core::causality;
 use quorate_core::hash::Position;
 use quorate_core::id::{Key, NodeId};
 use quorate_core::node::RoutingSnapshot;
@@ -83,7 +83,7 @@ fn state(report: &Report, all: &[Report]) -> &'static str {
     }
 }
 
-fn dot_range(range: DotRange) -> DotRange {
+fn dot_range(range: causality::DotRange) -> DotRange {
     DotRange { actor: range.actor.to_string(), first: range.after + 1, last: range.upto }
 }
 
@@ -115,7 +115,7 @@ impl App {
             node_id: self.settings.node_id.to_string(),
             vector_clock: Clocks::of(set.context(), &routing.issuers).into(),
             seen: set.context().iter().map(dot_range).collect(),
-            live: set.live().map(|(dot, _)| dot_range(DotRange::of(dot))).collect(),
+            live: set.live().map(|(dot, _)| dot_range(causality::DotRange::of(dot))).collect(),
             values: resolved.value_count(),
             crdt_type: crdt.map(|(kind, _)| kind),
             value: crdt.map(|(_, json)| MergedValue(json.to_owned())),

@@ -39,7 +39,7 @@ pub(crate) async fn status(State(app): State<Arc<App>>, uri: Uri, headers: Heade
         revision: has_replica.then_some(status.revision.0),
         first_revision: has_replica.then_some(status.floor.0),
         lag: has_replica.then(|| lag(&status)),
-        seats: status.seats.iter().map(|member| member(member, &status)).collect(),
+        seats: status.seats.iter().map(|each| member(each, &status)).collect(),
         requests: status.requests,
         corruption: status.corruption,
     }))
