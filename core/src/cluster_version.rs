@@ -1,4 +1,4 @@
-//! The cluster version (level): one number for the messages and rows that all nodes support. It lets different releases
+//! The cluster version: one number for the messages and rows that all nodes support. It lets different releases
 //! interoperate during a rolling upgrade. The code that checks for a version defines what it enables.
 
 use core::fmt;

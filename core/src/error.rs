@@ -210,8 +210,8 @@ impl RequestError {
         }
     }
 
-    /// Returns `true` if a write that failed with this error may have taken effect, or may still. After any other error,
-    /// it never will.
+    /// Returns `true` if a write that failed with this error may have taken effect, or may still. After any other
+    /// error, it never will.
     #[must_use]
     pub const fn may_have_taken_effect(&self) -> bool {
         matches!(self, Self::QuorumNotMet { write: true, .. } | Self::Timeout { .. } | Self::Storage(_))

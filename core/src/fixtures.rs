@@ -11,7 +11,7 @@ pub(crate) fn key(text: &str) -> Key {
     Key::new(text).expect("a valid key")
 }
 
-/// Builds a version vector from spans of actor, exclusive start and inclusive end.
+/// Builds a version vector from dot ranges of actor, exclusive start and inclusive end.
 pub(crate) fn vector(ranges: &[(u128, u64, u64)]) -> VersionVector {
     let mut vector = VersionVector::new();
     for &(actor, after, upto) in ranges {

@@ -72,10 +72,11 @@ pub const REDIS_DATABASES: u8 = 16;
 pub const CLOCKS_POLLED: usize = 5;
 /// Most horizons of a slice. There is more than one only after clocks were set back.
 pub const HORIZONS_MAX: usize = 4;
-/// Most spans of one actor in one sibling set. Each crash can add one; beyond the limit the actor closes its oldest
-/// gap.
+/// Most dot ranges of one actor in one sibling set. Each crash can add one; beyond the limit the actor closes its
+/// oldest gap.
 pub const DOT_RANGES_PER_ACTOR_MAX: usize = 64;
-/// Span count of a sibling set above which its slice requests a higher GC watermark, so that the spans can be pruned.
+/// Number of dot ranges in a sibling set above which its slice requests a higher GC watermark, so that the dot ranges
+/// can be pruned.
 pub const DOT_RANGES_GROWN: usize = 16;
 /// Most key prefixes with their own strategy.
 pub const STRATEGIES_MAX: usize = 64;

@@ -1,5 +1,5 @@
-//! Keeps a state machine from waiting for the disk. Before work that reads rows, it makes a dry run of the reads. If the
-//! store has to load any of them, the work waits, and the state machine continues with other work.
+//! Keeps a state machine from waiting for the disk. Before work that reads rows, it makes a dry run of the reads. If
+//! the store has to load any of them, the work waits, and the state machine continues with other work.
 //!
 //! No result depends on a dry run. A read that none has announced is still correct, but may block.
 
@@ -12,8 +12,8 @@ pub const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// A store that can load rows in the background.
 pub trait Prefetch: Storage {
-    /// Calls `reads`, and returns true if none of its reads from this store needs the disk. One that does finds no rows,
-    /// and starts to load them. A read that has failed counts as loaded.
+    /// Calls `reads`, and returns true if none of its reads from this store needs the disk. One that does finds no
+    /// rows, and starts to load them. A read that has failed counts as loaded.
     fn is_loaded(&self, reads: &mut dyn FnMut()) -> bool;
 }
 

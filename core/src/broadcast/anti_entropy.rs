@@ -1,5 +1,5 @@
-//! Anti-entropy for events. Two members compare summaries, then stamps, and transfer only the missing events. A member
-//! that missed an event or joined later receives it as long as it is retained. The caller chooses the peer.
+//! Anti-entropy for events. Two members compare summaries, then timestamps, and transfer only the missing events. A
+//! member that missed an event or joined later receives it as long as it is retained. The caller chooses the peer.
 
 use alloc::vec::Vec;
 

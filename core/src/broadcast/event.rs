@@ -16,7 +16,7 @@ const CLOCK_JUMP_MAX: u64 = 1 << 48;
 /// Maximum value of the Lamport clock.
 pub(super) const CLOCK_MAX: u64 = 1 << 62;
 
-/// The Lamport timestamp and identity of an event. An event fired after another was received has a greater stamp.
+/// The Lamport timestamp and identity of an event. An event fired after another was received has a greater timestamp.
 /// Otherwise the order is arbitrary, but the same on every node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct EventTimestamp {
@@ -71,13 +71,13 @@ struct Entry {
     sends_left: u32,
 }
 
-/// The [`limits::EVENTS_REMEMBERED`] events with the greatest stamps, retained for anti-entropy and deduplication.
-/// Every stamp up to the greatest evicted one counts as delivered, so eviction never causes a redelivery.
+/// The [`limits::EVENTS_REMEMBERED`] events with the greatest timestamps, retained for anti-entropy and deduplication.
+/// Every timestamp up to the greatest evicted one counts as delivered, so eviction never causes a redelivery.
 #[derive(Clone, Debug)]
 pub(super) struct Log {
     clock: u64,
     entries: SortedMap<EventTimestamp, Entry>,
-    /// The greatest evicted stamp.
+    /// The greatest evicted timestamp.
     evicted_upto: Option<EventTimestamp>,
 }
 
@@ -86,7 +86,7 @@ pub(super) struct Log {
 pub struct Summary {
     /// The number of events.
     pub count: u16,
-    /// The sum of the hashes of their stamps.
+    /// The sum of the hashes of their timestamps.
     pub sum: u64,
 }
 
@@ -127,7 +127,7 @@ impl Log {
         true
     }
 
-    /// Returns `true` if an event with this stamp would be new.
+    /// Returns `true` if an event with this timestamp would be new.
     pub(super) fn lacks(&self, timestamp: &EventTimestamp) -> bool {
         self.evicted_upto.as_ref().is_none_or(|evicted_upto| evicted_upto < timestamp)
             && !self.entries.contains_key(timestamp)
@@ -142,7 +142,7 @@ impl Log {
         self.entries.get(timestamp).map(|entry| &entry.event)
     }
 
-    /// Returns all events, ordered by stamp.
+    /// Returns all events, ordered by timestamp.
     pub(super) fn events(&self) -> impl Iterator<Item = &UserEvent> {
         self.entries.values().map(|entry| &entry.event)
     }
@@ -174,7 +174,7 @@ impl Log {
     }
 
     /// Selects the events for one message, preferring the least transmitted, then the oldest. Returns them ordered by
-    /// stamp and counts one transmission for each.
+    /// timestamp and counts one transmission for each.
     pub(super) fn take(&mut self) -> Vec<UserEvent> {
         let mut waiting: Vec<&mut Entry> = self.entries.values_mut().filter(|entry| entry.sends_left > 0).collect();
         waiting.sort_by_key(|entry| core::cmp::Reverse(entry.sends_left));

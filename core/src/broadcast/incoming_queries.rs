@@ -25,8 +25,8 @@ struct Received {
     reply: Option<Reply>,
 }
 
-/// Incoming queries, each kept until its sender times out. Holds at most [`limits::OUTGOING_QUERIES_MAX`] per sender and
-/// [`limits::INCOMING_QUERIES_MAX`] in total.
+/// Incoming queries, each kept until its sender times out. Holds at most [`limits::OUTGOING_QUERIES_MAX`] per sender
+/// and [`limits::INCOMING_QUERIES_MAX`] in total.
 #[derive(Clone, Debug, Default)]
 pub(super) struct IncomingQueries {
     received: SortedMap<(NodeId, QueryId), Received>,

@@ -56,7 +56,7 @@ pub enum Reply {
 /// A broadcast message between two members.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BroadcastMessage {
-    /// A batch of at most [`limits::EVENTS_PER_MESSAGE_MAX`] events, in ascending stamp order.
+    /// A batch of at most [`limits::EVENTS_PER_MESSAGE_MAX`] events, in ascending timestamp order.
     Events {
         /// The events.
         events: Vec<UserEvent>,
@@ -70,17 +70,17 @@ pub enum BroadcastMessage {
         /// The digest of its log.
         summary: Summary,
     },
-    /// Step 2: the stamps that the sender holds. The receiver sends the events that the sender lacks, and requests
+    /// Step 2: the timestamps that the sender holds. The receiver sends the events that the sender lacks, and requests
     /// those that it lacks itself.
     Have {
         /// The sender's clock.
         clock: u64,
-        /// At most [`limits::EVENTS_REMEMBERED`] stamps, in ascending order.
+        /// At most [`limits::EVENTS_REMEMBERED`] timestamps, in ascending order.
         stamps: Vec<EventTimestamp>,
     },
-    /// Step 3: the stamps that the sender lacks.
+    /// Step 3: the timestamps that the sender lacks.
     Want {
-        /// At most [`limits::EVENTS_REMEMBERED`] stamps, in ascending order.
+        /// At most [`limits::EVENTS_REMEMBERED`] timestamps, in ascending order.
         stamps: Vec<EventTimestamp>,
     },
     /// A query. It is retried until a reply arrives.
@@ -110,7 +110,7 @@ pub enum BroadcastError {
         /// The limit.
         max: usize,
     },
-    /// Stamps are not strictly ascending, or a clock value is out of range.
+    /// Timestamps are not strictly ascending, or a clock value is out of range.
     #[error("timestamps must be strictly ascending and at most {CLOCK_MAX}")]
     Stamps,
     /// A timeout is out of range.

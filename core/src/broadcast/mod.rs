@@ -11,8 +11,8 @@
 //! [`limits::EVENTS_REMEMBERED`] events. Events recovered this way are marked as late.
 //!
 //! A process never receives an event twice, and receives every event unless [`limits::EVENTS_REMEMBERED`] newer ones
-//! reach it first. Events within one message are delivered in stamp order, and messages in order of arrival. An
-//! application that needs a total order can sort by stamp.
+//! reach it first. Events within one message are delivered in timestamp order, and messages in order of arrival. An
+//! application that needs a total order can sort by timestamp.
 
 mod anti_entropy;
 mod effects;
@@ -214,8 +214,8 @@ impl Broadcast {
         self.publish(now, name, payload, members, out)
     }
 
-    /// Sends a query. The result is delivered as [`Notification::Answers`] once every recipient has replied or been declared
-    /// dead, or at the timeout.
+    /// Sends a query. The result is delivered as [`Notification::Answers`] once every recipient has replied or been
+    /// declared dead, or at the timeout.
     ///
     /// # Errors
     /// Returns [`RefusedError`] if the query is rejected. Nothing is sent.
@@ -266,7 +266,7 @@ impl Broadcast {
         Ok(())
     }
 
-    /// Returns the retained events in ascending stamp order.
+    /// Returns the retained events in ascending timestamp order.
     pub fn events(&self) -> impl Iterator<Item = &UserEvent> {
         self.log.events()
     }

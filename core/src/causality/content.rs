@@ -1,5 +1,5 @@
-//! The content of a version: a value with an optional expiry time, a part of a CRDT, or a tombstone. The caller supplies
-//! the time.
+//! The content of a version: a value with an optional expiry time, a part of a CRDT, or a tombstone. The caller
+//! supplies the time.
 
 use core::cmp::Ordering;
 

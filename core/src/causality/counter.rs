@@ -3,9 +3,9 @@
 //! It is a PN-counter (Shapiro, Preguiça, Baquero and Zawirski, "A comprehensive study of convergent and commutative
 //! replicated data types", 2011) with two changes:
 //!
-//! * An entry belongs to a *run*, not to an actor. A run is a series of increments by one store, named by its first dot.
-//!   A store that may have lost some of its own increments in a crash starts a new run. Otherwise it could give two
-//!   different increments the same number, and a merge would drop one.
+//! * An entry belongs to a *run*, not to an actor. A run is a series of increments by one store, named by its first
+//!   dot. A store that may have lost some of its own increments in a crash starts a new run. Otherwise it could give
+//!   two different increments the same number, and a merge would drop one.
 //! * A reset records how far it has seen each run (an observed reset: Younes, Almeida and Baquero, "Compact resettable
 //!   counters through causal stability", 2017). A concurrent increment then survives without the deleted ones.
 

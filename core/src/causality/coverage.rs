@@ -8,8 +8,9 @@ use super::{Content, Counter, Dot, DotRange, GenerationState, Part, SiblingSet, 
 use crate::limits;
 
 impl SiblingSet {
-    /// Returns the versions and increments that a response with these generations covers. `may_carry_reset` is false while
-    /// an earlier release may get the context, which would take a counter that is reset to stand for all increments.
+    /// Returns the versions and increments that a response with these generations covers. `may_carry_reset` is false
+    /// while an earlier release may get the context, which would take a counter that is reset to stand for all
+    /// increments.
     pub(crate) fn coverage(
         &self,
         timeline: &Timeline,
@@ -17,13 +18,10 @@ impl SiblingSet {
         may_carry_reset: bool,
     ) -> (VersionVector, Option<Counter>) {
         let if_any = |counter: Counter| Some(counter).filter(|counter| counter.runs() > 0);
-        let (mut hidden, counter) =
-            (timeline.generation_states().filter(|generation_state| !is_shown(generation_state)), &timeline.counter);
+        let (mut hidden, counter) = (timeline.generation_states().filter(|state| !is_shown(state)), &timeline.counter);
         if !self.has_parts() {
             let mut covered = self.known.clone();
-            for (dot, version) in hidden.filter_map(|generation_state| {
-                Some((generation_state.newest.1, self.live.get(generation_state.newest.1)?))
-            }) {
+            for (dot, version) in hidden.filter_map(|state| Some((state.newest.1, self.live.get(state.newest.1)?))) {
                 self.earlier_dots(version).chain([dot]).for_each(|dot| _ = covered.remove(dot));
             }
             return (covered, None);
@@ -33,7 +31,7 @@ impl SiblingSet {
             return (self.known.clone(), if_any(counter.clone()));
         }
         // The history stays out: a replica would lose a counter or a TTL whose successor it does not have yet.
-        let runs = timeline.runs(|generation_state| generation_state.is_some_and(&is_shown));
+        let runs = timeline.runs(|state| state.is_some_and(&is_shown));
         let is_covered = |dot: Dot, version: &Version| match version.value {
             Content::Deleted => true,
             Content::Part(Part::Counter(_)) => runs.runs() > RUNS_MAX,

@@ -65,7 +65,7 @@ impl StoredVersion {
     }
 }
 
-/// A set. A live dot is encoded as the index of its span and its offset in that span.
+/// A set. A live dot is encoded as the index of its range and its offset in that range.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Wire<K = VersionVector, L = Vec<(u32, u64, StoredVersion)>, P = Vec<(Dot, Remembered)>> {
     pub(super) known: K,
@@ -80,7 +80,7 @@ impl Serialize for Live<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut ranges = self.0.known.iter().zip(0_u32..).peekable();
         serializer.collect_seq(self.0.live.iter().map(|(dot, version)| {
-            // Both are sorted, so the span is the previous dot's or a later one.
+            // Both are sorted, so the range is the previous dot's or a later one.
             while ranges.next_if(|(range, _)| (range.actor, range.upto) < (dot.actor, dot.counter)).is_some() {}
             let (range, index) =
                 ranges.peek().filter(|(range, _)| range.actor == dot.actor).expect("a live dot is known");

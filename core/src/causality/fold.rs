@@ -1,7 +1,7 @@
 //! Pruning of causal history (folding). A key's version vector would otherwise grow with every crash and every new
-//! actor. History below a [`GcWatermark`] can be pruned, because the owners held the same versions below it when they agreed
-//! on it. Folding never drops a version, and never forgets a dot that may still be live at another owner: one that was
-//! live at the agreement and was superseded later.
+//! actor. History below a [`GcWatermark`] can be pruned, because the owners held the same versions below it when they
+//! agreed on it. Folding never drops a version, and never forgets a dot that may still be live at another owner: one
+//! that was live at the agreement and was superseded later.
 
 use alloc::vec::Vec;
 
@@ -10,25 +10,25 @@ use crate::id::ActorId;
 use crate::limits;
 
 impl SiblingSet {
-    /// Returns `true` if the set has so many spans that it should be pruned soon.
+    /// Returns `true` if the set has so many ranges that it should be pruned soon.
     #[must_use]
     pub fn is_long(&self) -> bool {
         self.known.len() > limits::DOT_RANGES_GROWN
     }
 
-    /// Returns `true` if there may be something to fold: the set is long, or an actor has two spans.
+    /// Returns `true` if there may be something to fold: the set is long, or an actor has two ranges.
     #[must_use]
     pub fn has_grown(&self) -> bool {
         let mut last = None;
         self.is_long() || self.known.iter().any(|range| last.replace(range.actor) == Some(range.actor))
     }
 
-    /// Prunes the history below the floor by closing gaps. Once the floor covers the whole history, also removes
-    /// retired actors whose dots all owners have superseded.
+    /// Prunes the history below the watermark by closing gaps. Once the watermark covers the whole history, also
+    /// removes retired actors whose dots all owners have superseded.
     ///
     /// `me` is the actor of the store that holds the set. Gaps of another actor that still issues dots are left for
-    /// that actor to close: its store may not have received the floor yet, and would mistake the closed gap for writes
-    /// that it has lost. Only a long set closes them regardless.
+    /// that actor to close: its store may not have received the watermark yet, and would mistake the closed gap for
+    /// writes that it has lost. Only a long set closes them regardless.
     #[doc(alias = "prune")]
     pub fn fold(&mut self, watermark: &GcWatermark, me: ActorId, issues: impl Fn(ActorId) -> bool) {
         let is_long = self.is_long();
@@ -42,8 +42,8 @@ impl SiblingSet {
     }
 
     /// Returns the retired actors: those that no longer issue dots and have neither a live version nor a remembered
-    /// idempotency key here. Their versions may still be live at another owner until a floor covers this set's current
-    /// history.
+    /// idempotency key here. Their versions may still be live at another owner until a watermark covers this set's
+    /// current history.
     #[must_use]
     pub fn retired_actors(&self, issues: impl Fn(ActorId) -> bool) -> Vec<ActorId> {
         let is_referenced = |actor| self.live.keys().chain(self.past.keys()).any(|dot| dot.actor == actor);
@@ -53,8 +53,8 @@ impl SiblingSet {
         retired
     }
 
-    /// Removes the history of `actors` below the floor, except for actors with a live version or a remembered
-    /// idempotency key here. History above the floor is kept, because those versions may still be live at another
+    /// Removes the history of `actors` below the watermark, except for actors with a live version or a remembered
+    /// idempotency key here. History above the watermark is kept, because those versions may still be live at another
     /// owner.
     pub fn forget(&mut self, actors: &[ActorId], watermark: &GcWatermark) {
         let Self { known, live, past, .. } = self;
@@ -63,13 +63,13 @@ impl SiblingSet {
         self.assert_consistent();
     }
 
-    /// Prunes a writer's context for this key: removes, below the floor, the actors that the set has forgotten.
+    /// Prunes a writer's context for this key: removes, below the watermark, the actors that the set has forgotten.
     pub fn fold_context(&self, context: &mut VersionVector, watermark: &GcWatermark, issues: impl Fn(ActorId) -> bool) {
         forget_below(context, watermark, |actor| issues(actor) || self.known.get(actor) > 0);
     }
 
     /// Returns `true` if `other`, which has the same live versions, has all the history that matters. It may lack
-    /// history below the floor for retired actors.
+    /// history below the watermark for retired actors.
     #[must_use]
     pub fn is_known_by(&self, other: &Self, watermark: &GcWatermark, issues: impl Fn(ActorId) -> bool) -> bool {
         let mut needed = self.known.clone();
@@ -78,7 +78,7 @@ impl SiblingSet {
     }
 }
 
-/// Removes the spans below `watermark`, except for the actors for which `keeps` holds.
+/// Removes the ranges below `watermark`, except for the actors for which `keeps` holds.
 fn forget_below(vector: &mut VersionVector, watermark: &GcWatermark, keeps: impl Fn(ActorId) -> bool) {
     vector.retain(|range| range.upto > watermark.get(range.actor) || keeps(range.actor));
 }
@@ -121,10 +121,10 @@ mod tests {
                 &[(1, 3)],
                 &[(1, 0, 1), (1, 4, 5), (1, 9, 10)],
             ),
-            ("nothing is claimed before the first span", &[(1, 6, 7)], &[(1, 9)], &[(1, 6, 10)]),
+            ("nothing is claimed before the first range", &[(1, 6, 7)], &[(1, 9)], &[(1, 6, 10)]),
             ("a retired actor is removed", &[(3, 0, 4), (3, 5, 6)], &[(1, 10), (3, 6)], &[(1, 9, 10)]),
             (
-                "a retired actor stays until the floor covers the superseding write",
+                "a retired actor stays until the watermark covers the superseding write",
                 &[(3, 0, 4), (3, 5, 6)],
                 &[(1, 9), (3, 6)],
                 &[(1, 9, 10), (3, 0, 6)],
@@ -135,7 +135,7 @@ mod tests {
                 &[(1, 10), (2, 4)],
                 &[(1, 9, 10), (2, 0, 1), (2, 3, 4)],
             ),
-            ("without a floor everything stays", &[(3, 0, 4), (3, 5, 6)], &[], &[(1, 9, 10), (3, 0, 4), (3, 5, 6)]),
+            ("without a watermark everything stays", &[(3, 0, 4), (3, 5, 6)], &[], &[(1, 9, 10), (3, 0, 4), (3, 5, 6)]),
         ] {
             let mut set = set(known, 10);
             set.fold(&watermark(below), ActorId(1), |actor| actor == ActorId(2));
@@ -176,7 +176,7 @@ mod tests {
     }
 
     proptest! {
-        /// Folding neither adds nor removes dots above the floor, and adds no span.
+        /// Folding neither adds nor removes dots above the watermark, and adds no range.
         #[test]
         fn folding_touches_nothing_above_the_watermark(
             known in prop::collection::vec((1_u128..=3, 0_u64..12, 1_u64..4), 0..8),

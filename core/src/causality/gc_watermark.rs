@@ -1,4 +1,4 @@
-//! The GC watermark (floor): for each actor, a counter up to which its dots no longer need to be replicated. It does
+//! The GC watermark: for each actor, a counter up to which its dots no longer need to be replicated. It does
 //! not record whether they are live or superseded.
 
 use alloc::collections::BTreeMap;
@@ -10,7 +10,7 @@ use super::{Dot, Malformed, VersionVector};
 use crate::id::ActorId;
 use crate::limits;
 
-/// A GC watermark: one counter per actor. Dots up to and including that counter are below the floor.
+/// A GC watermark: one counter per actor. Dots up to and including that counter are below the watermark.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "Vec<(ActorId, u64)>", into = "Vec<(ActorId, u64)>")]
 pub struct GcWatermark {
@@ -18,13 +18,13 @@ pub struct GcWatermark {
 }
 
 impl GcWatermark {
-    /// Creates a floor that covers nothing.
+    /// Creates a watermark that covers nothing.
     #[must_use]
     pub const fn new() -> Self {
         Self { upto: BTreeMap::new() }
     }
 
-    /// Returns `true` if the floor covers nothing.
+    /// Returns `true` if the watermark covers nothing.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.upto.is_empty()
@@ -36,44 +36,44 @@ impl GcWatermark {
         self.upto.get(&actor).copied().unwrap_or(0)
     }
 
-    /// Returns `true` if the dot is below the floor.
+    /// Returns `true` if the dot is below the watermark.
     #[must_use]
     pub fn covers(&self, dot: Dot) -> bool {
         dot.counter <= self.get(dot.actor)
     }
 
-    /// Returns `true` if all dots of the vector are below the floor.
+    /// Returns `true` if all dots of the vector are below the watermark.
     #[must_use]
     pub fn covers_all(&self, known: &VersionVector) -> bool {
         known.iter().all(|range| range.upto <= self.get(range.actor))
     }
 
-    /// Returns `true` if this floor covers everything that `other` covers.
+    /// Returns `true` if this watermark covers everything that `other` covers.
     #[must_use]
     pub fn descends(&self, other: &Self) -> bool {
         other.upto.iter().all(|(actor, upto)| *upto <= self.get(*actor))
     }
 
-    /// Raises the floor to cover all dots of the vector.
+    /// Raises the watermark to cover all dots of the vector.
     pub fn raise_above(&mut self, known: &VersionVector) {
         let mut above = Self::new();
         for range in known.iter() {
-            // An actor's spans are sorted, so the last one is the highest.
+            // An actor's ranges are sorted, so the last one is the highest.
             above.upto.insert(range.actor, range.upto);
         }
         self.raise(&above);
     }
 
-    /// Removes one actor from the floor.
+    /// Removes one actor from the watermark.
     pub fn forget(&mut self, actor: ActorId) {
         self.upto.remove(&actor);
     }
 
-    /// Raises the floor to the pointwise maximum with `other`. Returns `true` if it changed.
+    /// Raises the watermark to the pointwise maximum with `other`. Returns `true` if it changed.
     ///
-    /// Beyond [`limits::ACTORS_MAX`] actors, evicts actors that `other` does not name: the floor being requested must
-    /// be covered, and new actors keep appearing. Eviction is safe, since a floor that is too low only retains more
-    /// data.
+    /// Beyond [`limits::ACTORS_MAX`] actors, evicts actors that `other` does not name: the watermark being requested
+    /// must be covered, and new actors keep appearing. Eviction is safe, since a watermark that is too low only retains
+    /// more data.
     pub fn raise(&mut self, other: &Self) -> bool {
         if self.descends(other) {
             return false;
@@ -91,7 +91,7 @@ impl GcWatermark {
         true
     }
 
-    /// Returns the pointwise minimum of the two floors.
+    /// Returns the pointwise minimum of the two watermarks.
     #[must_use]
     pub fn meet(&self, other: &Self) -> Self {
         let both = self.upto.iter().map(|(&actor, &upto)| (actor, upto.min(other.get(actor))));
@@ -205,7 +205,7 @@ mod tests {
         assert!(watermark.covers_all(&vector));
         assert_eq!(watermark.upto.len(), 1_000);
         assert!(watermark.raise(&of(2_000..3_000)));
-        assert_eq!(watermark, of(2_000..3_000), "exchanging floors converges");
+        assert_eq!(watermark, of(2_000..3_000), "exchanging watermarks converges");
         assert!(!watermark.raise(&of(2_500..2_600)));
     }
 }

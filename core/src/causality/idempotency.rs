@@ -1,30 +1,32 @@
 //! Deduplication of retried writes by idempotency key. Deduplication never makes a version live, and hides a version
 //! from readers only if another version replaces it.
 //!
-//! A write's *name* ([`IdempotencyKey`]) is its idempotency key plus a digest of the context that it replaced. Two dots
-//! with the same name are one write, accepted by two coordinators with the same context. A live version carries its
-//! name. For a superseded version, the set remembers name and dot for a while, and whether a writer is known to have
-//! seen that very version, in which case it is *overwritten*. Each dot of a key is thus in one of four states: unknown,
-//! live, superseded, overwritten. A merge takes the later state of each dot; a known dot that is neither live nor
-//! remembered is superseded. Two rules are then applied until a fixed point is reached:
+//! A write's [`IdempotencyKey`] is the one that its client sent plus a digest of the context that it replaced. Two dots
+//! with the same idempotency key are one write, accepted by two coordinators with the same context. A live version
+//! carries its idempotency key. For a superseded version, the set remembers the idempotency key and dot for a while,
+//! and whether a writer is known to have seen that very version, in which case it is *overwritten*. Each dot of a key
+//! is thus in one of four states: unknown, live, superseded, overwritten. A merge takes the later state of each dot; a
+//! known dot that is neither live nor remembered is superseded. Two rules are then applied until a fixed point is
+//! reached:
 //!
-//! * Among dots with the same name, all but the greatest are at least superseded.
-//! * If one dot with a name is overwritten, all dots with that name are.
+//! * Among dots with the same idempotency key, all but the greatest are at least superseded.
+//! * If one dot with an idempotency key is overwritten, all dots with that idempotency key are.
 //!
-//! Both rules depend only on the names of dots and on which are overwritten, only advance dots, and are monotonic. They
-//! therefore form a closure operator on the lattice of states, and joining closed elements and closing the result is
-//! still commutative, associative and idempotent.
+//! Both rules depend only on the idempotency keys of dots and on which are overwritten, only advance dots, and are
+//! monotonic. They therefore form a closure operator on the lattice of states, and joining closed elements and closing
+//! the result is still commutative, associative and idempotent.
 //!
 //! **The rules lose no acknowledged write.** Call the version that replaces a superseded one its successor. Under the
-//! first rule, that is a greater dot with the same name, which has the same value and replaced the same versions. Under
-//! the second, it is a write whose client read that value under another dot. Otherwise it is a write whose client saw
-//! the version itself. A successor of the first kind has seen the same history and has a greater dot; any other
-//! successor has seen strictly more. So the successor relation is acyclic, and every chain ends in a live version.
+//! first rule, that is a greater dot with the same idempotency key, which has the same value and replaced the same
+//! versions. Under the second, it is a write whose client read that value under another dot. Otherwise it is a write
+//! whose client saw the version itself. A successor of the first kind has seen the same history and has a greater dot;
+//! any other successor has seen strictly more. So the successor relation is acyclic, and every chain ends in a live
+//! version.
 //!
-//! This is why the name includes the digest. If two coordinations of one request replaced different versions, one of
-//! them may have replaced the successor of the other, and dropping either could leave nothing. Such a pair stays as
-//! siblings. Their values are equal, so readers see one, and the next write that has seen them replaces both. Expiry
-//! removes names, never dots.
+//! This is why the idempotency key includes the digest. If two coordinations of one request replaced different
+//! versions, one of them may have replaced the successor of the other, and dropping either could leave nothing. Such a
+//! pair stays as siblings. Their values are equal, so readers see one, and the next write that has seen them replaces
+//! both. Expiry removes idempotency keys, never dots.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -38,7 +40,7 @@ use crate::id::RequestKey;
 use crate::limits;
 use crate::time::WallTime;
 
-/// A summary of the dots that share a name.
+/// A summary of the dots that share an idempotency key.
 struct Duplicates {
     greatest: Dot,
     overwritten: bool,
@@ -90,7 +92,8 @@ impl SiblingSet {
         }
     }
 
-    /// Returns every dot that has a name, with the record that it has or would get if it were superseded now.
+    /// Returns every dot that has an idempotency key, with the record that it has or would get if it were superseded
+    /// now.
     fn named(&self) -> impl Iterator<Item = (Dot, Remembered)> {
         let named = |(dot, version): (Dot, &Version)| {
             version.request.map(|name| (dot, Remembered { name, state: VersionState::Superseded, noticed_ms: 0 }))
@@ -119,8 +122,8 @@ impl SiblingSet {
         past
     }
 
-    /// Marks the named versions that `context` covers as overwritten. Must be called while they are still live. A write
-    /// that replaces its own earlier dot does not overwrite it, since both are the same write.
+    /// Marks the versions with an idempotency key that `context` covers as overwritten. Must be called while they are
+    /// still live. A write that replaces its own earlier dot does not overwrite it, since both are the same write.
     pub(super) fn remember_overwritten(&mut self, context: &VersionVector, own: Option<RequestKey>) {
         let covered: Vec<_> = self.named().filter(|(dot, _)| context.covers(*dot)).collect();
         for (dot, remembered) in covered {
@@ -129,7 +132,7 @@ impl SiblingSet {
         }
     }
 
-    /// Remembers the names from a writer's context for versions that this set never held. Call it after
+    /// Remembers the idempotency keys from a writer's context for versions that this set never held. Call it after
     /// [`Self::update`], with the same `replaces`.
     pub(crate) fn remember_replaced(&mut self, replaces: &VersionVector, names: Vec<(Dot, IdempotencyKey)>) {
         let before = self.past.len();
@@ -142,8 +145,8 @@ impl SiblingSet {
         }
     }
 
-    /// Returns the names to put in a context: those of the covered live versions first, then the most recently
-    /// superseded.
+    /// Returns the idempotency keys to put in a context: those of the covered live versions first, then the most
+    /// recently superseded.
     pub(super) fn latest_requests(&self, seen: &VersionVector) -> impl Iterator<Item = (Dot, IdempotencyKey)> {
         let mut named: Vec<_> = self.named().filter(|(dot, _)| seen.covers(*dot)).collect();
         let order = |(dot, named): &(Dot, Remembered)| {

@@ -16,7 +16,7 @@ pub struct IdempotencyKey {
 }
 
 impl IdempotencyKey {
-    /// Creates the name of a write that replaces the versions covered by `replaces`.
+    /// Creates the idempotency key of a write that replaces the versions covered by `replaces`.
     #[must_use]
     pub fn new(key: RequestKey, replaces: &VersionVector) -> Self {
         let mut hash = Sha256::new();
@@ -30,8 +30,8 @@ impl IdempotencyKey {
         Self { key, seen }
     }
 
-    /// Creates the name of a change to a CRDT, which is never a duplicate of another dot. Two coordinators compute
-    /// different states from one change, so neither may be dropped.
+    /// Creates the idempotency key of a change to a CRDT, which is never a duplicate of another dot. Two coordinators
+    /// compute different states from one change, so neither may be dropped.
     pub(crate) fn unique(key: RequestKey, dot: Dot) -> Self {
         let mut own = VersionVector::new();
         own.insert(dot);

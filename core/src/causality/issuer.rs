@@ -121,14 +121,14 @@ impl Issuer {
         self.leased
     }
 
-    /// Issues the next dot above `watermark`, the greatest counter of this actor that the key's set and context already
-    /// cover ([`VersionVector::get`]).
+    /// Issues the next dot above `covered_upto`, the greatest counter of this actor that the key's set and context
+    /// already cover ([`VersionVector::get`]).
     ///
     /// # Errors
     /// Returns [`IssueError::LeaseNeeded`] if the dot would be outside the lease, and [`IssueError::Exhausted`] if no
     /// counter is left.
-    pub fn next(&mut self, watermark: u64) -> Result<FreshDot, IssueError> {
-        let counter = self.issued.max(watermark).saturating_add(1);
+    pub fn next(&mut self, covered_upto: u64) -> Result<FreshDot, IssueError> {
+        let counter = self.issued.max(covered_upto).saturating_add(1);
         if counter > limits::COUNTER_MAX {
             return Err(IssueError::Exhausted);
         }
@@ -196,8 +196,8 @@ mod tests {
     const A: ActorId = ActorId(1);
     const BLOCK: u64 = limits::DOT_LEASE;
 
-    fn counter(issuer: &mut Issuer, watermark: u64) -> Result<u64, IssueError> {
-        issuer.next(watermark).map(|fresh| fresh.dot().counter)
+    fn counter(issuer: &mut Issuer, covered_upto: u64) -> Result<u64, IssueError> {
+        issuer.next(covered_upto).map(|fresh| fresh.dot().counter)
     }
 
     fn covering(after: u64, upto: u64) -> VersionVector {
@@ -237,13 +237,13 @@ mod tests {
     }
 
     #[test]
-    fn counters_skip_past_the_watermark_until_they_are_exhausted() {
+    fn counters_skip_covered_dots_until_they_are_exhausted() {
         let mut issuer = Issuer::new(A);
         assert_eq!(counter(&mut issuer, 70_000), Err(IssueError::LeaseNeeded { upto: 70_000 + BLOCK }));
         issuer.extended(70_000 + BLOCK);
         assert_eq!(counter(&mut issuer, 70_000), Ok(70_001));
-        for watermark in [limits::COUNTER_MAX, u64::MAX] {
-            assert_eq!(counter(&mut issuer, watermark), Err(IssueError::Exhausted));
+        for covered_upto in [limits::COUNTER_MAX, u64::MAX] {
+            assert_eq!(counter(&mut issuer, covered_upto), Err(IssueError::Exhausted));
         }
         issuer.extended(limits::COUNTER_MAX);
         assert_eq!(counter(&mut issuer, limits::COUNTER_MAX - 1), Ok(limits::COUNTER_MAX));
@@ -275,7 +275,7 @@ mod tests {
         counter(&mut issuer, 8).expect("leased");
         assert!(!issuer.observe(&covering(0, 9), &covering(3, 9), 0));
         assert_eq!(issuer.next(0).expect("leased").remembered_after(), 0);
-        assert!(!issuer.observe(&covering(5, 9), &covering(3, 9), 5), "it lies below the floor");
+        assert!(!issuer.observe(&covering(5, 9), &covering(3, 9), 5), "it lies below the watermark");
         assert!(issuer.observe(&VersionVector::new(), &covering(8, 9), 5));
         assert_eq!(issuer.next(0).expect("leased").remembered_after(), 10);
     }

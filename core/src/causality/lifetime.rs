@@ -37,7 +37,7 @@ impl Lifetime {
     }
 }
 
-/// The life of one generation.
+/// The state of one generation.
 #[derive(Clone, Debug)]
 pub(crate) struct GenerationState {
     pub(crate) generation: Generation,
@@ -95,14 +95,13 @@ impl<'a> Ttl<'a> {
         Self { timestamp, expiry, is_change: false, dot, since, live: &[], expired }
     }
 
-    fn applies_to(&self, generation_state: &GenerationState) -> bool {
-        let began_in_time = match generation_state.generation {
-            Generation::Value(_) => generation_state.newest.0 < self.timestamp,
+    fn applies_to(&self, state: &GenerationState) -> bool {
+        let began_in_time = match state.generation {
+            Generation::Value(_) => state.newest.0 < self.timestamp,
             Generation::Crdt(_, created) => created.0 == 0 || self.expiry.is_none_or(|at| created < at),
         };
-        let overlaps = began_in_time && self.since.is_some_and(|since| generation_state.is_live(since));
-        self.live.contains(&generation_state.generation)
-            || overlaps && !self.expired.contains(&generation_state.generation)
+        let overlaps = began_in_time && self.since.is_some_and(|since| state.is_live(since));
+        self.live.contains(&state.generation) || overlaps && !self.expired.contains(&state.generation)
     }
 }
 
@@ -133,23 +132,13 @@ impl Timeline {
         let mut ttls: Vec<_> = set.live().filter_map(|(dot, one)| Ttl::of_change(dot, one, set.scope(dot))).collect();
         ttls.sort_unstable();
         let newest_expiry = ttls.last().and_then(|ttl| ttl.expiry);
-        let is_counter = |generation_state: &&mut GenerationState| {
-            generation_state.generation.crdt_type() == Some(CrdtType::Counter)
-        };
-        timeline
-            .generation_states
-            .values_mut()
-            .filter(|generation_state| !is_counter(generation_state))
-            .for_each(|generation_state| generation_state.apply(&ttls));
+        let is_counter = |state: &&mut GenerationState| state.generation.crdt_type() == Some(CrdtType::Counter);
+        timeline.generation_states.values_mut().filter(|state| !is_counter(state)).for_each(|state| state.apply(&ttls));
         // A counter may count from a plain value, so it expires with it.
         let of_values: Vec<_> = timeline.of_type(None).map(|value| Ttl::of_value(value, &ttls)).collect();
         ttls.extend(of_values);
         ttls.sort_unstable();
-        timeline
-            .generation_states
-            .values_mut()
-            .filter(is_counter)
-            .for_each(|generation_state| generation_state.apply(&ttls));
+        timeline.generation_states.values_mut().filter(is_counter).for_each(|state| state.apply(&ttls));
         Self { counter, newest_expiry, ..timeline }
     }
 
@@ -168,8 +157,8 @@ impl Timeline {
             newest: version,
             ttls: Vec::new(),
         };
-        let generation_state = self.generation_states.entry(generation).or_insert_with(new);
-        generation_state.newest = generation_state.newest.max(version);
+        let state = self.generation_states.entry(generation).or_insert_with(new);
+        state.newest = state.newest.max(version);
     }
 
     pub(crate) fn generation_states(&self) -> impl Iterator<Item = &GenerationState> + Clone {
@@ -178,7 +167,7 @@ impl Timeline {
 
     /// Yields the generations of one type of CRDT, or the plain values.
     pub(crate) fn of_type(&self, kind: Option<CrdtType>) -> impl Iterator<Item = &GenerationState> + Clone {
-        self.generation_states().filter(move |generation_state| generation_state.generation.crdt_type() == kind)
+        self.generation_states().filter(move |state| state.generation.crdt_type() == kind)
     }
 
     pub(crate) fn get(&self, generation: Generation) -> Option<&GenerationState> {
@@ -187,12 +176,12 @@ impl Timeline {
 
     /// Returns the selected runs of the counter. A run that is reset belongs to no generation.
     pub(crate) fn runs(&self, is_selected: impl Fn(Option<&GenerationState>) -> bool) -> Counter {
-        let generation_state = |created| self.get(Generation::Crdt(CrdtType::Counter, created));
-        self.counter.select(|created| is_selected(created.and_then(generation_state)))
+        let state = |created| self.get(Generation::Crdt(CrdtType::Counter, created));
+        self.counter.select(|created| is_selected(created.and_then(state)))
     }
 
     pub(super) fn lifetime(&self, set: &SiblingSet, dot: Dot, version: &Version) -> Lifetime {
-        let of = |generation| self.get(generation).map(|generation_state| generation_state.lifetime);
+        let of = |generation| self.get(generation).map(|state| state.lifetime);
         let lifetime = match &version.value {
             Content::Part(Part::Counter(state)) => {
                 let runs = self.counter.generations().filter(|(first, ..)| state.has_run(*first));
@@ -248,21 +237,16 @@ impl SiblingSet {
         self.live.values().all(|one| one.value.part().is_none() && one.value.expires_at().is_none_or(|end| end > at))
     }
 
-    /// Returns `now`, or the creation time of a generation if its writer's clock was slightly ahead. What that writer has
-    /// found expired must not count as live beside its successor.
+    /// Returns `now`, or the creation time of a generation if its writer's clock was slightly ahead. What that writer
+    /// has found expired must not count as live beside its successor.
     pub(crate) fn caught_up(&self, now: WallTime) -> WallTime {
-        let is_credible = |generation_state: &&GenerationState| {
-            generation_state.created <= now.after(limits::CLOCK_DRIFT_MAX)
-                && generation_state.is_live(generation_state.created)
+        let is_credible = |state: &&GenerationState| {
+            state.created <= now.after(limits::CLOCK_DRIFT_MAX) && state.is_live(state.created)
         };
         if self.len() < 2 {
             return now;
         }
-        Timeline::of(self)
-            .generation_states()
-            .filter(is_credible)
-            .map(|generation_state| generation_state.created)
-            .fold(now, WallTime::max)
+        Timeline::of(self).generation_states().filter(is_credible).map(|state| state.created).fold(now, WallTime::max)
     }
 
     /// Returns the live versions with their lifetimes.
@@ -297,8 +281,8 @@ impl SiblingSet {
         self.lifetime()?.expiry()
     }
 
-    /// Drops the values that have expired by `at`; their versions stay live. Returns `true` if there were any. A set with
-    /// parts is left alone, since they may extend a value's TTL or count from it.
+    /// Drops the values that have expired by `at`; their versions stay live. Returns `true` if there were any. A set
+    /// with parts is left alone, since they may extend a value's TTL or count from it.
     pub fn expire(&mut self, at: WallTime) -> bool {
         let mut changed = false;
         if !self.has_parts() {

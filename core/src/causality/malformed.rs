@@ -7,39 +7,39 @@ use crate::limits;
 /// The reason why well-formed bytes are not a valid version vector or sibling set. No state changes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
-    /// A span is empty or exceeds the maximum counter.
+    /// A dot range is empty or exceeds the maximum counter.
     #[error(
         "a span of actor {actor} covers {count} dots after {after}: it must cover at least one, up to {}",
         limits::COUNTER_MAX
     )]
     Span {
-        /// The span's actor.
+        /// The dot range's actor.
         actor: ActorId,
-        /// The exclusive start of the span.
+        /// The exclusive start of the dot range.
         after: u64,
-        /// The number of dots in the span.
+        /// The number of dots in the dot range.
         count: u64,
     },
-    /// Spans are unsorted, overlapping or adjacent.
+    /// Dot ranges are unsorted, overlapping or adjacent.
     #[error("the spans of actor {actor} are unsorted, overlapping or adjacent at {after}")]
     SpanOrder {
-        /// The spans' actor.
+        /// The dot ranges' actor.
         actor: ActorId,
-        /// The exclusive start of the second span.
+        /// The exclusive start of the second dot range.
         after: u64,
     },
-    /// The vector has more spans than a correct node produces.
+    /// The vector has more dot ranges than a correct node produces.
     #[error("{found} spans in one version vector: the limit is {}", limits::ACTORS_MAX)]
     SpanCount {
-        /// The number of spans.
+        /// The number of dot ranges.
         found: usize,
     },
-    /// A live version's dot is outside the span that it refers to.
+    /// A live version's dot is outside the dot range that it refers to.
     #[error("a live version has offset {offset} in span {span}, which is out of range")]
     UnknownDot {
-        /// The index of the span.
+        /// The index of the dot range.
         span: u32,
-        /// The dot's offset in the span.
+        /// The dot's offset in the dot range.
         offset: u64,
     },
     /// Live versions are unsorted, or two have the same dot.

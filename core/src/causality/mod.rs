@@ -12,14 +12,14 @@
 //! * A read returns the live versions, and the known dots as a causal *context*. The client passes the context with its
 //!   write, which then replaces exactly the versions that were read.
 //!
-//! **Spans instead of single counters.** A plain version vector entry means "all writes of this actor up to 9", which
-//! holds only if an actor never loses a write. Suppose an actor crashes after a write has reached other replicas but
-//! before its own fsync, and then writes again. The new dot would imply the lost one, so a client that reads only the
-//! new version would overwrite the older one unseen. The vector therefore stores spans, dot ranges with both bounds
+//! **Dot ranges instead of single counters.** A plain version vector entry means "all writes of this actor up to 9",
+//! which holds only if an actor never loses a write. Suppose an actor crashes after a write has reached other replicas
+//! but before its own fsync, and then writes again. The new dot would imply the lost one, so a client that reads only
+//! the new version would overwrite the older one unseen. The vector therefore stores dot ranges with both bounds
 //! (interval version vectors: Mukund, Shenoy and Suresh, "Optimized OR-sets without ordering constraints", 2014; the
 //! exceptions of Malkhi and Terry, "Concise version vectors in WinFS", 2005). An actor covers the gap between two of
 //! its dots for a key only if its store has lost nothing since the earlier one ([`Issuer`]). Without crashes, each
-//! actor still has a single span.
+//! actor still has a single range.
 
 mod by_dot;
 mod content;

@@ -1,5 +1,5 @@
-//! The parts of a CRDT. Each is an ordinary version with its own dot, so a sibling set merges them like any others: it is
-//! an observed-remove set already. A part never changes under its dot, because anti-entropy compares only dots.
+//! The parts of a CRDT. Each is an ordinary version with its own dot, so a sibling set merges them like any others: it
+//! is an observed-remove set already. A part never changes under its dot, because anti-entropy compares only dots.
 
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;

@@ -1,5 +1,5 @@
-//! The reader's view of a sibling set: the parts of each CRDT become one value, and each value gets the expiry time that
-//! applies to it. For responses only; storing it would drop versions that no writer has seen.
+//! The reader's view of a sibling set: the parts of each CRDT become one value, and each value gets the expiry time
+//! that applies to it. For responses only; storing it would drop versions that no writer has seen.
 
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
@@ -14,8 +14,8 @@ use crate::value::Value;
 
 impl SiblingSet {
     /// Returns the set without parts, and without the values that have expired by `at`. CRDTs of different types, which
-    /// only concurrent writes create, are siblings. Under last-writer-wins the newest version is chosen before expiry is
-    /// checked, so if it has expired, no older version reappears.
+    /// only concurrent writes create, are siblings. Under last-writer-wins the newest version is chosen before expiry
+    /// is checked, so if it has expired, no older version reappears.
     #[must_use]
     pub fn resolved(self, at: WallTime, last_writer_wins: bool) -> Self {
         let mut set = if self.has_parts() { self.with_merged_parts(at, last_writer_wins) } else { self };
@@ -50,7 +50,7 @@ impl SiblingSet {
     fn base(&self, timeline: &Timeline, at: WallTime, last_writer_wins: bool) -> Option<(Dot, &Version)> {
         let deleted = self.deleted_upto();
         let is_candidate = |(dot, version): &(Dot, &Version)| {
-            timeline.get(Generation::Value(*dot)).is_some_and(|generation_state| generation_state.is_live(at))
+            timeline.get(Generation::Value(*dot)).is_some_and(|state| state.is_live(at))
                 && Some(version.stamp) > deleted
                 && version.value.value().is_none_or(|value| value.integer().is_some())
         };
@@ -63,14 +63,14 @@ impl SiblingSet {
     /// Returns `true` if a generation contributes to the resolved value with this dot and type.
     pub(crate) fn is_part_of(
         &self,
-        generation_state: &GenerationState,
+        state: &GenerationState,
         (dot, kind): (Dot, Option<CrdtType>),
         timeline: &Timeline,
         (at, last_writer_wins): (WallTime, bool),
     ) -> bool {
         let is_integer = |version: &Version| version.value.value().and_then(Value::integer).is_some();
-        match generation_state.generation {
-            Generation::Crdt(own, _) => Some(own) == kind && generation_state.is_live(at),
+        match state.generation {
+            Generation::Crdt(own, _) => Some(own) == kind && state.is_live(at),
             Generation::Value(own) if kind == Some(CrdtType::Counter) => self
                 .base(timeline, at, last_writer_wins)
                 .is_some_and(|(base, version)| base == own && is_integer(version)),
@@ -86,22 +86,17 @@ impl SiblingSet {
             plain.map(|(dot, version)| (dot, with_lifetime(version, timeline.lifetime(self, dot, version)))).collect();
         for kind in [CrdtType::Counter, CrdtType::Set, CrdtType::Map] {
             let (shown, expired): (Vec<&GenerationState>, _) =
-                timeline.of_type(Some(kind)).partition(|generation_state| generation_state.is_live(at));
-            let generation_states = if shown.is_empty() { &expired } else { &shown }
-                .iter()
-                .map(|generation_state| (generation_state.newest, generation_state.lifetime));
+                timeline.of_type(Some(kind)).partition(|state| state.is_live(at));
+            let candidates =
+                if shown.is_empty() { &expired } else { &shown }.iter().map(|state| (state.newest, state.lifetime));
             let Some(((timestamp, dot), lifetime)) =
-                generation_states.reduce(|one, next| (one.0.max(next.0), one.1.max(next.1)))
+                candidates.reduce(|one, next| (one.0.max(next.0), one.1.max(next.1)))
             else {
                 continue;
             };
             let version = if kind == CrdtType::Counter {
                 let base = self.base(&timeline, at, last_writer_wins).filter(|_| !shown.is_empty());
-                let sum = timeline
-                    .runs(|generation_state| {
-                        generation_state.is_some_and(|generation_state| generation_state.is_live(at))
-                    })
-                    .sum();
+                let sum = timeline.runs(|state| state.is_some_and(|state| state.is_live(at))).sum();
                 merged_counter((sum, timestamp, lifetime), base.map(|(dot, _)| dot), &mut live)
             } else {
                 merged_version(kind, self.collection_json(kind, &shown), timestamp, lifetime)
@@ -120,10 +115,7 @@ impl SiblingSet {
         let mut entries: BTreeMap<&str, (Timestamp, &Part)> = BTreeMap::new();
         for (dot, version) in self.live() {
             let generation = self.generation(dot, version);
-            let part = version
-                .value
-                .part()
-                .filter(|_| shown.iter().any(|generation_state| Some(generation_state.generation) == generation));
+            let part = version.value.part().filter(|_| shown.iter().any(|state| Some(state.generation) == generation));
             let Some((part, (_, name))) = part.zip(part.and_then(Part::entry)) else { continue };
             let entry = entries.entry(name).or_insert((version.stamp, part));
             *entry = (version.stamp, part).max(*entry);

@@ -1,5 +1,6 @@
 //! What a writer records beside a version, so that all replicas agree on what a TTL applies to. Versions from before
-//! [`crate::cluster_version::Level::GENERATIONS`] have no scope, and their CRDTs count as created at the epoch.
+//! [`crate::cluster_version::ClusterVersion::GENERATIONS`] have no scope, and their CRDTs count as created at the
+//! epoch.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;

@@ -50,10 +50,10 @@ impl Version {
 /// A sibling set would exceed a limit that correct nodes stay within. No state changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SetLimit {
-    /// Too many spans.
+    /// Too many dot ranges.
     #[error("a sibling set of {found} spans: the limit is {}", limits::ACTORS_MAX)]
     Spans {
-        /// The resulting number of spans.
+        /// The resulting number of dot ranges.
         found: usize,
     },
     /// Too many live versions.
@@ -78,10 +78,10 @@ pub enum UpdateError {
     Covered {
         /// The dot.
         dot: Dot,
-        /// The greatest covered counter of its actor, to be passed as the floor to [`super::Issuer::next`].
+        /// The greatest covered counter of its actor, to be passed to [`super::Issuer::next`].
         covered_upto: u64,
     },
-    /// The context adds too many spans.
+    /// The context adds too many dot ranges.
     #[error(transparent)]
     Limit(#[from] SetLimit),
 }
@@ -218,8 +218,8 @@ impl SiblingSet {
         self.insert(context, fresh, version)
     }
 
-    /// Adds versions with increasing dots, and then supersedes the `replaced` ones, which must be live. The versions may
-    /// repeat an idempotency key.
+    /// Adds versions with increasing dots, and then supersedes the `replaced` ones, which must be live. The versions
+    /// may repeat an idempotency key.
     pub(crate) fn update_all(
         &mut self,
         replaced: &VersionVector,
@@ -278,7 +278,7 @@ impl SiblingSet {
         if is_complete { last.min(dot.counter - 1) } else { dot.counter - 1 }
     }
 
-    /// Supersedes the live versions for which `is_dead` holds. For versions below a floor, which are known to be
+    /// Supersedes the live versions for which `is_dead` holds. For versions below a GC watermark, which are known to be
     /// superseded although no set has their successor. Returns `true` if the set changed.
     pub fn supersede(&mut self, is_dead: impl Fn(Dot) -> bool) -> bool {
         let before = self.live.len();
@@ -361,7 +361,7 @@ impl SiblingSet {
     }
 
     /// Returns the live versions that have a value, newest first. Equal values appear once, as the version that expires
-    /// last, or else the newest. Call [`Self::end`] first to hide expired values from a reader.
+    /// last, or else the newest. Call [`Self::expire`] first to hide expired values from a reader.
     #[must_use]
     pub fn values(&self) -> Vec<(Dot, &Version)> {
         let mut values: Vec<_> = self.live().filter(|(_, version)| version.value.value().is_some()).collect();
@@ -479,7 +479,7 @@ mod tests {
         Version { stamp: Timestamp { wall_ms, logical: 0 }, value: value.into(), request: None }
     }
 
-    /// Builds a set directly from its spans and live versions.
+    /// Builds a set directly from its dot ranges and live versions.
     fn set(known: &[(ActorId, u64, u64)], live: Vec<(Dot, Version)>) -> SiblingSet {
         let mut vector = VersionVector::new();
         for &(actor, after, upto) in known {
@@ -493,7 +493,7 @@ mod tests {
         Dot { actor, counter }
     }
 
-    /// Gives each dot a fixed name. Some dots have none, and some share one.
+    /// Gives each dot a fixed idempotency key. Some dots have none, and some share one.
     fn name_of(dot: Dot) -> Option<IdempotencyKey> {
         let number = u128::from(dot.counter % 4);
         (number > 0).then(|| IdempotencyKey::new(RequestKey(number), &VersionVector::new()))
@@ -536,7 +536,7 @@ mod tests {
 
     fn merged(one: &SiblingSet, other: &SiblingSet) -> SiblingSet {
         let mut merged = one.clone();
-        let changed = merged.merge(other).expect("few spans");
+        let changed = merged.merge(other).expect("few dot ranges");
         assert_eq!(changed, merged != *one, "merge reports whether the set changed");
         merged
     }

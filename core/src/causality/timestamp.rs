@@ -1,8 +1,8 @@
 //! The hybrid logical clock (HLC). Its timestamps stay close to wall-clock time and never order an effect before its
 //! cause. They only determine which sibling is the newest, never which version supersedes another.
 //!
-//! Kulkarni, Demirbas, Madappa, Avva and Leone, "Logical physical clocks and consistent snapshots in globally distributed
-//! databases" (2014).
+//! Kulkarni, Demirbas, Madappa, Avva and Leone, "Logical physical clocks and consistent snapshots in globally
+//! distributed databases" (2014).
 
 use core::fmt;
 
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn an_effect_is_stamped_after_its_cause() {
+    fn an_effect_has_a_later_timestamp_than_its_cause() {
         let mut clock = HybridClock::new();
         clock.observe(timestamp(500, 7), WallTime(100)).expect("within the bound");
         assert_eq!(clock.now(WallTime(100)), timestamp(500, 8));

@@ -23,27 +23,27 @@ use crate::time::WallTime;
 
 /// The basic format, given in the first byte of a token.
 const FORMAT: u8 = 1;
-/// The format with idempotency keys, from `Level::RECOVERY` on.
+/// The format with idempotency keys, from `ClusterVersion::RECOVERY` on.
 const FORMAT_WITH_REQUESTS: u8 = 2;
 /// The format of a context that also has idempotency keys and a counter.
 const FORMAT_WITH_COUNTER: u8 = 3;
-/// The format that may have a counter, and has an expiry time, from `Level::GENERATIONS` on.
+/// The format that may have a counter, and has an expiry time, from `ClusterVersion::GENERATIONS` on.
 const FORMAT_WITH_EXPIRY: u8 = 4;
 /// The most runs of a counter in a context, which must fit an HTTP header.
 pub(super) const RUNS_MAX: usize = 48;
-/// Maximum encoded size of an idempotency key: a span index, a counter and the name, all as varints.
+/// Maximum encoded size of an idempotency key: a dot range index, a counter and the key itself, all as varints.
 const REQUEST_BYTES_MAX: usize = 2 + 9 + 19 + 10;
 /// Length of the truncated MAC, in bytes.
 const MAC_BYTES: usize = 16;
-/// Maximum encoded size of a span: an actor and two varints below 2^63.
+/// Maximum encoded size of a dot range: an actor and two varints below 2^63.
 const RANGE_BYTES_MAX: usize = 16 + 9 + 9;
-/// Maximum size of a token before base64 encoding. The span count takes two bytes.
+/// Maximum size of a token before base64 encoding. The dot range count takes two bytes.
 const TOKEN_BYTES_MAX: usize =
     1 + 2 + limits::ACTORS_MAX * RANGE_BYTES_MAX + 1 + limits::CONTEXT_REQUESTS_MAX * REQUEST_BYTES_MAX + MAC_BYTES;
 /// Maximum length of a token's text, in bytes.
 pub const CONTEXT_TEXT_BYTES_MAX: usize = TOKEN_BYTES_MAX.div_ceil(3) * 4;
 
-const _: () = assert!(limits::ACTORS_MAX < 1 << 14, "the number of spans fits a two-byte varint");
+const _: () = assert!(limits::ACTORS_MAX < 1 << 14, "the number of dot ranges fits a two-byte varint");
 const _: () = assert!(limits::COUNTER_MAX < 1 << 63, "a counter fits a nine-byte varint");
 
 /// The cluster secret that authenticates contexts. The HMAC key setup is done once rather than per context.
@@ -115,7 +115,7 @@ pub(crate) struct ClientContext {
     pub(crate) expired_at: Option<WallTime>,
 }
 
-/// An idempotency key in a token: the index of a span of its dot's actor, the dot's counter, and the name.
+/// An idempotency key in a token: the index of a dot range of its dot's actor, the dot's counter, and the key itself.
 type WireRequest = (u16, u64, IdempotencyKey);
 
 impl ClientContext {
@@ -129,8 +129,8 @@ impl ClientContext {
         expired_at: Option<WallTime>,
     ) -> String {
         let to_wire = |(dot, name): (Dot, IdempotencyKey)| {
-            let range = versions.iter().position(|range| range.actor == dot.actor)?;
-            Some((u16::try_from(range).ok()?, dot.counter, name))
+            let index = versions.iter().position(|range| range.actor == dot.actor)?;
+            Some((u16::try_from(index).ok()?, dot.counter, name))
         };
         let requests: Vec<WireRequest> = set.latest_requests(versions).filter_map(to_wire).collect();
         let fits = |counter: &Counter| counter.runs() <= RUNS_MAX && versions.len() <= limits::ACTORS_MAX / 2;
@@ -164,8 +164,8 @@ impl ClientContext {
     }
 }
 
-/// Encodes a context as a token for this key. A context of more than [`limits::ACTORS_MAX`] spans, which no sibling set
-/// has, yields a token that [`decode`] rejects.
+/// Encodes a context as a token for this key. A context of more than [`limits::ACTORS_MAX`] dot ranges, which no
+/// sibling set has, yields a token that [`decode`] rejects.
 #[must_use]
 pub fn encode(secret: &ContextSecret, key: &Key, context: &VersionVector) -> String {
     sealed_text(secret, key, crate::wire::encode(&(FORMAT, context)))
@@ -223,8 +223,8 @@ fn content(sealed: &[u8]) -> Result<ClientContext, ContextError> {
             FORMAT_WITH_EXPIRY => postcard::take_from_bytes(rest).ok()?,
             _ => ((None, None), rest),
         };
-        let from_wire = |(range, counter, name): WireRequest| {
-            Some((Dot { actor: versions.iter().nth(usize::from(range))?.actor, counter }, name))
+        let from_wire = |(index, counter, name): WireRequest| {
+            Some((Dot { actor: versions.iter().nth(usize::from(index))?.actor, counter }, name))
         };
         let requests = requests.into_iter().map(from_wire).collect::<Option<_>>()?;
         rest.is_empty().then_some(ClientContext { versions, requests, counter, expired_at })

@@ -1,4 +1,4 @@
-//! Version vectors: sets of dots, encoded as spans (dot ranges).
+//! Version vectors: sets of dots, encoded as dot ranges.
 
 use alloc::vec::Vec;
 use core::cmp::Ordering;
@@ -22,7 +22,7 @@ pub struct DotRange {
 }
 
 impl DotRange {
-    /// Returns the span of a single dot.
+    /// Returns the range of a single dot.
     ///
     /// # Panics
     /// Panics if the dot's counter is 0. Counters start at 1.
@@ -44,16 +44,16 @@ impl fmt::Debug for DotRange {
 
 /// A set of dots: a version vector whose entries also have a lower bound (see the module documentation).
 ///
-/// The representation is canonical: an actor's spans neither overlap nor touch, so equal sets compare equal. Vectors
+/// The representation is canonical: an actor's ranges neither overlap nor touch, so equal sets compare equal. Vectors
 /// are partially ordered by set inclusion.
 #[derive(Clone, Default, PartialEq, Eq, Hash, Deserialize)]
 #[serde(try_from = "Vec<WireRange>")]
 pub struct VersionVector {
-    /// Sorted by actor and counter. A key has few spans, so a sorted vector suffices and needs one allocation.
+    /// Sorted by actor and counter. A key has few ranges, so a sorted vector suffices and needs one allocation.
     ranges: Vec<DotRange>,
 }
 
-/// The wire format of a span: actor, `after`, number of dots.
+/// The wire format of a range: actor, `after`, number of dots.
 type WireRange = (ActorId, u64, u64);
 
 impl VersionVector {
@@ -69,7 +69,7 @@ impl VersionVector {
         self.ranges.is_empty()
     }
 
-    /// Returns the number of spans: one per actor, plus those left by crashes.
+    /// Returns the number of ranges: one per actor, plus those left by crashes.
     #[must_use]
     pub fn len(&self) -> usize {
         self.ranges.len()
@@ -114,13 +114,13 @@ impl VersionVector {
         self.cover(DotRange::of(dot))
     }
 
-    /// Adds all dots of a span. Returns `true` if any is new.
+    /// Adds all dots of a range. Returns `true` if any is new.
     ///
     /// # Panics
-    /// Panics if the span is empty or extends above [`limits::COUNTER_MAX`].
+    /// Panics if the range is empty or extends above [`limits::COUNTER_MAX`].
     pub fn cover(&mut self, range: DotRange) -> bool {
-        assert!(range.after < range.upto && range.upto <= limits::COUNTER_MAX, "{range:?} is not a span");
-        // Coalesce with the spans that it overlaps or touches.
+        assert!(range.after < range.upto && range.upto <= limits::COUNTER_MAX, "{range:?} is not a range");
+        // Coalesce with the ranges that it overlaps or touches.
         let first = self.ranges.partition_point(|left| (left.actor, left.upto) < (range.actor, range.after));
         let touched =
             self.ranges[first..].iter().take_while(|right| (right.actor, right.after) <= (range.actor, range.upto));
@@ -160,12 +160,12 @@ impl VersionVector {
         other.iter().filter(|range| self.cover(*range)).count() > 0
     }
 
-    /// Returns the spans, sorted by actor and counter.
+    /// Returns the ranges, sorted by actor and counter.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = DotRange> {
         self.ranges.iter().copied()
     }
 
-    /// Returns the spans of one actor, in order.
+    /// Returns the ranges of one actor, in order.
     pub fn ranges_of(&self, actor: ActorId) -> impl DoubleEndedIterator<Item = DotRange> {
         let first = self.ranges.partition_point(|range| range.actor < actor);
         let count = self.ranges[first..].partition_point(|range| range.actor == actor);
@@ -182,7 +182,7 @@ impl VersionVector {
         before > upto
     }
 
-    /// Fills the gap between the actor's first two spans.
+    /// Fills the gap between the actor's first two ranges.
     pub(super) fn close_oldest_gap(&mut self, actor: ActorId) {
         let mut ranges = self.ranges_of(actor);
         if let (Some(first), Some(second)) = (ranges.next(), ranges.next()) {
@@ -191,7 +191,7 @@ impl VersionVector {
         }
     }
 
-    /// Joins each span for which `closes` holds to the same actor's previous span.
+    /// Joins each range for which `closes` holds to the same actor's previous range.
     pub(super) fn close_gaps(&mut self, closes: impl Fn(DotRange) -> bool) {
         let mut closed: Vec<DotRange> = Vec::new();
         for range in self.iter() {
@@ -203,7 +203,7 @@ impl VersionVector {
         self.ranges = closed;
     }
 
-    /// Keeps only the spans for which `keeps` holds.
+    /// Keeps only the ranges for which `keeps` holds.
     pub(super) fn retain(&mut self, keeps: impl FnMut(&DotRange) -> bool) {
         self.ranges.retain(keeps);
     }
@@ -212,7 +212,7 @@ impl VersionVector {
         self.range_from(range.actor, range.after).is_some_and(|left| left.upto >= range.upto)
     }
 
-    /// Returns the actor's last span that starts at or before `after`.
+    /// Returns the actor's last range that starts at or before `after`.
     fn range_from(&self, actor: ActorId, after: u64) -> Option<DotRange> {
         let end = self.ranges.partition_point(|range| (range.actor, range.after) <= (actor, after));
         self.ranges[..end].last().copied().filter(|range| range.actor == actor)
@@ -261,7 +261,7 @@ impl TryFrom<Vec<WireRange>> for VersionVector {
             }
             Ok(DotRange { actor, after, upto })
         };
-        // Collects in place, because both forms of a span have the same size.
+        // Collects in place, because both forms of a range have the same size.
         Ok(Self { ranges: wire.into_iter().map(check).collect::<Result<_, _>>()? })
     }
 }

@@ -26,16 +26,14 @@ impl Overwrite {
         for (dot, generation) in set.live().filter_map(|(dot, version)| Some((dot, set.generation(dot, version)?))) {
             _ = match generation {
                 Generation::Value(_) if expired.contains(&generation) => replaces.insert(dot),
-                // Each would take a span of the vector.
+                // Each would take a dot range of the vector.
                 Generation::Crdt(..) if expired.contains(&generation) => expired_entries.insert(dot),
                 _ => !replaces.covers(dot) && left.insert(generation),
             };
         }
         // Without a record of the deleted increments, a concurrent state would bring them back.
         let mut reset = self.increments;
-        reset.join(&timeline.runs(|generation_state| {
-            generation_state.is_none_or(|generation_state| expired.contains(&generation_state.generation))
-        }));
+        reset.join(&timeline.runs(|state| state.is_none_or(|state| expired.contains(&state.generation))));
         set.counters().filter(|(_, state)| state.is_reset()).for_each(|(_, state)| reset.join(state));
         reset.reset();
         let mut counter = timeline.counter.clone();
@@ -71,5 +69,5 @@ pub(crate) fn tombstone_scope(set: &SiblingSet, replaces: &VersionVector, parts:
         }
     }
     let counters = timeline.of_type(Some(CrdtType::Counter)).filter(|_| left.is_reset());
-    replaced.chain(counters.map(|generation_state| Scope::Tombstone(generation_state.newest.0))).max()
+    replaced.chain(counters.map(|state| Scope::Tombstone(state.newest.0))).max()
 }

@@ -50,8 +50,7 @@ impl Plan {
         if set.lacks_value(rules.now) {
             let dropped = set.live().filter(|(_, version)| matches!(version.value, Content::Ended(_)));
             expired.extend(dropped.map(|(dot, _)| Generation::Value(dot)));
-            expired
-                .extend(timeline.of_type(Some(CrdtType::Counter)).map(|generation_state| generation_state.generation));
+            expired.extend(timeline.of_type(Some(CrdtType::Counter)).map(|state| state.generation));
         }
         if expired.is_empty() {
             return None;
@@ -67,10 +66,8 @@ impl Plan {
     pub(crate) fn of(change: &Change, draft: &mut Draft, rules: &Rules) -> Result<Option<Self>, RequestError> {
         let mut planner = Planner::new(draft, rules);
         if change.replace {
-            (planner.shown, planner.removed) = (
-                None,
-                planner.timeline.generation_states().map(|generation_state| generation_state.generation).collect(),
-            );
+            (planner.shown, planner.removed) =
+                (None, planner.timeline.generation_states().map(|state| state.generation).collect());
         }
         let exists = match &change.edit {
             Edit::Keep => planner.shown.is_some(),
@@ -94,7 +91,7 @@ impl Plan {
         );
         let expiry = expiry.filter(|_| exists);
         if change.edit == Edit::Keep {
-            let had_ttl = planner.live().any(|generation_state| generation_state.lifetime.expiry().is_some());
+            let had_ttl = planner.live().any(|state| state.lifetime.expiry().is_some());
             planner.plan.count = u32::from(expiry.is_some_and(|at| at.is_some() || had_ttl));
         }
         if planner.target.is_none() && planner.plan.replaced.is_empty() && expiry.is_none() && !change.replace {
@@ -142,38 +139,31 @@ impl<'a> Planner<'a> {
             Some(Shown { dot, timestamp: version.stamp, kind, value, _expiry: version.value.expires_at() })
         });
         // The values that the newest one hides must not reappear after the change.
-        let is_shown = |generation_state: &GenerationState| {
+        let is_shown = |state: &GenerationState| {
             shown.as_ref().is_some_and(|shown| {
-                outline.is_part_of(generation_state, (shown.dot, shown.kind), &timeline, (rules.now, last_writer_wins))
+                outline.is_part_of(state, (shown.dot, shown.kind), &timeline, (rules.now, last_writer_wins))
             })
         };
-        let hidden = timeline.generation_states().filter(|generation_state| {
-            !has_siblings && generation_state.is_live(rules.now) && !is_shown(generation_state)
-        });
-        let removed = hidden.map(|generation_state| generation_state.generation).collect();
-        let after = timeline
-            .generation_states()
-            .filter(|generation_state| !generation_state.is_live(rules.now))
-            .map(|generation_state| generation_state.newest.0)
-            .max();
+        let hidden =
+            timeline.generation_states().filter(|state| !has_siblings && state.is_live(rules.now) && !is_shown(state));
+        let removed = hidden.map(|state| state.generation).collect();
+        let after =
+            timeline.generation_states().filter(|state| !state.is_live(rules.now)).map(|state| state.newest.0).max();
         let plan = Plan { after: after.unwrap_or_default(), ..Plan::default() };
         Self { draft, rules, outline, timeline, shown, target: None, removed, plan }
     }
 
     /// Yields the generations that are live and stay.
     fn live(&self) -> impl Iterator<Item = &GenerationState> {
-        self.timeline.generation_states().filter(|generation_state| {
-            generation_state.is_live(self.rules.now) && !self.removed.contains(&generation_state.generation)
-        })
+        self.timeline
+            .generation_states()
+            .filter(|state| state.is_live(self.rules.now) && !self.removed.contains(&state.generation))
     }
 
     /// Chooses the generation to add to: the one that lives longest, or else a new one. Returns its creation time.
     fn choose_target(&mut self, kind: CrdtType) -> WallTime {
-        let of_kind = self.live().filter(|generation_state| generation_state.generation.crdt_type() == Some(kind));
-        let longest = of_kind
-            .map(|generation_state| (generation_state.lifetime, generation_state.created))
-            .max()
-            .map(|(_, created)| created);
+        let of_kind = self.live().filter(|state| state.generation.crdt_type() == Some(kind));
+        let longest = of_kind.map(|state| (state.lifetime, state.created)).max().map(|(_, created)| created);
         let is_unused = |created: &WallTime| self.timeline.get(Generation::Crdt(kind, *created)).is_none();
         let created = longest.or_else(|| (self.rules.now.0..u64::MAX).map(WallTime).find(is_unused));
         let created = created.filter(|_| self.rules.has_scopes).unwrap_or_default();
@@ -189,9 +179,7 @@ impl<'a> Planner<'a> {
         // A replacement counts from a plain value, so that a concurrent retry does not double it.
         self.plan.versions.extend(is_replacement.then(|| Content::Value(Value::json(amount.to_string())).into()));
         // Expired runs stay under their old dots, so that they are garbage-collected together with their TTL.
-        let state = self.timeline.runs(|generation_state| {
-            generation_state.is_none_or(|generation_state| generation_state.is_live(self.rules.now))
-        });
+        let state = self.timeline.runs(|state| state.is_none_or(|state| state.is_live(self.rules.now)));
         let (amount, created) = (if is_replacement { 0 } else { amount }, self.choose_target(CrdtType::Counter));
         (self.plan.increment, self.plan.count) = (Some(Increment { state, amount, created }), 1);
         Ok(())
@@ -201,8 +189,7 @@ impl<'a> Planner<'a> {
     fn edit_entries(&mut self, Change { edit, replace, .. }: &Change) -> Result<bool, RequestError> {
         let kind = collection_type(edit, self.shown.as_ref().map(|shown| shown.kind))?;
         let is_edited = |generation: &Generation| generation.crdt_type() == kind;
-        let live: Vec<Generation> =
-            self.live().map(|generation_state| generation_state.generation).filter(is_edited).collect();
+        let live: Vec<Generation> = self.live().map(|state| state.generation).filter(is_edited).collect();
         let ((mut names, mut bytes), mut replaced) = (self.draft.size(&live), BTreeMap::<Generation, usize>::new());
         let removed = edit.removed().into_iter().flatten().map(|name| (name, None));
         for (name, after) in edit.written().map(|(name, bytes)| (name, Some(bytes))).chain(removed) {
@@ -256,16 +243,12 @@ impl<'a> Planner<'a> {
             }
         });
         let target = self.target.map(|(kind, created)| (Generation::Crdt(kind, created), created));
-        let live: BTreeMap<_, _> = self
-            .live()
-            .map(|generation_state| (generation_state.generation, generation_state.created))
-            .chain(target)
-            .collect();
+        let live: BTreeMap<_, _> = self.live().map(|state| (state.generation, state.created)).chain(target).collect();
         let expired = self
             .timeline
             .generation_states()
-            .filter(|generation_state| !generation_state.is_live(self.rules.now))
-            .map(|generation_state| generation_state.generation);
+            .filter(|state| !state.is_live(self.rules.now))
+            .map(|state| state.generation);
         let scope = TtlScope {
             since: live.values().min().copied(),
             live: live.into_keys().collect(),
@@ -276,8 +259,8 @@ impl<'a> Planner<'a> {
         self.plan.after = self.outline.live().map(|(_, version)| version.stamp).max().unwrap_or_default();
     }
 
-    /// Replaces the tombstones, except those that must keep hiding older values which arrive late. Writes a new one if the
-    /// change needs a version to carry its dot.
+    /// Replaces the tombstones, except those that must keep hiding older values which arrive late. Writes a new one if
+    /// the change needs a version to carry its dot.
     fn replace_tombstones(&mut self) {
         let is_removal = self.plan.versions.is_empty() && self.plan.increment.is_none();
         let keeps_newest = self.rules.resolution == Resolution::LastWriterWins && !is_removal;
@@ -295,7 +278,7 @@ impl<'a> Planner<'a> {
             None => self
                 .timeline
                 .of_type(None)
-                .filter_map(|generation_state| generation_state.newest.0.previous())
+                .filter_map(|state| state.newest.0.previous())
                 .max()
                 .filter(|_| counts_from_zero),
         };
@@ -311,15 +294,13 @@ impl<'a> Planner<'a> {
     fn remove(&mut self, sets_ttl: bool) {
         let Self { draft, rules, outline, timeline, removed, plan, .. } = self;
         plan.replaced.extend(removed.iter().flat_map(|generation| draft.dots_of(*generation)));
-        let keeps_ttl = |generation_state: &GenerationState| !sets_ttl || !generation_state.is_live(rules.now);
+        let keeps_ttl = |state: &GenerationState| !sets_ttl || !state.is_live(rules.now);
         let (needed, copies) = rules.needed_ttls(timeline, keeps_ttl, |generation| removed.contains(&generation));
         plan.replaced.extend(ttl_dots(outline).filter(|dot| !needed.contains(dot)));
         plan.versions.extend(copies);
 
         // Without a record of the deleted increments, a concurrent state would bring them back.
-        let mut state = timeline.runs(|generation_state| {
-            generation_state.is_none_or(|generation_state| removed.contains(&generation_state.generation))
-        });
+        let mut state = timeline.runs(|state| state.is_none_or(|state| removed.contains(&state.generation)));
         let deletes = !state.is_reset();
         state.reset();
         match &mut plan.increment {

@@ -1,5 +1,5 @@
-//! What any write removes besides its target: data whose expiry all owners have confirmed, and TTLs that no longer apply
-//! to anything. Neither changes what a read returns.
+//! What any write removes besides its target: data whose expiry all owners have confirmed, and TTLs that no longer
+//! apply to anything. Neither changes what a read returns.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -61,19 +61,12 @@ impl Rules {
     /// because an owner that has been unreachable since cannot have seen, and extended, the later ones. So does
     /// the latest, which an owner that has only just become unreachable may have extended.
     pub(super) fn removable(&self, set: &SiblingSet, timeline: &Timeline) -> BTreeSet<Generation> {
-        let is_unconfirmed = |generation_state: &&GenerationState| {
-            !generation_state.is_live(self.now) && generation_state.is_live(self.confirmed)
-        };
-        let mut sizes: BTreeMap<Lifetime, (usize, usize)> = timeline
-            .generation_states()
-            .filter(is_unconfirmed)
-            .map(|generation_state| (generation_state.lifetime, (0, 0)))
-            .collect();
+        let is_unconfirmed = |state: &&GenerationState| !state.is_live(self.now) && state.is_live(self.confirmed);
+        let mut sizes: BTreeMap<Lifetime, (usize, usize)> =
+            timeline.generation_states().filter(is_unconfirmed).map(|state| (state.lifetime, (0, 0))).collect();
         for (dot, version) in set.live() {
-            let generation_state = set.generation(dot, version).and_then(|generation| timeline.get(generation));
-            if let Some((versions, bytes)) =
-                generation_state.and_then(|generation_state| sizes.get_mut(&generation_state.lifetime))
-            {
+            let state = set.generation(dot, version).and_then(|generation| timeline.get(generation));
+            if let Some((versions, bytes)) = state.and_then(|state| sizes.get_mut(&state.lifetime)) {
                 (*versions, *bytes) = (*versions + 1, *bytes + version.value.bytes());
             }
         }
@@ -83,14 +76,11 @@ impl Rules {
             let is_large = versions > limits::CRDT_ENTRIES_MAX || bytes > limits::UNCONFIRMED_BYTES_MAX;
             (is_large || index >= limits::UNCONFIRMED_EXPIRIES_MAX).then_some(lifetime)
         });
-        let is_excess = |generation_state: &&GenerationState| {
-            is_unconfirmed(generation_state)
-                && excess.is_some_and(|from| (from..latest).contains(&generation_state.lifetime))
+        let is_excess = |state: &&GenerationState| {
+            is_unconfirmed(state) && excess.is_some_and(|from| (from..latest).contains(&state.lifetime))
         };
-        let removable = timeline
-            .generation_states()
-            .filter(|generation_state| !generation_state.is_live(self.confirmed) || is_excess(generation_state));
-        removable.map(|generation_state| generation_state.generation).collect()
+        let removable = timeline.generation_states().filter(|state| !state.is_live(self.confirmed) || is_excess(state));
+        removable.map(|state| state.generation).collect()
     }
 
     /// Returns the TTLs that must stay, so that the generations for which `keeps_ttl` holds expire as before. A counter
@@ -102,21 +92,14 @@ impl Rules {
         is_removed: impl Fn(Generation) -> bool,
     ) -> (BTreeSet<Dot>, Vec<NewVersion>) {
         let (mut needed, mut copies) = (BTreeSet::new(), Vec::new());
-        for generation_state in timeline
-            .generation_states()
-            .filter(|generation_state| keeps_ttl(generation_state) && !is_removed(generation_state.generation))
-        {
-            let Some(&(timestamp, _)) = generation_state.ttls.last() else { continue };
+        for state in timeline.generation_states().filter(|state| keeps_ttl(state) && !is_removed(state.generation)) {
+            let Some(&(timestamp, _)) = state.ttls.last() else { continue };
             // An overridden TTL of expired data may still be running, and must not apply to the next generation.
-            let ttls = if generation_state.is_live(self.now) {
-                &generation_state.ttls[..]
-            } else {
-                &generation_state.ttls[generation_state.ttls.len() - 1..]
-            };
+            let ttls = if state.is_live(self.now) { &state.ttls[..] } else { &state.ttls[state.ttls.len() - 1..] };
             needed.extend(ttls.iter().map(|(_, dot)| *dot));
             if self.has_scopes && ttls.iter().any(|(_, dot)| is_removed(Generation::Value(*dot))) {
-                let scope = TtlScope { live: Vec::from([generation_state.generation]), ..TtlScope::default() };
-                let content = Content::Part(Part::Expiry(generation_state.lifetime.expiry()));
+                let scope = TtlScope { live: Vec::from([state.generation]), ..TtlScope::default() };
+                let content = Content::Part(Part::Expiry(state.lifetime.expiry()));
                 copies.push(NewVersion {
                     content,
                     scope: Some(Scope::Ttl(Box::new(scope))),

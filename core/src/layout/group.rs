@@ -100,11 +100,11 @@ mod tests {
     fn an_open_group_is_replaced_only_by_its_successor() {
         let owners = layout(&[("a", "x"), ("b", "x")]);
         let first: SortedMap<NodeId, ActorId> = owners.roles().map(|(node, role)| (node.clone(), role.store)).collect();
-        let group = |id, is_open, predecessor_of: Option<u128>| Group {
+        let group = |id, is_open, predecessor: Option<u128>| Group {
             id: GroupId(id),
             first: first.clone(),
             is_open,
-            heir_of: predecessor_of.map(GroupId),
+            heir_of: predecessor.map(GroupId),
         };
         let (named, open, unknown) = (group(1, false, None), group(1, true, None), Group::default());
         for (known, next, may) in [

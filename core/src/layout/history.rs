@@ -49,7 +49,7 @@ pub struct LayoutGossip {
     pub points: Vec<(u8, u8)>,
 }
 
-/// A digest of [`LayoutGossip`]. Equal digests imply equal news.
+/// A digest of [`LayoutGossip`]. Equal digests imply equal gossip.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LayoutGossipDigest {
     /// The newest layout.
@@ -109,7 +109,7 @@ impl History {
         Self { chain, reading: [version; COUNT], writing: [version; COUNT], trackers: SortedMap::new() }
     }
 
-    /// Creates the history of a new node from a peer's news.
+    /// Creates the history of a new node from a peer's gossip.
     #[must_use]
     pub fn from_gossip(gossip: &LayoutGossip, cluster: &ClusterConfig) -> Self {
         let mut history = Self::begin(Layout::default(), cluster);
@@ -284,7 +284,7 @@ impl History {
         known.map_or_else(|| layout.id(), |active| active.id)
     }
 
-    /// Merges a peer's news.
+    /// Merges a peer's gossip.
     pub fn learn(&mut self, gossip: &LayoutGossip, cluster: &ClusterConfig) -> MergeOutcome {
         let before = (self.newest().id, self.reading, self.writing);
         if let (Some(first), Some(last)) = (gossip.chain.first(), gossip.chain.last()) {
@@ -479,7 +479,7 @@ fn is_chain(chain: &[Layout]) -> bool {
 }
 
 impl LayoutGossip {
-    /// Validates news received from a peer.
+    /// Validates gossip received from a peer.
     pub fn validate(&self) -> Result<(), MalformedLayout> {
         if !is_chain(&self.chain) {
             return Err(MalformedLayout::Chain { layouts: self.chain.len() });

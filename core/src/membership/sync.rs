@@ -71,8 +71,9 @@ impl Membership {
     }
 
     /// Contacts the dead members that directly precede this node by name. Each dead member has one such successor, so a
-    /// healed partition is noticed within a probe interval, at a cost that does not grow with the cluster. Local health does
-    /// not slow this down: it is worst during a partition. A member that shut down gracefully announces its own return.
+    /// healed partition is noticed within a probe interval, at a cost that does not grow with the cluster. Local health
+    /// does not slow this down: it is worst during a partition. A member that shut down gracefully announces its own
+    /// return.
     pub(super) fn contact_dead_predecessors(&mut self, now: Time, out: &mut Effects) {
         self.next_dead_contact = now + self.timing.probe_interval;
         let absent =

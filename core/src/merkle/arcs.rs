@@ -8,7 +8,7 @@ use crate::id::NodeId;
 use crate::ring::{PositionRange, Ring};
 use crate::sorted::SortedMap;
 
-/// A set of positions within one slice: ordered spans that neither overlap nor touch.
+/// A set of positions within one slice: ordered ranges that neither overlap nor touch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Arcs(Vec<PositionRange>);
 
@@ -39,13 +39,13 @@ impl Arcs {
         shared
     }
 
-    /// Appends a span.
+    /// Appends a range.
     ///
     /// # Panics
     /// Panics if it starts before the last one ends.
     pub fn push(&mut self, range: PositionRange) {
         if let Some(before) = self.0.last_mut() {
-            assert!(before.last < range.first && range.first <= range.last, "spans must be pushed in order");
+            assert!(before.last < range.first && range.first <= range.last, "ranges must be pushed in order");
             if before.last.next() == range.first {
                 before.last = range.last;
                 return;
@@ -54,7 +54,7 @@ impl Arcs {
         self.0.push(range);
     }
 
-    /// Returns the spans, in order.
+    /// Returns the ranges, in order.
     #[must_use]
     pub fn ranges(&self) -> &[PositionRange] {
         &self.0

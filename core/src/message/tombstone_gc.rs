@@ -1,5 +1,5 @@
-//! Messages with which the owners of a slice agree on a GC watermark (floor), so that tombstones can be removed. The
-//! protocol is in `shard::upkeep::agreement`.
+//! Messages with which the owners of a slice agree on a GC watermark, so that tombstones can be removed. The
+//! protocol is in `shard::jobs::gc_agreement`.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -20,11 +20,11 @@ pub type ArcDigest = [u8; 16];
 /// A message of the tombstone garbage collection protocol.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TombstoneGcMessage {
-    /// To the leader: the sender holds tombstones that could be removed if the floor covered `upto`.
+    /// To the leader: the sender holds tombstones that could be removed if the GC watermark covered `upto`.
     Wanted {
         /// The sender's layout.
         layout: LayoutId,
-        /// The requested floor.
+        /// The requested GC watermark.
         upto: GcWatermark,
     },
     /// From the leader: from now on, reject any fresh write below `upto` that the store does not already hold.
@@ -62,16 +62,16 @@ pub enum TombstoneGcMessage {
         /// bound.
         result: Result<Vec<(Position, ArcDigest)>, Rejection>,
     },
-    /// The floor was raised: every owner has seen everything below it, so tombstones below it may be removed.
+    /// The GC watermark was raised: every owner has seen everything below it, so tombstones below it may be removed.
     Raised {
-        /// The floor.
+        /// The GC watermark.
         floor: GcWatermark,
     },
     /// Like [`Self::Wanted`], from a store that also holds values that expired long ago.
     WantedSince {
         /// The sender's layout.
         layout: LayoutId,
-        /// The requested floor.
+        /// The requested GC watermark.
         upto: GcWatermark,
         /// The time that the horizon should pass: the latest expiry time of those values.
         horizon: WallTime,
@@ -89,7 +89,7 @@ pub enum TombstoneGcMessage {
     },
     /// Like [`Self::Raised`], with the horizon: a value that expires before it counts as a tombstone.
     RaisedTo {
-        /// The floor.
+        /// The GC watermark.
         floor: GcWatermark,
         /// The horizon.
         horizon: WallTime,
@@ -111,14 +111,14 @@ pub enum TombstoneGcMessage {
 /// The state of a store that has sealed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SealedStore {
-    /// The store's floor.
+    /// The store's GC watermark.
     pub floor: GcWatermark,
     /// Set if it holds hints. A sealed store without hints will never hold one below the seal.
     pub hints: bool,
 }
 
 impl TombstoneGcMessage {
-    /// Checks the invariants that the types cannot express. Floors validate their own bounds when decoded.
+    /// Checks the invariants that the types cannot express. GC watermarks validate their own bounds when decoded.
     pub(super) fn validate(&self, slice: Slice) -> Result<(), String> {
         let Self::Compared { result: Ok(arcs), .. } = self else { return Ok(()) };
         let ordered = arcs.windows(2).all(|pair| pair[0].0 < pair[1].0);

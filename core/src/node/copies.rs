@@ -1,6 +1,7 @@
 //! Keeps a copy of a data directory from harming the cluster that it came from.
 //!
-//! - A process that finds its node running elsewhere falls silent, and so does not take over when the original restarts.
+//! - A process that finds its node running elsewhere falls silent, and so does not take over when the original
+//!   restarts.
 //! - After a forced layout, the excluded nodes must make contact first. If they were only partitioned, they know this
 //!   node's address. A copy's address is unknown to them, so its layout does not overrule them.
 //! - [`fork`] moves a store to a cluster of its own.

@@ -136,8 +136,8 @@ impl Joining {
         }
     }
 
-    /// Sends the polls and the join request that are due. `knows_own_data` is false while the store is still being read.
-    /// Returns true if this node is to bootstrap a cluster.
+    /// Sends the polls and the join request that are due. `knows_own_data` is false while the store is still being
+    /// read. Returns true if this node is to bootstrap a cluster.
     pub(super) fn on_time(
         &mut self,
         context: &mut Context<impl Storage>,
@@ -247,7 +247,7 @@ impl Joining {
         }
     }
 
-    /// Ends the attempts to join if a welcome to this cluster is expected. Returns whether it is.
+    /// Ends the attempts to join if a join response from this cluster is expected. Returns whether it is.
     pub(super) fn accept_welcome(
         &mut self,
         context: &Context<impl Storage>,

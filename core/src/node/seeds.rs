@@ -1,5 +1,5 @@
-//! Polls the seeds, which changes nothing at either side. A node with nothing to lose learns whom to join, and any other
-//! node whether its seeds belong to another cluster.
+//! Polls the seeds, which changes nothing at either side. A node with nothing to lose learns whom to join, and any
+//! other node whether its seeds belong to another cluster.
 //!
 //! All nodes rank each other alike, and a node accepts its first member only while it knows of none that outranks it. A
 //! poll informs both sides, so of two nodes at most one does. Reports name further nodes, so the seed lists may differ.
@@ -255,7 +255,8 @@ impl Seeds {
         })
     }
 
-    /// Returns the established nodes, first those of the cluster with the most seeds, and then in the order of the seeds.
+    /// Returns the established nodes, first those of the cluster with the most seeds, and then in the order of the
+    /// seeds.
     fn established(&self) -> Vec<&Report> {
         let all = || self.reports.values().map(|(_, report)| report).filter(|report| report.is_established);
         let mut sorted: Vec<&Report> = all().collect();

@@ -177,14 +177,15 @@ impl<S: Storage> Node<S> {
         (live < needed).then(|| format!("only {live} of the owners are alive, a quorum needs {needed}"))
     }
 
-    /// Returns true if the layout still names an earlier store of this node. It may serve, but cannot vote on layouts, so
-    /// the next disk must not be replaced yet.
+    /// Returns true if the layout still names an earlier store of this node. It may serve, but cannot vote on layouts,
+    /// so the next disk must not be replaced yet.
     #[must_use]
     pub fn awaits_readmission(&self) -> bool {
         self.layouts.newest().role(self.id()).is_some_and(|role| role.store != self.actor())
     }
 
-    /// Returns true if a member is dead, and an owner under no active layout. Gossip keeps its record in case it returns.
+    /// Returns true if a member is dead, and an owner under no active layout. Gossip keeps its record in case it
+    /// returns.
     #[must_use]
     pub fn is_removed(&self, member: &Member) -> bool {
         let is_owner = || self.layouts.history().active().any(|layout| layout.is_owner(&member.node));

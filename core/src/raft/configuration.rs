@@ -1,4 +1,4 @@
-//! Raft configurations. A member (seat) is one store: a store that has lost its log or its vote is removed, and added
+//! Raft configurations. A member is one store: a store that has lost its log or its vote is removed, and added
 //! again under a new id. The old and the new voters may have disjoint majorities, so during a change decisions need
 //! both (section 6, joint consensus).
 

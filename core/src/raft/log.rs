@@ -67,7 +67,7 @@ pub struct Log {
     /// The offset of the next entry.
     end: u64,
     /// The configuration as of `start`, followed by that of each later configuration change.
-    configuration: Vec<(Index, RaftConfiguration)>,
+    configurations: Vec<(Index, RaftConfiguration)>,
     unsaved: Option<Index>,
     /// The last persisted entry.
     saved: Index,
@@ -77,10 +77,17 @@ impl Log {
     /// Creates a log from persisted entries.
     #[must_use]
     pub fn new(start: LogId, configuration: RaftConfiguration, entries: Vec<Entry>) -> Self {
-        let configuration = Vec::from([(start.index, configuration)]);
+        let configurations = Vec::from([(start.index, configuration)]);
         let offsets = VecDeque::new();
-        let mut log =
-            Self { start, entries: VecDeque::new(), offsets, end: 0, configuration, unsaved: None, saved: start.index };
+        let mut log = Self {
+            start,
+            entries: VecDeque::new(),
+            offsets,
+            end: 0,
+            configurations,
+            unsaved: None,
+            saved: start.index,
+        };
         entries.into_iter().for_each(|entry| log.push(entry));
         (log.unsaved, log.saved) = (None, log.last().index);
         log
@@ -153,7 +160,7 @@ impl Log {
     pub(super) fn push(&mut self, entry: Entry) {
         let index = self.last().index.next();
         if let Payload::Seats(configuration) = &entry.content {
-            self.configuration.push((index, configuration.clone()));
+            self.configurations.push((index, configuration.clone()));
         }
         self.offsets.push_back(self.end);
         self.end += entry.bytes() as u64;
@@ -166,7 +173,7 @@ impl Log {
         let place = self.place(from).expect("compacted entries are committed, so never truncated");
         self.entries.truncate(place);
         self.end = self.offsets.drain(place..).next().unwrap_or(self.end);
-        self.configuration.retain(|(index, _)| *index < from);
+        self.configurations.retain(|(index, _)| *index < from);
         self.unsaved = Some(self.unsaved.map_or(from, |known| known.min(from)));
     }
 
@@ -178,35 +185,35 @@ impl Log {
             self.offsets.pop_front();
             self.start = LogId { term: entry.term, index: self.start.index.next() };
         }
-        while self.configuration.get(1).is_some_and(|(index, _)| *index <= self.start.index) {
-            self.configuration.remove(0);
+        while self.configurations.get(1).is_some_and(|(index, _)| *index <= self.start.index) {
+            self.configurations.remove(0);
         }
-        self.configuration[0].0 = self.start.index;
+        self.configurations[0].0 = self.start.index;
     }
 
     /// Returns the effective configuration: the latest one in the log, committed or not (section 6).
     #[must_use]
     pub fn configuration(&self) -> &RaftConfiguration {
-        &self.configuration.last().expect("the initial configuration is always present").1
+        &self.configurations.last().expect("the initial configuration is always present").1
     }
 
     /// Returns the index of the effective configuration.
     #[must_use]
     pub fn configuration_index(&self) -> Index {
-        self.configuration.last().expect("the initial configuration is always present").0
+        self.configurations.last().expect("the initial configuration is always present").0
     }
 
     /// Returns the configuration as of `index`.
     #[must_use]
     pub fn configuration_at(&self, index: Index) -> &RaftConfiguration {
-        let (first, later) = self.configuration.split_first().expect("the initial configuration is always present");
+        let (first, later) = self.configurations.split_first().expect("the initial configuration is always present");
         later.iter().rfind(|(since, _)| *since <= index).map_or(&first.1, |(_, configuration)| configuration)
     }
 
     /// Returns the configuration as of `index`, followed by all later ones.
     pub fn configurations_from(&self, index: Index) -> impl Iterator<Item = &RaftConfiguration> {
         let later =
-            self.configuration.iter().filter(move |(since, _)| *since > index).map(|(_, configuration)| configuration);
+            self.configurations.iter().filter(move |(since, _)| *since > index).map(|(_, configuration)| configuration);
         core::iter::once(self.configuration_at(index)).chain(later)
     }
 

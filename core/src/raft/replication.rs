@@ -223,8 +223,8 @@ impl Raft {
 
     fn send_to_all(&mut self, now: Time, is_heartbeat: bool) {
         let Role::Leader(leadership) = &mut self.role else { return };
-        let configuration: Vec<RaftMemberId> = leadership.followers.keys().copied().collect();
-        for member_id in configuration {
+        let follower_ids: Vec<RaftMemberId> = leadership.followers.keys().copied().collect();
+        for member_id in follower_ids {
             if is_heartbeat
                 && self.follower(member_id).is_some_and(|follower| follower.may_miss_heartbeat(now, &self.log))
             {

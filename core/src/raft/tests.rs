@@ -13,14 +13,14 @@ use crate::sorted::SortedMap;
 
 /// The persistent state of one member.
 #[derive(Clone, Debug)]
-struct DiskSpace {
+struct Disk {
     term: Term,
     vote: Option<RaftMemberId>,
     first_configuration: RaftConfiguration,
     entries: Vec<Entry>,
 }
 
-impl DiskSpace {
+impl Disk {
     fn save(&mut self, raft: &mut Raft) {
         if let Some((term, vote)) = raft.take_unsaved_vote() {
             (self.term, self.vote) = (term, vote);
@@ -35,8 +35,8 @@ impl DiskSpace {
 struct Server {
     raft: Option<Raft>,
     /// The durable state. `writing` holds the writes in progress, oldest first.
-    disk: DiskSpace,
-    writing: Vec<(Time, DiskSpace, DurableVersion)>,
+    disk: Disk,
+    writing: Vec<(Time, Disk, DurableVersion)>,
     /// Messages that wait for the disk, each with the number of writes that must complete first.
     held: Vec<(usize, Outgoing)>,
     writes_ended: usize,
@@ -69,8 +69,7 @@ fn members(numbers: &[u128]) -> SortedMap<RaftMemberId, NodeId> {
 impl Group {
     fn new(seed: u64, voters: &[u128], others: &[u128], bugs: Planted) -> Self {
         let first_configuration = RaftConfiguration::first(members(voters));
-        let disk =
-            |first_configuration| DiskSpace { term: Term(0), vote: None, first_configuration, entries: Vec::new() };
+        let disk = |first_configuration| Disk { term: Term(0), vote: None, first_configuration, entries: Vec::new() };
         let server = |number: &u128| {
             // A member that joins later starts with an empty configuration.
             let known =
@@ -94,7 +93,7 @@ impl Group {
     fn start(&mut self, member_id: RaftMemberId) {
         let (now, rng, bugs) = (self.now, self.rng.fork(), self.bugs);
         let server = self.servers.get_mut(&member_id).expect("a known server");
-        let DiskSpace { term, vote, first_configuration, entries } = server.disk.clone();
+        let Disk { term, vote, first_configuration, entries } = server.disk.clone();
         let log = Log::new(LogId::default(), first_configuration, entries);
         let start = Start { seat: member_id, current_term: term, voted_for: vote, log, applied: Index(0) };
         server.raft = Some(Raft::start(now, start, rng, bugs));
@@ -565,7 +564,7 @@ fn a_full_follower_gets_only_the_allowed_entries_and_is_paused_if_it_rejects_the
 
 #[test]
 fn an_exhausted_disk_accepts_the_no_op_of_a_new_leader_and_no_command() {
-    for (disk, last) in [(super::DiskSpace::Free, 3), (super::DiskSpace::Full, 3), (super::DiskSpace::Exhausted, 1)] {
+    for (disk, last) in [(DiskSpace::Free, 3), (DiskSpace::Full, 3), (DiskSpace::Exhausted, 1)] {
         let mut raft = voter((Term(1), None), Vec::new(), Planted::default());
         raft.set_disk(disk);
         let entries = [Payload::Empty, Payload::Command("put".into()), Payload::Empty];
@@ -578,7 +577,7 @@ fn an_exhausted_disk_accepts_the_no_op_of_a_new_leader_and_no_command() {
 #[test]
 fn an_exhausted_disk_accepts_the_commands_before_the_no_op_of_a_new_leader() {
     let mut raft = voter((Term(1), None), Vec::new(), Planted::default());
-    raft.set_disk(super::DiskSpace::Exhausted);
+    raft.set_disk(DiskSpace::Exhausted);
     let command = || Payload::Command("delete".into());
     let entries = [(1, command()), (2, Payload::Empty), (2, command())];
     let entries = entries.map(|(term, content)| Entry { term: Term(term), content }).into();

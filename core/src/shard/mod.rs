@@ -4,11 +4,11 @@
 //! ```text
 //! requests/   coordinates client requests         replica   serves peer requests
 //! listing/    lists keys, page by page
-//! upkeep/     background jobs, one file each      report, counting   read-only views
+//! jobs/       background jobs, one file each      report, counting   read-only views
 //! store/      all access to stored objects, and the state that the modules share
 //! ```
 //!
-//! `requests` and `upkeep` never call each other; they queue a `Task` instead. [`Shard::step`] handles the input, then
+//! `requests` and `jobs` never call each other; they queue a `Task` instead. [`Shard::step`] handles the input, then
 //! drains the task queue, then runs the timers.
 
 mod clocks;
@@ -369,7 +369,7 @@ impl<S: Storage> Shard<S> {
         self.context.wall_now()
     }
 
-    /// Returns the GC watermark (floor) of a slice. This store has seen every write below it.
+    /// Returns the GC watermark of a slice. This store has seen every write below it.
     #[must_use]
     pub fn gc_watermark(&self, slice: Slice) -> GcWatermark {
         self.context.watermark(slice)

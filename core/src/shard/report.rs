@@ -1,5 +1,5 @@
 //! Read-only views of a shard for display: its Merkle trees, and the data it should share with another owner. Repair
-//! relies on `upkeep::exchange` alone. A view may include writes that are not durable yet.
+//! relies on `jobs::anti_entropy` alone. A view may include writes that are not durable yet.
 
 use alloc::vec::Vec;
 

@@ -21,11 +21,11 @@ pub(super) enum Task {
     Collect { slice: Slice, message: TombstoneGcMessage },
     /// Handle a list message that this node sent to itself.
     List { slice: Slice, message: ListMessage },
-    /// A slice's floor was raised: sweep its tombstones, and fold the keys that were waiting for it.
+    /// A slice's GC watermark was raised: sweep its tombstones, and fold the keys that were waiting for it.
     WatermarkRaised(Slice),
-    /// Sweep a slice again, because it may have tombstones below its floor.
+    /// Sweep a slice again, because it may have tombstones below its GC watermark.
     Sweep(Slice),
-    /// Request this floor, which would allow folding a long context.
+    /// Request this GC watermark, which would allow folding a long context.
     WantWatermark { slice: Slice, watermark: GcWatermark },
     /// The local wall clock has jumped: compare it with the other members again.
     ClockJumped,

@@ -16,7 +16,8 @@ use crate::time::Time;
 
 /// The member id by which a node without a replica asks the leader whether the group can do without it.
 pub(super) const NO_MEMBER: RaftMemberId = RaftMemberId(0);
-/// The time without a sign of a leader after which the group counts as having none. A leader announces itself more often.
+/// The time without a sign of a leader after which the group counts as having none. A leader announces itself more
+/// often.
 const LEADERLESS_AFTER: Duration = Duration::from_secs(6);
 /// The time after which a learner that has caught up, and replaces no voter of its node, is not going to be promoted.
 const PROMOTED_WITHIN: Duration = Duration::from_secs(2);

@@ -171,7 +171,7 @@ impl Recovery {
     fn choose_replica<S>(&mut self, context: &mut Context<S>, requests: &mut Requests, nodes: &[NodeId], empty: bool) {
         let (Some(attempt), Some(layout)) = (&mut self.attempt, context.layout()) else { return };
         match attempt.choose(layout, nodes, empty) {
-            Ok((chosen, predecessor_of)) => {
+            Ok((chosen, predecessor)) => {
                 let first = layout.role(&chosen).map(|role| (chosen.clone(), role.store)).into_iter().collect();
                 let id = GroupId(context.rng.u128());
                 attempt.chosen = Some((chosen, id));
@@ -179,7 +179,7 @@ impl Recovery {
                     id,
                     first,
                     is_open: false,
-                    heir_of: predecessor_of,
+                    heir_of: predecessor,
                 }));
             }
             Err(reason) => {

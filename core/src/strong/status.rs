@@ -119,20 +119,20 @@ impl<S: Storage> Strong<S> {
         };
         let Some(replica) = self.membership.replica() else { return status };
         let (raft, state) = (&replica.raft, &replica.map().state);
-        let members = raft.log().configuration();
+        let configuration = raft.log().configuration();
         let last = raft.log().last().index;
         let of = |(id, node): (RaftMemberId, &NodeId)| RaftMemberStatus {
             seat: id,
             node: node.clone(),
-            votes: members.may_vote(id),
+            votes: configuration.may_vote(id),
             match_index: if id == raft.id() { Some(last) } else { raft.match_index(id) },
         };
-        status.seats = members.all().map(of).collect();
+        status.seats = configuration.all().map(of).collect();
         // A voter whose election timeout has expired still forwards requests to the last leader.
-        status.leader.take_if(|_| raft.leader().is_none() && members.may_vote(raft.id()));
+        status.leader.take_if(|_| raft.leader().is_none() && configuration.may_vote(raft.id()));
         (status.seat, status.leads, status.term) = (Some(raft.id()), replica.leads(), raft.current_term());
-        let is_decided = !members.is_joint() && raft.log().configuration_index() <= raft.commit_index();
-        status.votes = is_decided && members.may_vote(raft.id());
+        let is_decided = !configuration.is_joint() && raft.log().configuration_index() <= raft.commit_index();
+        status.votes = is_decided && configuration.may_vote(raft.id());
         (status.revision, status.floor) = (state.revision, state.compaction_revision);
         (status.last_index, status.commit_index) = (last, raft.commit_index());
         status.applied_index = state.applied.index;

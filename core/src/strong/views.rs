@@ -86,9 +86,8 @@ pub(super) fn entry_view(index: Index, entry: &Entry) -> EntryView {
 }
 
 fn configuration_view(configuration: &RaftConfiguration) -> ContentView {
-    let names = |configuration: &mut dyn Iterator<Item = (RaftMemberId, &NodeId)>| {
-        configuration.map(|(_, node)| node.clone()).collect()
-    };
+    let names =
+        |members: &mut dyn Iterator<Item = (RaftMemberId, &NodeId)>| members.map(|(_, node)| node.clone()).collect();
     let (mut voters, mut learners): (Vec<NodeId>, Vec<NodeId>) =
         (names(&mut configuration.voters()), names(&mut configuration.learners()));
     voters.sort_unstable();

@@ -65,7 +65,8 @@ pub enum StrongQuery {
         /// The last revision that is known to have been used.
         beyond: Revision,
     },
-    /// Like [`Self::Watch`], but responds with [`ResponsePayload::Events`], and also without changes to report progress.
+    /// Like [`Self::Watch`], but responds with [`ResponsePayload::Events`], and also without changes to report
+    /// progress.
     Events {
         /// The key range.
         range: KeyRange,
@@ -81,7 +82,7 @@ pub enum StrongQuery {
         /// The size of their values above which the read fails with [`TransactionError::ReadsTooMuch`].
         bytes_max: u32,
     },
-    /// Runs a program. Responds with an outcome whose only result is [`super::Done::Reply`].
+    /// Runs a program. Responds with an outcome whose only result is [`super::OpResult::Reply`].
     Run {
         /// The idempotency key, which makes retries execute at most once.
         name: Option<StrongIdempotencyKey>,

@@ -1,8 +1,8 @@
 //! Replays saved schedules and seeds.
 //!
-//! Each file in `core/tests/schedules` is a schedule that once violated an invariant, and describes the bug. To add one,
-//! generate it with `quorate sim --seed SEED --seeds 1 --minimize` (or `--scenario FILE --minimize`). Name the file after the
-//! failure, and describe the violation and its cause in `about`.
+//! Each file in `core/tests/schedules` is a schedule that once violated an invariant, and describes the bug. To add
+//! one, generate it with `quorate sim --seed SEED --seeds 1 --minimize` (or `--scenario FILE --minimize`). Name the
+//! file after the failure, and describe the violation and its cause in `about`.
 //!
 //! Each file in `core/tests/planted` exposes one planted bug. `cargo xtask bugs` writes them.
 

@@ -41,23 +41,23 @@ fn send_query(nodes: &mut Nodes, at: &str, name: &str, to: Audience) {
 
 /// Returns the payloads of the events with this name that were delivered on a node.
 fn events(nodes: &Nodes, at: &str, name: &str) -> Vec<String> {
-    let notification = nodes.notifications.get(at).into_iter().flatten();
+    let notifications = nodes.notifications.get(at).into_iter().flatten();
     let payload = |notification: &Notification| match notification {
         Notification::Event { event, .. } if event.name.as_str() == name => {
             Some(String::from_utf8(event.payload.to_vec()).expect("text"))
         }
         _ => None,
     };
-    notification.filter_map(payload).collect()
+    notifications.filter_map(payload).collect()
 }
 
 /// Returns the result of a node's only query.
 fn query_result(nodes: &Nodes, at: &str) -> Option<QueryResult> {
-    let result = nodes.notifications.get(at)?.iter().filter_map(|notification| match notification {
+    let results = nodes.notifications.get(at)?.iter().filter_map(|notification| match notification {
         Notification::Answers(result) => Some(result.clone()),
         _ => None,
     });
-    let mut all: Vec<QueryResult> = result.collect();
+    let mut all: Vec<QueryResult> = results.collect();
     assert!(all.len() <= 1, "one result per query");
     all.pop().map(|mut result| {
         result.replies.sort_by(|(one, _), (other, _)| one.cmp(other));
@@ -199,12 +199,12 @@ fn a_stop_and_a_restart_are_each_announced_once() {
     let mut nodes = cluster();
     nodes.run(SECONDS(30));
     let rest = ["a", "b", "d"];
-    let notification = |nodes: &Nodes| rest.map(|at| member_events(nodes, at));
-    let before = notification(&nodes);
+    let events_by_node = |nodes: &Nodes| rest.map(|at| member_events(nodes, at));
+    let before = events_by_node(&nodes);
     nodes.step("c", Input::Stop);
     let store = nodes.stop("c");
     assert_eq!(member_events_since(&mut nodes, &rest, &before), [["c stopped"]; 3]);
-    let before = notification(&nodes);
+    let before = events_by_node(&nodes);
     nodes.begin_with("c", &["a"], Config::default(), store);
     assert_eq!(member_events_since(&mut nodes, &rest, &before), [["c alive"]; 3]);
 }

@@ -178,14 +178,14 @@ fn a_restarted_proposer_never_reuses_a_ballot() {
             let outside = vec![Change::Adjust { node: name_of("B"), zone: None, weight: NonZeroU16::new(turn + 1) }];
             nodes.in_flight.clear();
             request_change(&mut nodes, "C", LayoutRequest::Changes { base: None, changes: outside });
-            let request = |(_, _, envelope): &(String, NodeId, Envelope)| match &envelope.message {
+            let ballot_of = |(_, _, envelope): &(String, NodeId, Envelope)| match &envelope.message {
                 Message::Node(NodeMessage::Decision(decision)) => Some(decision.ballot.clone()),
                 _ => None,
             };
-            let request: BTreeSet<Ballot> = nodes.in_flight.iter().filter_map(request).collect();
-            assert_eq!(request.len(), 1, "one attempt in turn {turn}, keeps its disk: {keeps_disk}");
-            assert!(ballots.is_disjoint(&request), "{request:?} after {ballots:?}");
-            ballots.extend(request);
+            let proposed: BTreeSet<Ballot> = nodes.in_flight.iter().filter_map(ballot_of).collect();
+            assert_eq!(proposed.len(), 1, "one attempt in turn {turn}, keeps its disk: {keeps_disk}");
+            assert!(ballots.is_disjoint(&proposed), "{proposed:?} after {ballots:?}");
+            ballots.extend(proposed);
             nodes.in_flight.clear();
             nodes.now = nodes.now + DISCOVERY_DELAY;
             let store = nodes.stop("C");

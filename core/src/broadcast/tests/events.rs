@@ -17,8 +17,7 @@ fn an_event_reaches_50_members_once_with_25_percent_loss() {
         let mut cluster = Cluster::started(50, seed, 250_000);
         let (place, before) = (usize::try_from(seed).expect("small"), cluster.sent);
         let timestamp = cluster.fire(place, "version 7");
-        let has =
-            |cluster: &Cluster, place| cluster.delivered(place).any(|(notification, _)| *notification == timestamp);
+        let has = |cluster: &Cluster, place| cluster.delivered(place).any(|(other, _)| *other == timestamp);
         let took = cluster.run_until(30 * SECOND, |cluster| (0..50).all(|place| has(cluster, place)));
         times.push(took.expect("delivered to all members"));
         cluster.run(30 * SECOND);
@@ -49,8 +48,8 @@ fn timestamps_respect_causal_order() {
     for round in 0..60 {
         cluster.run(Duration::from_millis(70));
         let place = round * 7 % 12;
-        let notification = cluster.delivered(place).map(|(timestamp, _)| timestamp.clone()).collect();
-        known.push((notification, cluster.fire(place, &format!("round {round}"))));
+        let delivered = cluster.delivered(place).map(|(timestamp, _)| timestamp.clone()).collect();
+        known.push((delivered, cluster.fire(place, &format!("round {round}"))));
     }
     cluster.run(60 * SECOND);
     for (before, timestamp) in &known {
@@ -77,21 +76,17 @@ fn a_restarted_member_receives_only_the_retained_events() {
     all.sort();
     cluster.start(4, 5);
     cluster.run(SECOND);
-    let mut notification: Vec<(EventTimestamp, bool)> =
+    let mut delivered: Vec<(EventTimestamp, bool)> =
         cluster.delivered(4).map(|(timestamp, late)| (timestamp.clone(), late)).collect();
-    assert!(notification.iter().all(|(_, is_late)| *is_late));
+    assert!(delivered.iter().all(|(_, is_late)| *is_late));
     // It synced with three members, whose messages were reordered.
-    notification.sort();
+    delivered.sort();
     let expected = &all[all.len() - limits::EVENTS_REMEMBERED..];
-    assert!(notification.iter().map(|(timestamp, _)| timestamp).eq(expected), "{} events", notification.len());
+    assert!(delivered.iter().map(|(timestamp, _)| timestamp).eq(expected), "{} events", delivered.len());
     let timestamp = cluster.fire(4, "after starting again");
     assert!(timestamp > all[699], "its clock has caught up with its peers");
     cluster.run(5 * SECOND);
-    assert!(
-        (0..5).all(|place| cluster
-            .delivered(place)
-            .any(|(notification, is_late)| *notification == timestamp && !is_late))
-    );
+    assert!((0..5).all(|place| cluster.delivered(place).any(|(other, is_late)| *other == timestamp && !is_late)));
     cluster.assert_no_duplicates();
 }
 

@@ -110,8 +110,8 @@ fn one_sender_cannot_starve_the_queries_of_others() {
     let delivered = |out: &Effects| {
         out.heard.iter().filter(|notification| matches!(notification, Notification::Question { .. })).count()
     };
-    let notification: usize = (0..1_000).map(|id| delivered(&handle(&mut cluster, query(id, 60_000)).1)).sum();
-    assert_eq!(notification, limits::OUTGOING_QUERIES_MAX);
+    let accepted: usize = (0..1_000).map(|id| delivered(&handle(&mut cluster, query(id, 60_000)).1)).sum();
+    assert_eq!(accepted, limits::OUTGOING_QUERIES_MAX);
     let (handled, out) = cluster.receive(0, "n2", query(1, 60_000));
     assert_eq!((handled, delivered(&out)), (Ok(()), 1));
 }

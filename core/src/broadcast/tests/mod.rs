@@ -186,7 +186,7 @@ impl Cluster {
         Some(self.now.since(begin))
     }
 
-    /// Returns the stamp and late flag of each event delivered to a node, in delivery order.
+    /// Returns the timestamp and late flag of each event delivered to a node, in delivery order.
     fn delivered(&self, place: usize) -> impl Iterator<Item = (&EventTimestamp, bool)> {
         self.nodes[place].notifications.iter().filter_map(|(_, notification)| match notification {
             Notification::Event { event, is_late } => Some((&event.stamp, *is_late)),

@@ -124,7 +124,7 @@ fn a_query_times_out_on_silent_members_and_does_not_wait_for_dead_ones() {
     cluster.run(SECOND);
     cluster.respond_to_all(&[4]);
     cluster.run(SECOND);
-    assert!(cluster.query_result(0).is_none(), "n4 may still answer");
+    assert!(cluster.query_result(0).is_none(), "n4 may still respond");
     cluster.nodes[0].members = members(0, 6, &[4]);
     cluster.run(SECOND);
     let (at, result) = cluster.query_result(0).expect("completed");

@@ -155,11 +155,11 @@ fn a_failed_request_triggers_an_immediate_probe() {
     // A member that responded recently is not probed.
     let (mut sim, mut sent) = (Simulator::settled(3, 4), Vec::new());
     let node = sim.processes[1].node.clone();
-    let received = |sim: &Simulator| {
+    let has_contact = |sim: &Simulator| {
         let seen = sim.membership(0).member(&node).and_then(|entry| entry.last_seen);
         seen.is_some_and(|seen| sim.now.since(seen) < ms(100))
     };
-    assert!(sim.run_until(5 * SECOND, received).is_some());
+    assert!(sim.run_until(5 * SECOND, has_contact).is_some());
     for _ in 0..100 {
         sim.call(0, |membership, now, out| {
             membership.note_failure(now, &node, out);
@@ -254,10 +254,10 @@ fn run_with_acks(membership: &mut Membership, silent: Option<&NodeId>, end: Time
 fn a_suspect_is_declared_dead_only_after_a_failed_local_probe() {
     let x = name("x");
     for seed in 0..8 {
-        let mut entry: Vec<_> = (0..20).map(|number| record(&name(&format!("n{number}")), 1)).collect();
-        entry.push(record(&x, 1));
+        let mut records: Vec<_> = (0..20).map(|number| record(&name(&format!("n{number}")), 1)).collect();
+        records.push(record(&x, 1));
         let mut membership =
-            Membership::new(record(&name("me"), 1), Timing::default(), Rng::labelled(seed, "x"), entry);
+            Membership::new(record(&name("me"), 1), Timing::default(), Rng::labelled(seed, "x"), records);
         for accuser in ["n1", "n2", "n3"].map(name) {
             let accusation = MemberUpdate { member: in_state(&x, 1, State::Suspect).into(), by: accuser.clone() };
             let message = MembershipMessage::Gossip { claims: alloc::vec![accusation] };

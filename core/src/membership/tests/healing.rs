@@ -135,8 +135,8 @@ fn a_graceful_shutdown_and_a_restart_spread_immediately() {
         let mut sim = Simulator::settled(count, 2);
         let node = sim.processes[0].node.clone();
         sim.stop(0);
-        let entry = sim.run_until(ms(100), |sim| sim.all_see(0, State::Dead));
-        assert!(entry.is_some(), "{count} nodes");
+        let elapsed = sim.run_until(ms(100), |sim| sim.all_see(0, State::Dead));
+        assert!(elapsed.is_some(), "{count} nodes");
         assert!(sim.running().all(|place| sim.membership(place).member(&node).expect("kept").member.stopped));
         let causes: BTreeSet<_> =
             sim.changes_of(ChangeKind::Died).map(|(_, _, change)| format!("{:?}", change.why)).collect();
@@ -211,13 +211,13 @@ fn exchange(one: Vec<Member>, other: Vec<Member>) -> (Membership, Membership, Ve
 
 #[test]
 fn a_sync_transfers_only_differing_records() {
-    let entry = |numbers: core::ops::Range<u64>| -> Vec<Member> {
+    let records = |numbers: core::ops::Range<u64>| -> Vec<Member> {
         numbers.map(|number| record(&name(&format!("m{number:03}")), 1)).collect()
     };
-    let mut newer = entry(0..50);
+    let mut newer = records(0..50);
     newer[7] = record(&name("m007"), 5);
     newer.push(record(&name("new"), 1));
-    let (_, other, messages) = exchange(newer, entry(0..50));
+    let (_, other, messages) = exchange(newer, records(0..50));
     assert_eq!(other.member(&name("m007")).expect("known").member.incarnation, 5);
     assert!(other.member(&name("new")).is_some());
     let records: Vec<&str> =

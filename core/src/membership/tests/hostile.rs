@@ -109,8 +109,8 @@ fn forged_confirmations_do_not_shorten_a_suspicion() {
         let message = accusation(witness);
         sim.call(0, |membership, now, out| membership.handle(now, &peer, message, out).expect("a valid message"));
     }
-    let entry = sim.membership(0).suspicions.get(&victim).expect("suspected");
-    assert_eq!(entry.accusers(), [peer]);
+    let suspicion = sim.membership(0).suspicions.get(&victim).expect("suspected");
+    assert_eq!(suspicion.accusers(), [peer]);
 }
 
 #[test]
@@ -155,11 +155,11 @@ fn only_a_matching_ack_from_the_target_counts() {
     {
         let (mut membership, mut out) = (node(), Effects::default());
         membership.note_failure(Time::ZERO, &name("n0"), &mut out);
-        let request = out.sends.iter().find_map(|(to, message)| match message {
+        let ping_sequence = out.sends.iter().find_map(|(to, message)| match message {
             MembershipMessage::Ping { sequence, .. } if *to == name("n0") => Some(*sequence),
             _ => None,
         });
-        let sequence = request.expect("probed at once") + u64::from(!right_number);
+        let sequence = ping_sequence.expect("probed at once") + u64::from(!right_number);
         let ack = MembershipMessage::Ack { sequence, claims: Vec::new() };
         membership.handle(Time::from_ms(1), &name(responder), ack, &mut out).expect("a valid message");
         let mut out = Effects::default();

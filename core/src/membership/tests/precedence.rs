@@ -161,8 +161,8 @@ fn a_member_with_two_records_at_one_incarnation_is_notified_and_supersedes_both(
     x.on_timer(Time::ZERO, &mut Effects::default());
     deliver_gossip(&mut x, alloc::vec![MemberUpdate::own(before)]);
     deliver_gossip(&mut membership, alloc::vec![MemberUpdate::own(x.me().clone())]);
-    let entry = &membership.member(&name("x")).expect("known").member;
-    assert_eq!((entry.incarnation, entry.boot), (3, 2));
+    let stored = &membership.member(&name("x")).expect("known").member;
+    assert_eq!((stored.incarnation, stored.boot), (3, 2));
 }
 
 #[test]
@@ -251,19 +251,19 @@ proptest! {
         order in any::<u64>(),
     ) {
         // Each member starts alive, because a member first seen as left is not recorded.
-        let entry: Vec<MemberUpdate> = ["x0", "x1", "x2"].map(|subject| claim(subject, 0, State::Alive)).into();
+        let initial: Vec<MemberUpdate> = ["x0", "x1", "x2"].map(|subject| claim(subject, 0, State::Alive)).into();
         let claims: Vec<MemberUpdate> =
             updates.iter().map(|(n, at, state)| claim(&alloc::format!("x{n}"), *at, *state)).collect();
         let mut shuffled = claims.clone();
         Rng::labelled(order, "order").shuffle(&mut shuffled);
         let versions = |claims: &[MemberUpdate]| {
             let mut membership = node(1);
-            deliver_gossip(&mut membership, entry.clone());
+            deliver_gossip(&mut membership, initial.clone());
             deliver_gossip(&mut membership, claims.to_vec());
             ["x0", "x1", "x2"].map(|subject| membership.member(&name(subject)).expect("known").member.version())
         };
         let oracle = ["x0", "x1", "x2"].map(|subject| {
-            let about = claims.iter().chain(&entry).filter(|update| update.member.node == name(subject));
+            let about = claims.iter().chain(&initial).filter(|update| update.member.node == name(subject));
             about.map(|update| update.member.version()).max().expect("known")
         });
         prop_assert_eq!(versions(&claims), oracle);

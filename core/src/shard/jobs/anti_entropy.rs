@@ -207,15 +207,15 @@ impl AntiEntropy {
         context: &mut Context<S>,
         peer: &NodeId,
         mut exchange: AntiEntropyExchange,
-        body: AntiEntropyRequest,
-        comparison: Awaiting,
+        comparison: AntiEntropyRequest,
+        awaiting: Awaiting,
     ) {
         let request = context.new_request();
         let layout = context.routing().rings.id;
         exchange.request = request;
-        (exchange.awaiting, exchange.sent_at) = (comparison, context.effects.now);
+        (exchange.awaiting, exchange.sent_at) = (awaiting, context.effects.now);
         exchange.due = context.effects.now + RESPONSE_TIMEOUT;
-        let message = ShardMessage::Exchange(AntiEntropyMessage::Ask { request, layout, question: body });
+        let message = ShardMessage::Exchange(AntiEntropyMessage::Ask { request, layout, question: comparison });
         context.send_once_durable(peer.clone(), exchange.slice, message);
         self.running.insert(peer.clone(), exchange);
     }
@@ -269,7 +269,7 @@ impl AntiEntropy {
             return;
         }
         match next_step(context, &mut exchange, arcs) {
-            Ok(Next::Request(body, comparison)) => self.send_request(context, peer, exchange, body, comparison),
+            Ok(Next::Request(comparison, awaiting)) => self.send_request(context, peer, exchange, comparison, awaiting),
             Ok(Next::Wait) => {
                 exchange.awaiting = Awaiting::RecheckDelay;
                 exchange.due = context.effects.now + RECHECK_DELAY;
@@ -307,15 +307,15 @@ impl AntiEntropy {
         objects: Vec<(Key, SiblingSet)>,
     ) -> Result<(), &'static str> {
         let exchange = self.running.get_mut(peer).expect("the caller looked it up");
-        let Awaiting::Again(comparison) = &mut exchange.awaiting else {
+        let Awaiting::Again(requested) = &mut exchange.awaiting else {
             return Err("the response does not match the request");
         };
         let looked = usize::try_from(looked).unwrap_or(usize::MAX);
-        if looked == 0 || looked > comparison.len() {
+        if looked == 0 || looked > requested.len() {
             return Err("the recheck covers an invalid number of entries");
         }
-        let rest = comparison.split_off(looked);
-        if differing.iter().any(|at| comparison.binary_search_by_key(at, |found| found.at).is_err()) {
+        let rest = requested.split_off(looked);
+        if differing.iter().any(|at| requested.binary_search_by_key(at, |found| found.at).is_err()) {
             return Err("the response lists an entry that was not requested");
         }
         rest.into_iter().rev().for_each(|found| exchange.found.push_front(found));

@@ -82,9 +82,9 @@ impl Repairs {
         heal.corrupt.clear();
         let request = heal.request;
         let silent = |node: &NodeId| !heal.sets.contains_key(node) || !heal.synced.contains(node);
-        let contacted: Vec<NodeId> =
+        let targets: Vec<NodeId> =
             owners.into_iter().filter(|node| silent(node) && !routing.down.contains(node)).collect();
-        for node in contacted {
+        for node in targets {
             let slice = Position::of(key).slice();
             if heal.pending.get(&node).is_some_and(|sent_at| !context.is_request_lost(&node, slice, *sent_at)) {
                 continue;
@@ -112,8 +112,8 @@ impl Repairs {
             return;
         }
         let merged = SiblingSet::merged(heal.sets.values());
-        // A version returned only by unsynced stores may be long dead: below the floor, the synced ones would have it
-        // too.
+        // A version returned only by unsynced stores may be long dead: below the GC watermark, the synced ones would
+        // have it too.
         let sure =
             SiblingSet::merged(heal.sets.iter().filter(|(node, _)| heal.synced.contains(*node)).map(|(_, set)| set));
         let merged = context.strip(Position::of(key), &sure, &merged).into_owned();

@@ -157,14 +157,14 @@ pub(super) fn next_step<S: Storage>(
         if !exchange.nodes.is_empty() {
             let nodes = digests_below(context, exchange, arcs)?;
             if !nodes.is_empty() {
-                let is_requested = nodes.iter().map(|node| node.node).collect();
-                return Ok(Next::Request(AntiEntropyRequest::Below(nodes), Awaiting::Below(is_requested)));
+                let requested = nodes.iter().map(|node| node.node).collect();
+                return Ok(Next::Request(AntiEntropyRequest::Below(nodes), Awaiting::Below(requested)));
             }
         } else if !exchange.ranges.is_empty() {
             let listings = listings(context, exchange, arcs)?;
             if !listings.is_empty() {
-                let is_requested = listings.iter().map(Listing::range).collect();
-                return Ok(Next::Request(AntiEntropyRequest::Entries(listings), Awaiting::Entries(is_requested)));
+                let requested = listings.iter().map(Listing::range).collect();
+                return Ok(Next::Request(AntiEntropyRequest::Entries(listings), Awaiting::Entries(requested)));
             }
         } else {
             return Ok(Next::Done);

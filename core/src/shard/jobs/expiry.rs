@@ -1,5 +1,5 @@
 //! Reclaims the space of values that expired long ago, by the local clock if it is steady and not ahead. Dot, timestamp
-//! and expiry time remain until all owners agree to remove the key (`agreement`). So a dead node, which blocks all
+//! and expiry time remain until all owners agree to remove the key (`gc_agreement`). So a dead node, which blocks all
 //! garbage collection, costs only the metadata of expired keys. This job also counts the backlog.
 
 use alloc::vec::Vec;

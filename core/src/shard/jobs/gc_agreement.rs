@@ -1,25 +1,25 @@
-//! The protocol by which a slice's owners agree to raise its GC watermark (the *floor*). A leader queries all members
-//! of the layout, and raises the floor only after all have responded. Any node may lead, and concurrent leaders are
-//! harmless. The leader is usually the first owner of the slice's first position. This module removes no tombstones.
+//! The protocol by which a slice's owners agree to raise its GC watermark. A leader queries all members of the layout,
+//! and raises the watermark only after all have responded. Any node may lead, and concurrent leaders are harmless. The
+//! leader is usually the first owner of the slice's first position. This module removes no tombstones.
 //!
-//! 1. **Request.** A store that holds old tombstones sends the leader the bound that the floor should cover: for each
-//!    actor, the highest counter in the contexts of those keys.
+//! 1. **Request.** A store that holds old tombstones sends the leader the bound that the watermark should cover: for
+//!    each actor, the highest counter in the contexts of those keys.
 //! 2. **Seal.** All members of the layout durably seal that bound, and report whether they hold hints. From then on a
 //!    member rejects a fresh write or hint whose dot is below the bound, unless it already holds that dot. The
 //!    coordinator then mints a new dot.
 //! 3. **Compare.** Once all members have sealed and none holds a hint, every owner sends digests of its live versions
 //!    for each part of the slice. One digest covers all versions. The other covers the versions below the bound,
-//!    excluding tombstones below the current floor, which only some owners may have removed so far. Digests are
+//!    excluding tombstones below the current watermark, which only some owners may have removed so far. Digests are
 //!    computed after the seal, and sent once the versions are durable. A part is agreed once all its owners have sent
 //!    the same digest. Under concurrent writes this may take several attempts.
-//! 4. **Raise.** Once all parts are agreed under one layout, the floor is raised to the bound.
+//! 4. **Raise.** Once all parts are agreed under one layout, the watermark is raised to the bound.
 //!
 //! Each member reports its wall-clock time with its seal. The earliest of these times, minus `collect_after`, is the
-//! slice's **horizon**, which is raised and announced together with the floor. A value that expires before the horizon
-//! expired long ago by every member's clock, so from then on it counts as a tombstone regardless of any clock. Hence a
-//! clock that is ahead deletes nothing, and one that is behind only delays garbage collection. If all clocks are ahead,
-//! two rules limit the harm: the leader's clock must be steady, and a horizon applies only to versions that existed
-//! when the round began.
+//! slice's **horizon**, which is raised and announced together with the watermark. A value that expires before the
+//! horizon expired long ago by every member's clock, so from then on it counts as a tombstone regardless of any clock.
+//! Hence a clock that is ahead deletes nothing, and one that is behind only delays garbage collection. If all clocks
+//! are ahead, two rules limit the harm: the leader's clock must be steady, and a horizon applies only to versions that
+//! existed when the round began.
 //!
 //! # Why this is safe
 //!
@@ -40,24 +40,24 @@
 //!
 //! # Resulting rules
 //!
-//! *A version below the floor that is not live locally is dead* ([`Context::strip`]). When the owners agreed, it was
-//! live on all of them or on none. If it was live locally and no longer is, it has been superseded.
+//! *A version below the watermark that is not live locally is dead* ([`Context::strip`]). When the owners agreed, it
+//! was live on all of them or on none. If it was live locally and no longer is, it has been superseded.
 //!
-//! *A key that holds only tombstones may be removed once its whole context is below the floor* (`tombstones`). Older
-//! versions are dropped on arrival. Newer ones have dots above the floor, since no actor issues a counter twice, so it
-//! is correct for them to stand alone.
+//! *A key that holds only tombstones may be removed once its whole context is below the watermark* (`tombstones`).
+//! Older versions are dropped on arrival. Newer ones have dots above the watermark, since no actor issues a counter
+//! twice, so it is correct for them to stand alone.
 //!
 //! # Assumptions
 //!
 //! - A slice's counters only increase, even across restarts: see the leases in `store::dots`.
-//! - A restored store has a new actor (`node::local_store`). It has lost its floor, its seal and what it had seen, so
-//!   it is not synced, and no agreement completes until it is. It pulls pages, each carrying the floor of its source,
-//!   which is synced and owns the same arcs. A version below that floor that is not live on the source is dead
-//!   (`drop_dead_versions` in `transfer`). With its first pages the store gets a floor again: the lowest among its
-//!   sources.
-//! - A new owner does the same. It may already have a floor from other arcs of the slice, in which case it accepts
-//!   nothing from a source that has not reached that floor. Its floor does not apply to an arc until it has pulled that
-//!   arc ([`Context::strip`]).
+//! - A restored store has a new actor (`node::local_store`). It has lost its watermark, its seal and what it had seen,
+//!   so it is not synced, and no agreement completes until it is. It pulls pages, each carrying the watermark of its
+//!   source, which is synced and owns the same arcs. A version below that watermark that is not live on the source is
+//!   dead (`drop_dead_versions` in `transfer`). With its first pages the store gets a watermark again: the lowest among
+//!   its sources.
+//! - A new owner does the same. It may already have a watermark from other arcs of the slice, in which case it accepts
+//!   nothing from a source that has not reached that watermark. Its watermark does not apply to an arc until it has
+//!   pulled that arc ([`Context::strip`]).
 //! - A layout change aborts the round. Earlier digests were sent before their owners acknowledged the new layout, and
 //!   therefore before they sent any pages to a new owner.
 //! - No agreement completes while a slice is being rebalanced: former owners may still serve reads, but do not take
@@ -110,7 +110,8 @@ enum Stage {
 struct Round {
     layout: LayoutId,
     upto: GcWatermark,
-    /// The floor below which the horizon will apply: the join of `upto` and the floor at the start of the round.
+    /// The watermark below which the horizon will apply: the join of `upto` and the watermark at the start of the
+    /// round.
     below: GcWatermark,
     stage: Stage,
     request: RequestId,
@@ -170,8 +171,8 @@ impl Round {
 pub(super) struct Agreements(SortedMap<Slice, Round>);
 
 impl Agreements {
-    /// Starts a round for a store that holds old tombstones, unless the floor is already high enough or a round is in
-    /// progress.
+    /// Starts a round for a store that holds old tombstones, unless the watermark is already high enough or a round is
+    /// in progress.
     fn on_wanted<S: Storage>(
         &mut self,
         context: &mut Context<S>,
@@ -332,8 +333,8 @@ impl Agreements {
         }
     }
 
-    /// Raises the local floor, since all owners have seen everything below the bound, and the horizon, which all clocks
-    /// have passed. Announces both to the other members once they are durable.
+    /// Raises the local watermark, since all owners have seen everything below the bound, and the horizon, which all
+    /// clocks have passed. Announces both to the other members once they are durable.
     fn raise<S: Storage>(&mut self, context: &mut Context<S>, slice: Slice) {
         let (Some(routing), Some(round)) = (context.routing.clone(), self.0.remove(&slice)) else { return };
         context.waiting.unblock(slice);
@@ -363,7 +364,7 @@ impl Agreements {
 /// Seals a slice for a leader, and responds once the seal is durable.
 fn serve_seal<S: Storage>(context: &mut Context<S>, header: RequestHeader<'_>, slice: Slice, upto: &GcWatermark) {
     let RequestHeader { from, request, layout } = header;
-    // No store holds an undecided proposal, so the comparison of the owners would not protect it from the floor.
+    // No store holds an undecided proposal, so the comparison of the owners would not protect it from the watermark.
     let is_ready = context.may_collect(slice) && !context.is_proposing_below(slice, upto);
     let result = context.check_layout(from, layout).and_then(|()| match is_ready {
         true => context.seal(slice, upto).map_err(Rejection::Storage),

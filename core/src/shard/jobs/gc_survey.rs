@@ -7,7 +7,7 @@
 //!
 //! In the response, a part's digests are keyed by its first two positions. The last position of each arc carries a
 //! marker that differs on every owner. A leader that only supports whole-arc digests sees the markers differ, and does
-//! not raise the floor.
+//! not raise the GC watermark.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -223,8 +223,8 @@ fn first_half(hash: Sha256) -> ArcDigest {
     *hash.finalize().first_chunk::<16>().expect("a SHA-256 has 32 bytes")
 }
 
-/// Returns the dots that the owners of a key must agree on: those of its live versions below the bound. It skips the ones
-/// that can be collected already, because only some owners may have removed them so far.
+/// Returns the dots that the owners of a key must agree on: those of its live versions below the bound. It skips the
+/// ones that can be collected already, because only some owners may have removed them so far.
 ///
 /// The parts of a CRDT depend on each other. If an owner collected a reset or an expiry time while another holds a
 /// concurrent part, what was deleted would reappear. So if the versions below the bound could be collected, the parts

@@ -1,4 +1,4 @@
-//! Requests a higher floor when a key's context has grown long, so that it can be folded.
+//! Requests a higher watermark when a key's context has grown long, so that it can be folded.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -13,10 +13,10 @@ use crate::shard::task::Task;
 use crate::storage::Storage;
 use crate::time::{Time, WallTime};
 
-/// The floors needed by keys with long contexts.
+/// The watermarks needed by keys with long contexts.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LongKeys {
-    /// The floor that each slice needs, and when to request it.
+    /// The watermark that each slice needs, and when to request it.
     wanted: BTreeMap<Slice, (Time, GcWatermark)>,
     /// The time of each slice's last request.
     requested_at: BTreeMap<Slice, Time>,
@@ -40,7 +40,7 @@ impl LongKeys {
     }
 }
 
-/// Returns the minimum interval between a slice's requests for a higher floor.
+/// Returns the minimum interval between a slice's requests for a higher watermark.
 fn interval<S: Storage>(context: &Context<S>) -> Duration {
     context.start.config.repair.collect_interval / 8
 }
@@ -55,7 +55,7 @@ impl Job for LongKeys {
         due.filter(|_| context.routing.is_some())
     }
 
-    /// Retries until each floor is reached, because a leader ignores requests while it is agreeing on a lower one.
+    /// Retries until each watermark is reached, because a leader ignores requests while it is agreeing on a lower one.
     fn on_time<S: Storage>(&mut self, context: &mut Context<S>) {
         let now = context.effects.now;
         core::mem::take(&mut self.loading).into_keys().for_each(|slice| self.fold(context, slice));

@@ -1,6 +1,5 @@
 //! The background jobs of a shard. Each keeps its own state and never calls another; `probes` and `pushes` serve them
-//! all. To add one, add a file and a line
-//! to `jobs!` below.
+//! all. To add one, add a file and a line to `jobs!` below.
 
 mod anti_entropy;
 mod clocks;

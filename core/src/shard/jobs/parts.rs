@@ -1,5 +1,5 @@
-//! The parts of a slice that its owners compare before raising its floor. A constantly written key delays only its own
-//! part. The split depends only on the layout, so it is the same on every owner.
+//! The parts of a slice that its owners compare before raising its GC watermark. A constantly written key delays only
+//! its own part. The split depends only on the layout, so it is the same on every owner.
 
 use alloc::vec::Vec;
 

@@ -26,8 +26,8 @@ use crate::time::Time;
 const LARGE_BYTES: u64 = 1_024;
 /// The time after which a response is late.
 pub(super) const LATE_AFTER: Duration = Duration::from_secs(1);
-/// A peer that does not even respond to probes is given up once a link of 16 kbit/s would have carried everything. It may
-/// be unreachable from this node alone, and must not block the pushes to others.
+/// A peer that does not even respond to probes is given up once a link of 16 kbit/s would have carried everything. It
+/// may be unreachable from this node alone, and must not block the pushes to others.
 const BYTES_PER_SECOND_MIN: u64 = 2_000;
 /// The same limit for an offer, which is small but may be queued behind other transfers.
 const OFFER_TIMEOUT: Duration = Duration::from_secs(30);

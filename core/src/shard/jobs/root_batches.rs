@@ -1,6 +1,6 @@
-//! In a large cluster, a node shares a few slices with each of many peers, and nearly all comparisons end at the roots. So
-//! anti-entropy sends the roots for one peer together, which wakes each side once, and starts an exchange only where they
-//! differ.
+//! In a large cluster, a node shares a few slices with each of many peers, and nearly all comparisons end at the roots.
+//! So anti-entropy sends the roots for one peer together, which wakes each side once, and starts an exchange only where
+//! they differ.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;

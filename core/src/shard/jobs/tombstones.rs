@@ -1,9 +1,9 @@
-//! Tombstone garbage collection: finds old tombstones, requests a floor above them, and removes those below the floor.
-//! It never decides that a floor may rise: `agreement` does that for all owners together, and contains the safety
-//! argument.
+//! Tombstone garbage collection: finds old tombstones, requests a watermark above them, and removes those below the
+//! watermark. It never decides that a watermark may rise: `gc_agreement` does that for all owners together, and
+//! contains the safety argument.
 //!
-//! A key that holds only tombstones is removed entirely once its whole context is below the floor. Each deleted key has
-//! an index row, written and removed with the object, so that the scan reads nothing else.
+//! A key that holds only tombstones is removed entirely once its whole context is below the watermark. Each deleted key
+//! has an index row, written and removed with the object, so that the scan reads nothing else.
 //!
 //! A value that expires before its horizon counts as a tombstone. The local clock is used only to find such keys, never
 //! to decide that one may be removed.
@@ -39,7 +39,7 @@ pub(super) struct Tombstones {
     turn: usize,
     /// The scan cursor of each slice. Without one, the scan starts at the beginning.
     cursors: SortedMap<Slice, Vec<u8>>,
-    /// Slices with tombstones below their floor.
+    /// Slices with tombstones below their watermark.
     sweeps: SortedMap<Slice, Sweep>,
     /// The earliest time at which another page of any slice may be swept.
     page_due: Time,
@@ -87,8 +87,8 @@ impl Tombstones {
         }
     }
 
-    /// Returns the floor and horizon needed to collect those tombstones and expired values in the next page that are
-    /// old enough.
+    /// Returns the watermark and horizon needed to collect those tombstones and expired values in the next page that
+    /// are old enough.
     fn old_tombstones<S: Storage>(
         &mut self,
         context: &Context<S>,
@@ -123,7 +123,7 @@ impl Tombstones {
         self.sweeps.insert(slice, Sweep { due, from, until });
     }
 
-    /// Removes a page of tombstones below the floor.
+    /// Removes a page of tombstones below the watermark.
     fn sweep<S: Storage>(&mut self, context: &mut Context<S>, slice: Slice) {
         let Some(Sweep { from, until, .. }) = self.sweeps.remove(&slice) else { return };
         let page = || context.collectable_keys(slice, Some(&from), until, limits::STEP_WRITES_MAX);
@@ -159,7 +159,8 @@ type Candidates = Result<(Vec<Collectable>, Option<Vec<u8>>), StorageError>;
 /// Lists the keys that one scan examines.
 fn candidates<S: Storage>(context: &Context<S>, slice: Slice, from: Option<&[u8]>, long_ago: WallTime) -> Candidates {
     let (mut keys, next) = context.collectable_keys(slice, from, long_ago, limits::TOMBSTONES_PER_SCAN)?;
-    // The keys that expired last were mostly written last too, so a floor above them covers any number of earlier ones.
+    // The keys that expired last were mostly written last too, so a watermark above them covers any number of earlier
+    // ones.
     keys.extend(context.latest_expired(slice, long_ago, limits::STEP_WRITES_MAX)?);
     Ok((keys, next))
 }
@@ -168,8 +169,8 @@ fn prefetch<S: Storage>(context: &Context<S>, candidates: Candidates) {
     context.prefetch_keys(candidates.unwrap_or_default().0.iter().map(|candidate| &candidate.key));
 }
 
-/// Removes a deleted key if its whole context is below the floor. Skips a corrupt object, which the next job to read it
-/// repairs.
+/// Removes a deleted key if its whole context is below the watermark. Skips a corrupt object, which the next job to
+/// read it repairs.
 ///
 /// This store's context may be larger than that of owners which have already removed the key. They would keep receiving
 /// its tombstones until these are old by the local clock too, so `upto` is raised above the blocking dots.

@@ -74,7 +74,7 @@ struct Pull {
     gave: Completed,
     /// Sources that were not synced themselves at the last request.
     unsynced: SortedSet<NodeId>,
-    /// The floor of each source, as of its first page.
+    /// The watermark of each source, as of its first page.
     watermarks: SortedMap<NodeId, GcWatermark>,
     /// The current source and the id of the pending request.
     pending_request: Option<(NodeId, RequestId)>,
@@ -242,8 +242,8 @@ impl Pulls {
         }
     }
 
-    /// Returns the marks with the floor that this store may adopt once it has its sources' objects, or `None` if
-    /// nothing changes. That floor is the lowest that any source had at its first page.
+    /// Returns the marks with the watermark that this store may adopt once it has its sources' objects, or `None` if
+    /// nothing changes. That watermark is the lowest that any source had at its first page.
     fn marks_of_sources<S: Storage>(&self, context: &Context<S>, slice: Slice) -> Option<Marks> {
         let pull = self.by_slice.get(&slice)?;
         let mut watermarks =
@@ -324,7 +324,7 @@ impl Pulls {
         }
         let is_whole = page.synced;
         if is_whole && !page.floor.descends(&context.watermark(slice)) {
-            // The source may unknowingly hold versions that are long dead. Send it the floor, and retry later.
+            // The source may unknowingly hold versions that are long dead. Send it the watermark, and retry later.
             context.send_watermark_if_behind(from, slice, &page.floor);
             return self.switch_source(context, from, slice);
         }
@@ -392,8 +392,8 @@ impl Pulls {
     }
 
     /// Drops local versions that a source's page proves dead. On the arcs that the source sends, a version below its
-    /// floor is dead unless it is live there. That holds for a leaving source too, because it still serves reads and
-    /// writes. A store that was rolled back may hold such versions, and would pass them on. Scans one page of local
+    /// watermark is dead unless it is live there. That holds for a leaving source too, because it still serves reads
+    /// and writes. A store that was rolled back may hold such versions, and would pass them on. Scans one page of local
     /// objects, and returns where it stopped if there are more.
     fn drop_dead_versions<S: Storage>(
         &self,

@@ -1,8 +1,8 @@
 //! Coordinates changes to CRDTs. A change is queued for its key and reads a quorum, like a write without a context. The
 //! changes that wait behind it share its two rounds.
 //!
-//! The coordinator stores a change before it sends it. If its disk failed while other replicas accepted increments, each
-//! of them would start a new run of the counter.
+//! The coordinator stores a change before it sends it. If its disk failed while other replicas accepted increments,
+//! each of them would start a new run of the counter.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -80,8 +80,9 @@ impl<S: Storage> Coordinator<'_, S> {
         self.store_batch(batch)
     }
 
-    /// Returns true if the local store may hold versions that the synced owners have deleted and collected. A change must
-    /// not build on them: a counter would carry their increments to a new dot, and an expiry time would delete the key.
+    /// Returns true if the local store may hold versions that the synced owners have deleted and collected. A change
+    /// must not build on them: a counter would carry their increments to a new dot, and an expiry time would delete the
+    /// key.
     pub(super) fn may_hold_dead_versions(&self) -> bool {
         planted!(self.context.bugs(), ChangeFromUnsyncedStore, return false);
         !self.context.has_seen_all(self.at())
@@ -224,8 +225,8 @@ impl<S: Storage> Coordinator<'_, S> {
         Ok(state)
     }
 
-    /// Writes the versions of the changes again under new dots, because an owner has sealed the first ones. Applying the
-    /// changes again would count an increment twice.
+    /// Writes the versions of the changes again under new dots, because an owner has sealed the first ones. Applying
+    /// the changes again would count an increment twice.
     fn rewrite(&mut self, batch: &mut Batch) -> Result<(), MintError> {
         let (set, mut moved) = (batch.draft.committed().clone(), BTreeMap::new());
         for (dot, version) in set.live() {
@@ -256,7 +257,8 @@ impl<S: Storage> Coordinator<'_, S> {
             _ if set.is_empty() => return Ok(Minted::Nothing),
             Some(dot) => *dot,
             None if self.operation.applied.iter().all(Result::is_err) => return Ok(Minted::Nothing),
-            // A change that is in effect already is acknowledged once a write quorum has that state. No version has this dot.
+            // A change that is in effect already is acknowledged once a write quorum has that state. No version has
+            // this dot.
             None => Dot { actor: self.context.start.actor, counter: 0 },
         };
         if !again {

@@ -48,10 +48,7 @@ impl<S: Storage> Coordinator<'_, S> {
     /// Interrupts the write for a read of all owners if that would allow it to remove expired data.
     pub(super) fn confirm_expired(&self, set: &SiblingSet, rules: &Rules) -> Result<(), MintError> {
         let passed = self.passed_everywhere();
-        if Timeline::of(set)
-            .generation_states()
-            .any(|generation_state| !generation_state.is_live(passed) && generation_state.is_live(rules.confirmed))
-        {
+        if Timeline::of(set).generation_states().any(|state| !state.is_live(passed) && state.is_live(rules.confirmed)) {
             self.has_read_all_owners()?;
         }
         Ok(())

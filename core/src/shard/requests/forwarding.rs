@@ -52,7 +52,8 @@ impl<S: Storage> Coordinator<'_, S> {
         self.first_target().is_some()
     }
 
-    /// Forwards a write that has had its turn here without effect, and separately each change that was combined with it.
+    /// Forwards a write that has had its turn here without effect, and separately each change that was combined with
+    /// it.
     pub(super) fn forward_with_combined(&mut self) {
         self.dequeue();
         self.operation.applied.clear();
@@ -98,7 +99,8 @@ impl<S: Storage> Coordinator<'_, S> {
 
     fn send_forward(&mut self, to: NodeId, again: bool) {
         let now = self.context.effects.now;
-        // A rejection of this attempt says nothing about the earlier ones, which only their idempotency key links to it.
+        // A rejection of this attempt says nothing about the earlier ones, which only their idempotency key links to
+        // it.
         let is_repeated = again || matches!(&self.operation.stage, Stage::Forwarded(sent) if sent.tried.len() > 1);
         self.operation.may_be_stored |=
             is_repeated && matches!(self.operation.request.operation, Operation::Write { request_key: Some(_), .. });

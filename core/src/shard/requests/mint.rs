@@ -252,7 +252,8 @@ impl<S: Storage> Coordinator<'_, S> {
                 self.context.issuer(at.slice()).clamp(&mut context);
                 context
             }
-            // The read has ignored this store, but the write is added to its versions, and must not keep them as siblings.
+            // The read has ignored this store, but the write is added to its versions, and must not keep them as
+            // siblings.
             (None, None, Some(_)) if self.may_hold_dead_versions() => set.context().clone(),
             (None, None, Some(seen)) => seen.context().clone(),
             (None, None, None) => VersionVector::default(),

@@ -194,8 +194,8 @@ impl Requests {
         }
     }
 
-    /// Moves the changes that wait directly behind a change into it. A change that arrives later must not join them: its
-    /// read would have begun before it was sent.
+    /// Moves the changes that wait directly behind a change into it. A change that arrives later must not join them:
+    /// its read would have begun before it was sent.
     fn combine(&mut self, id: RequestId) {
         let mut versions = 0;
         while let Some(head) = self.operations.get(&id)

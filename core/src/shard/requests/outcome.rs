@@ -149,7 +149,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let left = without_expired(&merged);
         for (replica, set) in round.into_sets() {
             // Idempotency keys may differ, because each store forgets old ones by its own clock. So may dots below the
-            // floor, and expired values, which each store drops on its own schedule.
+            // GC watermark, and expired values, which each store drops on its own schedule.
             let lacks = match &left {
                 Some(left) => without_expired(&set).as_ref().unwrap_or(&set).live().ne(left.live()),
                 None => set.live().ne(merged.live()),

@@ -125,7 +125,7 @@ impl<S: Storage> Coordinator<'_, S> {
     pub(super) fn keep_proposal(&mut self, read: &SiblingSet) -> Option<Result<Minted, MintError>> {
         let proposal = self.operation.proposal.as_ref()?;
         let (slice, dot) = (self.at().slice(), proposal.fresh.dot());
-        // Below the floor, a context covers dots that no owner has ever held.
+        // Below the GC watermark, a context covers dots that no owner has ever held.
         if dot.counter <= self.context.watermark(slice).get(dot.actor) && !read.contains(dot) {
             return Some(Err(self.unknown_outcome().into()));
         }

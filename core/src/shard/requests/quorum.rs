@@ -528,9 +528,9 @@ impl Round {
         if self.replied || self.linger_until.is_some() || !has_others() {
             return None;
         }
-        let contacted =
+        let request_times =
             self.members.iter().filter(|member| member.is_awaited(view)).filter_map(|member| member.requested_at);
-        contacted.map(|at| at + self.hedge_delay).filter(|late_at| *late_at > now).min()
+        request_times.map(|at| at + self.hedge_delay).filter(|late_at| *late_at > now).min()
     }
 
     /// Returns the fallbacks that have voted, each with its target owner.

@@ -31,8 +31,8 @@ pub(in crate::shard) enum Deferred {
 /// The deferred actions, ordered by the batch that they wait for.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Barrier {
-    /// By batch, and then in order of arrival. A response to a repeated request waits for an old batch, so a queue would
-    /// make an overloaded replica ever slower.
+    /// By batch, and then in order of arrival. A response to a repeated request waits for an old batch, so a queue
+    /// would make an overloaded replica ever slower.
     waiting: BTreeMap<(Seq, u64), (Option<EventId>, Deferred)>,
     arrivals: u64,
     /// The last batch that wrote each row, if that batch is not durable yet.

@@ -60,7 +60,7 @@ impl<S: Storage> Context<S> {
         self.lost_rows_at.is_none_or(|at| self.effects.now >= at + 2 * limits::PROPOSAL_AGE_MAX)
     }
 
-    /// Returns true if a floor would cover the dot of an undecided proposal.
+    /// Returns true if a watermark would cover the dot of an undecided proposal.
     pub(in crate::shard) fn is_proposing_below(&self, slice: Slice, watermark: &GcWatermark) -> bool {
         let actor = self.start.actor;
         self.proposed
@@ -101,7 +101,7 @@ impl<S: Storage> Context<S> {
     }
 
     /// Compares this store's dots in a peer's set with the local ones. If the peer has more, the store has forgotten
-    /// some. Dots below the floor do not count, because the store drops those deliberately.
+    /// some. Dots below the watermark do not count, because the store drops those deliberately.
     pub(in crate::shard) fn observe(&mut self, slice: Slice, key: &Key, held: &SiblingSet, set: &SiblingSet) {
         let is_unstored = self.unstored.as_ref().is_some_and(|(of, _)| of == key);
         planted!(self.bugs(), ObserveOwnWrite, is_unstored = false);

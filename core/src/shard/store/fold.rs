@@ -1,9 +1,9 @@
 //! Context folding, which keeps each key's version vector short. Crashes and new actors would otherwise add dot ranges
-//! without bound. Ranges below the slice's floor are folded whenever the key is read, written or repaired. A key whose
-//! context stays long triggers a request for a higher floor.
+//! without bound. Ranges below the slice's watermark are folded whenever the key is read, written or repaired. A key
+//! whose context stays long triggers a request for a higher watermark.
 //!
-//! The only owner in a layout needs no agreement, so it raises its floor immediately. It may restart too often for a
-//! slow background job to finish.
+//! The only owner in a layout needs no agreement, so it raises its watermark immediately. It may restart too often for
+//! a slow background job to finish.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -37,7 +37,7 @@ impl<S: Storage> Context<S> {
         if self.decides_alone(at.slice()) {
             let mut watermark = GcWatermark::new();
             watermark.raise_above(set.context());
-            // This store keeps issuing dots, which must stay above the floor.
+            // This store keeps issuing dots, which must stay above the watermark.
             watermark.forget(self.start.actor);
             self.adopt_watermark(at.slice(), &watermark);
             set.fold(&watermark, self.start.actor, |actor| self.issues(actor));
@@ -47,7 +47,8 @@ impl<S: Storage> Context<S> {
         }
     }
 
-    /// Drops actors that had retired before the floor was agreed, or requests a floor that allows dropping them.
+    /// Drops actors that had retired before the watermark was agreed, or requests a watermark that allows dropping
+    /// them.
     fn fold_with_agreement(&mut self, key: &Key, set: &mut SiblingSet) {
         let slice = Position::of(key).slice();
         let watermark = self.watermark(slice);
@@ -68,7 +69,7 @@ impl<S: Storage> Context<S> {
         self.later(Task::WantWatermark { slice, watermark: below });
     }
 
-    /// Folds the keys that were waiting for a slice's floor, since no request may ever read them. Returns false if
+    /// Folds the keys that were waiting for a slice's watermark, since no request may ever read them. Returns false if
     /// they are not loaded yet.
     pub(in crate::shard) fn fold_waiting(&mut self, slice: Slice) -> bool {
         let watermark = self.watermark(slice);
@@ -102,7 +103,7 @@ impl<S: Storage> Context<S> {
         set.context().descends(merged.context()) || self.watermark_at(at).is_some_and(is_known)
     }
 
-    /// Returns the slice's floor, or `None` if this store may have missed writes at that position.
+    /// Returns the slice's watermark, or `None` if this store may have missed writes at that position.
     fn watermark_at(&self, at: Position) -> Option<&GcWatermark> {
         let marks = self.marks.get(at.slice()).filter(|_| self.has_seen_all(at));
         marks.map(|marks| &marks.watermark)
@@ -115,7 +116,7 @@ impl<S: Storage> Context<S> {
         actor == self.start.actor || self.routing.as_ref().is_some_and(is_in_layout)
     }
 
-    /// Returns true if this node can set the floor without an agreement: it is the only owner, is synced and has no
+    /// Returns true if this node can set the watermark without an agreement: it is the only owner, is synced and has no
     /// hints.
     pub(in crate::shard) fn decides_alone(&self, slice: Slice) -> bool {
         let is_alone = self.routing.as_ref().is_some_and(|routing| routing.rings.layout().len() == 1);

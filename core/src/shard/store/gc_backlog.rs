@@ -19,7 +19,7 @@ const LARGE_BACKLOG: u64 = 1_000_000;
 pub(in crate::shard) struct Waiting {
     /// The number of fully expired keys and the size of their values, as last counted.
     expired: SortedMap<Slice, (u64, u64)>,
-    /// The node that blocks the floor agreement, and since when.
+    /// The node that blocks the watermark agreement, and since when.
     held_up: SortedMap<Slice, (WallTime, NodeId)>,
 }
 

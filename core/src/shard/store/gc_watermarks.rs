@@ -1,9 +1,9 @@
-//! The GC watermark (floor) and the seal of a slice, and how they apply to incoming sets.
+//! The GC watermark and the seal of a slice, and how they apply to incoming sets.
 //!
-//! This store has seen every write below the **floor**. So an incoming version that is below it and not live here has
-//! been superseded, regardless of the sender's state, and [`Context::strip`] drops it before merging. Below the
-//! **seal**, this store accepts no fresh write that it does not already hold. `upkeep::agreement` defines when a floor
-//! may rise.
+//! This store has seen every write below the **watermark**. So an incoming version that is below it and not live here
+//! has been superseded, regardless of the sender's state, and [`Context::strip`] drops it before merging. Below the
+//! **seal**, this store accepts no fresh write that it does not already hold. `jobs::gc_agreement` defines when a
+//! watermark may rise.
 
 use alloc::borrow::Cow;
 
@@ -20,12 +20,12 @@ use crate::storage::{Batch, Seq, Storage, StorageError};
 use crate::time::WallTime;
 
 impl<S: Storage> Context<S> {
-    /// Returns the floor of a slice, which is empty if none has been agreed.
+    /// Returns the watermark of a slice, which is empty if none has been agreed.
     pub(in crate::shard) fn watermark(&self, slice: Slice) -> GcWatermark {
         self.marks.get(slice).map(|marks| marks.watermark.clone()).unwrap_or_default()
     }
 
-    /// Returns the seal and floor of a slice.
+    /// Returns the seal and watermark of a slice.
     pub(in crate::shard) fn marks(&self, slice: Slice) -> Marks {
         self.marks.get(slice).cloned().unwrap_or_default()
     }
@@ -40,10 +40,10 @@ impl<S: Storage> Context<S> {
         self.marks.get(slice).map_or(0, of_me)
     }
 
-    /// Removes from an incoming set the versions that are below the floor and not live in `held`. Every merge into a
-    /// stored set goes through this function.
+    /// Removes from an incoming set the versions that are below the watermark and not live in `held`. Every merge into
+    /// a stored set goes through this function.
     ///
-    /// The floor does not apply at a position that this node has not owned continuously: the store may lack writes
+    /// The watermark does not apply at a position that this node has not owned continuously: the store may lack writes
     /// there until it has pulled it.
     pub(in crate::shard) fn strip<'a>(
         &self,
@@ -62,7 +62,7 @@ impl<S: Storage> Context<S> {
         Cow::Owned(stripped)
     }
 
-    /// Raises the floor durably, unless the slice is not synced. Returns the batch, if one was written.
+    /// Raises the watermark durably, unless the slice is not synced. Returns the batch, if one was written.
     pub(in crate::shard) fn adopt_watermark(&mut self, slice: Slice, watermark: &GcWatermark) -> Option<Seq> {
         let mut marks = self.marks(slice);
         if !self.synced.contains(slice) || !marks.watermark.raise(watermark) {
@@ -93,7 +93,7 @@ impl<S: Storage> Context<S> {
         Ok(seq)
     }
 
-    /// Asks the slice's leader to agree with the other owners on a horizon, and on a floor of at least `upto`.
+    /// Asks the slice's leader to agree with the other owners on a horizon, and on a watermark of at least `upto`.
     pub(in crate::shard) fn request_watermark(&mut self, slice: Slice, upto: GcWatermark, horizon: WallTime) {
         let Some(routing) = self.routing.clone().filter(|_| self.may_collect(slice)) else { return };
         let primaries = routing.rings.ring().preference_list(slice.first()).primaries();
@@ -106,7 +106,7 @@ impl<S: Storage> Context<S> {
         self.post(leader, slice, wanted);
     }
 
-    /// Sends the floor to a member that has missed it. Otherwise that member would keep returning versions that the
+    /// Sends the watermark to a member that has missed it. Otherwise that member would keep returning versions that the
     /// others have collected, and the owners could never agree.
     pub(in crate::shard) fn send_watermark_if_behind(&mut self, member: &NodeId, slice: Slice, theirs: &GcWatermark) {
         if !theirs.descends(&self.watermark(slice)) {
@@ -114,15 +114,15 @@ impl<S: Storage> Context<S> {
         }
     }
 
-    /// Sends a member the slice's agreed floor and horizons, if the floor is durable locally.
+    /// Sends a member the slice's agreed watermark and horizons, if the watermark is durable locally.
     pub(in crate::shard) fn send_agreed(&mut self, member: &NodeId, slice: Slice) {
         if self.barrier.shown_by(RowName::of(&rows::marks_key(slice))).is_none() {
             self.agreed(slice).into_iter().for_each(|agreed| self.post(member, slice, agreed));
         }
     }
 
-    /// Sends the floor to a member that returned dead versions below it. It has missed the floor, and nothing else
-    /// would remove them.
+    /// Sends the watermark to a member that returned dead versions below it. It has missed the watermark, and nothing
+    /// else would remove them.
     pub(in crate::shard) fn send_watermark_if_stale(&mut self, member: &NodeId, key: &Key, shown: &SiblingSet) {
         let at = Position::of(key);
         let Ok(held) = self.load(key) else { return };

@@ -1,5 +1,5 @@
 //! Storage of hints: writes held for unreachable owners (hinted handoff; DeCandia et al., "Dynamo", 2007, section 4.6).
-//! `upkeep` delivers them; this module sends nothing.
+//! `jobs` delivers them; this module sends nothing.
 //!
 //! A hint counts as a vote for its write, so it is as durable as any replica. No hint is dropped before it has been
 //! delivered durably; at the limit, new hints are rejected instead.

@@ -19,12 +19,12 @@ use crate::{limits, wire};
 pub(super) struct Horizons(Vec<(GcWatermark, WallTime)>);
 
 impl Horizons {
-    /// Returns each horizon with its floor.
+    /// Returns each horizon with its watermark.
     pub(super) fn pairs(&self) -> &[(GcWatermark, WallTime)] {
         &self.0
     }
 
-    /// Returns the latest horizon whose floor is high enough, or the epoch if there is none.
+    /// Returns the latest horizon whose watermark is high enough, or the epoch if there is none.
     pub(super) fn latest(&self, is_high_enough: impl Fn(&GcWatermark) -> bool) -> WallTime {
         self.0
             .iter()
@@ -53,14 +53,14 @@ pub(super) fn row_key(slice: Slice) -> Vec<u8> {
     format!("shard/horizons/{:02}", slice.number()).into_bytes()
 }
 
-/// Returns the row key of data formats 6 to 8, which store one time without a floor. Binaries of those formats ignore
-/// the newer row and agree on a horizon again.
+/// Returns the row key of data formats 6 to 8, which store one time without a watermark. Binaries of those formats
+/// ignore the newer row and agree on a horizon again.
 fn old_row_key(slice: Slice) -> Vec<u8> {
     format!("shard/horizon/{:02}", slice.number()).into_bytes()
 }
 
-/// Reads the horizons of these slices. An old-format row is bound to the current floor and migrated before that floor
-/// can rise.
+/// Reads the horizons of these slices. An old-format row is bound to the current watermark and migrated before that
+/// watermark can rise.
 pub(super) fn read<S: Storage>(
     storage: &mut S,
     slices: &[Slice],
@@ -95,7 +95,7 @@ mod tests {
     use crate::storage::MemoryStore;
 
     fn watermark(counter: u64) -> GcWatermark {
-        GcWatermark::try_from(Vec::from([(ActorId(1), counter)])).expect("a valid floor")
+        GcWatermark::try_from(Vec::from([(ActorId(1), counter)])).expect("a valid watermark")
     }
 
     fn horizons(added: &[(u64, u64)]) -> Horizons {

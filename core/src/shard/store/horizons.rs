@@ -1,8 +1,8 @@
 //! The horizons of a slice. A horizon is a wall-clock time that all members' clocks had long passed when they agreed on
-//! a floor. A version below *that* floor which expires before the horizon counts as a tombstone, regardless of any
-//! clock.
+//! a watermark. A version below *that* watermark which expires before the horizon counts as a tombstone, regardless of
+//! any clock.
 //!
-//! Versions above the floor were written later, so a horizon from clocks that were ahead does not expire them.
+//! Versions above the watermark were written later, so a horizon from clocks that were ahead does not expire them.
 
 use alloc::vec::Vec;
 
@@ -25,7 +25,7 @@ impl<S: Storage> Context<S> {
         horizons.latest(is_high_enough)
     }
 
-    /// Returns the horizon for everything below a floor, or the epoch if none has been agreed.
+    /// Returns the horizon for everything below a watermark, or the epoch if none has been agreed.
     pub(in crate::shard) fn horizon_below(&self, slice: Slice, watermark: &GcWatermark) -> WallTime {
         self.horizon_where(slice, |agreed| agreed.descends(watermark))
     }
@@ -68,7 +68,7 @@ impl<S: Storage> Context<S> {
             .is_some_and(|routing| routing.rings.layout().cluster_version() >= ClusterVersion::DEADLINES)
     }
 
-    /// Stores a horizon that was agreed together with a floor. Returns the batch, if one was written.
+    /// Stores a horizon that was agreed together with a watermark. Returns the batch, if one was written.
     pub(in crate::shard) fn adopt_horizon(
         &mut self,
         slice: Slice,
@@ -93,7 +93,8 @@ impl<S: Storage> Context<S> {
         self.horizons.clear();
     }
 
-    /// Builds the messages that announce a slice's agreed state: the floor, and each horizon with its own floor.
+    /// Builds the messages that announce a slice's agreed state: the watermark, and each horizon with its own
+    /// watermark.
     pub(in crate::shard) fn agreed(&self, slice: Slice) -> Vec<TombstoneGcMessage> {
         let watermark = self.watermark(slice);
         if !self.supports_expiry() {

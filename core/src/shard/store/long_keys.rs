@@ -1,4 +1,4 @@
-//! The keys with long contexts that wait for a higher floor. `fold` shortens them.
+//! The keys with long contexts that wait for a higher watermark. `fold` shortens them.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -10,15 +10,15 @@ use crate::id::{ActorId, Key};
 /// The maximum number of long keys whose retired actors are tracked.
 const KEYS_MAX: usize = 1_024;
 
-/// The actors that keys with long contexts may drop once the floor is high enough. Without this list a constantly
-/// written key would stay long, because it always has a version above the floor.
+/// The actors that keys with long contexts may drop once the watermark is high enough. Without this list a constantly
+/// written key would stay long, because it always has a version above the watermark.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LongKeys(BTreeMap<Key, Retired>);
 
 /// Actors that, at some point, had no live version of a key left.
 #[derive(Clone, Debug)]
 pub(super) struct Retired {
-    /// The key's context at that point. Once the floor covers it, no owner returns any of those versions.
+    /// The key's context at that point. Once the watermark covers it, no owner returns any of those versions.
     pub(super) below: GcWatermark,
     pub(super) actors: Vec<ActorId>,
 }

@@ -24,7 +24,8 @@ impl SyncMark {
         Self { since: at, at, earlier: 0 }
     }
 
-    /// Adds a later layout, but not those in between. Reads and pulls may still use the layouts that are marked already.
+    /// Adds a later layout, but not those in between. Reads and pulls may still use the layouts that are marked
+    /// already.
     pub(in crate::shard) fn after_gap(self, at: LayoutId) -> Self {
         let marked = (0..at.version).rev().zip(0..u64::BITS).filter(|(version, _)| self.spans(*version));
         Self { earlier: marked.fold(0, |bits, (_, bit)| bits | 1 << bit), ..Self::only(at) }
@@ -43,7 +44,8 @@ impl SyncMark {
 /// The bounds of tombstone garbage collection in a slice.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::shard) struct Marks {
-    /// The seal: below it, this store accepts no fresh write that it does not already hold. Never lower than the floor.
+    /// The seal: below it, this store accepts no fresh write that it does not already hold. Never lower than the
+    /// watermark.
     pub(in crate::shard) sealed: GcWatermark,
     /// The GC watermark: this store has seen every write below it.
     pub(in crate::shard) watermark: GcWatermark,

@@ -25,8 +25,8 @@ pub(in crate::shard) struct Collectable {
 }
 
 impl<S: Storage> Context<S> {
-    /// Loads a key's set, folded as far as the floor allows. Schedules a repair if the object is corrupt. An error does
-    /// not mean that the key is absent.
+    /// Loads a key's set, folded as far as the GC watermark allows. Schedules a repair if the object is corrupt. An
+    /// error does not mean that the key is absent.
     pub(in crate::shard) fn load(&mut self, key: &Key) -> Result<SiblingSet, StorageError> {
         let mut held = rows::load(&self.storage, key);
         match &mut held {
@@ -199,7 +199,7 @@ impl<S: Storage> Context<S> {
         self.forget_requests(&mut merged);
         self.fold(key, &mut merged);
         if merged == before {
-            // Everything new is below the floor.
+            // Everything new is below the GC watermark.
             return Ok(before);
         }
         if self.lost.contains_key(key) {
@@ -236,10 +236,8 @@ impl<S: Storage> Context<S> {
         is_shown: impl Fn(&GenerationState, &Timeline) -> bool,
     ) -> String {
         let timeline = Timeline::of(set);
-        let (seen, counter) =
-            set.coverage(&timeline, |generation_state| is_shown(generation_state, &timeline), self.has_scopes());
-        let expiries =
-            timeline.of_type(Some(CrdtType::Counter)).filter_map(|generation_state| generation_state.lifetime.expiry());
+        let (seen, counter) = set.coverage(&timeline, |state| is_shown(state, &timeline), self.has_scopes());
+        let expiries = timeline.of_type(Some(CrdtType::Counter)).filter_map(|state| state.lifetime.expiry());
         match (counter, expiries.filter(|at| *at <= now && self.has_scopes()).max()) {
             (None, None) => self.context_text(key, set, &seen),
             (counter, expired_at) => {
@@ -257,22 +255,22 @@ impl<S: Storage> Context<S> {
     pub(in crate::shard) fn resolve(&self, key: &Key, set: SiblingSet, now: WallTime) -> (SiblingSet, String) {
         let now = if set.has_parts() { set.caught_up(now) } else { now };
         // Earlier releases remove an expired sibling only if a context covers it.
-        let is_shown =
-            |generation_state: &GenerationState, _: &Timeline| generation_state.is_live(now) || !self.has_scopes();
+        let is_shown = |state: &GenerationState, _: &Timeline| state.is_live(now) || !self.has_scopes();
         let context = (!set.is_plain_and_live(now)).then(|| self.shown_context(key, &set, now, is_shown));
         let set = self.resolve_values(key, set, now);
         let context = context.unwrap_or_else(|| self.context_text(key, &set, set.context()));
         (set, context)
     }
 
-    /// Like [`Self::resolve`], for the response to a change. That shows only the newest value, and only if it is a CRDT.
+    /// Like [`Self::resolve`], for the response to a change. That shows only the newest value, and only if it is a
+    /// CRDT.
     pub(in crate::shard) fn resolve_change(&self, key: &Key, set: &SiblingSet, now: WallTime) -> (SiblingSet, String) {
         let resolved = self.resolve_values(key, set.clone(), now);
         let newest = resolved.values().first().copied();
         let crdt = newest.and_then(|(dot, version)| Some((dot, CrdtType::of(&version.value.value()?.content_type)?)));
         let view = (now, self.routing().config.strategies.of(key) == Strategy::Lww);
-        let is_shown = |generation_state: &GenerationState, timeline: &Timeline| {
-            crdt.is_some_and(|(dot, kind)| set.is_part_of(generation_state, (dot, Some(kind)), timeline, view))
+        let is_shown = |state: &GenerationState, timeline: &Timeline| {
+            crdt.is_some_and(|(dot, kind)| set.is_part_of(state, (dot, Some(kind)), timeline, view))
         };
         (resolved, self.shown_context(key, set, now, is_shown))
     }

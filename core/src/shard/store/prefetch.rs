@@ -1,5 +1,5 @@
-//! The reads of a dry run; see [`crate::prefetch`]. They decode as little as they can, and continue after a miss, so that
-//! all rows load together.
+//! The reads of a dry run; see [`crate::prefetch`]. They decode as little as they can, and continue after a miss, so
+//! that all rows load together.
 
 use core::convert::Infallible;
 

@@ -1,8 +1,8 @@
 //! Tells a lost message from a slow one. No timeout can, because a page takes a millisecond on one link and minutes on
 //! another, and a needless retry only slows the link further.
 //!
-//! When a response is late, a small probe follows the request. Both travel in order, as do their responses. So the request
-//! is lost if the probe's response arrives first, and until then it is not retried.
+//! When a response is late, a small probe follows the request. Both travel in order, as do their responses. So the
+//! request is lost if the probe's response arrives first, and until then it is not retried.
 
 use alloc::vec::Vec;
 use core::time::Duration;

@@ -94,7 +94,7 @@ impl<S: Storage> Context<S> {
         self.send_after(self.barrier.last(), to, slice, message);
     }
 
-    /// Sends a message that exposes a slice's floor and seal, once they are durable.
+    /// Sends a message that exposes a slice's GC watermark and seal, once they are durable.
     pub(in crate::shard) fn send_once_marked(&mut self, to: NodeId, slice: Slice, message: ShardMessage) {
         self.send_after(self.barrier.shown_by(RowName::of(&rows::marks_key(slice))), to, slice, message);
     }

@@ -87,12 +87,12 @@ pub(in crate::shard) fn remove_synced(batch: &mut Batch, slice: Slice) {
     batch.remove(Space::Meta, synced_key(slice).into_bytes());
 }
 
-/// Returns the storage key of a slice's seal and floor.
+/// Returns the storage key of a slice's seal and GC watermark.
 pub(in crate::shard) fn marks_key(slice: Slice) -> Vec<u8> {
     format!("shard/floor/{:02}", slice.number()).into_bytes()
 }
 
-/// Reads the floor of a slice, which is empty if none has been agreed.
+/// Reads the GC watermark of a slice, which is empty if none has been agreed.
 #[cfg(feature = "sim")]
 pub(crate) fn watermark_of<S: Storage>(storage: &S, slice: Slice) -> GcWatermark {
     let row = storage.get(Space::Meta, &marks_key(slice)).ok().flatten();

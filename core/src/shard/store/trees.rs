@@ -220,7 +220,7 @@ impl<S: Storage> Context<S> {
     /// Returns true if this store may run anti-entropy on a slice. Its tree must be intact, and it must be synced, or
     /// objects that it has not pulled yet would count as differences.
     ///
-    /// A store that is still pulling gets missing objects through `upkeep::transfer`. The first anti-entropy exchange
+    /// A store that is still pulling gets missing objects through `jobs::transfer`. The first anti-entropy exchange
     /// afterwards finds the objects that only this store has.
     pub(in crate::shard) fn can_compare(&self, slice: Slice) -> bool {
         self.is_whole(slice) && self.trees.get(slice).is_some_and(SliceTree::is_whole)

@@ -1,4 +1,5 @@
-//! Tests of counters, sets, maps and changed TTLs: on one client's requests, and across partitions, crashes and restarts.
+//! Tests of counters, sets, maps and changed TTLs: on one client's requests, and across partitions, crashes and
+//! restarts.
 
 use alloc::collections::BTreeSet;
 
@@ -44,8 +45,8 @@ fn shown(reply: &Reply) -> String {
     reply.as_ref().map_or_else(|error| error.code().into(), |success| texts(&success.set).join(" | "))
 }
 
-/// Runs lines of the form `node: request`, `wait SECONDS`, `isolate NODE` and `heal`. An isolated node needs only its own
-/// response. Returns what a read of all replicas finds afterwards.
+/// Runs lines of the form `node: request`, `wait SECONDS`, `isolate NODE` and `heal`. An isolated node needs only its
+/// own response. Returns what a read of all replicas finds afterwards.
 fn run(cluster: &mut Cluster, key: &Key, script: &str) -> String {
     for line in script.split("; ") {
         match line.split_once(' ') {

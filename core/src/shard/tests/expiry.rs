@@ -208,7 +208,7 @@ fn writes_after_clocks_were_all_ahead_for_long_live_for_their_ttl() {
     assert!(!has_row(&cluster, &key), "the horizon is a day ahead");
     set_all_clocks(&mut cluster, 0);
     check(&mut cluster, "a", with_ttl(20, put(&key, "2")), "2");
-    // A later tombstone raises the floor above the new value.
+    // A later tombstone raises the watermark above the new value.
     check(&mut cluster, "a", delete(&other), "absent");
     cluster.run(2 * LONG_MS);
     assert!(!has_row(&cluster, &other));

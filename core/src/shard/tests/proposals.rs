@@ -149,7 +149,7 @@ fn a_write_with_a_context_does_not_cover_an_undecided_proposal() {
     cluster.request("a", with_context(context, put(&key, "informed")));
     assert_eq!(everywhere(&mut cluster, &key), ["informed,proposed"; 3]);
     let set = cluster.shards[&node("a")].peek(&key).expect("the disk can be read");
-    assert_eq!(set.context().len(), 3, "one span for each node");
+    assert_eq!(set.context().len(), 3, "one dot range for each node");
 }
 
 #[test]

@@ -231,8 +231,8 @@ fn a_restored_store_resurrects_no_version_below_the_watermark_of_the_others() {
     let token = Token(1);
     shards.step(&node("c"), Input::Request { token, request: Request::get(key()) });
     shards.run(Duration::from_secs(3));
-    let responders = shards.replies.iter().filter(|(of, _)| *of == token).map(|(_, reply)| reply.clone());
-    for response in responders {
+    let responses = shards.replies.iter().filter(|(of, _)| *of == token).map(|(_, reply)| reply.clone());
+    for response in responses {
         assert!(response.expect("two synced owners").set.values().is_empty(), "not even before it is synced");
     }
     assert_eq!(shards.values(), NOTHING);
@@ -242,7 +242,7 @@ fn a_restored_store_resurrects_no_version_below_the_watermark_of_the_others() {
     assert_eq!(dot.actor, ActorId(9));
 }
 
-/// A hint may hold any write, so no floor is agreed while a member has one.
+/// A hint may hold any write, so no watermark is agreed while a member has one.
 #[test]
 fn a_pending_hint_blocks_garbage_collection() {
     let mut shards = Shards::new();
@@ -266,7 +266,7 @@ fn a_pending_hint_blocks_garbage_collection() {
     assert_eq!(shards.values(), NOTHING);
 }
 
-/// The floor announcement to the other owners is lost, and so are their floor requests.
+/// The watermark announcement to the other owners is lost, and so are their watermark requests.
 #[test]
 fn a_node_that_sends_versions_below_the_watermark_receives_the_watermark() {
     let mut shards = Shards::new();
@@ -306,7 +306,7 @@ fn an_owner_with_a_larger_context_collects_the_key_with_the_others() {
     assert_eq!(shards.values(), NOTHING);
 }
 
-/// A store crashes between raising its floor and the following sweep.
+/// A store crashes between raising its watermark and the following sweep.
 #[test]
 fn a_sweep_that_a_crash_interrupted_is_repeated() {
     for (name, actor) in ["a", "b", "c"].into_iter().zip((1..).map(ActorId)) {

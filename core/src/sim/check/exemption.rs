@@ -1,5 +1,5 @@
-//! The cases in which a check tolerates what would otherwise be a violation. Each quotes the sentence of the manual that
-//! permits it, and is counted, so that a sweep can fail if its checks excuse too much.
+//! The cases in which a check tolerates what would otherwise be a violation. Each quotes the sentence of the manual
+//! that permits it, and is counted, so that a sweep can fail if its checks excuse too much.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -104,8 +104,8 @@ fn first_applicable(exemptions: &[(Exemption, bool)]) -> Option<Exemption> {
 }
 
 impl Excuses {
-    /// Returns a row for each exemption and each kind of history that the run has. `written` says for each key whether it is
-    /// a CRDT, and `is_full` whether the history has overflowed.
+    /// Returns a row for each exemption and each kind of history that the run has. `written` says for each key whether
+    /// it is a CRDT, and `is_full` whether the history has overflowed.
     pub(super) fn rows(&self, written: &BTreeMap<&Key, bool>, is_full: bool) -> Vec<Excused> {
         let Self { keys, strong, strong_requests } = self;
         let mut rows = Vec::new();

@@ -1,5 +1,5 @@
-//! Checks that routine events do not make a key grow: its version vector has one range of dots, and its counter one run,
-//! for each process that has written it since a garbage collection.
+//! Checks that routine events do not make a key grow: its version vector has one range of dots, and its counter one
+//! run, for each process that has written it since a garbage collection.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -75,7 +75,7 @@ impl Growth {
             || unstored.contains(&(dot.actor, key.clone()))
             || oracle.has_undecided(key, dot.actor);
         let exemptions = [
-            (Exemption::Restart, own().any(|(_, generation_state, _)| *generation_state != host.boot)),
+            (Exemption::Restart, own().any(|(_, boot, _)| *boot != host.boot)),
             (Exemption::Collected, oracle.is_collected(key)),
             (Exemption::LostWrite, has_lost_write),
         ];

@@ -148,9 +148,13 @@ mod tests {
         let two = history(&[put(2, &[1]), put(1, &[])], &[1, 2]);
         assert_eq!(kinds(&two.end(Time::ZERO, &seen(&[2], &[1]))), []);
         assert_eq!(kinds(&two.end(Time::ZERO, &seen(&[], &[1, 2]))), [Invariant::AcknowledgedIsKept; 2]);
-        let pending = history(&[put(1, &[]), put(2, &[1])], &[1]);
-        assert_eq!(kinds(&pending.end(Time::ZERO, &seen(&[2], &[1]))), [], "superseded by an unacknowledged write");
-        let gone = pending.end(Time::ZERO, &seen(&[], &[1, 2]));
+        let unacknowledged = history(&[put(1, &[]), put(2, &[1])], &[1]);
+        assert_eq!(
+            kinds(&unacknowledged.end(Time::ZERO, &seen(&[2], &[1]))),
+            [],
+            "superseded by an unacknowledged write"
+        );
+        let gone = unacknowledged.end(Time::ZERO, &seen(&[], &[1, 2]));
         assert_eq!(kinds(&gone), [Invariant::AcknowledgedIsKept], "an unacknowledged put is not a delete");
     }
 
@@ -160,9 +164,9 @@ mod tests {
         assert_eq!(kinds(&deleted.end(Time::ZERO, &seen(&[], &[1, 2]))), []);
         assert_eq!(kinds(&deleted.end(Time::ZERO, &seen(&[], &[]))), [], "collected everywhere");
         assert_eq!(kinds(&deleted.end(Time::ZERO, &seen(&[1], &[]))), [Invariant::DeletedStaysDeleted]);
-        let pending = history(&[put(1, &[]), delete(2, &[1])], &[1]);
+        let unacknowledged = history(&[put(1, &[]), delete(2, &[1])], &[1]);
         for live in [&[1][..], &[]] {
-            assert_eq!(kinds(&pending.end(Time::ZERO, &seen(live, &[]))), [], "it may have happened, or not");
+            assert_eq!(kinds(&unacknowledged.end(Time::ZERO, &seen(live, &[]))), [], "it may have happened, or not");
         }
     }
 

@@ -1,5 +1,5 @@
-//! The responses that a schedule asks to keep, by giving its request an ID. Programs that drive the simulator read them.
-//! They have no effect on the run.
+//! The responses that a schedule asks to keep, by giving its request an ID. Programs that drive the simulator read
+//! them. They have no effect on the run.
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;

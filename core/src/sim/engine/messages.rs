@@ -104,13 +104,13 @@ impl World {
             // The futile polls of a dead seed would only clutter the trace.
             return;
         }
-        let mut fault = if from == to {
+        let mut delivery = if from == to {
             DeliveryOutcome { due_at: self.cluster.now, lost: None, again_at: None }
         } else {
             self.cluster.network.send(self.cluster.now, from, to)
         };
         let bytes = envelope.encode();
-        self.cluster.network.throttle(&mut fault, (from, to, envelope.message.lane()), bytes.len());
+        self.cluster.network.throttle(&mut delivery, (from, to, envelope.message.lane()), bytes.len());
         let mut flight = Flight {
             id: self.counter,
             from,
@@ -120,8 +120,8 @@ impl World {
             kind: envelope.message.kind(),
             key: envelope.message.key().cloned().or_else(|| strong::key_of(&envelope.message)),
             sent_at: self.cluster.now,
-            due_at: fault.due_at,
-            lost: fault.lost,
+            due_at: delivery.due_at,
+            lost: delivery.lost,
         };
         if matches!(envelope.message, Message::Strong(_)) {
             check_message(&self.cluster, &mut self.checker, from, flight.bytes.len());
@@ -133,13 +133,13 @@ impl World {
                 self.anti_entropy_log.record(&flight, &self.cluster.hosts[to].node, &envelope.message);
             }
         }
-        if let Some(again_at) = fault.again_at {
+        if let Some(again_at) = delivery.again_at {
             self.checker.note(Fault::Duplication);
             let second = Flight { due_at: again_at, ..flight.clone() };
             self.put(again_at, Item::Message(Arc::new(second)));
             flight.id = self.counter;
         }
-        let at = fault.lost.map_or(fault.due_at, |(at, _)| at);
+        let at = delivery.lost.map_or(delivery.due_at, |(at, _)| at);
         self.put(at, Item::Message(Arc::new(flight)));
     }
 

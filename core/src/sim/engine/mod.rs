@@ -161,8 +161,8 @@ impl World {
         self.checker.oracle.remembered()
     }
 
-    /// Drops the history of keys that were gone by `before`, and of compacted revisions, so that a run of days is checked
-    /// like a short one. All nodes must be running, and the strong keys must never be recovered by force.
+    /// Drops the history of keys that were gone by `before`, and of compacted revisions, so that a run of days is
+    /// checked like a short one. All nodes must be running, and the strong keys must never be recovered by force.
     pub(super) fn prune(&mut self, before: Time) {
         self.checker.prune(&self.cluster, before).iter().for_each(|key| self.clients.forget(key));
         self.strong.prune(self.strong_checker.prune(&self.cluster, &mut self.checker, before));

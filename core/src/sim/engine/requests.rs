@@ -223,7 +223,7 @@ mod tests {
     #[test]
     fn a_replaced_workload_sends_no_more_requests() {
         let mut world = World::new(&Setting::default());
-        let call = |world: &mut World, seconds: u64| {
+        let count_requests = |world: &mut World, seconds: u64| {
             let before = world.view().operations.last().map_or(0, |operation| operation.id);
             world.run_until(world.now() + Duration::from_secs(seconds));
             world.view().operations.last().map_or(0, |operation| operation.id) - before
@@ -231,10 +231,10 @@ mod tests {
         let work = |per_second| Action::Clients { workload: Some(Workload { per_second, ..Workload::default() }) };
         world.apply(&work(50));
         world.apply(&work(10));
-        assert!((60..150).contains(&call(&mut world, 10)));
+        assert!((60..150).contains(&count_requests(&mut world, 10)));
         assert_eq!(world.workload().map(|workload| workload.per_second), Some(10));
         world.apply(&Action::Clients { workload: None });
-        assert_eq!((call(&mut world, 10), world.workload()), (0, None));
+        assert_eq!((count_requests(&mut world, 10), world.workload()), (0, None));
         world.apply(&work(0));
         assert_eq!(world.workload(), None, "an invalid workload is ignored");
     }

@@ -118,9 +118,10 @@ impl World {
         let newest = running().max_by_key(|strong| strong.last_index());
         let last = newest.and_then(Strong::last_index).unwrap_or_default();
         let from = Index(RaftMemberView::first_shown(last.0));
-        let named = newest.and_then(Strong::configuration).map(|(_, members)| members);
+        let named = newest.and_then(Strong::configuration).map(|(_, configuration)| configuration);
         let is_down = |host: &&Host| {
-            !host.is_running() && named.zip(host.member_id()).is_some_and(|(members, id)| members.node(id).is_some())
+            !host.is_running()
+                && named.zip(host.member_id()).is_some_and(|(configuration, id)| configuration.node(id).is_some())
         };
         Some(StrongView {
             is_open: running().any(|strong| strong.status().is_open),
@@ -189,8 +190,8 @@ fn outcome_of(reply: &StrongReply) -> OutcomeView {
 }
 
 /// Returns the size of a majority of the voters.
-fn majority(members: &RaftConfiguration) -> u64 {
-    u64::try_from(members.voters().count() / 2 + 1).unwrap_or(u64::MAX)
+fn majority(configuration: &RaftConfiguration) -> u64 {
+    u64::try_from(configuration.voters().count() / 2 + 1).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
-//! Stand-alone measurements: gossip and joins in large clusters, repair between two shards, the balance of a placement, the
-//! speed of the simulator, and growth over days. They return numbers and have no invariants of their own.
+//! Stand-alone measurements: gossip and joins in large clusters, repair between two shards, the balance of a placement,
+//! the speed of the simulator, and growth over days. They return numbers and have no invariants of their own.
 
 pub(super) mod bench;
 pub mod gossip;

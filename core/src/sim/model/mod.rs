@@ -1,5 +1,5 @@
-//! Compares real shards with an executable model of eventual keys (`spec`), on all short histories of one key and on long
-//! random ones. The comparison is exact: it has no exemptions.
+//! Compares real shards with an executable model of eventual keys (`spec`), on all short histories of one key and on
+//! long random ones. The comparison is exact: it has no exemptions.
 
 mod history;
 mod owners;
@@ -25,7 +25,8 @@ const LENGTH: usize = 50;
 /// The number of independent parts of [`check_all`].
 pub const PARTS: usize = STRATEGIES.len() * 3;
 
-/// Returns the operations on a key that is a plain value or has one type of CRDT, with the contexts of all reads so far.
+/// Returns the operations on a key that is a plain value or has one type of CRDT, with the contexts of all reads so
+/// far.
 fn operations(kind: Type, reads: usize) -> Vec<Operation> {
     let mut all = Vec::from([SHORT, LONG, NEVER].map(|ttl| Operation::Change(Edit::Keep, Some(ttl))));
     let [x, y] = if kind == Type::Counter { [' '; 2] } else { ['x', 'y'] };
@@ -68,8 +69,8 @@ fn explore(history: &History, kind: Type, used: u8, depth: usize) -> Result<u64,
     Ok(count)
 }
 
-/// Returns all states in which a node can start an operation, each after a read. Replicas travel whole, so any pattern of
-/// deliveries, quorums and repairs leaves it with the merge of what some earlier writes have stored.
+/// Returns all states in which a node can start an operation, each after a read. Replicas travel whole, so any pattern
+/// of deliveries, quorums and repairs leaves it with the merge of what some earlier writes have stored.
 fn situations(history: &History, node: u8) -> Result<Vec<History>, String> {
     let mut views = Vec::from([history.clone()]);
     for write in 0..history.writes() {

@@ -1,5 +1,5 @@
-//! The rules of "What a read returns" in `docs/consistency.md`, as naive code. A replica is the set of items that it has
-//! heard of, and the set of those that it knows to be removed. It uses nothing from the rest of the crate.
+//! The rules of "What a read returns" in `docs/consistency.md`, as naive code. A replica is the set of items that it
+//! has heard of, and the set of those that it knows to be removed. It uses nothing from the rest of the crate.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;

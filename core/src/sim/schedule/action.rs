@@ -436,7 +436,7 @@ pub enum Action {
     Message {
         /// The event that sent the message.
         sending: EventId,
-        /// The manipulation.
+        /// The fault to inject.
         fate: MessageFault,
     },
     /// Restores all links to their initial state.

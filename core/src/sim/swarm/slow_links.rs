@@ -59,8 +59,8 @@ pub struct Scenario {
     pub value_bytes: usize,
     /// The number of keys.
     pub keys: usize,
-    /// The time after which the node is partitioned for two seconds, which loses what is in flight. Such a run must only
-    /// complete.
+    /// The time after which the node is partitioned for two seconds, which loses what is in flight. Such a run must
+    /// only complete.
     pub interrupted_after: Option<Duration>,
 }
 

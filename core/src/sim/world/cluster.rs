@@ -27,7 +27,8 @@ pub(crate) struct Cluster {
     pub(crate) network: Network,
     /// The newest layout that any node has routed by.
     layout: Option<Arc<Rings>>,
-    /// The last layout with a different ring since the initial nodes joined, and when it was replaced. For display only.
+    /// The last layout with a different ring since the initial nodes joined, and when it was replaced. For display
+    /// only.
     previous_layout: Option<(Arc<Rings>, Time)>,
     /// The start of the current period without any fault; `None` during a fault.
     pub(crate) well_since: Option<Time>,

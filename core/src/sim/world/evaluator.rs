@@ -16,7 +16,8 @@ use crate::time::Time;
 use crate::transaction::{Evaluated, Evaluation, Execution, Item, Program, Snapshot, StrongKey, Watched, Write};
 use crate::value::Value;
 
-/// The time within which requests must succeed again after an evaluator has failed: the leader waits two seconds for it.
+/// The time within which requests must succeed again after an evaluator has failed: the leader waits two seconds for
+/// it.
 const RECOVERS_WITHIN: Duration = Duration::from_secs(3);
 
 /// The code of a simulated program.

@@ -1,5 +1,5 @@
-//! The simulated network: latency, bandwidth, loss, duplication and faulty links. It carries whole messages, and may drop,
-//! duplicate and reorder them, but never alters one.
+//! The simulated network: latency, bandwidth, loss, duplication and faulty links. It carries whole messages, and may
+//! drop, duplicate and reorder them, but never alters one.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;

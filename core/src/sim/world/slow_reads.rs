@@ -42,7 +42,8 @@ impl SlowReads {
         self.dry_run.load(Relaxed) != NONE
     }
 
-    /// Returns true if a read finds nothing. The first read of a dry run decides for all, or a long one would never pass.
+    /// Returns true if a read finds nothing. The first read of a dry run decides for all, or a long one would never
+    /// pass.
     pub(super) fn misses(&self, key: &[u8]) -> bool {
         if self.dry_run.load(Relaxed) == STARTED {
             let period = self.now.as_ms() >> (xxh64(key, self.seed) % 5);

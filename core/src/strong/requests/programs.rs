@@ -1,9 +1,9 @@
 //! Programs on the leader, from their queue to their log entry.
 //!
-//! A key is held by one evaluation at a time, from its read until its effects are applied. The programs that wait for it
-//! meanwhile are evaluated together next, so a hot key costs one log entry per round trip. An evaluation also waits for
-//! the unapplied transactions on its keys, so only expiry can change what it has read. The conditions of its entry, which
-//! are the versions that it has read, detect that.
+//! A key is held by one evaluation at a time, from its read until its effects are applied. The programs that wait for
+//! it meanwhile are evaluated together next, so a hot key costs one log entry per round trip. An evaluation also waits
+//! for the unapplied transactions on its keys, so only expiry can change what it has read. The conditions of its entry,
+//! which are the versions that it has read, detect that.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};

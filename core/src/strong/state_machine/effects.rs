@@ -13,8 +13,8 @@ use crate::storage::{Space, Storage, StorageError};
 use crate::transaction::{Op, OpResult, Outcome, Revision, Stored, Transaction, Watched};
 
 impl Map {
-    /// Applies the effects of programs and records their replies. Changes nothing if a key is no longer as they read it,
-    /// or if one of them has already been applied.
+    /// Applies the effects of programs and records their replies. Changes nothing if a key is no longer as they read
+    /// it, or if one of them has already been applied.
     pub(super) fn apply_effects<S: Storage>(
         &mut self,
         buffer: &mut WriteBuffer<'_, S>,
@@ -43,8 +43,8 @@ impl Map {
         Ok(Applied::Programs(results))
     }
 
-    /// Adds the keys that the last revision both created and deleted to the history, for [`Self::has_existed_since`]. No
-    /// read sees such a row, because it is valid from a revision until the same one.
+    /// Adds the keys that the last revision both created and deleted to the history, for [`Self::has_existed_since`].
+    /// No read sees such a row, because it is valid from a revision until the same one.
     fn record_transient_keys<S: Storage>(&mut self, buffer: &mut WriteBuffer<'_, S>, transaction: &Transaction) {
         let revision = self.state.revision;
         for ops in transaction.then.windows(2) {
@@ -57,8 +57,8 @@ impl Map {
         }
     }
 
-    /// Returns whether a key that was absent at its read has existed since, or may have. Adds the bytes that it reads to
-    /// `bytes`.
+    /// Returns whether a key that was absent at its read has existed since, or may have. Adds the bytes that it reads
+    /// to `bytes`.
     pub(in crate::strong) fn has_existed_since<S: Storage>(
         &self,
         storage: &S,

@@ -11,7 +11,7 @@
 //! | state | nothing | [`super::map::State`] |
 //! | results | id | the results of that transaction, if they are large |
 //!
-//! From `Level::STRONG_BOUNDS` on, rows of `changes`, `names` and `state` have a suffix with further fields.
+//! From `ClusterVersion::STRONG_BOUNDS` on, rows of `changes`, `names` and `state` have a suffix with further fields.
 
 use alloc::vec::Vec;
 

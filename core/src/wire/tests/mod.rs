@@ -42,7 +42,7 @@ impl Example {
         let mut examples = Vec::new();
         for line in PINNED.lines() {
             if let Some(number) = line.strip_prefix("# Level ") {
-                cluster_version = ClusterVersion::new(number.parse().expect("the number of a level"));
+                cluster_version = ClusterVersion::new(number.parse().expect("a cluster version"));
             } else if let Some(line) = line.strip_prefix(kind).and_then(|line| line.strip_prefix(" |")) {
                 examples.push(Self::parse(cluster_version, line));
             }

@@ -209,7 +209,7 @@ fn merge_laws_with_amnesia() {
     let sets: Vec<SiblingSet> = world.sent.iter().map(|knowledge| knowledge.set.clone()).step_by(2).collect();
     let merged = |one: &SiblingSet, other: &SiblingSet| {
         let mut merged = one.clone();
-        merged.merge(other).expect("few spans");
+        merged.merge(other).expect("few dot ranges");
         merged
     };
     for a in &sets {

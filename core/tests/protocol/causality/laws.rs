@@ -44,8 +44,8 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// Short enough that no actor reaches its span limit. At the limit the store treats an old loss as repaired, and the
-/// oracle does not. Each additional span takes at least two steps: a loss and a write.
+/// Short enough that no actor reaches its dot range limit. At the limit the store treats an old loss as repaired, and
+/// the oracle does not. Each additional dot range takes at least two steps: a loss and a write.
 const STEPS_MAX: usize = 30;
 const _: () = assert!(STEPS_MAX <= 2 * limits::DOT_RANGES_PER_ACTOR_MAX - 2);
 
@@ -115,7 +115,7 @@ fn run(replicas: usize, steps: &[Step]) -> World {
 
 fn merged(one: &SiblingSet, other: &SiblingSet) -> SiblingSet {
     let mut merged = one.clone();
-    let changed = merged.merge(other).expect("few spans");
+    let changed = merged.merge(other).expect("few dot ranges");
     assert_eq!(changed, merged != *one);
     assert_eq!(one.descends(other), one.context() == merged.context() && one.live().eq(merged.live()));
     merged

@@ -1,5 +1,5 @@
 //! Replicas of one key, each paired with an oracle that tracks individual events. The oracle uses only unions of event
-//! sets, and no version vectors or spans.
+//! sets, and no version vectors or dot ranges.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -75,10 +75,10 @@ impl World {
     }
 
     /// Issues a dot, and asserts that it is unique.
-    fn issue(&mut self, at: usize, watermark: u64) -> FreshDot {
+    fn issue(&mut self, at: usize, lower_bound: u64) -> FreshDot {
         let issuer = &mut self.replicas[at].issuer;
         let fresh = loop {
-            match issuer.next(watermark) {
+            match issuer.next(lower_bound) {
                 Ok(fresh) => break fresh,
                 Err(IssueError::LeaseNeeded { upto }) => issuer.extended(upto),
                 Err(IssueError::Exhausted) => panic!("the counters are exhausted"),
@@ -128,12 +128,12 @@ impl World {
         let value = value.map(|text| Value::json(text.to_owned()));
         let request = request.map(|key| IdempotencyKey::new(key, &vector));
         let version = Version { stamp: timestamp, value: value.into(), request };
-        let mut watermark = 0;
+        let mut lower_bound = 0;
         let dot = loop {
-            let fresh = self.issue(at, watermark);
+            let fresh = self.issue(at, lower_bound);
             match self.replicas[at].now.set.update(&vector, fresh, version.clone()) {
                 Ok(()) => break fresh.dot(),
-                Err(UpdateError::Covered { covered_upto, .. }) => watermark = covered_upto,
+                Err(UpdateError::Covered { covered_upto, .. }) => lower_bound = covered_upto,
                 Err(error @ UpdateError::Limit(_)) => panic!("{error}"),
             }
         };
@@ -156,7 +156,7 @@ impl World {
         let message = self.sent[message].clone();
         let replica = &mut self.replicas[to];
         replica.issuer.observe(replica.now.set.context(), message.set.context(), 0);
-        replica.now.set.merge(&message.set).expect("few spans");
+        replica.now.set.merge(&message.set).expect("few dot ranges");
         replica.now.history.extend(message.history);
         replica.now.met.extend(message.met);
         replica.now.overwritten.extend(message.overwritten);

@@ -15,7 +15,7 @@ fn settle(world: &mut World) {
 }
 
 /// Replaces the disks of three nodes in rotation, and writes a key through each new store. Returns the largest number
-/// of spans that any of these writes superseded.
+/// of dot ranges that any of these writes superseded.
 fn replace(rounds: u32) -> usize {
     let mut world = World::new(&Setting { nodes: 3, ..Setting::default() });
     settle(&mut world);
@@ -45,8 +45,8 @@ fn replace(rounds: u32) -> usize {
 #[test]
 fn the_actors_of_lost_disks_are_pruned() {
     let most = replace(20);
-    assert!(most > 4, "only {most} spans: the key was not written through new stores");
-    assert!(most <= limits::DOT_RANGES_GROWN + 12, "a write replaced {most} spans");
+    assert!(most > 4, "only {most} dot ranges: the key was not written through new stores");
+    assert!(most <= limits::DOT_RANGES_GROWN + 12, "a write replaced {most} dot ranges");
 }
 
 #[test]

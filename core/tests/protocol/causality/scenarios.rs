@@ -163,7 +163,7 @@ fn a_covered_dot_is_rejected_and_reissued() {
     assert!(again.is_err(), "a dot is used once");
 }
 
-/// An actor has one span while nothing is lost. Each crash adds one, up to the limit.
+/// An actor has one dot range while nothing is lost. Each crash adds one, up to the limit.
 #[test]
 fn version_vectors_grow_with_crashes_up_to_a_limit() {
     let actor = ActorId(1);

@@ -1,5 +1,5 @@
 //! Checks every built-in lesson: its solution reaches the goal, its common mistakes miss the goal and trigger their
-//! feedback, and the answers to its bets match the cluster's behaviour.
+//! feedback, and the answers to its quizzes match the cluster's behaviour.
 
 use std::time::Duration;
 
@@ -97,10 +97,10 @@ fn each_quiz_answer_matches_the_changed_run() {
             played += 1;
         }
     }
-    assert!(played >= 4, "some bets are played");
+    assert!(played >= 4, "some quizzes are played");
 }
 
-/// Returns the lesson with another setting, and with the outcome that a bet's answer claims as its goal.
+/// Returns the lesson with another setting, and with the outcome that a quiz's answer claims as its goal.
 fn changed(lesson: &Lesson, setting: Setting, shows: Condition) -> Lesson {
     let mut changed = lesson.clone();
     changed.start.setting = setting;

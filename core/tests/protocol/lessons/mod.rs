@@ -1,4 +1,4 @@
-//! Plays every lesson in `web/lessons` as the playground does, with its solution, common mistakes and bets.
+//! Plays every lesson in `web/lessons` as the playground does, with its solution, common mistakes and quizzes.
 
 mod built_in;
 mod judge;

@@ -10,19 +10,19 @@ use super::play::lesson;
 fn validation_error(change: impl Fn(&mut Lesson)) -> String {
     let mut lesson = lesson("old-news");
     change(&mut lesson);
-    lesson.check().map_or_else(|error| error.to_string(), |()| "no flaw".into())
+    lesson.check().map_or_else(|error| error.to_string(), |()| "no error".into())
 }
 
 #[test]
 fn each_validation_error_has_its_error_message() {
-    assert_eq!(validation_error(|_| {}), "no flaw");
+    assert_eq!(validation_error(|_| {}), "no error");
     let foreign = NodeId::new("K").expect("a valid name");
     for (found, expected) in [
         (validation_error(|lesson| lesson.id = "Old News".into()), "the id \"Old News\" cannot be used in a URL"),
         (validation_error(|lesson| lesson.told.clear()), "`told` is empty"),
         (validation_error(|lesson| lesson.hints.clear()), "`hints` is empty"),
         (validation_error(|lesson| lesson.start.setting.nodes = 200), "the cluster has 200 nodes: use 1 to 64"),
-        (validation_error(|lesson| lesson.start.steps.reverse()), "no flaw"),
+        (validation_error(|lesson| lesson.start.steps.reverse()), "no error"),
         (validation_error(|lesson| lesson.begin = Time::from_ms(3_600_000)), "the lesson begins after 3600 s"),
         (
             validation_error(|lesson| lesson.begin = Time::from_ms(100)),

@@ -15,7 +15,7 @@ fn neighbour() -> String {
     (0..).map(|number| format!("other-{number}")).find(|name| slice(name) == slice("k")).expect("some key")
 }
 
-fn ranges(response: &Success) -> usize {
+fn range_count(response: &Success) -> usize {
     response.set.context().len()
 }
 
@@ -29,7 +29,7 @@ fn alternating_writes_to_two_keys_of_a_slice_keep_one_range_each() {
     for number in 0..50 {
         for name in ["k", &other] {
             let written = machine.send_request(put(name, number.to_string(), None)).expect("the write succeeds");
-            assert_eq!(ranges(&written), 1, "write {number} of {name}");
+            assert_eq!(range_count(&written), 1, "write {number} of {name}");
         }
     }
 }
@@ -42,7 +42,7 @@ fn a_write_rejected_by_the_disk_adds_one_range_to_its_key_only() {
     for refusals in 1..=3 {
         for name in ["k", &other, "k", &other] {
             let written = machine.send_request(put(name, "1", None)).expect("the write succeeds");
-            assert_eq!(ranges(&written), if name == "k" { refusals } else { 1 }, "of {name}");
+            assert_eq!(range_count(&written), if name == "k" { refusals } else { 1 }, "of {name}");
         }
         machine.disk().full = true;
         machine.send_request(put("k", "refused", None)).expect_err("the disk is full");
@@ -75,7 +75,11 @@ fn write_across_restarts(boots: u64) {
     for boot in 1..=boots {
         let context = (boot % 3 == 0).then(|| read(&mut machine).context);
         let written = machine.send_request(put("k", boot.to_string(), context.as_deref())).expect("the write succeeds");
-        assert!(ranges(&written) <= limits::DOT_RANGES_GROWN + 1, "{} spans in boot {boot}", ranges(&written));
+        assert!(
+            range_count(&written) <= limits::DOT_RANGES_GROWN + 1,
+            "{} dot ranges in boot {boot}",
+            range_count(&written)
+        );
         machine.send_request(put(&other, "1", None)).expect("the write succeeds");
         if boot % 7 == 0 {
             machine.send_request(Request::write(key("k"), None, None)).expect("the delete succeeds");

@@ -1,4 +1,5 @@
-//! Behaviour that one node can show, such as limits, background jobs and conflict resolution. `machine` drives the node.
+//! Behaviour that one node can show, such as limits, background jobs and conflict resolution. `machine` drives the
+//! node.
 
 mod background;
 mod knowledge;

@@ -1,8 +1,8 @@
 //! Checks counters, sets, maps and changed TTLs against what their clients sent and received. It looks at no store.
 //!
 //! Each request writes *items*, such as an increment or a member, and may remove those of other requests. A response's
-//! version vector tells which earlier requests it had seen. A read must show every acknowledged item that nothing may have
-//! removed, and may show an item only as often as it was sent without certainly being removed.
+//! version vector tells which earlier requests it had seen. A read must show every acknowledged item that nothing may
+//! have removed, and may show an item only as often as it was sent without certainly being removed.
 
 mod rules;
 
@@ -319,8 +319,8 @@ fn plain(name: &Text) -> Option<&Text> {
     Some(name).filter(|name| name.chars().all(|character| character.is_alphanumeric() || character == '-'))
 }
 
-/// Returns how often a number includes each increment, and the remainder. That can be decided if their sizes are different
-/// powers of four.
+/// Returns how often a number includes each increment, and the remainder. That can be decided if their sizes are
+/// different powers of four.
 fn increments_in(number: i64, items: &BTreeSet<Item>) -> Option<(BTreeMap<i64, usize>, i128)> {
     let amounts = items.iter().filter_map(|item| if let Item::Increment(amount) = item { Some(*amount) } else { None });
     let mut by_size = BTreeMap::new();

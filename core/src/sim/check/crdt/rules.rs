@@ -112,8 +112,8 @@ impl<'a> History<'a> {
         let dots = (0..write.entries().max(1)).map(|index| Dot { counter: own.dot.counter + index, ..own.dot });
         let is_increment = matches!(item, Item::Increment(_));
         self.others(write).filter(|other| other.removes(item)).any(|other| match other.reflected(self.reading) {
-            // A context can cover some versions of a write and not the others. Increments supersede a counter's dots too,
-            // so `removed_by_context` decides those.
+            // A context can cover some versions of a write and not the others. Increments supersede a counter's dots
+            // too, so `removed_by_context` decides those.
             Some(theirs) if other.context.is_some() => {
                 !is_increment
                     && !self.are_dots_ambiguous(write, other)

@@ -166,7 +166,8 @@ impl Oracle {
         (!fresh).then(|| violation(Invariant::DotsAreUnique, now, key, dot, "a second write got this dot"))
     }
 
-    /// Records what a proposed write replaces in the end, and checks that nothing in its causal past replaces it in turn.
+    /// Records what a proposed write replaces in the end, and checks that nothing in its causal past replaces it in
+    /// turn.
     fn decide(&mut self, now: Time, key: &Key, dot: Dot, replaces: &VersionVector) -> Option<Violation> {
         let history = self.keys.get_mut(key)?;
         let minted = history.minted.get_mut(&dot).filter(|minted| minted.replaces != *replaces)?;

@@ -104,8 +104,8 @@ fn an_acknowledged_write_is_live_or_superseded_by_a_live_one() {
     assert_eq!(chain.end(&[3]), [], "superseded transitively");
     let beside = Fixture::new().write(1, &[]).acknowledged(1).write(2, &[]).acknowledged(2);
     assert_eq!((beside.end(&[1, 2]), beside.end(&[2])), (alloc::vec![], alloc::vec![AcknowledgedIsKept]));
-    let pending = Fixture::new().write(1, &[]);
-    assert_eq!(pending.end(&[]), [], "it was never acknowledged");
+    let unacknowledged = Fixture::new().write(1, &[]);
+    assert_eq!(unacknowledged.end(&[]), [], "it was never acknowledged");
 }
 
 #[test]

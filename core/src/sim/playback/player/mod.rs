@@ -91,8 +91,8 @@ pub struct Player {
     /// The time of the next readiness check; `None` once the cluster is ready.
     settling: Option<Time>,
     search: Option<Search>,
-    /// It acts only at the end of the recorded run. Its actions are added to the schedule like a user's, so a replay does
-    /// not need it.
+    /// It acts only at the end of the recorded run. Its actions are added to the schedule like a user's, so a replay
+    /// does not need it.
     nemesis: Option<Nemesis>,
     watched: Option<Key>,
     watched_trees: Option<TreePair>,
@@ -526,8 +526,8 @@ impl Player {
             // When replaying, the nemesis's actions are already in the schedule.
             let known = self.timeline.is_in_the_past().then(|| self.timeline.end());
             let stop = known.or_else(|| self.next_fault_at()).filter(|stop| *stop < goal);
-            let steps = self.timeline.next_at().is_some_and(|at| at <= stop.unwrap_or(goal));
-            self.view_changed |= steps;
+            let has_steps = self.timeline.next_at().is_some_and(|at| at <= stop.unwrap_or(goal));
+            self.view_changed |= has_steps;
             if !run_until(&mut self.timeline, stop.unwrap_or(goal), out_of_time) {
                 return false;
             }

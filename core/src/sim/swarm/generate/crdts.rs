@@ -18,8 +18,8 @@ use crate::sim::check::CRDT_PREFIX;
 use crate::sim::{Action, ClientOperation, DiskFault, RequestOptions};
 use crate::time::Time;
 
-/// The number of keys that get random requests, and the number of requests for each. Every increment of a key is another
-/// power of four, and their sum must fit 64 bits.
+/// The number of keys that get random requests, and the number of requests for each. Every increment of a key is
+/// another power of four, and their sum must fit 64 bits.
 const KEYS: u64 = 8;
 const REQUESTS_PER_KEY: u32 = 30;
 /// The maximum number of races per run.

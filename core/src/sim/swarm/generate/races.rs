@@ -87,8 +87,8 @@ impl Draw {
         self.at(at + Duration::from_millis(800), Action::Disk { node, fault: DiskFault::Healthy });
     }
 
-    /// One side of a partition acknowledges a write with an idempotency key. The write is deleted with its context, and a
-    /// duplicate of it reaches the other side.
+    /// One side of a partition acknowledges a write with an idempotency key. The write is deleted with its context, and
+    /// a duplicate of it reaches the other side.
     fn duplicate_across_a_partition(&mut self, at: Time, number: u64, rng: &mut Rng) {
         let mut nodes = self.nodes.clone();
         rng.shuffle(&mut nodes);

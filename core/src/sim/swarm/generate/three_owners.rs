@@ -1,4 +1,4 @@
-//! Races that need to know a key's owners, or a calm cluster. They run on three nodes without random faults.
+//! Races that need to know a key's owners, or a stable cluster. They run on three nodes without random faults.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -105,7 +105,8 @@ impl Script {
         keys.iter().for_each(|key| self.request(b, add(key, 1), 2));
         self.wait(1_000).act(Action::Disk { node: a.clone(), fault: DiskFault::Copied });
         keys.iter().for_each(|key| self.request(a, ClientOperation::Delete { key: key.clone(), informed: false }, 2));
-        // The simulator restores a copy only after 20 calm seconds, when the other nodes can tell that it is old.
+        // The simulator restores a copy only after 20 seconds of stability, when the other nodes can tell that it is
+        // old.
         self.wait(25_000).restart(a, CrashEffect::RolledBack);
         keys.iter().for_each(|key| self.wait(3).request(a, add(key, 4), 2));
     }

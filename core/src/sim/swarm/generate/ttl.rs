@@ -1,4 +1,5 @@
-//! Values with a TTL, and clocks that are far off for a while. Most values expire during a fault, some long after the run.
+//! Values with a TTL, and clocks that are far off for a while. Most values expire during a fault, some long after the
+//! run.
 
 use alloc::string::String;
 use alloc::vec::Vec;

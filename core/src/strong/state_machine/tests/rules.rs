@@ -107,7 +107,7 @@ fn a_transaction_beyond_its_budget_changes_nothing_unless_its_command_is_old() {
         (0..9).for_each(|number| _ = replica.run([put(number, MIB, None)]));
         let outcome = replica.run(ops.into_iter().chain([Op::Add { key: key(99), amount: 1 }]));
         assert_eq!(replica.map.state.revision, Revision(9 + u64::from(error.is_none())));
-        assert_eq!(outcome.err(), error, "at level {cluster_version}");
+        assert_eq!(outcome.err(), error, "at cluster version {cluster_version}");
     }
 }
 

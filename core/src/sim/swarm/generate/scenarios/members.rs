@@ -5,7 +5,8 @@ use core::time::Duration;
 use super::{QUIET, Scene};
 use crate::sim::{Action, CrashEffect, DiskFault, LayoutChange, StrongOperation};
 
-/// A voter is dead for longer than the five minutes after which it may be replaced. Then it returns, and another one dies.
+/// A voter is dead for longer than the five minutes after which it may be replaced. Then it returns, and another one
+/// dies.
 pub(super) fn dead_voter(scene: &mut Scene<'_>) {
     for (least_ms, most_ms) in [(315_000, 330_000), (0, 0)] {
         let node = scene.voter();
@@ -52,7 +53,8 @@ pub(super) fn join_empty_cluster(scene: &mut Scene<'_>) {
     scene.work(QUIET, 1_000);
 }
 
-/// A voter leaves or is removed while disks are slow, so that configurations stay uncommitted for long. The leader may fail.
+/// A voter leaves or is removed while disks are slow, so that configurations stay uncommitted for long. The leader may
+/// fail.
 pub(super) fn voter_leaves(scene: &mut Scene<'_>) {
     let (slow, sync) = (scene.voter(), Duration::from_millis(scene.rng.between(50, 1_500)));
     scene.act(Action::Disk { node: slow.clone(), fault: DiskFault::AlwaysSlow { sync } });
