@@ -13,8 +13,8 @@
 //! ```
 //!
 //! There are four binaries, so that a visitor loads only what the page needs: the playground (`main.rs`), its Web
-//! Workers for the simulator and for files, and the dashboard, which a node selects in the HTML that it serves. They are
-//! one package, so that the core is compiled once. The UI exchanges postcard messages with its workers.
+//! Workers for the simulator and for files, and the dashboard, which a node selects in the HTML that it serves. They
+//! are one package, so that the core is compiled once. The UI exchanges postcard messages with its workers.
 
 mod aliases;
 pub mod components;

@@ -3,9 +3,9 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::config::{ClusterConfig, Config, Replication, Strategies, Strategy};
 use quorate_core::id::{Address, Token};
-use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::node::{Input, JoinError, Node, Output, Start, StartError};
 use quorate_core::rng::Rng;
 use quorate_core::storage::MemoryStore;

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use quorate_core::broadcast::{EventTimestamp, Notification, QueryId};
+use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::config::Config;
 use quorate_core::id::{Address, NodeId, Token};
 use quorate_core::layout::{ChangeError, LayoutId};
-use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::message::{Envelope, Message};
 use quorate_core::node::{BroadcastSendError, Input, JoinError, Node, Output, Start};
 use quorate_core::rng::Rng;

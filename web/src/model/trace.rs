@@ -1,4 +1,4 @@
-//! The recent history of a cluster, as the views need it: events and their causes, messages and their fate, process
+//! The recent history of a cluster, as the views need it: events and their causes, messages and their outcome, process
 //! downtime and link outages. It is bounded, and records only what the frames contain.
 
 use std::collections::{HashMap, VecDeque};
@@ -23,7 +23,7 @@ const SPELLS_MAX: usize = 2_000;
 const CLOCKS_MAX: usize = 2_000;
 /// Maximum number of link outages kept.
 const OUTAGES_MAX: usize = 10_000;
-/// Maximum flight time. A message whose fate is unknown is ignored after this long.
+/// Maximum flight time. A message whose outcome is unknown is ignored after this long.
 const FLIGHT_MAX_NS: u64 = 5_000_000_000;
 
 /// The id of a message.
@@ -50,7 +50,7 @@ pub struct Arrow {
     pub key: Option<Key>,
     /// The send time.
     pub sent_at: Time,
-    /// Its fate, as far as known.
+    /// Its outcome, as far as known.
     pub end: End,
     /// The latest send time of this and all earlier messages. It is monotonic, which allows binary search by time.
     latest: Time,
@@ -66,7 +66,7 @@ pub const fn shown_kind(kind: MessageKind, key: Option<&Key>) -> MessageKind {
     }
 }
 
-/// The fate of a message.
+/// The outcome of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
     /// Sent, and nothing more is known.

@@ -71,7 +71,7 @@ pub enum LessonMsg {
     ShowMe,
     /// Restarts the lesson.
     Again,
-    /// Answers the current bet with the choice at this index.
+    /// Answers the current quiz with the choice at this index.
     Bet(usize),
     /// Toggles the side-by-side view of the branch with the answer.
     Beside,

@@ -30,8 +30,8 @@ const TRAINING_LENGTH: &str = "3s";
 
 #[derive(Args)]
 pub(crate) struct Options {
-    /// Regenerate the tables of docs/performance.md and README.md from the plain release build; takes about ten minutes,
-    /// in 3 rounds of 2s by default, and needs etcd and Redis
+    /// Regenerate the tables of docs/performance.md and README.md from the plain release build; takes about ten
+    /// minutes, in 3 rounds of 2s by default, and needs etcd and Redis
     #[arg(long, conflicts_with_all = ["parts", "nodes", "profile"])]
     publish: bool,
     /// Duration of each measurement

@@ -11,8 +11,8 @@ use quorate_client::api::{
 use quorate_client::raw::{Request, TRY_MAX, context_of};
 use quorate_client::transport::Response;
 use quorate_client::{Client, Context, Error, ReadOptions, Value, WriteOptions};
-use quorate_core::id::Key;
 use quorate_core::cluster_version::ClusterVersion;
+use quorate_core::id::Key;
 use serde_json::value::RawValue;
 
 /// The maximum size of the siblings written in one batch. With their keys and contexts they fit any node's limit.
@@ -57,8 +57,8 @@ pub(super) async fn predates_strong_keys(client: &Client) -> bool {
     predates
 }
 
-/// Checks if the cluster version is below `cluster_version`. Returns `None` if no node reports it, as with a token limited to
-/// prefixes.
+/// Checks if the cluster version is below `cluster_version`. Returns `None` if no node reports it, as with a token
+/// limited to prefixes.
 pub(super) async fn is_below(client: &Client, cluster_version: ClusterVersion) -> Option<bool> {
     let request = Request::get("/api/v1/upgrade?".into());
     for (endpoint, _) in client.nodes() {

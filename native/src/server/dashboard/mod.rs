@@ -3,9 +3,9 @@
 //! or subscribers.
 //!
 //! `GET /ws` is a stream of numbered `LiveMessage`s, each encoded once for all viewers; a recording has one per line.
-//! The serving node renews its subscription with the others every second. All requests are counted, and a few per second
-//! are traced step by step, through a cause ID that travels with each message (`Trace::Followed`). Without a viewer,
-//! steps produce no events.
+//! The serving node renews its subscription with the others every second. All requests are counted, and a few per
+//! second are traced step by step, through a cause ID that travels with each message (`Trace::Followed`). Without a
+//! viewer, steps produce no events.
 
 mod frame;
 mod report;

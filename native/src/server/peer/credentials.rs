@@ -2,15 +2,15 @@
 //! Members prove that they have the member key, which they received when they joined. A new node proves that it has an
 //! admin token.
 //!
-//! Older releases cannot authenticate. Until the cluster reaches [`ClusterVersion::PEER_AUTHENTICATION`], a known member is
-//! therefore admitted by its name and address alone.
+//! Older releases cannot authenticate. Until the cluster reaches [`ClusterVersion::PEER_AUTHENTICATION`], a known
+//! member is therefore admitted by its name and address alone.
 
 use std::collections::HashSet;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 
-use quorate_core::id::NodeId;
 use quorate_core::cluster_version::ClusterVersion;
+use quorate_core::id::NodeId;
 
 use super::handshake::Hello;
 use super::secret::Key;

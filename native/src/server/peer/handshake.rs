@@ -6,8 +6,8 @@ use std::io;
 
 use hyper::HeaderMap;
 use hyper::header::{self, HeaderName, HeaderValue};
-use quorate_core::id::{Address, ClusterId, ClusterName, NodeId};
 use quorate_core::cluster_version::ClusterVersion;
+use quorate_core::id::{Address, ClusterId, ClusterName, NodeId};
 use serde::{Deserialize, Serialize};
 
 use super::secret::Proof;

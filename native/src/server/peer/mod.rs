@@ -21,8 +21,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_core::id::{Address, ClusterId, ClusterName, NodeId};
 use quorate_core::cluster_version::ClusterVersion;
+use quorate_core::id::{Address, ClusterId, ClusterName, NodeId};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
@@ -272,12 +272,13 @@ impl<R> Shared<R> {
         self.cluster.borrow().zip(offer.cluster).is_some_and(|(ours, theirs)| ours != theirs)
     }
 
-    /// Returns the reason for rejecting a peer that supports cluster versions only up to `max_cluster_version`, if that is too old.
-    fn too_old(&self, max_cluster_version: ClusterVersion) -> Option<String> {
+    /// Returns the reason for rejecting a peer that supports cluster versions only up to `supported`, if that is too
+    /// old.
+    fn too_old(&self, supported: ClusterVersion) -> Option<String> {
         let needed = self.needed.load(Ordering::Relaxed);
-        (max_cluster_version.number() < needed).then(|| {
+        (supported.number() < needed).then(|| {
             format!(
-                "its release supports cluster version {max_cluster_version}, but the cluster is at {needed}: run a newer release"
+                "its release supports cluster version {supported}, but the cluster is at {needed}: run a newer release"
             )
         })
     }

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use quorate_core::id::{Address, NodeId};
 use quorate_core::cluster_version::ClusterVersion;
+use quorate_core::id::{Address, NodeId};
 use quorate_core::message::{Addressee, Envelope};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_core::broadcast::{EventTimestamp, QueryRequest, QueryResult};
+use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::id::{Address, EventName, NodeId};
 use quorate_core::layout::{ChangeError, LayoutId};
-use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::listing::{ListError, ListPage, ListRequest};
 use quorate_core::message::Envelope;
 use quorate_core::node::{BroadcastSendError, JoinError, LayoutRequest, Node, NodeEvent, ShardEvent};

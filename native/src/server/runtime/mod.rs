@@ -199,9 +199,9 @@ impl Runtime {
         let (leaves, left) = oneshot::channel();
         let (events, _) = broadcast::channel(EVENTS_WAITING_MAX);
         let discovery = Discovery::new(settings);
-        let notification = events.clone();
+        let received = events.clone();
         let announcements = Announcements::new(shards.clone(), strong.clone());
-        let machine = ControlMachine::new(node, peers.clone(), discovery, announcements, notification, witness, leaves);
+        let machine = ControlMachine::new(node, peers.clone(), discovery, announcements, received, witness, leaves);
         let cluster_ids = machine.cluster_ids.clone();
         pulses.extend(machine::spawn("control".into(), clock, store.clone(), machine, control_inputs)?);
         let (left, interval) = (Mutex::new(Some(left)), Interval::start(store.clone())?);

@@ -220,7 +220,7 @@ impl DataDirectory {
         File::open(&self.path)?.sync_all().map(|()| old)
     }
 
-    /// Raises the format to that of the cluster version `cluster_version`, so that older binaries reject data that they cannot
+    /// Raises the format to that of `cluster_version`, so that older binaries reject data that they cannot
     /// read.
     ///
     /// # Errors

@@ -43,7 +43,7 @@ fn to_moment(event: &Event, dispatch: &Dispatch) -> Html {
 
 /// Renders the inspector for a message.
 pub(super) fn message(model: &Model, arrow: &Arrow, dispatch: &Dispatch) -> Html {
-    let fault = match arrow.end {
+    let outcome = match arrow.end {
         End::Unknown => "is in flight".into(),
         End::Arrives(at) if at > model.playback.now => format!("is due at {}", format::moment(at)),
         End::Arrives(at) => format!("arrived after {}", format::duration(at.since(arrow.sent_at))),
@@ -52,7 +52,7 @@ pub(super) fn message(model: &Model, arrow: &Arrow, dispatch: &Dispatch) -> Html
         }
         End::Lost(..) => "is in flight, and will be lost".into(),
     };
-    let fault = if is_held(model, arrow) { "is held back".to_owned() } else { fault };
+    let outcome = if is_held(model, arrow) { "is held back".to_owned() } else { outcome };
     let bad = matches!(arrow.end, End::Lost(at, _) if at <= model.playback.now);
     let ends = [&arrow.from, &arrow.to].map(|endpoint| end(model, endpoint));
     html! {
@@ -65,7 +65,7 @@ pub(super) fn message(model: &Model, arrow: &Arrow, dispatch: &Dispatch) -> Html
                     <button class="key-link" onclick={select(dispatch, Selection::Key(key.clone()))}>{format::short(key.as_str(), 28)}</button>
                 }
             </p>
-            <p class={classes!("ending", bad.then_some("bad"))}>{sentence(&fault)}{"."}</p>
+            <p class={classes!("ending", bad.then_some("bad"))}>{sentence(&outcome)}{"."}</p>
             {faults(model, arrow, dispatch)}
             if let Some(why) = explain::message(model, arrow) { {account::account(&why, dispatch)} }
         </>

@@ -1,4 +1,5 @@
-//! Explains why a node did not respond: the fate of the request and of its response, and the fault active at the time.
+//! Explains why a node did not respond: the outcome of the request and of its response, and the fault active at the
+//! time.
 
 use std::time::Duration;
 
@@ -91,7 +92,7 @@ impl Reason {
 }
 
 impl Silence<'_> {
-    /// Returns the fate of the message as a step.
+    /// Returns the outcome of the message as a step.
     pub(super) fn step(&self) -> Option<Step> {
         let arrow = self.arrow?;
         let (from, to) = (name(&arrow.from), name(&arrow.to));

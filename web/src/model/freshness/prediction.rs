@@ -79,9 +79,9 @@ impl Sampler {
     fn round(&mut self, coordinator: usize) -> (Vec<f64>, Vec<f64>) {
         let owners = 0..self.owners;
         let mut way = |owner| if owner == coordinator { 0.0 } else { self.latency_ms() };
-        let target: Vec<f64> = owners.map(&mut way).collect();
-        let responded = target.iter().enumerate().map(|(owner, at)| at + way(owner)).collect();
-        (target, responded)
+        let arrived: Vec<f64> = owners.map(&mut way).collect();
+        let responded = arrived.iter().enumerate().map(|(owner, at)| at + way(owner)).collect();
+        (arrived, responded)
     }
 
     /// Samples how long after a write's acknowledgement a read must start to see it. If negative, every read sees it.

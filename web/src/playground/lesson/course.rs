@@ -27,7 +27,7 @@ pub enum ActionSource {
     Shared,
 }
 
-/// A bet whose answer is being replayed.
+/// A quiz whose answer is being replayed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Replay {
     choice: usize,
@@ -39,7 +39,7 @@ struct Replay {
     until: Time,
 }
 
-/// The result of replaying one choice of a bet.
+/// The result of replaying one choice of a quiz.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answer {
     /// The index of the choice.
@@ -87,9 +87,9 @@ pub enum FrameEffect {
     None,
     /// The goal has just been reached.
     Reached,
-    /// The frame belongs to a bet's replay and must not be shown.
+    /// The frame belongs to a quiz's replay and must not be shown.
     Hidden,
-    /// The bet's replay has finished. Switch back to this branch, the learner's.
+    /// The quiz's replay has finished. Switch back to this branch, the learner's.
     Answered(u32),
 }
 

@@ -32,7 +32,7 @@ impl Layout {
         let footer = font * (if has_cost { 3.9 } else { 0.0 } + if has_note { 1.5 } else { 0.0 });
         let (top, bottom, box_height) = (3.3 * font, size.height - footer - 0.3 * font, BOX_HEIGHT * font);
         // The last row has a word below it.
-        let range = bottom - top - box_height - 1.6 * font;
+        let extent = bottom - top - box_height - 1.6 * font;
         Self {
             size,
             font,
@@ -43,7 +43,7 @@ impl Layout {
             bottom,
             note_y: size.height - font,
             top,
-            row_pitch: (range / (rows.max(2) - 1) as f64).min(4.0 * box_height),
+            row_pitch: (extent / (rows.max(2) - 1) as f64).min(4.0 * box_height),
         }
     }
 

@@ -106,12 +106,12 @@ pub(super) fn recent<'a>(model: &'a Model, key: &Key, since: Time, now: Time) ->
         if from == to || requests.iter().any(|later| (later.from, later.to) == (from, to) && replaces(later)) {
             continue;
         }
-        let responders = |other: &&Arrow| {
+        let is_response = |other: &&Arrow| {
             Some(other.kind) == response_kind
                 && (&other.from, &other.to) == (&arrow.to, &arrow.from)
                 && arrow.end.at().is_none_or(|end| end <= other.sent_at)
         };
-        requests.push(Request { from, to, purpose, arrow, response: responses.iter().copied().rfind(responders) });
+        requests.push(Request { from, to, purpose, arrow, response: responses.iter().copied().rfind(is_response) });
         if requests.len() == REQUESTS_MAX {
             break;
         }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use quorate_core::id::NodeId;
 use quorate_core::cluster_version::ClusterVersion;
+use quorate_core::id::NodeId;
 use quorate_core::membership::State as MemberState;
 use quorate_core::node::Node;
 use quorate_core::shard::Shard;

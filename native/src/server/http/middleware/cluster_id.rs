@@ -4,8 +4,8 @@ use hyper::HeaderMap;
 use hyper::header::{AUTHORIZATION, HeaderName, HeaderValue};
 use quorate_client::api::{CLUSTER, FORMER_CLUSTER};
 use quorate_client::transport::ClusterPin;
-use quorate_core::id::Address;
 use quorate_core::cluster_version::ClusterVersion;
+use quorate_core::id::Address;
 
 use crate::server::http::App;
 use crate::server::http::common::error::ApiError;

@@ -5,8 +5,8 @@ use std::sync::atomic::Ordering;
 
 use hyper::HeaderMap;
 use hyper::header::{AUTHORIZATION, HeaderName, SEC_WEBSOCKET_PROTOCOL};
-use quorate_core::id::RequestKey;
 use quorate_core::cluster_version::ClusterVersion;
+use quorate_core::id::RequestKey;
 use quorate_core::transaction::StrongIdempotencyKey;
 use sha2::{Digest as _, Sha256};
 

@@ -1,4 +1,5 @@
-//! Runs a [divisible](crate::server::redis::divisible) step on strong keys in parts, because it is too large to be atomic.
+//! Runs a [divisible](crate::server::redis::divisible) step on strong keys in parts, because it is too large to be
+//! atomic.
 
 use bytes::Bytes;
 use quorate_core::limits::PROGRAM_KEYS_MAX;

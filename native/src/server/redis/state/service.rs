@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Instant;
 
+use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::error::RequestError;
 use quorate_core::event::OperationKind;
-use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::limits::TRANSACTION_BYTES_MAX;
 use quorate_core::node::Node;
 use quorate_core::shard::{Reply, Request};

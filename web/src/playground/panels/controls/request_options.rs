@@ -20,10 +20,10 @@ pub fn ConsistencyPanel(props: &PanelProps) -> Html {
         (model.setting.replication, model.asking, model.setting.strict)
     };
     let set = props.tell.reform(Msg::Asking);
-    let responses = |label: &'static str,
-                     usual: u8,
-                     chosen: Option<u8>,
-                     to: fn(ConsistencyOptions, Option<u8>) -> ConsistencyOptions| {
+    let quorum = |label: &'static str,
+                  usual: u8,
+                  chosen: Option<u8>,
+                  to: fn(ConsistencyOptions, Option<u8>) -> ConsistencyOptions| {
         let onchange = set.reform(move |event: Event| to(consistency, value_of(&event).parse().ok()));
         html! {
             <label class="check">{label}
@@ -45,10 +45,10 @@ pub fn ConsistencyPanel(props: &PanelProps) -> Html {
     html! {
         <details class="further asking">
             <summary>{"Consistency level"}</summary>
-            {responses("read quorum R", replication.r.get(), consistency.r, |consistency, r| ConsistencyOptions { r, ..consistency })}
-            {responses("write quorum W", replication.w.get(), consistency.w, |consistency, w| ConsistencyOptions { w, ..consistency })}
-            {check("strict quorum: owners only", consistency.strict, |consistency, strict| ConsistencyOptions { strict, ..consistency })}
-            {check("a write replaces what its client has read", consistency.informed, |consistency, informed| ConsistencyOptions { informed, ..consistency })}
+            {quorum("read quorum R", replication.r.get(), consistency.r, |old, r| ConsistencyOptions { r, ..old })}
+            {quorum("write quorum W", replication.w.get(), consistency.w, |old, w| ConsistencyOptions { w, ..old })}
+            {check("strict quorum: owners only", consistency.strict, |old, strict| ConsistencyOptions { strict, ..old })}
+            {check("a write replaces what its client has read", consistency.informed, |old, informed| ConsistencyOptions { informed, ..old })}
             <p class="quiet-text" role="status">{consequence(replication, ConsistencyOptions { strict: consistency.strict || is_strict, ..consistency })}</p>
         </details>
     }

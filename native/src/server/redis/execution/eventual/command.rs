@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, RandomState};
 
 use quorate_core::change::{Change, CrdtType, Edit, Expiry};
+use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::config::{Strategies, Strategy};
 use quorate_core::id::Key;
-use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::shard::{Request, Success};
 use quorate_core::time::WallTime;
 use quorate_core::transaction::{Execution, Item, Snapshot, StrongKey, Write};
