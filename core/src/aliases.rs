@@ -11,9 +11,12 @@ use crate::broadcast::{Broadcast, BroadcastError, QueryId, QueryRequest, Refused
 use crate::causality::{Content, Dot, DotRange, GcWatermark, SiblingSet, VersionVector};
 use crate::cluster_version::ClusterVersion;
 use crate::config::ClusterConfig;
-use crate::hash::Slice;
+use crate::hash::{Position, Slice};
 use crate::id::{ActorId, NodeId, RaftMemberId};
-use crate::layout::{Acceptor, History, Layout, LayoutGossip, LayoutSnapshot, PaxosMessage, Proposal, Role, Step};
+use crate::layout::{
+    Acceptor, Active, History, Layout, LayoutGossip, LayoutId, LayoutSnapshot, PaxosMessage, Proposal, Rings, Role,
+    Step,
+};
 use crate::membership::{Member, Membership};
 use crate::merkle::{Arcs, TreeNode};
 use crate::message::{ListPart, Listing};
@@ -243,6 +246,10 @@ impl Layout {
 
 #[doc(hidden)]
 impl History {
+    pub fn follow(&mut self, layout: Layout, cluster: &ClusterConfig) {
+        self.append(layout, cluster);
+    }
+
     pub fn from_news(gossip: &LayoutGossip, cluster: &ClusterConfig) -> Self {
         Self::from_gossip(gossip, cluster)
     }
@@ -264,7 +271,22 @@ impl Acceptor {
 }
 
 #[doc(hidden)]
+impl Rings {
+    pub fn giving(&self, slice: Slice, to: &NodeId, is_synced: bool) -> &Active {
+        self.source_layout(slice, to, is_synced)
+    }
+
+    pub fn gives(&self, source: &NodeId, under: u64, target: &NodeId, since: Option<LayoutId>, at: Position) -> bool {
+        self.transfers(source, under, target, since, at)
+    }
+}
+
+#[doc(hidden)]
 impl Proposal {
+    pub const fn wanted(&self) -> &Layout {
+        self.proposed_layout()
+    }
+
     pub fn question(&self) -> PaxosMessage {
         self.request()
     }
@@ -281,7 +303,7 @@ impl Proposal {
 #[doc(hidden)]
 impl Membership {
     pub fn absorb(&mut self, now: Time, from: &NodeId, members: Vec<Member>, out: &mut crate::membership::Effects) {
-        self.merge(now, from, members, out)
+        self.merge(now, from, members, out);
     }
 }
 
@@ -372,16 +394,20 @@ impl Log {
 
 #[doc(hidden)]
 impl Raft {
+    pub const fn is_torn(&self) -> bool {
+        self.has_commit_conflict()
+    }
+
     pub const fn set_room(&mut self, has_space: bool) {
-        self.set_has_space(has_space)
+        self.set_has_space(has_space);
     }
 
     pub fn drop_upto(&mut self, upto: Index) {
-        self.compact(upto)
+        self.compact(upto);
     }
 
     pub fn go_on_alone(&mut self, now: Time, node: NodeId) {
-        self.force_single_voter(now, node)
+        self.force_single_voter(now, node);
     }
 
     pub const fn seat(&self) -> RaftMemberId {
@@ -473,7 +499,7 @@ impl<S: Storage> Shard<S> {
 #[doc(hidden)]
 impl MemoryStore {
     pub fn damage(&mut self, space: Space, key: &[u8], row: Bytes) {
-        self.corrupt(space, key, row)
+        self.corrupt(space, key, row);
     }
 }
 
@@ -549,7 +575,7 @@ mod sim_methods {
     #[doc(hidden)]
     impl Pair {
         pub fn damage(&mut self, side: usize, corruption: impl FnOnce(&mut MemoryStore)) {
-            self.corrupt(side, corruption)
+            self.corrupt(side, corruption);
         }
     }
 

@@ -100,7 +100,7 @@ pub enum NodeMessage {
     Layout(LayoutGossip),
     /// A digest of the sender's layout state. A receiver whose state differs responds with its own.
     LayoutDigest(LayoutGossipDigest),
-    /// Consensus on the next layout.
+    /// A Paxos message about the next layout.
     Decision(PaxosMessage),
     /// The sender's store identity. The receiver checks whether it remembers a later one.
     Life {
@@ -344,7 +344,7 @@ pub struct TransferPage {
 /// A replica's response to a successful request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ReplicaResponse {
-    /// The replica's durable state of the key.
+    /// The response to a read: the replica's durable state of the key.
     Holds {
         /// The whole set; empty if it holds nothing.
         set: SiblingSet,

@@ -44,12 +44,16 @@ impl Load {
 #[doc(hidden)]
 impl Log {
     pub fn complain(&self, reason: impl std::fmt::Display) {
-        self.report_error(reason)
+        self.report_error(reason);
     }
 }
 
 #[doc(hidden)]
 impl Runtime {
+    pub async fn hand_over(&self) {
+        self.transfer_leadership().await;
+    }
+
     pub async fn strong_seat(&self, from: Option<Index>) -> Result<Option<RaftMemberView>, NoResponse> {
         self.raft_member(from).await
     }

@@ -68,7 +68,7 @@ impl FileWorker {
 #[doc(hidden)]
 impl Course {
     pub fn ask(&mut self, choice: usize, home: u32, until: Time) {
-        self.await_replay(choice, home, until)
+        self.await_replay(choice, home, until);
     }
 }
 

@@ -241,7 +241,7 @@ async fn request_options_can_be_changed() {
     let panel = Mounted::panel::<ConsistencyPanel>(model());
     panel.find("[role=status]", "R + W > N (2 + 2 > 3)").await;
     panel.find("label", "strict quorum: owners only").await.click();
-    assert!(matches!(panel.emitted().await, Msg::ConsistencyOptions(ConsistencyOptions { strict: true, r: None, .. })));
+    assert!(matches!(panel.emitted().await, Msg::Asking(ConsistencyOptions { strict: true, r: None, .. })));
 }
 
 #[wasm_bindgen_test]

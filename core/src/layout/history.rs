@@ -15,7 +15,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use super::rings::{COUNT, place};
+use super::rings::{SLICE_COUNT, slice_index};
 use super::{Active, Layout, LayoutId, MalformedLayout, Rings, Role};
 use crate::config::{ClusterConfig, Replication};
 use crate::hash::{Slice, StableHasher};
@@ -33,7 +33,7 @@ pub struct Tracker {
     pub layout: LayoutId,
     /// Bitmap of the slices that are synced under that layout.
     pub synced: u64,
-    /// Bitmap of the slices for which reads under older layouts are rejected.
+    /// Bitmap of the fenced slices: those for which reads under older layouts are rejected.
     pub moved: u64,
 }
 
@@ -86,8 +86,8 @@ pub struct History {
     /// Consecutive versions, oldest first; never empty. The first ones may be retired, and kept only because this
     /// node's store is synced under them.
     chain: Vec<Arc<Active>>,
-    reading: [u64; COUNT],
-    writing: [u64; COUNT],
+    read_versions: [u64; SLICE_COUNT],
+    write_versions: [u64; SLICE_COUNT],
     trackers: SortedMap<NodeId, Tracker>,
 }
 
@@ -106,7 +106,12 @@ impl History {
     pub fn begin(layout: Layout, cluster: &ClusterConfig) -> Self {
         let version = layout.version();
         let chain = alloc::vec![Active::new(layout, cluster)];
-        Self { chain, reading: [version; COUNT], writing: [version; COUNT], trackers: SortedMap::new() }
+        Self {
+            chain,
+            read_versions: [version; SLICE_COUNT],
+            write_versions: [version; SLICE_COUNT],
+            trackers: SortedMap::new(),
+        }
     }
 
     /// Creates the history of a new node from a peer's gossip.
@@ -114,21 +119,21 @@ impl History {
     pub fn from_gossip(gossip: &LayoutGossip, cluster: &ClusterConfig) -> Self {
         let mut history = Self::begin(Layout::default(), cluster);
         history.replace(gossip, cluster);
-        history.learn_trackers(gossip);
+        history.merge_trackers(gossip);
         history
     }
 
     /// Restores the history after a restart. Returns `None` if the row is invalid.
     #[must_use]
     pub fn from_row(row: HistoryRow, me: &NodeId, cluster: &ClusterConfig) -> Option<Self> {
-        if !is_chain(&row.chain) || row.points.len() != COUNT {
+        if !is_chain(&row.chain) || row.points.len() != SLICE_COUNT {
             return None;
         }
         let point = |index: usize| row.points[index];
         let mut history = Self {
             chain: row.chain.into_iter().map(|layout| Active::new(layout, cluster)).collect(),
-            reading: core::array::from_fn(|index| point(index).0),
-            writing: core::array::from_fn(|index| point(index).1),
+            read_versions: core::array::from_fn(|index| point(index).0),
+            write_versions: core::array::from_fn(|index| point(index).1),
             trackers: SortedMap::new(),
         };
         if row.tracker != Tracker::default() {
@@ -144,7 +149,7 @@ impl History {
     pub fn row(&self, me: &NodeId) -> HistoryRow {
         HistoryRow {
             chain: self.chain.iter().map(|active| active.layout.clone()).collect(),
-            points: self.reading.iter().copied().zip(self.writing).collect(),
+            points: self.read_versions.iter().copied().zip(self.write_versions).collect(),
             tracker: self.trackers.get(me).copied().unwrap_or_default(),
         }
     }
@@ -162,24 +167,24 @@ impl History {
     }
 
     /// Returns the oldest version under which any slice is written.
-    fn oldest(&self) -> u64 {
-        self.writing.iter().copied().min().unwrap_or(0)
+    fn oldest_write_version(&self) -> u64 {
+        self.write_versions.iter().copied().min().unwrap_or(0)
     }
 
     /// Returns the layouts that requests may still need, oldest first.
     pub fn active(&self) -> impl Iterator<Item = &Layout> {
-        self.needed().iter().map(|active| &active.layout)
+        self.active_chain().iter().map(|active| &active.layout)
     }
 
-    fn needed(&self) -> &[Arc<Active>] {
-        let oldest = self.oldest();
+    fn active_chain(&self) -> &[Arc<Active>] {
+        let oldest = self.oldest_write_version();
         &self.chain[self.chain.partition_point(|active| active.id.version < oldest)..]
     }
 
     /// Returns `true` if requests need only the newest layout.
     #[must_use]
     pub fn is_settled(&self) -> bool {
-        self.oldest() == self.newest().id.version
+        self.oldest_write_version() == self.newest().id.version
     }
 
     /// Returns the target of a revert: the oldest active layout, if a newer one exists. It precedes all changes in
@@ -194,7 +199,7 @@ impl History {
     /// Returns the routing state.
     #[must_use]
     pub fn rings(&self) -> Arc<Rings> {
-        Rings::new(self.chain.clone(), self.reading, self.writing)
+        Rings::new(self.chain.clone(), self.read_versions, self.write_versions)
     }
 
     /// Returns `true` if `rings` is the current routing state.
@@ -203,7 +208,7 @@ impl History {
         let same = |(ours, theirs): (&Arc<Active>, &Arc<Active>)| Arc::ptr_eq(ours, theirs);
         self.chain.len() == rings.chain.len()
             && self.chain.iter().zip(&rings.chain).all(same)
-            && (self.reading, self.writing) == (rings.reading, rings.writing)
+            && (self.read_versions, self.write_versions) == (rings.reading, rings.writing)
     }
 
     /// Returns the state to gossip.
@@ -212,7 +217,7 @@ impl History {
         LayoutGossip {
             chain: self.active().cloned().collect(),
             trackers: self.gossiped_trackers().map(|(node, tracker)| (node.clone(), *tracker)).collect(),
-            points: self.gossiped_points().collect(),
+            points: self.gossiped_slice_versions().collect(),
         }
     }
 
@@ -221,49 +226,49 @@ impl History {
     pub fn equals_gossip(&self, gossip: &LayoutGossip) -> bool {
         self.active().eq(&gossip.chain)
             && self.gossiped_trackers().eq(gossip.trackers.iter())
-            && self.gossiped_points().eq(gossip.points.iter().copied())
+            && self.gossiped_slice_versions().eq(gossip.points.iter().copied())
     }
 
     /// Returns the digest of the gossiped state.
     #[must_use]
     pub fn digest(&self) -> LayoutGossipDigest {
         let mut hasher = StableHasher::new();
-        self.needed().iter().for_each(|active| hasher.u64(active.id.hash));
+        self.active_chain().iter().for_each(|active| hasher.u64(active.id.hash));
         for (node, tracker) in self.gossiped_trackers() {
             hasher.bytes(node.as_str().as_bytes());
             hasher.u64(tracker.turn);
         }
-        self.reading.iter().chain(&self.writing).for_each(|version| hasher.u64(*version));
+        self.read_versions.iter().chain(&self.write_versions).for_each(|version| hasher.u64(*version));
         LayoutGossipDigest { newest: self.newest().id, hash: hasher.finish() }
     }
 
-    fn gossiped_points(&self) -> impl Iterator<Item = (u8, u8)> {
-        let oldest = self.oldest();
+    fn gossiped_slice_versions(&self) -> impl Iterator<Item = (u8, u8)> {
+        let oldest = self.oldest_write_version();
         let place = move |version: &u64| u8::try_from(version - oldest).expect("a short chain");
-        self.reading.iter().map(place).zip(self.writing.iter().map(place))
+        self.read_versions.iter().map(place).zip(self.write_versions.iter().map(place))
     }
 
     /// Returns the trackers of all owners under an active layout.
     fn gossiped_trackers(&self) -> impl Iterator<Item = (&NodeId, &Tracker)> {
-        let needed = self.needed();
+        let needed = self.active_chain();
         self.trackers.iter().filter(|(node, _)| is_owner_under(needed, node))
     }
 
     /// Appends a layout that was decided as the successor of the newest, or forced by an operator.
-    pub fn follow(&mut self, layout: Layout, cluster: &ClusterConfig) {
+    pub fn append(&mut self, layout: Layout, cluster: &ClusterConfig) {
         let forced = layout.epoch() > self.layout().epoch();
         let version = layout.version();
         self.chain.push(Active::new(layout, cluster));
         if forced {
             // The previous owners may be gone, so stop routing to them.
-            self.reading = [version; COUNT];
-            self.writing = [version; COUNT];
+            self.read_versions = [version; SLICE_COUNT];
+            self.write_versions = [version; SLICE_COUNT];
         }
         let excess = self.chain.len().saturating_sub(limits::LAYOUTS_MAX);
         self.chain.drain(..excess);
         // A single node may restart faster than changes complete. No slice may refer to a dropped layout.
         let first = self.chain[0].id.version;
-        for version in self.reading.iter_mut().chain(&mut self.writing) {
+        for version in self.read_versions.iter_mut().chain(&mut self.write_versions) {
             *version = (*version).max(first);
         }
     }
@@ -286,7 +291,7 @@ impl History {
 
     /// Merges a peer's gossip.
     pub fn learn(&mut self, gossip: &LayoutGossip, cluster: &ClusterConfig) -> MergeOutcome {
-        let before = (self.newest().id, self.reading, self.writing);
+        let before = (self.newest().id, self.read_versions, self.write_versions);
         if let (Some(first), Some(last)) = (gossip.chain.first(), gossip.chain.last()) {
             let (newest, last) = (self.newest().id, self.id_of(last));
             let is_later = last > newest;
@@ -295,7 +300,7 @@ impl History {
                 || gossip.chain.iter().any(|layout| layout.version() == newest.version && self.id_of(layout) == newest);
             if is_later && connects {
                 for layout in gossip.chain.iter().filter(|layout| layout.version() > newest.version) {
-                    self.follow(layout.clone(), cluster);
+                    self.append(layout.clone(), cluster);
                 }
             } else if is_later {
                 self.replace(gossip, cluster);
@@ -304,26 +309,29 @@ impl History {
                 // Adopt the slice progress that the peer has observed.
                 for (index, &(read, written)) in gossip.points.iter().enumerate() {
                     let [read, written] = [read, written].map(|at| first.version() + u64::from(at));
-                    self.reading[index] = self.reading[index].max(read);
-                    self.writing[index] = self.writing[index].max(written);
+                    self.read_versions[index] = self.read_versions[index].max(read);
+                    self.write_versions[index] = self.write_versions[index].max(written);
                 }
             }
         }
-        let trackers_changed = self.learn_trackers(gossip);
+        let trackers_changed = self.merge_trackers(gossip);
         let newer = self.newest().id != before.0;
-        MergeOutcome { newer, changed: trackers_changed || (self.newest().id, self.reading, self.writing) != before }
+        MergeOutcome {
+            newer,
+            changed: trackers_changed || (self.newest().id, self.read_versions, self.write_versions) != before,
+        }
     }
 
     fn replace(&mut self, gossip: &LayoutGossip, cluster: &ClusterConfig) {
         self.chain = gossip.chain.iter().map(|layout| Active::new(layout.clone(), cluster)).collect();
         let first = self.chain.first().map_or(0, |active| active.id.version);
-        self.reading = [first; COUNT];
-        self.writing = [first; COUNT];
+        self.read_versions = [first; SLICE_COUNT];
+        self.write_versions = [first; SLICE_COUNT];
     }
 
     /// Merges the trackers. Returns `true` if any owner has a newer report.
-    fn learn_trackers(&mut self, gossip: &LayoutGossip) -> bool {
-        let oldest = self.oldest();
+    fn merge_trackers(&mut self, gossip: &LayoutGossip) -> bool {
+        let oldest = self.oldest_write_version();
         let needed = &self.chain[self.chain.partition_point(|active| active.id.version < oldest)..];
         self.trackers.retain(|node, _| is_owner_under(needed, node));
         let mut is_new = false;
@@ -358,30 +366,36 @@ impl History {
         gone: impl Fn(&NodeId, ActorId) -> bool,
     ) -> bool {
         let newest = self.newest().id.version;
-        let before = (self.reading, self.writing);
-        let all_reads_moved = self.reading.iter().all(|read| *read == newest);
-        let synced = if all_reads_moved { 0 } else { self.synced(replication, awaited) };
+        let before = (self.read_versions, self.write_versions);
+        let all_reads_moved = self.read_versions.iter().all(|read| *read == newest);
+        let synced = if all_reads_moved { 0 } else { self.synced_slices(replication, awaited) };
         for slice in Slice::all().filter(|slice| synced & bit(*slice) != 0) {
-            self.reading[place(slice)] = newest;
+            self.read_versions[slice_index(slice)] = newest;
         }
-        if self.reading.iter().zip(&self.writing).all(|(read, written)| *read < newest || *written == newest) {
+        if self
+            .read_versions
+            .iter()
+            .zip(&self.write_versions)
+            .all(|(read, written)| *read < newest || *written == newest)
+        {
             // No slice waits for its former owners.
-            return self.reading != before.0;
+            return self.read_versions != before.0;
         }
-        let older = self.needed().iter().filter(|older| older.id.version < newest);
-        let fenced: Vec<_> = older.map(|older| (older.id.version, self.fenced(older, replication, &gone))).collect();
-        for slice in Slice::all().filter(|slice| self.reading[place(*slice)] == newest) {
-            let writing = &mut self.writing[place(slice)];
+        let older = self.active_chain().iter().filter(|older| older.id.version < newest);
+        let fenced: Vec<_> =
+            older.map(|older| (older.id.version, self.fenced_slices(older, replication, &gone))).collect();
+        for slice in Slice::all().filter(|slice| self.read_versions[slice_index(*slice)] == newest) {
+            let writing = &mut self.write_versions[slice_index(slice)];
             if fenced.iter().all(|(version, fenced)| version < writing || fenced & bit(slice) != 0) {
                 *writing = newest;
             }
         }
-        (self.reading, self.writing) != before
+        (self.read_versions, self.write_versions) != before
     }
 
     /// Returns the slices in which every range has, under the newest layout, a quorum of synced owners that includes
     /// all awaited ones.
-    fn synced(&self, replication: Replication, awaited: impl Fn(&NodeId) -> bool) -> u64 {
+    fn synced_slices(&self, replication: Replication, awaited: impl Fn(&NodeId) -> bool) -> u64 {
         let needed = usize::from(replication.r.max(replication.w).get());
         let owners = self.layout().owners();
         let synced: SortedMap<&NodeId, u64> =
@@ -396,7 +410,7 @@ impl History {
     }
 
     /// Returns the slices in which no read under `older` can reach a quorum any more.
-    fn fenced(&self, older: &Active, replication: Replication, gone: impl Fn(&NodeId, ActorId) -> bool) -> u64 {
+    fn fenced_slices(&self, older: &Active, replication: Replication, gone: impl Fn(&NodeId, ActorId) -> bool) -> u64 {
         let moved = |owner: &NodeId, role: &Role| {
             if gone(owner, role.store) { u64::MAX } else { self.reported(owner, |tracker| tracker.moved) }
         };
@@ -410,7 +424,7 @@ impl History {
 
     /// Returns `true` if reads of the slice go to the owners under the newest layout.
     pub(super) fn reads_newest(&self, slice: Slice) -> bool {
-        self.reading[place(slice)] == self.newest().id.version
+        self.read_versions[slice_index(slice)] == self.newest().id.version
     }
 
     /// Returns a bitmap from a node's tracker, or 0 if the tracker is not for the newest layout.
@@ -421,7 +435,7 @@ impl History {
 
     /// Drops the layouts that no request needs. Call it once this node's store is synced under the newest one.
     pub fn forget_retired(&mut self) {
-        let oldest = self.oldest();
+        let oldest = self.oldest_write_version();
         self.chain.retain(|active| active.id.version >= oldest);
     }
 
@@ -436,8 +450,8 @@ impl History {
         Progress {
             active: self.active().map(Layout::version).collect(),
             synced: self.layout().owners().map(|node| (node.clone(), synced(node))).collect(),
-            read: count(&self.reading),
-            passed: count(&self.writing),
+            read: count(&self.read_versions),
+            passed: count(&self.write_versions),
         }
     }
 }
@@ -488,7 +502,7 @@ impl LayoutGossip {
             return Err(MalformedLayout::Owners { owners: self.trackers.len() });
         }
         let is_in = |at: u8| usize::from(at) < self.chain.len();
-        let points = self.points.len() == COUNT
+        let points = self.points.len() == SLICE_COUNT
             && self.points.iter().all(|(read, written)| is_in(*read) && is_in(*written) && written <= read);
         if !points {
             return Err(MalformedLayout::Points);

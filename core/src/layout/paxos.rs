@@ -27,7 +27,7 @@ pub struct PaxosMessage {
     pub base: LayoutId,
     /// The ballot. In a rejection, this is the greater ballot that was promised.
     pub ballot: Ballot,
-    /// The message type and content.
+    /// The payload.
     pub verdict: PaxosPayload,
 }
 
@@ -104,12 +104,12 @@ impl Acceptor {
 #[derive(Clone, Debug)]
 pub struct Proposal {
     base: LayoutId,
-    voters: SortedSet<NodeId>,
+    acceptors: SortedSet<NodeId>,
     ballot: Ballot,
     /// The proposed layout: the proposer's own, or one that an acceptor had already accepted.
     layout: Layout,
     /// The ballot under which `layout` was previously accepted, if any.
-    accepted_under: Option<Ballot>,
+    highest_accepted: Option<Ballot>,
     is_accepting: bool,
     votes: SortedSet<NodeId>,
 }
@@ -123,7 +123,7 @@ pub enum Step {
     AskToAccept,
     /// The layout is chosen.
     Decided(Layout),
-    /// An acceptor has promised a greater ballot with this round.
+    /// The proposal is preempted: an acceptor has promised a greater ballot with this round.
     Outbid(u64),
 }
 
@@ -131,9 +131,9 @@ impl Proposal {
     /// Creates a proposal of `layout` as the successor of `base`.
     #[must_use]
     pub fn new(base: &Layout, layout: Layout, ballot: Ballot) -> Self {
-        let voters = base.owners().cloned().collect();
+        let acceptors = base.owners().cloned().collect();
         let base = base.id();
-        Self { base, voters, ballot, layout, accepted_under: None, is_accepting: false, votes: SortedSet::new() }
+        Self { base, acceptors, ballot, layout, highest_accepted: None, is_accepting: false, votes: SortedSet::new() }
     }
 
     /// Returns the id of the base layout.
@@ -144,7 +144,7 @@ impl Proposal {
 
     /// Returns the layout that is currently proposed.
     #[must_use]
-    pub const fn wanted(&self) -> &Layout {
+    pub const fn proposed_layout(&self) -> &Layout {
         &self.layout
     }
 
@@ -167,12 +167,12 @@ impl Proposal {
 
     /// Returns the voters that have not responded in the current phase.
     pub fn pending_acceptors(&self) -> impl Iterator<Item = &NodeId> {
-        self.voters.iter().filter(|voter| !self.votes.contains(*voter))
+        self.acceptors.iter().filter(|acceptor| !self.votes.contains(*acceptor))
     }
 
     /// Handles a voter's response.
     pub fn on_response(&mut self, from: &NodeId, response: PaxosMessage) -> Step {
-        if response.base != self.base || !self.voters.contains(from) {
+        if response.base != self.base || !self.acceptors.contains(from) {
             return Step::Wait;
         }
         if response.verdict == PaxosPayload::Outbid && response.ballot > self.ballot {
@@ -184,9 +184,9 @@ impl Proposal {
         match response.verdict {
             PaxosPayload::Promise { accepted } if !self.is_accepting => {
                 if let Some((ballot, layout)) = accepted
-                    && self.accepted_under.as_ref().is_none_or(|known| *known < ballot)
+                    && self.highest_accepted.as_ref().is_none_or(|known| *known < ballot)
                 {
-                    self.accepted_under = Some(ballot);
+                    self.highest_accepted = Some(ballot);
                     self.layout = layout;
                 }
                 self.votes.insert(from.clone());
@@ -208,6 +208,6 @@ impl Proposal {
     }
 
     fn has_majority(&self) -> bool {
-        self.votes.len() > self.voters.len() / 2
+        self.votes.len() > self.acceptors.len() / 2
     }
 }

@@ -11,7 +11,7 @@ use crate::id::{ActorId, NodeId};
 use crate::ring::Ring;
 
 /// The number of slices, as an array length.
-pub(super) const COUNT: usize = 64;
+pub(super) const SLICE_COUNT: usize = 64;
 const _: () = assert!(SLICES == 64);
 
 /// A layout and its ring, computed once and shared by all state machines of the process.
@@ -47,9 +47,9 @@ pub struct Rings {
     /// Oldest first; never empty.
     pub(super) chain: Vec<Arc<Active>>,
     /// For each slice, the version that serves reads.
-    pub(super) reading: [u64; COUNT],
+    pub(super) reading: [u64; SLICE_COUNT],
     /// For each slice, the oldest version that writes need.
-    pub(super) writing: [u64; COUNT],
+    pub(super) writing: [u64; SLICE_COUNT],
     /// A hash of the other fields, cached because a node reads it at every step.
     hash: u64,
 }
@@ -61,7 +61,7 @@ impl core::fmt::Debug for Rings {
 }
 
 impl Rings {
-    pub(super) fn new(chain: Vec<Arc<Active>>, reading: [u64; COUNT], writing: [u64; COUNT]) -> Arc<Self> {
+    pub(super) fn new(chain: Vec<Arc<Active>>, reading: [u64; SLICE_COUNT], writing: [u64; SLICE_COUNT]) -> Arc<Self> {
         let (first, newest) = (chain[0].id, chain[chain.len() - 1].id);
         let mut hasher = StableHasher::new();
         hasher.u64(newest.hash);
@@ -76,7 +76,7 @@ impl Rings {
     #[must_use]
     pub fn settled(layout: Layout, cluster: &ClusterConfig) -> Arc<Self> {
         let version = layout.version();
-        Self::new(alloc::vec![Active::new(layout, cluster)], [version; COUNT], [version; COUNT])
+        Self::new(alloc::vec![Active::new(layout, cluster)], [version; SLICE_COUNT], [version; SLICE_COUNT])
     }
 
     /// Creates the routing state at the start of a rebalancing.
@@ -84,7 +84,7 @@ impl Rings {
     pub(crate) fn between(before: Layout, after: Layout, cluster: &ClusterConfig) -> Arc<Self> {
         let version = before.version();
         let chain = alloc::vec![Active::new(before, cluster), Active::new(after, cluster)];
-        Self::new(chain, [version; COUNT], [version; COUNT])
+        Self::new(chain, [version; SLICE_COUNT], [version; SLICE_COUNT])
     }
 
     /// Returns the newest layout with its ring.
@@ -108,20 +108,20 @@ impl Rings {
     /// Returns the layout that serves reads of a slice.
     #[must_use]
     pub fn reading(&self, slice: Slice) -> &Active {
-        self.of_version(self.reading[place(slice)])
+        self.of_version(self.reading[slice_index(slice)])
     }
 
     /// Returns the layouts under each of which a write to the slice needs a quorum, the newest last.
     #[must_use]
     pub fn writing(&self, slice: Slice) -> &[Arc<Active>] {
-        let oldest = self.writing[place(slice)];
+        let oldest = self.writing[slice_index(slice)];
         &self.chain[self.chain.partition_point(|active| active.id.version < oldest)..]
     }
 
     /// Returns `true` if the slice is fully rebalanced to the newest layout.
     #[must_use]
     pub fn is_settled(&self, slice: Slice) -> bool {
-        self.writing[place(slice)] == self.id.version
+        self.writing[slice_index(slice)] == self.id.version
     }
 
     /// Returns `true` if all slices are fully rebalanced.
@@ -178,7 +178,7 @@ impl Rings {
     /// Returns `true` if `other` routes the slice differently.
     #[must_use]
     pub fn differs(&self, other: &Self, slice: Slice) -> bool {
-        let point = |rings: &Self| (rings.id, rings.reading[place(slice)], rings.writing[place(slice)]);
+        let point = |rings: &Self| (rings.id, rings.reading[slice_index(slice)], rings.writing[slice_index(slice)]);
         point(self) != point(other)
     }
 
@@ -189,18 +189,18 @@ impl Rings {
     }
 
     /// Returns the layout from whose owners a node pulls a slice: normally the one that serves reads. If that has no
-    /// other owner and the node has lost its data (`is_whole` is false), returns the newest, whose owners hold the
+    /// other owner and the node has lost its data (`is_synced` is false), returns the newest, whose owners hold the
     /// later writes.
     #[must_use]
-    pub fn giving(&self, slice: Slice, to: &NodeId, is_whole: bool) -> &Active {
+    pub fn source_layout(&self, slice: Slice, to: &NodeId, is_synced: bool) -> &Active {
         let reading = self.reading(slice);
-        if reading.layout.is_alone(to) && !is_whole { self.newest() } else { reading }
+        if reading.layout.is_alone(to) && !is_synced { self.newest() } else { reading }
     }
 
     /// Returns the version that serves reads of a slice.
     #[must_use]
     pub fn reads_under(&self, slice: Slice) -> u64 {
-        self.reading[place(slice)]
+        self.reading[slice_index(slice)]
     }
 
     /// Returns the owners of a position under the last known layout before `node` began to own it with `store`. Returns
@@ -227,22 +227,29 @@ impl Rings {
         owners(self.ring()) < owners(&self.reading(at.slice()).ring)
     }
 
-    /// Returns `true` if `giver` no longer owns the position, so that it may hold leftovers there, and `taker` will own
-    /// it.
+    /// Returns `true` if `source` no longer owns the position, so that it may hold leftovers there, and `target` will
+    /// own it.
     #[must_use]
-    pub fn has_left_over(&self, giver: &NodeId, taker: &NodeId, at: Position) -> bool {
-        !self.owns(giver, at) && self.will_own(taker, at)
+    pub fn has_left_over(&self, source: &NodeId, target: &NodeId, at: Position) -> bool {
+        !self.owns(source, at) && self.will_own(target, at)
     }
 
-    /// Returns `true` if `giver`, as an owner under version `under`, transfers the position to `taker`, which will own
-    /// it and holds what it has owned under every layout from `since` on. A version that writes no longer need
+    /// Returns `true` if `source`, as an owner under version `under`, transfers the position to `target`, which will
+    /// own it and holds what it has owned under every layout from `since` on. A version that writes no longer need
     /// transfers nothing, because its owners may hold data that was deleted long ago.
     #[must_use]
-    pub fn gives(&self, giver: &NodeId, under: u64, taker: &NodeId, since: Option<LayoutId>, at: Position) -> bool {
+    pub fn transfers(
+        &self,
+        source: &NodeId,
+        under: u64,
+        target: &NodeId,
+        since: Option<LayoutId>,
+        at: Position,
+    ) -> bool {
         let old = self.writing(at.slice()).iter().find(|active| active.id.version == under);
-        old.is_some_and(|active| active.ring.preference_list(at).primaries().contains(giver))
-            && self.will_own(taker, at)
-            && (self.shrinks(at) || !since.is_some_and(|since| self.keeps(taker, since, at)))
+        old.is_some_and(|active| active.ring.preference_list(at).primaries().contains(source))
+            && self.will_own(target, at)
+            && (self.shrinks(at) || !since.is_some_and(|since| self.keeps(target, since, at)))
     }
 
     /// Returns, in order, the last position of each range of the slice within which no known layout changes owners.
@@ -268,6 +275,6 @@ pub(super) fn cuts<'a>(layouts: impl Iterator<Item = &'a Active>, slice: Slice) 
 }
 
 /// Returns the array index of a slice.
-pub(super) fn place(slice: Slice) -> usize {
+pub(super) fn slice_index(slice: Slice) -> usize {
     usize::from(slice.number())
 }

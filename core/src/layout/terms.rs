@@ -90,7 +90,7 @@ impl Terms {
         match self.full_mut() {
             Some(full) => full.cluster_version = cluster_version,
             None => {
-                *self = Self::Full(Full { cluster_version, assignment: self.assignment().cloned(), strategies: None })
+                *self = Self::Full(Full { cluster_version, assignment: self.assignment().cloned(), strategies: None });
             }
         }
     }

@@ -170,7 +170,7 @@ fn a_connected_majority_reaches_a_decision() {
 fn changing() -> History {
     let before = layout_of(3);
     let mut history = History::begin(before.clone(), &cluster());
-    history.follow(before.with(&[admit(3)], &cluster()).expect("a new owner"), &cluster());
+    history.append(before.with(&[admit(3)], &cluster()).expect("a new owner"), &cluster());
     history
 }
 
@@ -207,12 +207,12 @@ fn a_revert_undoes_all_changes_in_progress_and_is_idempotent() {
     let mut history = changing();
     let before = history.active().next().expect("the one before").clone();
     let readmit = Change::Readmit { node: node(2), store: ActorId(9) };
-    history.follow(history.layout().with(&[readmit], &cluster()).expect("another store"), &cluster());
+    history.append(history.layout().with(&[readmit], &cluster()).expect("another store"), &cluster());
     assert_eq!(history.active().count(), 3);
     assert_eq!(history.revertible(), Some(&before));
     let back = history.layout().reverted_to(&before, &cluster()).expect("it differs");
     assert_eq!(names(&back), names(&before));
-    history.follow(back, &cluster());
+    history.append(back, &cluster());
     let again = history.revertible().expect("data still moves");
     assert_eq!(history.layout().reverted_to(again, &cluster()), Err(ChangeError::Nothing));
 }

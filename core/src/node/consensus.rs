@@ -26,7 +26,7 @@ const BACK_OFF_MS: (u64, u64) = (20, 300);
 struct Attempt {
     proposal: Proposal,
     retry_at: Time,
-    until: Time,
+    deadline: Time,
 }
 
 /// A node's proposer and acceptor state for layout decisions.
@@ -38,7 +38,7 @@ pub(super) struct Consensus {
     attempt: Option<Attempt>,
     /// The highest ballot round that this node has seen.
     round: u64,
-    not_before: Time,
+    backoff_until: Time,
     pub(super) requests: LayoutRequests,
     /// The time of the next check for something to propose.
     check_at: Time,
@@ -47,13 +47,13 @@ pub(super) struct Consensus {
 impl Consensus {
     pub(super) fn new(acceptor: Acceptor, now: Time) -> Self {
         let requests = LayoutRequests::default();
-        Self { acceptor, accepted_at: now, attempt: None, round: 0, not_before: now, requests, check_at: now }
+        Self { acceptor, accepted_at: now, attempt: None, round: 0, backoff_until: now, requests, check_at: now }
     }
 
     /// Returns the layout that this node is proposing or has accepted. If both exist, returns the one with the higher
     /// cluster version.
     pub(super) fn proposed(&self) -> Option<&Layout> {
-        let attempt = self.attempt.as_ref().map(|attempt| attempt.proposal.wanted());
+        let attempt = self.attempt.as_ref().map(|attempt| attempt.proposal.proposed_layout());
         attempt.into_iter().chain(self.acceptor.any_accepted()).max_by_key(|layout| layout.cluster_version())
     }
 
@@ -78,7 +78,7 @@ impl Consensus {
     }
 
     pub(super) fn next_wake(&self) -> Time {
-        let attempt = self.attempt.as_ref().map(|attempt| attempt.retry_at.min(attempt.until));
+        let attempt = self.attempt.as_ref().map(|attempt| attempt.retry_at.min(attempt.deadline));
         attempt.into_iter().chain(self.requests.next_timeout()).fold(self.check_at, Time::min)
     }
 
@@ -86,21 +86,21 @@ impl Consensus {
     /// Returns true if the proposal must be retried.
     pub(super) fn on_time(&mut self, context: &mut Context<impl Storage>, base: LayoutId, owners: usize) -> bool {
         let now = context.now();
-        self.check_at = now + BATCH_DELAY + context.batching;
+        self.check_at = now + BATCH_DELAY + context.batch_window;
         self.requests.expire(context, owners);
-        self.attempt.take_if(|attempt| attempt.until <= now || attempt.proposal.base() != base);
+        self.attempt.take_if(|attempt| attempt.deadline <= now || attempt.proposal.base() != base);
         let Some(attempt) = self.attempt.as_mut().filter(|attempt| attempt.retry_at <= now) else { return false };
-        attempt.retry_at = now + RETRY_INTERVAL + context.batching;
+        attempt.retry_at = now + RETRY_INTERVAL + context.batch_window;
         true
     }
 
     pub(super) fn may_propose(&self, now: Time) -> bool {
-        self.attempt.is_none() && self.not_before <= now
+        self.attempt.is_none() && self.backoff_until <= now
     }
 
     /// Returns a layout that this node accepted without learning the outcome. Its proposer may have failed, and it may
     /// already be chosen.
-    pub(super) fn left_undecided(
+    pub(super) fn orphaned_proposal(
         &self,
         context: &Context<impl Storage>,
         base: LayoutId,
@@ -117,13 +117,13 @@ impl Consensus {
         let now = context.now();
         self.round = round_above(self.round, context.rng.u64());
         let proposal = Proposal::new(base, next, Ballot { round: self.round, node: context.me().clone() });
-        let until = now + attempt_timeout(context) + back_off(context);
-        self.attempt = Some(Attempt { proposal, retry_at: now + RETRY_INTERVAL + context.batching, until });
+        let deadline = now + attempt_timeout(context) + back_off(context);
+        self.attempt = Some(Attempt { proposal, retry_at: now + RETRY_INTERVAL + context.batch_window, deadline });
     }
 
     /// Sends the current Paxos request to the other voters that have not responded. Returns it if this node's own vote
     /// is missing too.
-    pub(super) fn send_to_voters(&self, context: &mut Context<impl Storage>) -> Option<PaxosMessage> {
+    pub(super) fn send_to_acceptors(&self, context: &mut Context<impl Storage>) -> Option<PaxosMessage> {
         let proposal = &self.attempt.as_ref()?.proposal;
         let (request, me) = (proposal.request(), context.me().clone());
         for node in proposal.pending_acceptors().filter(|node| **node != me) {
@@ -142,7 +142,7 @@ impl Consensus {
         true
     }
 
-    /// Votes on a ballot. Call [`Self::save_vote`] before the response is sent.
+    /// Votes on a ballot. Call [`Self::save_acceptor`] before the response is sent.
     pub(super) fn vote(&mut self, context: &Context<impl Storage>, request: PaxosMessage) -> Option<PaxosMessage> {
         planted!(context.bugs(), TwoContents, self.acceptor = Acceptor::default());
         let response = self.acceptor.respond(request)?;
@@ -152,8 +152,8 @@ impl Consensus {
         Some(response)
     }
 
-    pub(super) fn save_vote(&self, context: &mut Context<impl Storage>) {
-        context.must_apply(rows::batch(rows::ACCEPTOR, &self.acceptor));
+    pub(super) fn save_acceptor(&self, context: &mut Context<impl Storage>) {
+        context.persist(rows::batch(rows::ACCEPTOR, &self.acceptor));
     }
 
     /// Counts a vote on this node's proposal, and returns the proposal's next step.
@@ -168,12 +168,12 @@ impl Consensus {
         let step = attempt.proposal.on_response(from, response);
         match step {
             Step::Wait => {}
-            Step::AskToAccept => attempt.retry_at = now + RETRY_INTERVAL + context.batching,
+            Step::AskToAccept => attempt.retry_at = now + RETRY_INTERVAL + context.batch_window,
             Step::Outbid(round) => {
                 self.round = self.round.max(round);
                 self.attempt = None;
-                self.not_before = now + back_off(context);
-                self.check_at = self.check_at.min(self.not_before);
+                self.backoff_until = now + back_off(context);
+                self.check_at = self.check_at.min(self.backoff_until);
             }
             Step::Decided(_) => self.attempt = None,
         }
@@ -183,7 +183,7 @@ impl Consensus {
 
 /// Returns the time for ten retries.
 fn attempt_timeout(context: &Context<impl Storage>) -> Duration {
-    ATTEMPT_TIMEOUT + context.batching * 10
+    ATTEMPT_TIMEOUT + context.batch_window * 10
 }
 
 fn back_off(context: &mut Context<impl Storage>) -> Duration {

@@ -32,7 +32,7 @@ pub(super) struct Context<S> {
     pub(super) effects: Effects<Output>,
     pub(super) storage: S,
     /// The time for which work that grows with the cluster is batched. It grows alike, so a node's load does not.
-    pub(super) batching: Duration,
+    pub(super) batch_window: Duration,
     identity: Option<Identity>,
     barrier: Barrier,
     /// The outputs of startup, emitted with the first step.
@@ -48,7 +48,7 @@ impl<S: Storage> Context<S> {
             effects,
             identity,
             storage,
-            batching: Duration::ZERO,
+            batch_window: Duration::ZERO,
             barrier: Barrier::default(),
             startup_outputs: Vec::new(),
         }
@@ -64,7 +64,7 @@ impl<S: Storage> Context<S> {
     }
 
     pub(super) const fn set_cluster_size(&mut self, members: u64) {
-        self.batching = Duration::from_millis(members.saturating_sub(SMALL_CLUSTER) * BATCHING_MS);
+        self.batch_window = Duration::from_millis(members.saturating_sub(SMALL_CLUSTER) * BATCHING_MS);
     }
 
     pub(super) fn begin_step(&mut self, now: Time) {
@@ -158,16 +158,16 @@ impl<S: Storage> Context<S> {
     }
 
     /// Writes a batch that later outputs depend on: they wait until it is durable. A failure stops the process.
-    pub(super) fn must_apply(&mut self, batch: Batch) {
+    pub(super) fn persist(&mut self, batch: Batch) {
         match self.apply(batch) {
             Ok(seq) => self.barrier.wait_for(seq),
             Err(error) => self.effects.push(Output::Failed(error)),
         }
     }
 
-    /// Like [`Self::must_apply`], for a batch that identifies the store or its cluster: membership messages wait too.
+    /// Like [`Self::persist`], for a batch that identifies the store or its cluster: membership messages wait too.
     pub(super) fn must_apply_identity(&mut self, batch: Batch) {
-        self.must_apply(batch);
+        self.persist(batch);
         self.barrier.hold_membership();
     }
 

@@ -11,7 +11,7 @@ use super::JoinError;
 use super::context::Context;
 use super::introductions::Introductions;
 use super::rows::ConfigText;
-use super::seeds::{Plan, Seeds, Standing, backoff};
+use super::seeds::{LocalStatus, Plan, Seeds, backoff};
 use crate::event::EventKind;
 use crate::id::{Address, ClusterId, NodeId};
 use crate::layout::Layout;
@@ -39,8 +39,8 @@ pub(super) struct Joining {
     follows_polls: bool,
     pub(super) polls: Seeds,
     /// The reason for the last rejection.
-    refusal: Option<String>,
-    turn: usize,
+    last_rejection: Option<String>,
+    attempts: usize,
     first_attempt_at: Time,
     /// The time of the next attempt. `None` once a member has accepted this node.
     due: Option<Time>,
@@ -60,7 +60,7 @@ impl Joining {
     fn try_seeds(&mut self, seeds: Vec<Address>, now: Time) {
         (self.follows_polls, self.first_attempt_at) = (false, now);
         self.due = (!seeds.is_empty()).then_some(now);
-        (self.seeds, self.refusal, self.turn) = (seeds, None, 0);
+        (self.seeds, self.last_rejection, self.attempts) = (seeds, None, 0);
         self.isolation_check_due = now + ISOLATION_CHECK_INTERVAL;
     }
 
@@ -79,7 +79,7 @@ impl Joining {
 
     fn plan(&self, context: &Context<impl Storage>, membership: &Membership) -> Option<Plan> {
         (self.follows_polls && self.due.is_some() && !self.is_established(membership))
-            .then(|| self.polls.plan(context, self.refusal.is_some()))
+            .then(|| self.polls.plan(context, self.last_rejection.is_some()))
     }
 
     /// Returns true if this node may be about to give up its empty cluster for that of a seed.
@@ -96,7 +96,7 @@ impl Joining {
         payload: &[u8],
     ) {
         let before = self.plan(context, membership);
-        self.polls.on_message(context, Standing { nonce, is_established: self.is_established(membership) }, payload);
+        self.polls.on_message(context, LocalStatus { nonce, is_established: self.is_established(membership) }, payload);
         if !matches!(before, Some(Plan::Join(_))) && self.plan(context, membership) != before {
             self.due = Some(context.now());
         }
@@ -110,7 +110,7 @@ impl Joining {
         } else {
             "no seed has responded as a member yet; to bootstrap a new cluster, start all seeds, or one node without seeds"
         };
-        let reason = self.refusal.as_deref().unwrap_or(remedy);
+        let reason = self.last_rejection.as_deref().unwrap_or(remedy);
         format!("it is not yet a member of a cluster ({}: {reason})", seeds.join(", "))
     }
 
@@ -152,7 +152,7 @@ impl Joining {
             self.due = self.due.map(|due| due.max(now + STARTUP_INTERVAL));
             return false;
         }
-        self.polls.on_time(context, membership, Standing { nonce, is_established });
+        self.polls.on_time(context, membership, LocalStatus { nonce, is_established });
         if self.due.is_none_or(|due| due > now) {
             return false;
         }
@@ -166,8 +166,8 @@ impl Joining {
                 self.seeds.iter().filter(|seed| !self.polls.has_responded(seed)).cloned().collect()
             }
         };
-        if let Some(seed) = seeds.get(self.turn % seeds.len().max(1)) {
-            self.turn += 1;
+        if let Some(seed) = seeds.get(self.attempts % seeds.len().max(1)) {
+            self.attempts += 1;
             let interval = backoff(now.since(self.first_attempt_at)) / u32::try_from(seeds.len()).unwrap_or(u32::MAX);
             self.due = Some(now + interval.max(ATTEMPT_INTERVAL));
             self.send_request(context, membership, nonce, seed.clone());
@@ -215,9 +215,14 @@ impl Joining {
 
     /// Handles a join request under this node's own name. If it came from this process, the seed is this node's own
     /// address and is dropped. Any other process is rejected. Returns true if the last seed was dropped.
-    pub(super) fn on_own_name(&mut self, context: &mut Context<impl Storage>, nonce: u64, join: JoinRequest) -> bool {
+    pub(super) fn on_same_name_join(
+        &mut self,
+        context: &mut Context<impl Storage>,
+        nonce: u64,
+        join: JoinRequest,
+    ) -> bool {
         if join.nonce != nonce {
-            let reason = name_is_taken(context.me(), &context.start.address, &join.member.address);
+            let reason = name_conflict_reason(context.me(), &context.start.address, &join.member.address);
             self.reject(context, &join.member.node, join.member.address, reason);
             return false;
         }
@@ -258,7 +263,7 @@ impl Joining {
         if self.due.is_none() || (is_another && self.is_established(membership)) {
             return false;
         }
-        (self.due, self.refusal) = (None, None);
+        (self.due, self.last_rejection) = (None, None);
         // A new member has heard from no one yet.
         self.isolation_check_due = self.isolation_check_due.max(context.now() + ISOLATION_CHECK_INTERVAL);
         true
@@ -280,7 +285,7 @@ impl Joining {
         if let Some(seed) = addresses[0].filter(|_| reason.starts_with("it belongs to cluster ")) {
             self.polls.note_foreign(context.now(), seed);
         }
-        self.refusal = Some(reason);
+        self.last_rejection = Some(reason);
     }
 
     fn reject(&mut self, context: &mut Context<impl Storage>, other: &NodeId, address: Address, reason: String) {
@@ -307,7 +312,7 @@ fn rejection_reason(
         && holder.address != newcomer.address
         && holder.state.is_present()
     {
-        return Some(name_is_taken(from, &holder.address, &newcomer.address));
+        return Some(name_conflict_reason(from, &holder.address, &newcomer.address));
     }
     if !layout.fits(&context.start.config.cluster, &join.config) {
         let (ours, theirs) =
@@ -318,6 +323,6 @@ fn rejection_reason(
     is_full.then(|| format!("this cluster has {} nodes, which is the maximum", layout.len()))
 }
 
-fn name_is_taken(name: &NodeId, holder: &Address, other: &Address) -> String {
+fn name_conflict_reason(name: &NodeId, holder: &Address, other: &Address) -> String {
     format!("the name {name} is taken by the node at {holder}; give the one at {other} another --node-id")
 }

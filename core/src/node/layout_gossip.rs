@@ -57,7 +57,7 @@ impl LayoutGossipQueue {
 
     /// Sends an update to a few random members, and the layout to all that are known to be behind.
     pub(super) fn send(&mut self, context: &mut Context<impl Storage>, membership: &Membership, history: &History) {
-        self.gossip_due = context.now() + GOSSIP_INTERVAL + context.batching;
+        self.gossip_due = context.now() + GOSSIP_INTERVAL + context.batch_window;
         let mut targets = core::mem::take(&mut self.behind);
         if core::mem::take(&mut self.has_update) {
             let mut others = membership.live_peers();
@@ -80,7 +80,7 @@ impl LayoutGossipQueue {
         }
         let is_due = self.compare_due <= now;
         if is_due {
-            self.compare_due = now + COMPARE_INTERVAL.max(context.batching);
+            self.compare_due = now + COMPARE_INTERVAL.max(context.batch_window);
         }
         is_due
     }

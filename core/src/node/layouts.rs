@@ -40,13 +40,13 @@ pub(super) struct Layouts {
     moved: u64,
     objects_pulled: u64,
     /// The last corrupt key that a pull encountered, and the node that holds it.
-    waits_for: Option<(Key, NodeId)>,
+    blocking_corrupt_key: Option<(Key, NodeId)>,
     gossip: LayoutGossipQueue,
     /// The earliest time at which the owners' progress is evaluated again, and whether it has changed since.
     evaluate_at: Time,
     needs_evaluation: bool,
     /// The earliest time at which a shard's mismatch causes another comparison.
-    mismatch_at: Time,
+    next_digest_at: Time,
 }
 
 impl Layouts {
@@ -59,11 +59,11 @@ impl Layouts {
             ever_synced: 0,
             moved: 0,
             objects_pulled: 0,
-            waits_for: None,
+            blocking_corrupt_key: None,
             gossip,
             evaluate_at: now,
             needs_evaluation: false,
-            mismatch_at: now,
+            next_digest_at: now,
         }
     }
 
@@ -90,21 +90,22 @@ impl Layouts {
         if synced >= u32::from(SLICES) {
             return None;
         }
-        let waiting = self.waits_for.iter().find(|(key, _)| self.ever_synced & bit(Position::of(key).slice()) == 0);
-        let cause = waiting.map_or_else(String::new, |(key, giver)| {
+        let waiting =
+            self.blocking_corrupt_key.iter().find(|(key, _)| self.ever_synced & bit(Position::of(key).slice()) == 0);
+        let cause = waiting.map_or_else(String::new, |(key, source)| {
             let key = key.as_str();
-            format!("; the key {key:?} is corrupt at {giver}: if no owner has an intact replica, write or delete it")
+            format!("; the key {key:?} is corrupt at {source}: if no owner has an intact replica, write or delete it")
         });
         Some(format!("it is pulling its data: {synced} of {SLICES} slices are synced{cause}"))
     }
 
     /// Appends a chosen or forced layout.
-    pub(super) fn follow(&mut self, context: &Context<impl Storage>, layout: Layout) {
-        self.history.follow(layout, &context.start.config.cluster);
+    pub(super) fn append(&mut self, context: &Context<impl Storage>, layout: Layout) {
+        self.history.append(layout, &context.start.config.cluster);
     }
 
     /// Merges another node's layout state.
-    pub(super) fn learn(&mut self, context: &Context<impl Storage>, gossip: &LayoutGossip) -> MergeOutcome {
+    pub(super) fn merge_gossip(&mut self, context: &Context<impl Storage>, gossip: &LayoutGossip) -> MergeOutcome {
         let learned = self.history.learn(gossip, &context.start.config.cluster);
         if learned.changed {
             self.gossip.note_update();
@@ -120,7 +121,7 @@ impl Layouts {
     }
 
     /// Marks all slices as not synced.
-    pub(super) const fn unsync(&mut self) {
+    pub(super) const fn reset_synced(&mut self) {
         (self.synced, self.ever_synced, self.objects_pulled) = (0, 0, 0);
     }
 
@@ -160,7 +161,7 @@ impl Layouts {
     }
 
     pub(super) fn note_corrupt(&mut self, key: Key, source: NodeId) {
-        self.waits_for = Some((key, source));
+        self.blocking_corrupt_key = Some((key, source));
     }
 
     /// Records this node's own progress, and advances every slice as far as the known progress of all nodes allows.
@@ -179,7 +180,7 @@ impl Layouts {
         if self.history.is_settled() || self.needs_evaluation {
             return false;
         }
-        self.evaluate_at = context.now() + context.batching;
+        self.evaluate_at = context.now() + context.batch_window;
         // A dead node may never sync, so reads do not wait for it. A suspected node may be alive, so they do.
         let awaited = |node: &NodeId| node == me || membership.state_of(node).is_present();
         let abandoned = self.abandoned(context.now(), membership, dead_since);
@@ -212,7 +213,7 @@ impl Layouts {
 
     /// Saves the history. All messages that depend on it wait until it is durable.
     pub(super) fn save(&mut self, context: &mut Context<impl Storage>) {
-        context.must_apply(rows::batch(rows::LAYOUT, &self.history.row(context.me())));
+        context.persist(rows::batch(rows::LAYOUT, &self.history.row(context.me())));
         self.update_rings(context);
     }
 
@@ -231,24 +232,24 @@ impl Layouts {
         }
         let before = core::mem::replace(&mut self.rings, self.history.rings());
         let version = self.rings.id.version;
-        let had_passed = |slice: Slice| before.id.version == version && before.is_settled(slice);
-        let passes = |slice: &Slice| self.rings.is_settled(*slice) && !had_passed(*slice);
-        let passed: Vec<Slice> = Slice::all().filter(passes).collect();
-        for slice in passed {
+        let was_settled = |slice: Slice| before.id.version == version && before.is_settled(slice);
+        let is_newly_settled = |slice: &Slice| self.rings.is_settled(*slice) && !was_settled(*slice);
+        let settled: Vec<Slice> = Slice::all().filter(is_newly_settled).collect();
+        for slice in settled {
             context.effects.event(|| EventKind::SlicePassed { slice: slice.number(), version });
         }
     }
 
     /// Sends a digest of the layout state to another node for comparison.
-    pub(super) fn compare(&self, context: &mut Context<impl Storage>, with: NodeId) {
+    pub(super) fn send_digest(&self, context: &mut Context<impl Storage>, with: NodeId) {
         context.send(with, NodeMessage::LayoutDigest(self.history.digest()));
     }
 
     /// Compares the layout with a peer whose request a shard has rejected.
     pub(super) fn on_mismatch(&mut self, context: &mut Context<impl Storage>, peer: NodeId) {
-        if self.mismatch_at <= context.now() {
-            self.mismatch_at = context.now() + context.batching / 4;
-            self.compare(context, peer);
+        if self.next_digest_at <= context.now() {
+            self.next_digest_at = context.now() + context.batch_window / 4;
+            self.send_digest(context, peer);
         }
     }
 
@@ -265,7 +266,7 @@ impl Layouts {
     /// Schedules an update for a node if the state that it sent differs from this node's.
     pub(super) fn update_if_behind(&mut self, context: &Context<impl Storage>, node: NodeId, theirs: &LayoutGossip) {
         // In a large cluster some progress report always differs, and responding to those would multiply the gossip.
-        let is_worthwhile = context.batching.is_zero() || !self.history.active().eq(&theirs.chain);
+        let is_worthwhile = context.batch_window.is_zero() || !self.history.active().eq(&theirs.chain);
         if is_worthwhile && !self.history.equals_gossip(theirs) {
             self.gossip.note_behind(node);
         }

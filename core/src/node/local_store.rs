@@ -191,9 +191,9 @@ impl LocalStore {
                 let is_late = self.check.confirmed && now >= self.check.until;
                 self.check.due = Some(
                     now + if is_late {
-                        SLOW_RETRY_INTERVAL + context.batching * 10
+                        SLOW_RETRY_INTERVAL + context.batch_window * 10
                     } else {
-                        RETRY_INTERVAL + context.batching
+                        RETRY_INTERVAL + context.batch_window
                     },
                 );
             }
@@ -344,7 +344,7 @@ impl LocalStore {
         if core::mem::take(&mut self.check.is_salvaged) {
             let mut batch = Batch::default();
             batch.remove(Space::Meta, rows::SALVAGED);
-            context.must_apply(batch);
+            context.persist(batch);
         }
         self.check.responded.clear();
         self.check.due = Some(context.now());

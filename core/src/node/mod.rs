@@ -61,7 +61,7 @@ use self::layouts::Layouts;
 use self::local_store::LocalStore;
 use self::peer_stores::PeerStores;
 use self::reconciler::Reconciler;
-use self::routing::Routing;
+use self::routing::RoutingPublisher;
 pub(crate) use self::rows::Renewal;
 pub use self::rows::StartError;
 #[cfg(feature = "sim")]
@@ -97,7 +97,7 @@ pub struct Node<S> {
     versions: Versions,
     group: GroupState,
     user_events: UserEvents,
-    routing: Routing,
+    routing: RoutingPublisher,
 }
 
 impl<S: Storage> Node<S> {
@@ -141,7 +141,7 @@ impl<S: Storage> Node<S> {
             versions: Versions::default(),
             group: GroupState::default(),
             user_events: UserEvents::new(broadcast),
-            routing: Routing::default(),
+            routing: RoutingPublisher::default(),
         };
         node.context.begin_step(now);
         node.on_start(rows.minted);

@@ -95,7 +95,7 @@ impl PeerStores {
                 // A tick alone is not worth a wait. A failure is recorded in the trace, and the next tick retries.
                 let _ = context.apply(batch);
             } else {
-                context.must_apply(batch);
+                context.persist(batch);
             }
         }
         context.send(from, NodeMessage::LifeAnswer { actor, nonce, verdict });
@@ -118,7 +118,7 @@ impl PeerStores {
             known.forget(member.actor);
         }
         if known.record(member.actor, member.boot) {
-            context.must_apply(self.replace(membership, layout, member.node.clone(), known));
+            context.persist(self.replace(membership, layout, member.node.clone(), known));
         }
     }
 
@@ -135,7 +135,7 @@ impl PeerStores {
             let (Some(old), Some(new)) = (before.last_store(node), layout.last_store(node)) else { continue };
             let mut known = self.by_node.get(node).cloned().unwrap_or_default();
             if old != new && known.note_order(old, new) {
-                context.must_apply(self.replace(membership, layout, node.clone(), known));
+                context.persist(self.replace(membership, layout, node.clone(), known));
             }
         }
     }

@@ -109,7 +109,9 @@ impl Reconciler {
         // A new layout restarts every owner's progress, so a large cluster first gives the current one time to settle.
         let rounds = if history.is_settled() { ADMISSION_ROUNDS } else { SETTLING_ROUNDS };
         let turns = u32::try_from(stagger.as_millis() / STAGGER.as_millis()).unwrap_or_default();
-        if context.now().since(since) < BATCH_DELAY + stagger + context.batching * (rounds + turns * ADMISSION_ROUNDS) {
+        if context.now().since(since)
+            < BATCH_DELAY + stagger + context.batch_window * (rounds + turns * ADMISSION_ROUNDS)
+        {
             return None;
         }
         history.layout().with(changes, &context.start.config.cluster).ok()

@@ -16,14 +16,14 @@ use crate::storage::Storage;
 
 /// What was last published. The default publishes the next snapshot even if it is unchanged.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Routing {
+pub(super) struct RoutingPublisher {
     /// The hash of the last published snapshot.
     published: Option<u64>,
     /// The revisions of the member list and the peers' stores, and the hash of the rings, at the last check.
     checked: Option<(u64, u64, u64)>,
 }
 
-impl Routing {
+impl RoutingPublisher {
     pub(super) fn publish(
         &mut self,
         context: &mut Context<impl Storage>,

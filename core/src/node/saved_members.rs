@@ -46,7 +46,7 @@ impl SavedMembers {
         if self.is_dirty {
             return;
         }
-        self.save_at = context.now() + context.batching;
+        self.save_at = context.now() + context.batch_window;
         let last = if needs_more { advertised.saturating_add(ahead).min(INCARNATION_MAX) } else { written };
         let row = MembersRow { incarnation: last, others: membership.peers().cloned().collect() };
         let batch = rows::batch(rows::MEMBERS, &row);

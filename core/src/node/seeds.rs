@@ -34,7 +34,7 @@ const BOOTSTRAP_DELAY: Duration = Duration::from_secs(3);
 /// The time for which a report is valid.
 const REPORT_TTL: Duration = Duration::from_secs(7);
 /// The number of highest-ranking nodes that a report names besides the seeds.
-const NAMED_MAX: usize = 3;
+const REPORT_PEERS_MAX: usize = 3;
 
 /// Returns the interval between the attempts to reach a seed, which may be overloaded by many new nodes.
 pub(super) fn backoff(tried_for: Duration) -> Duration {
@@ -43,7 +43,7 @@ pub(super) fn backoff(tried_for: Duration) -> Duration {
 
 /// What a node knows about itself when it polls or is polled.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Standing {
+pub(super) struct LocalStatus {
     pub(super) nonce: u64,
     /// True if it has data or other members.
     pub(super) is_established: bool,
@@ -132,26 +132,26 @@ impl Seeds {
 
     /// Returns the seeds, and once they have all responded, the nodes that the reports name.
     fn targets(&self) -> BTreeSet<&Address> {
-        let is_widened = self.configured.iter().all(|seed| self.has_responded(seed));
-        let reports = self.reports.values().filter(|_| is_widened);
+        let all_seeds_responded = self.configured.iter().all(|seed| self.has_responded(seed));
+        let reports = self.reports.values().filter(|_| all_seeds_responded);
         let named = reports.flat_map(|(_, report)| &report.others).take(limits::SEED_REPORTS_MAX);
         self.configured.iter().chain(named).collect()
     }
 
-    fn own_report(&self, context: &Context<impl Storage>, standing: Standing, polled: Address) -> Report {
+    fn own_report(&self, context: &Context<impl Storage>, status: LocalStatus, polled: Address) -> Report {
         let mut known: Vec<&Report> = self.reports.values().map(|(_, report)| report).collect();
         known.sort_by_key(|report| Reverse(report.rank()));
-        let others = known.into_iter().take(NAMED_MAX).map(|report| &report.address).chain(&self.configured);
+        let others = known.into_iter().take(REPORT_PEERS_MAX).map(|report| &report.address).chain(&self.configured);
         Report {
             is_response: false,
             polled,
             node: context.me().clone(),
             address: context.start.address.clone(),
-            nonce: standing.nonce,
+            nonce: status.nonce,
             cluster: context.cluster(),
-            is_established: standing.is_established,
+            is_established: status.is_established,
             has_seeds: !self.configured.is_empty(),
-            others: others.filter(|_| !standing.is_established).take(limits::SEED_REPORTS_MAX).cloned().collect(),
+            others: others.filter(|_| !status.is_established).take(limits::SEED_REPORTS_MAX).cloned().collect(),
         }
     }
 
@@ -174,55 +174,60 @@ impl Seeds {
     }
 
     /// Polls if that is due. It has no timer of its own, because every node wakes several times a second.
-    pub(super) fn on_time(&mut self, context: &mut Context<impl Storage>, membership: &Membership, standing: Standing) {
+    pub(super) fn on_time(
+        &mut self,
+        context: &mut Context<impl Storage>,
+        membership: &Membership,
+        status: LocalStatus,
+    ) {
         let now = context.now();
         if self.is_passive(context) || self.poll_due.is_none_or(|due| due > now) {
             return;
         }
         let searched = now.since(*self.first_poll_at.get_or_insert(now));
-        self.poll_due = Some(now + if standing.is_established { WATCH_INTERVAL } else { backoff(searched) });
-        self.reports.retain(|_, (at, _)| now.since(*at) < REPORT_TTL && !standing.is_established);
+        self.poll_due = Some(now + if status.is_established { WATCH_INTERVAL } else { backoff(searched) });
+        self.reports.retain(|_, (at, _)| now.since(*at) < REPORT_TTL && !status.is_established);
         self.responded.retain(|_, at| now.since(*at) < REPORT_TTL);
         self.foreign.retain(|_, at| now.since(*at) < REPORT_TTL);
         let is_live_member = |seed: &Address| {
             let mut live = membership.records().filter(|member| member.state != State::Dead);
             live.any(|member| member.address == *seed || self.members.get(seed) == Some(&member.node))
         };
-        for address in self.targets().into_iter().filter(|seed| !standing.is_established || !is_live_member(seed)) {
-            send(context, address.clone(), &self.own_report(context, standing, address.clone()));
+        for address in self.targets().into_iter().filter(|seed| !status.is_established || !is_live_member(seed)) {
+            send(context, address.clone(), &self.own_report(context, status, address.clone()));
         }
     }
 
-    pub(super) fn on_message(&mut self, context: &mut Context<impl Storage>, standing: Standing, payload: &[u8]) {
+    pub(super) fn on_message(&mut self, context: &mut Context<impl Storage>, status: LocalStatus, payload: &[u8]) {
         let Ok(mut report) = postcard::from_bytes::<Report>(payload) else { return };
         if report.is_established && !report.is_response {
             self.note_contact(context.now());
         }
-        let (now, is_own) = (context.now(), report.nonce == standing.nonce);
+        let (now, is_own) = (context.now(), report.nonce == status.nonce);
         if self.is_passive(context) || self.blocks_bootstrap(context) && !report.is_response && !is_own {
             return;
         }
         if !report.is_response && !is_own {
-            let response = Report { is_response: true, ..self.own_report(context, standing, report.polled.clone()) };
+            let response = Report { is_response: true, ..self.own_report(context, status, report.polled.clone()) };
             send(context, report.address.clone(), &response);
         } else if self.targets().contains(&report.polled) {
             self.responded.insert(report.polled.clone(), now);
-            if report.cluster == context.cluster() && standing.is_established {
+            if report.cluster == context.cluster() && status.is_established {
                 self.members.insert(report.polled.clone(), report.node.clone());
                 self.foreign.remove(&report.polled);
-            } else if report.is_established && standing.is_established {
+            } else if report.is_established && status.is_established {
                 self.note_foreign(now, &report.polled);
             }
         }
         // A cluster that merely names this node as a seed is not one that it should join.
-        if !is_own && !standing.is_established && (report.is_response || !report.is_established) {
+        if !is_own && !status.is_established && (report.is_response || !report.is_established) {
             report.others.retain(|address| *address != context.start.address);
             report.others.truncate(limits::SEED_REPORTS_MAX);
-            self.keep(now, report);
+            self.store_report(now, report);
         }
     }
 
-    fn keep(&mut self, now: Time, mut report: Report) {
+    fn store_report(&mut self, now: Time, mut report: Report) {
         self.reports.retain(|_, (at, _)| now.since(*at) < REPORT_TTL);
         let earlier = self.reports.remove(&report.address);
         if earlier.is_none() {

@@ -32,7 +32,7 @@ pub(crate) enum VoteRejection {
 }
 
 /// The number of leaderless terms before the timeout backs off. A split vote does not indicate slow disks or links.
-const QUICK_TERMS: u32 = 2;
+const TERMS_BEFORE_BACKOFF: u32 = 2;
 /// The maximum number of times that the election timeout doubles.
 const DOUBLINGS_MAX: u32 = 4;
 /// The longest fsync that the election timeout allows for.
@@ -63,7 +63,7 @@ impl Backoff {
 
     /// Returns the election timeout. An election takes two consecutive fsyncs: the candidate's, then the voter's.
     fn timeout(self) -> Duration {
-        ELECTION_TIMEOUT * (1 << self.terms.saturating_sub(QUICK_TERMS).min(DOUBLINGS_MAX)) + self.fsync * 2
+        ELECTION_TIMEOUT * (1 << self.terms.saturating_sub(TERMS_BEFORE_BACKOFF).min(DOUBLINGS_MAX)) + self.fsync * 2
     }
 }
 
@@ -81,7 +81,7 @@ impl Raft {
     }
 
     /// Returns whether the term of an election in progress is not yet durable.
-    pub(super) fn is_voting(&self) -> bool {
+    pub(super) fn is_persisting_term(&self) -> bool {
         planted!(self.bugs, FixedElectionTimeout, return false);
         self.backoff.terms > 0 && self.durable.term < self.current_term
     }
@@ -127,7 +127,7 @@ impl Raft {
     }
 
     /// Returns why this member would refuse a vote request; `None` if it would grant it.
-    pub(crate) fn refusal(&self, now: Time, from: RaftMemberId, request: RequestVote) -> Option<VoteRejection> {
+    pub(crate) fn vote_rejection(&self, now: Time, from: RaftMemberId, request: RequestVote) -> Option<VoteRejection> {
         let RequestVote { term, last, stage } = request;
         let is_new_term = term > self.current_term;
         if self.has_live_leader(now) && stage != ElectionStage::HandOver {
@@ -144,7 +144,7 @@ impl Raft {
     /// Receiver implementation of `RequestVote` (figure 2).
     pub(super) fn on_request_vote(&mut self, now: Time, from: RaftMemberId, request: RequestVote) {
         let RequestVote { term, stage, .. } = request;
-        let granted = match self.refusal(now, from, request) {
+        let granted = match self.vote_rejection(now, from, request) {
             Some(VoteRejection::HasLeader) => return,
             rejection => rejection.is_none(),
         };
@@ -164,7 +164,7 @@ impl Raft {
         self.send(from, Message::Vote(RequestVoteResponse { term: self.current_term, stage, granted }), true);
     }
 
-    pub(super) fn on_vote(&mut self, now: Time, from: RaftMemberId, vote: RequestVoteResponse) {
+    pub(super) fn on_request_vote_response(&mut self, now: Time, from: RaftMemberId, vote: RequestVoteResponse) {
         if !vote.granted && vote.term > self.current_term {
             return self.advance_term(now, vote.term);
         }

@@ -71,7 +71,7 @@ pub struct AppendEntries {
     pub entries: Vec<Entry>,
     /// The leader's commit index.
     pub leader_commit: Index,
-    /// The last entry that all members have. Logs may be compacted up to it.
+    /// The minimum `matchIndex`: the last entry that all members have. Logs may be compacted up to it.
     pub everywhere: Index,
     /// The leader's latest heartbeat round, which confirms leadership for read index. The response echoes it (thesis,
     /// 6.4).

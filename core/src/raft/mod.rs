@@ -125,7 +125,7 @@ pub struct Raft {
     commit_index: Index,
     role: Role,
     /// The last entry that all members have, as reported by the leader.
-    everywhere: Index,
+    min_match_index: Index,
     /// The commit index in the first message from a leader.
     first_leader_commit: Option<Index>,
     /// The leader of the current term, once known.
@@ -140,7 +140,7 @@ pub struct Raft {
     /// The time since which this follower has lacked committed entries because its disk is full.
     left_behind_since: Option<Time>,
     /// True if a leader lacks an entry that is committed here, which means that some store has lost acknowledged state.
-    is_torn: bool,
+    has_commit_conflict: bool,
     outbox: Vec<Outgoing>,
 }
 
@@ -158,7 +158,7 @@ impl Raft {
             commit_index: applied.max(log.start().index),
             log,
             role: Role::Follower,
-            everywhere: Index(0),
+            min_match_index: Index(0),
             first_leader_commit: None,
             leader: None,
             last_contact: None,
@@ -168,7 +168,7 @@ impl Raft {
             is_vote_saved: true,
             disk: DiskSpace::Free,
             left_behind_since: None,
-            is_torn: false,
+            has_commit_conflict: false,
             outbox: Vec::new(),
         };
         raft.reset_election_timer(now);
@@ -179,9 +179,9 @@ impl Raft {
     pub fn handle(&mut self, now: Time, from: RaftMemberId, message: Message) {
         match message {
             Message::RequestVote(request) => self.on_request_vote(now, from, request),
-            Message::Vote(vote) => self.on_vote(now, from, vote),
+            Message::Vote(vote) => self.on_request_vote_response(now, from, vote),
             Message::AppendEntries(append) => self.on_append_entries(now, from, append),
-            Message::Appended(response) => self.on_appended(now, from, response),
+            Message::Appended(response) => self.on_append_entries_response(now, from, response),
             Message::TimeoutNow { term } => self.on_timeout_now(now, term),
         }
     }
@@ -194,7 +194,7 @@ impl Raft {
         match &self.role {
             Role::Leader(_) => self.heartbeat(now),
             // The last vote is not yet durable. Another election would only queue behind that write.
-            Role::Follower | Role::Candidate(_) if self.is_voting() => self.reset_election_timer(now),
+            Role::Follower | Role::Candidate(_) if self.is_persisting_term() => self.reset_election_timer(now),
             Role::Follower | Role::Candidate(_) if self.may_campaign() => {
                 self.campaign(now, ElectionStage::Trial);
             }
@@ -210,9 +210,9 @@ impl Raft {
 
     /// Records that a state returned earlier by [`Self::state`] is durable.
     pub fn on_durable(&mut self, now: Time, saved: DurableVersion) {
-        let was_voting = self.is_voting();
+        let was_persisting_term = self.is_persisting_term();
         self.durable.term = self.durable.term.max(saved.term);
-        if was_voting && !self.is_voting() && self.backoff.note_durable(now) {
+        if was_persisting_term && !self.is_persisting_term() && self.backoff.note_durable(now) {
             self.reset_election_timer(now);
         }
         // Ignore an entry that has been replaced meanwhile.
@@ -266,8 +266,8 @@ impl Raft {
     }
 
     /// Returns whether the disk state allows appending this payload.
-    fn accepts(&self, content: &Payload) -> bool {
-        self.disk != DiskSpace::Exhausted || !matches!(content, Payload::Command(_))
+    fn has_space_for(&self, payload: &Payload) -> bool {
+        self.disk != DiskSpace::Exhausted || !matches!(payload, Payload::Command(_))
     }
 
     /// Compacts entries that the caller has applied and that all members have.
@@ -341,8 +341,8 @@ impl Raft {
 
     /// Returns whether a leader tried to replace a committed entry. The member must not be used after that.
     #[must_use]
-    pub const fn is_torn(&self) -> bool {
-        self.is_torn
+    pub const fn has_commit_conflict(&self) -> bool {
+        self.has_commit_conflict
     }
 
     fn send(&mut self, to: RaftMemberId, message: Message, after_disk: bool) {
@@ -406,7 +406,7 @@ impl Raft {
         // 2. Reply false if the log has no entry at prevLogIndex whose term is prevLogTerm.
         if !self.log.has(previous) {
             if previous.index <= self.commit_index {
-                self.is_torn = true;
+                self.has_commit_conflict = true;
                 return;
             }
             let next = self.conflict_index(previous);
@@ -417,16 +417,16 @@ impl Raft {
         let mut is_new = false;
         // A leader serves no reads until its no-op commits, so even an exhausted disk accepts the entries before it.
         let no_op = entries.iter().position(|entry| entry.term == term && entry.content == Payload::Empty);
-        for (place, entry) in entries.into_iter().enumerate() {
+        for (offset, entry) in entries.into_iter().enumerate() {
             let index = last.next();
             if !self.log.has(LogId { term: entry.term, index }) {
-                let fits = Some(place) < no_op || self.accepts(&entry.content);
+                let fits = Some(offset) < no_op || self.has_space_for(&entry.content);
                 planted!(self.bugs, FullDiskRejectsDeletes, fits = fits && has_space);
                 if !fits {
                     break;
                 }
                 if index <= self.commit_index {
-                    self.is_torn = true;
+                    self.has_commit_conflict = true;
                     return;
                 }
                 if index <= self.log.last().index {
@@ -439,7 +439,7 @@ impl Raft {
         }
         // 5. Set commitIndex to the lesser of leaderCommit and the last new entry.
         self.commit_index = self.commit_index.max(leader_commit.min(last));
-        self.everywhere = everywhere;
+        self.min_match_index = everywhere;
         self.left_behind_since.take_if(|_| leader_commit <= self.log.last().index);
         // Respond to a heartbeat immediately, reporting only what is already durable.
         let matched = if is_new { last } else { last.min(self.durable.last.index) };

@@ -31,38 +31,38 @@ const SLOW_DISK_AFTER: Duration = Duration::from_secs(1);
 /// The volatile state of a leader (figure 2), reinitialised after each election.
 #[derive(Clone, Debug)]
 pub(super) struct Leadership {
-    followers: SortedMap<RaftMemberId, Follower>,
+    followers: SortedMap<RaftMemberId, FollowerProgress>,
     /// The latest heartbeat round, which confirms leadership for reads.
     round: u64,
     /// The target of a leadership transfer in progress, and the transfer's deadline.
-    successor: Option<(RaftMemberId, Time)>,
+    transferee: Option<(RaftMemberId, Time)>,
     /// The time since which committed entries have been missing from the leader's own disk.
-    behind_since: Option<Time>,
+    disk_behind_since: Option<Time>,
     /// Check quorum is suspended until this time, because the first responses may take as long as the votes did.
     check_quorum_from: Time,
 }
 
 /// The leader's view of another member's progress.
 #[derive(Clone, Debug)]
-struct Follower {
+struct FollowerProgress {
     next_index: Index,
     match_index: Index,
-    flow: ReplicationMode,
+    mode: ReplicationMode,
     last_contact: Time,
     /// The latest round that it has acknowledged.
     round: u64,
     /// The round that began with its last rejection. Responses from earlier rounds stem from reordered messages. If
     /// each triggered more messages, their number would grow without bound.
-    rejected_since: u64,
+    rejection_round: u64,
     /// The last commit index sent to it.
     commit_sent: Index,
     /// Set while its disk is full.
-    full: Option<Full>,
+    full_disk: Option<FullDiskThrottle>,
 }
 
 /// Flow control for a follower whose disk is full.
 #[derive(Clone, Copy, Debug, Default)]
-struct Full {
+struct FullDiskThrottle {
     /// The last entry that it may be sent.
     limit: Index,
     /// The entry that it last requested. A repeated request means that it rejected the entry.
@@ -77,22 +77,22 @@ enum ReplicationMode {
     /// One message at a time, until the logs are known to match.
     Probe { is_sent: bool },
     /// Pipelined. Holds the last index of each message in flight.
-    Stream { pending: Vec<Index> },
+    Replicate { in_flight: Vec<Index> },
     /// Paused, because the next entry has been compacted. The caller sends a snapshot.
     Snapshot,
 }
 
-impl Follower {
+impl FollowerProgress {
     const fn new(next_index: Index, now: Time) -> Self {
         Self {
             next_index,
             match_index: Index(0),
-            flow: ReplicationMode::Probe { is_sent: false },
+            mode: ReplicationMode::Probe { is_sent: false },
             last_contact: now,
             round: 0,
-            rejected_since: 0,
+            rejection_round: 0,
             commit_sent: Index(0),
-            full: None,
+            full_disk: None,
         }
     }
 
@@ -103,15 +103,15 @@ impl Follower {
 
     /// Returns whether it has responded recently and needs no snapshot.
     fn is_responsive(&self, now: Time) -> bool {
-        self.is_recently_active(now) && !matches!(self.flow, ReplicationMode::Snapshot)
+        self.is_recently_active(now) && !matches!(self.mode, ReplicationMode::Snapshot)
     }
 
     /// Returns the number of entries that its disk state allows in the next message.
     fn entries_allowed(&self) -> usize {
-        let allowed = match self.full {
+        let allowed = match self.full_disk {
             None => u64::MAX,
-            Some(Full { paused_until: Some(_), .. }) => 0,
-            Some(Full { limit, .. }) => limit.0.saturating_sub(self.next_index.before().0),
+            Some(FullDiskThrottle { paused_until: Some(_), .. }) => 0,
+            Some(FullDiskThrottle { limit, .. }) => limit.0.saturating_sub(self.next_index.before().0),
         };
         usize::try_from(allowed).unwrap_or(usize::MAX)
     }
@@ -119,18 +119,18 @@ impl Follower {
     /// Returns whether a heartbeat queued behind its entries may arrive too late.
     fn may_miss_heartbeat(&self, now: Time, log: &Log) -> bool {
         let in_flight = || log.bytes_after(self.match_index).saturating_sub(log.bytes_after(self.next_index.before()));
-        match self.flow {
+        match self.mode {
             ReplicationMode::Snapshot => false,
             _ if now.since(self.last_contact) >= SILENT_AFTER => true,
-            ReplicationMode::Stream { .. } => in_flight() > BACKLOG_BYTES,
+            ReplicationMode::Replicate { .. } => in_flight() > BACKLOG_BYTES,
             ReplicationMode::Probe { .. } => false,
         }
     }
 
     /// Returns to probing at an earlier entry. A full follower that rejects the same entry twice is paused.
     fn rewind(&mut self, now: Time, next: Index, round: u64) {
-        (self.next_index, self.flow, self.rejected_since) = (next, ReplicationMode::Probe { is_sent: false }, round);
-        if let Some(full) = &mut self.full
+        (self.next_index, self.mode, self.rejection_round) = (next, ReplicationMode::Probe { is_sent: false }, round);
+        if let Some(full) = &mut self.full_disk
             && core::mem::replace(&mut full.requested, next) == next
         {
             full.paused_until = Some(now + FULL_RETRY_AFTER);
@@ -146,7 +146,7 @@ impl Raft {
         let check_quorum_from = now + self.election_timeout() * 2;
         self.backoff = Backoff::default();
         self.role =
-            Role::Leader(Leadership { followers, round, successor: None, behind_since: None, check_quorum_from });
+            Role::Leader(Leadership { followers, round, transferee: None, disk_behind_since: None, check_quorum_from });
         self.log.push(Entry { term: self.current_term, content: Payload::Empty });
         self.update_followers(now);
         self.heartbeat(now);
@@ -158,20 +158,20 @@ impl Raft {
         let next = self.log.last().index;
         let configuration = self.log.configuration();
         for (member_id, _) in configuration.all().filter(|(member_id, _)| *member_id != self.id) {
-            leadership.followers.entry(member_id).or_insert_with(|| Follower::new(next, now));
+            leadership.followers.entry(member_id).or_insert_with(|| FollowerProgress::new(next, now));
         }
         leadership.followers.retain(|member_id, _| configuration.node(*member_id).is_some());
     }
 
     /// Appends an entry, which [`Self::replicate`] then sends. Returns `None` if this member is not the leader, is
     /// transferring leadership, or has no free space for it.
-    pub fn propose(&mut self, now: Time, content: Payload) -> Option<LogId> {
-        let Role::Leader(Leadership { successor: None, .. }) = self.role else { return None };
-        if !self.accepts(&content) {
+    pub fn propose(&mut self, now: Time, payload: Payload) -> Option<LogId> {
+        let Role::Leader(Leadership { transferee: None, .. }) = self.role else { return None };
+        if !self.has_space_for(&payload) {
             return None;
         }
-        let changes_configuration = matches!(content, Payload::Seats(_));
-        self.log.push(Entry { term: self.current_term, content });
+        let changes_configuration = matches!(payload, Payload::Seats(_));
+        self.log.push(Entry { term: self.current_term, content: payload });
         if changes_configuration {
             self.update_followers(now);
         }
@@ -197,7 +197,7 @@ impl Raft {
 
     /// Sends all followers the entries that they lack.
     pub fn replicate(&mut self, now: Time) {
-        self.send_to_all(now, false);
+        self.broadcast_append(now, false);
     }
 
     /// Leaders, periodically: send a heartbeat. Steps down if no quorum has responded (check quorum).
@@ -209,19 +209,19 @@ impl Raft {
         if !self.log.configuration().has_quorum(is_recently_active) && now >= leadership.check_quorum_from {
             return self.become_follower(now);
         }
-        for full in leadership.followers.values_mut().filter_map(|follower| follower.full.as_mut()) {
+        for full in leadership.followers.values_mut().filter_map(|follower| follower.full_disk.as_mut()) {
             full.paused_until.take_if(|until| *until <= now);
         }
-        leadership.successor.take_if(|(_, until)| *until <= now);
+        leadership.transferee.take_if(|(_, until)| *until <= now);
         let is_behind = self.commit_index > self.durable.last.index;
-        leadership.behind_since = if is_behind { leadership.behind_since.or(Some(now)) } else { None };
-        if leadership.behind_since.is_some_and(|since| now.since(since) >= SLOW_DISK_AFTER) {
+        leadership.disk_behind_since = if is_behind { leadership.disk_behind_since.or(Some(now)) } else { None };
+        if leadership.disk_behind_since.is_some_and(|since| now.since(since) >= SLOW_DISK_AFTER) {
             self.transfer_leadership(now);
         }
-        self.send_to_all(now, true);
+        self.broadcast_append(now, true);
     }
 
-    fn send_to_all(&mut self, now: Time, is_heartbeat: bool) {
+    fn broadcast_append(&mut self, now: Time, is_heartbeat: bool) {
         let Role::Leader(leadership) = &mut self.role else { return };
         let follower_ids: Vec<RaftMemberId> = leadership.followers.keys().copied().collect();
         for member_id in follower_ids {
@@ -230,7 +230,7 @@ impl Raft {
             {
                 self.send(member_id, Message::AppendEntries(self.bare_heartbeat()), false);
             }
-            self.append_entries(member_id, is_heartbeat);
+            self.send_append(member_id, is_heartbeat);
         }
         self.advance_commit_index(now);
     }
@@ -243,7 +243,7 @@ impl Raft {
     }
 
     /// Sends a follower its missing entries, as far as flow control allows. A heartbeat is sent even without entries.
-    fn append_entries(&mut self, to: RaftMemberId, is_heartbeat: bool) {
+    fn send_append(&mut self, to: RaftMemberId, is_heartbeat: bool) {
         let mut must_send = is_heartbeat;
         while let Some(append) = self.next_append(to, must_send) {
             must_send = false;
@@ -260,34 +260,34 @@ impl Raft {
         let follower = leadership.followers.get_mut(&to)?;
         let index = follower.next_index.before();
         let Some(previous) = self.log.term(index).map(|term| LogId { term, index }) else {
-            follower.flow = ReplicationMode::Snapshot;
+            follower.mode = ReplicationMode::Snapshot;
             return must_send.then(|| self.bare_heartbeat());
         };
         // Every log matches at its start. The response to a bare heartbeat would overtake a large probe, and repeat it.
         if index == Index(0)
-            && matches!(follower.flow, ReplicationMode::Probe { .. })
+            && matches!(follower.mode, ReplicationMode::Probe { .. })
             && self.log.bytes_after(index) > BACKLOG_BYTES
         {
-            follower.flow = ReplicationMode::Stream { pending: Vec::new() };
+            follower.mode = ReplicationMode::Replicate { in_flight: Vec::new() };
         }
-        let may_send = match &mut follower.flow {
+        let may_send = match &mut follower.mode {
             ReplicationMode::Probe { is_sent } => !core::mem::replace(is_sent, true),
-            ReplicationMode::Stream { pending } => pending.len() < IN_FLIGHT_MAX,
+            ReplicationMode::Replicate { in_flight } => in_flight.len() < IN_FLIGHT_MAX,
             ReplicationMode::Snapshot => false,
         };
-        let most = APPEND_ENTRIES_MAX.min(follower.entries_allowed());
-        planted!(self.bugs, CommitOlderTerm, most = most.min(1));
-        let entries = if may_send { next_entries(&self.log, follower.next_index, most) } else { Vec::new() };
+        let max_entries = APPEND_ENTRIES_MAX.min(follower.entries_allowed());
+        planted!(self.bugs, CommitOlderTerm, max_entries = max_entries.min(1));
+        let entries = if may_send { next_entries(&self.log, follower.next_index, max_entries) } else { Vec::new() };
         // While later entries are uncommitted, the commit index is sent with the next entries, heartbeat or commit.
         let sends_commit = may_send && follower.commit_sent < commit && commit == self.log.last().index;
         if entries.is_empty() && !must_send && !sends_commit {
             return None;
         }
-        if let ReplicationMode::Stream { pending } = &mut follower.flow
+        if let ReplicationMode::Replicate { in_flight } = &mut follower.mode
             && !entries.is_empty()
         {
             follower.next_index.0 += u64::try_from(entries.len()).expect("a length fits 64 bits");
-            pending.push(follower.next_index.before());
+            in_flight.push(follower.next_index.before());
         }
         follower.commit_sent = commit;
         Some(AppendEntries { term, previous, entries, leader_commit: commit, everywhere, round })
@@ -296,12 +296,17 @@ impl Raft {
     /// Returns the last entry that all members are known to have. Logs may be compacted up to it.
     #[must_use]
     pub fn min_match_index(&self) -> Index {
-        let Role::Leader(leadership) = &self.role else { return self.everywhere };
+        let Role::Leader(leadership) = &self.role else { return self.min_match_index };
         let others = leadership.followers.values().map(|follower| follower.match_index);
         others.chain([self.durable.last.index]).min().unwrap_or_default()
     }
 
-    pub(super) fn on_appended(&mut self, now: Time, from: RaftMemberId, response: AppendEntriesResponse) {
+    pub(super) fn on_append_entries_response(
+        &mut self,
+        now: Time,
+        from: RaftMemberId,
+        response: AppendEntriesResponse,
+    ) {
         if response.term > self.current_term {
             return self.advance_term(now, response.term);
         }
@@ -311,18 +316,20 @@ impl Raft {
             return;
         };
         follower.last_contact = now;
-        follower.full = (!response.has_room).then(|| follower.full.unwrap_or_default());
+        follower.full_disk = (!response.has_room).then(|| follower.full_disk.unwrap_or_default());
         follower.round = follower.round.max(response.round);
-        let is_late = response.round < follower.rejected_since;
+        let is_late = response.round < follower.rejection_round;
         match response.matched {
             Ok(index) => {
                 follower.match_index = follower.match_index.max(index);
-                match &mut follower.flow {
-                    ReplicationMode::Stream { pending } => pending.retain(|last| *last > index),
+                match &mut follower.mode {
+                    ReplicationMode::Replicate { in_flight } => in_flight.retain(|last| *last > index),
                     // The response to a bare heartbeat does not show where the logs match.
                     ReplicationMode::Probe { .. } if is_late || index == Index(0) && follower.next_index > Index(1) => {
                     }
-                    ReplicationMode::Probe { .. } => follower.flow = ReplicationMode::Stream { pending: Vec::new() },
+                    ReplicationMode::Probe { .. } => {
+                        follower.mode = ReplicationMode::Replicate { in_flight: Vec::new() }
+                    }
                     ReplicationMode::Snapshot => {}
                 }
                 follower.next_index = follower.next_index.max(follower.match_index.next());
@@ -341,11 +348,11 @@ impl Raft {
             }
         }
         let is_ready = follower.match_index == last;
-        if leadership.successor.is_some_and(|(successor, _)| successor == from && is_ready) {
+        if leadership.transferee.is_some_and(|(transferee, _)| transferee == from && is_ready) {
             self.send(from, Message::TimeoutNow { term: self.current_term }, false);
         }
         self.advance_commit_index(now);
-        self.append_entries(from, false);
+        self.send_append(from, false);
     }
 
     /// Leaders: an entry is committed if a quorum has it and it is from the current term (sections 5.3 and 5.4.2).
@@ -353,27 +360,27 @@ impl Raft {
         let Role::Leader(leadership) = &self.role else { return };
         let own = self.durable.last.index;
         planted!(self.bugs, CountOwnEarly, own = self.log.last().index);
-        let reached = |member_id| leadership.followers.get(&member_id).map_or(own, |follower| follower.match_index);
-        let agreed = self.log.configuration().quorum_index(reached);
-        let is_own_term = self.log.term(agreed) == Some(self.current_term);
+        let match_index = |member_id| leadership.followers.get(&member_id).map_or(own, |follower| follower.match_index);
+        let quorum_index = self.log.configuration().quorum_index(match_index);
+        let is_own_term = self.log.term(quorum_index) == Some(self.current_term);
         planted!(self.bugs, CommitOlderTerm, is_own_term = true);
-        if agreed <= self.commit_index || !is_own_term {
+        if quorum_index <= self.commit_index || !is_own_term {
             return;
         }
-        self.commit_index = agreed;
-        if self.log.configuration_index() > agreed {
+        self.commit_index = quorum_index;
+        if self.log.configuration_index() > quorum_index {
             return;
         }
         if self.log.configuration().is_joint() {
             // Leave joint consensus automatically, so that no change stops halfway.
-            let settled = self.log.configuration().leave_joint();
-            self.log.push(Entry { term: self.current_term, content: Payload::Seats(settled) });
+            let new_configuration = self.log.configuration().leave_joint();
+            self.log.push(Entry { term: self.current_term, content: Payload::Seats(new_configuration) });
             self.update_followers(now);
             self.replicate(now);
         } else if !self.log.configuration().may_vote(self.id) {
             planted!(self.bugs, LeadWithoutSeat, return);
             // The leader has been removed. It sends the final commit index before it steps down.
-            self.send_to_all(now, true);
+            self.broadcast_append(now, true);
             self.become_follower(now);
         }
     }
@@ -389,7 +396,7 @@ impl Raft {
         }
         leadership.round += 1;
         let begun = (leadership.round, self.commit_index);
-        self.send_to_all(now, true);
+        self.broadcast_append(now, true);
         Some(begun)
     }
 
@@ -421,7 +428,7 @@ impl Raft {
     /// Like [`Self::transfer_leadership`], but considers only eligible voters.
     pub fn transfer_leadership_to(&mut self, now: Time, is_eligible: impl Fn(RaftMemberId) -> bool) -> bool {
         let Role::Leader(leadership) = &mut self.role else { return false };
-        if leadership.successor.is_some() {
+        if leadership.transferee.is_some() {
             return true;
         }
         let configuration = self.log.configuration();
@@ -430,10 +437,10 @@ impl Raft {
             .iter()
             .filter(|(member_id, _)| configuration.may_vote(**member_id) && is_eligible(**member_id));
         let active = followers.filter(|(_, follower)| now.since(follower.last_contact) < ELECTION_TIMEOUT);
-        let best = active.max_by_key(|(_, follower)| (follower.full.is_none(), follower.match_index));
+        let best = active.max_by_key(|(_, follower)| (follower.full_disk.is_none(), follower.match_index));
         let Some((member_id, follower)) = best else { return false };
         let (member_id, is_ready) = (*member_id, follower.match_index == self.log.last().index);
-        leadership.successor = Some((member_id, now + ELECTION_TIMEOUT));
+        leadership.transferee = Some((member_id, now + ELECTION_TIMEOUT));
         if is_ready {
             self.send(member_id, Message::TimeoutNow { term: self.current_term }, false);
         }
@@ -443,13 +450,13 @@ impl Raft {
     /// Returns whether a leadership transfer is in progress.
     #[must_use]
     pub const fn is_transferring_leadership(&self) -> bool {
-        matches!(self.role, Role::Leader(Leadership { successor: Some(_), .. }))
+        matches!(self.role, Role::Leader(Leadership { transferee: Some(_), .. }))
     }
 
     /// Returns the members that need a snapshot, because their next entry has been compacted.
     pub fn waiting_for_snapshot(&self) -> impl Iterator<Item = RaftMemberId> {
         self.followers()
-            .filter(|(_, follower)| matches!(follower.flow, ReplicationMode::Snapshot))
+            .filter(|(_, follower)| matches!(follower.mode, ReplicationMode::Snapshot))
             .map(|(member_id, _)| *member_id)
     }
 
@@ -464,12 +471,12 @@ impl Raft {
         self.follower(member_id).is_some_and(|follower| follower.is_recently_active(now))
     }
 
-    fn follower(&self, member_id: RaftMemberId) -> Option<&Follower> {
+    fn follower(&self, member_id: RaftMemberId) -> Option<&FollowerProgress> {
         let Role::Leader(leadership) = &self.role else { return None };
         leadership.followers.get(&member_id)
     }
 
-    fn followers(&self) -> impl Iterator<Item = (&RaftMemberId, &Follower)> {
+    fn followers(&self) -> impl Iterator<Item = (&RaftMemberId, &FollowerProgress)> {
         let followers = match &self.role {
             Role::Leader(leadership) => Some(leadership.followers.iter()),
             Role::Follower | Role::Candidate(_) => None,
@@ -483,8 +490,8 @@ impl Raft {
         if let Some(follower) = leadership.followers.get_mut(&member_id) {
             follower.match_index = follower.match_index.max(upto);
             follower.next_index = follower.match_index.next();
-            follower.flow = ReplicationMode::Probe { is_sent: false };
-            self.append_entries(member_id, false);
+            follower.mode = ReplicationMode::Probe { is_sent: false };
+            self.send_append(member_id, false);
         }
     }
 
@@ -503,20 +510,21 @@ impl Raft {
         }
         self.log
             .configuration()
-            .has_quorum(|member_id| self.follower(member_id).map_or(own, |follower| follower.full.is_none()))
+            .has_quorum(|member_id| self.follower(member_id).map_or(own, |follower| follower.full_disk.is_none()))
     }
 
     /// Returns the followers that have reported a full disk.
     pub fn full_followers(&self) -> impl Iterator<Item = RaftMemberId> {
-        self.followers().filter(|(_, follower)| follower.full.is_some()).map(|(member_id, _)| *member_id)
+        self.followers().filter(|(_, follower)| follower.full_disk.is_some()).map(|(member_id, _)| *member_id)
     }
 
     /// Returns whether nothing can be committed without a follower whose disk is full.
     #[must_use]
     pub fn needs_full_follower(&self, now: Time) -> bool {
         let configuration = self.log.configuration();
-        let helps =
-            |member_id| self.follower(member_id).is_none_or(|other| other.full.is_none() && other.is_responsive(now));
+        let helps = |member_id| {
+            self.follower(member_id).is_none_or(|other| other.full_disk.is_none() && other.is_responsive(now))
+        };
         self.full_followers()
             .any(|member_id| configuration.may_vote(member_id) && self.is_recently_active(now, member_id))
             && !configuration.has_quorum(helps)
@@ -525,19 +533,19 @@ impl Raft {
     /// Sets the last entry to send to a full follower. Until the first call, it gets only heartbeats.
     pub fn limit_full_follower(&mut self, member_id: RaftMemberId, upto: Index) {
         let Role::Leader(leadership) = &mut self.role else { return };
-        if let Some(full) = leadership.followers.get_mut(&member_id).and_then(|follower| follower.full.as_mut()) {
+        if let Some(full) = leadership.followers.get_mut(&member_id).and_then(|follower| follower.full_disk.as_mut()) {
             full.limit = upto;
         }
     }
 }
 
 /// Returns the entries for the next message, within the size limits.
-fn next_entries(log: &Log, from: Index, most: usize) -> Vec<Entry> {
+fn next_entries(log: &Log, from: Index, max_entries: usize) -> Vec<Entry> {
     let mut bytes = 0;
     let mut fits = |entry: &Entry| {
         let is_first = bytes == 0;
         bytes += entry.bytes();
         is_first || bytes <= APPEND_BYTES_MAX
     };
-    log.from(from).take(most).map(|(_, entry)| entry).take_while(|entry| fits(entry)).cloned().collect()
+    log.from(from).take(max_entries).map(|(_, entry)| entry).take_while(|entry| fits(entry)).cloned().collect()
 }

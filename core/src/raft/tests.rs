@@ -144,7 +144,7 @@ impl Group {
         if raft.is_leader() && *self.leaders.entry(raft.current_term()).or_insert(member_id) != member_id {
             self.broken = Some("election safety: two leaders in one term");
         }
-        if raft.is_torn() {
+        if raft.has_commit_conflict() {
             self.broken = Some("state machine safety: a leader replaces a committed entry");
         }
         let term = raft.current_term();
@@ -402,7 +402,7 @@ fn a_leader_that_lacks_a_committed_entry_is_detected_immediately() {
             let request = AppendEntries { previous, leader_commit: Index(2), ..append(3, Vec::new()) };
             raft.handle(Time::ZERO, RaftMemberId(2), Message::AppendEntries(request));
         }
-        assert_eq!(raft.is_torn(), is_torn);
+        assert_eq!(raft.has_commit_conflict(), is_torn);
     }
 }
 

@@ -49,7 +49,7 @@ impl<S: Storage> Shard<S> {
         let count = match u32::try_from(count) {
             Ok(rows) if rows <= *rows_left => {
                 *rows_left -= rows;
-                let (from, to) = rows::places(part);
+                let (from, to) = rows::row_key_range(part);
                 let limit = PageLimit { rows: limits::ANTI_ENTROPY_ENTRIES_MAX, bytes: limits::PAGE_BYTES_MAX };
                 let page = self.context.peek_page(&from, to.as_deref(), limit)?;
                 page.found.iter().map(|object| object.sum().count).sum()

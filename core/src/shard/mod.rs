@@ -216,7 +216,7 @@ impl<S: Storage> Shard<S> {
             ToShard::RoutingSnapshot(routing) => self.on_routing_change(routing),
             ToShard::Bootstrapped(layout) => self.context.mark_all_synced(layout),
             ToShard::Entered => {
-                self.requests.end_all(&mut self.context);
+                self.requests.abort_all(&mut self.context);
                 self.listings.end_all(&mut self.context);
                 self.context.loading = LoadQueue::default();
                 self.context.enter_cluster();
@@ -224,7 +224,7 @@ impl<S: Storage> Shard<S> {
             }
             ToShard::Reborn { actor, boot, .. } => {
                 self.context.switch_identity(actor, boot);
-                self.requests.mint_again(&mut self.context, |_| true);
+                self.requests.resume_leasing(&mut self.context, |_| true);
                 self.jobs.on_task(&mut self.context, &Task::Reborn);
             }
         }
@@ -242,7 +242,7 @@ impl<S: Storage> Shard<S> {
         if !change.slices.is_empty() {
             self.requests.restart_rounds(&mut self.context, &change.slices);
         } else if !change.nodes.is_empty() {
-            self.requests.review_rounds(&mut self.context, &change.nodes);
+            self.requests.on_liveness_change(&mut self.context, &change.nodes);
         }
         self.listings.on_routing_change(&mut self.context, &change.slices, &change.nodes);
         self.jobs.on_routing_change(&mut self.context, &change);
@@ -257,9 +257,9 @@ impl<S: Storage> Shard<S> {
                 Deferred::OwnResponse { request, result } => self.on_own_response(request, result),
                 Deferred::Leased { slice, upto } => {
                     self.context.extend_lease(slice, upto);
-                    self.requests.mint_again(&mut self.context, |of| of == slice);
+                    self.requests.resume_leasing(&mut self.context, |of| of == slice);
                 }
-                Deferred::Synced { slice, whole, objects } => {
+                Deferred::Synced { slice, mark: whole, objects } => {
                     self.context.on_synced(slice, whole, objects);
                     self.jobs.on_task(&mut self.context, &Task::Synced(slice));
                 }

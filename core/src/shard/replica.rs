@@ -46,25 +46,25 @@ impl<S: Storage> Context<S> {
         }
     }
 
-    /// Serves a read addressed to the owners of layout version `under`.
-    pub(super) fn serve_read(&mut self, header: RequestHeader<'_>, under: u64, key: &Key) {
+    /// Serves a read addressed to the owners of layout version `read_version`.
+    pub(super) fn serve_read(&mut self, header: RequestHeader<'_>, read_version: u64, key: &Key) {
         let RequestHeader { from, request, layout } = header;
         let at = Position::of(key);
-        let result = self.check_layout(from, layout).and_then(|()| self.check_reading(from, at.slice(), under));
+        let result = self.check_layout(from, layout).and_then(|()| self.check_reading(from, at.slice(), read_version));
         if self.routing().rings.owns(&self.start.node, at) {
-            let result = result.and_then(|()| self.holds(under, key));
+            let result = result.and_then(|()| self.read_local(read_version, key));
             return self.respond(from, request, key, result);
         }
         // A non-owner returns only its hints. It may hold leftovers of the key, but the owners are authoritative.
-        match result.and_then(|()| self.hinted(key).map_err(Rejection::Storage)) {
-            Ok((set, shown)) => {
-                self.respond_after(shown, from, request, key, Ok(ReplicaResponse::Holds { set, synced: false }))
+        match result.and_then(|()| self.merged_hints(key).map_err(Rejection::Storage)) {
+            Ok((set, pending_seq)) => {
+                self.respond_after(pending_seq, from, request, key, Ok(ReplicaResponse::Holds { set, synced: false }));
             }
             Err(rejection) => self.respond_after(None, from, request, key, Err(rejection)),
         }
     }
 
-    fn holds(&mut self, under: u64, key: &Key) -> Result<ReplicaResponse, Rejection> {
+    fn read_local(&mut self, read_version: u64, key: &Key) -> Result<ReplicaResponse, Rejection> {
         let set = self.load(key).map_err(Rejection::Storage)?;
         let at = Position::of(key);
         planted!(
@@ -78,16 +78,16 @@ impl<S: Storage> Context<S> {
                 set
             }
         );
-        let synced = self.is_synced_under(at.slice(), under) || self.needs_no_pull(at, under);
+        let synced = self.is_synced_under(at.slice(), read_version) || self.needs_no_pull(at, read_version);
         planted!(self.bugs(), ReadUnsynced, synced = true);
         Ok(ReplicaResponse::Holds { set, synced })
     }
 
     /// Returns true if reads have moved to the newest layout and this store has owned the position throughout, so that
     /// pulling the slice adds nothing there. A forced layout moves reads before any owner is synced.
-    fn needs_no_pull(&self, at: Position, under: u64) -> bool {
+    fn needs_no_pull(&self, at: Position, read_version: u64) -> bool {
         let rings = &self.routing().rings;
-        under == rings.id.version && rings.reads_under(at.slice()) == under && self.has_seen_all(at)
+        read_version == rings.id.version && rings.reads_under(at.slice()) == read_version && self.has_seen_all(at)
     }
 
     /// Stores a replica of a write. `held` is the stored set, if the caller has just read it.
@@ -96,8 +96,8 @@ impl<S: Storage> Context<S> {
     /// would miss the write. So it does not vote until it has pulled the slice: one of its sources has that layout.
     pub(super) fn serve_write(&mut self, header: RequestHeader<'_>, write: ReplicaWrite<'_>, held: Option<SiblingSet>) {
         let slice = Position::of(write.key).slice();
-        let result = self.check_layout(header.from, header.layout).and_then(|()| self.merge_fresh(write, held));
-        let result = result.and_then(|response| match self.synced(slice).is_some() || self.is_named(slice) {
+        let result = self.check_layout(header.from, header.layout).and_then(|()| self.merge_write(write, held));
+        let result = result.and_then(|response| match self.synced(slice).is_some() || self.is_store_in_layout(slice) {
             true => Ok(response),
             false => Err(Rejection::NotSynced),
         });
@@ -108,32 +108,32 @@ impl<S: Storage> Context<S> {
     pub(super) fn serve_proposal(
         &mut self,
         header: RequestHeader<'_>,
-        under: u64,
+        read_version: u64,
         write: ReplicaWrite<'_>,
-        early: bool,
+        ack_before_sync: bool,
     ) {
         let (RequestHeader { from, request, layout }, key) = (header, write.key);
         let at = Position::of(key);
-        let checked = self.check_layout(from, layout).and_then(|()| self.check_reading(from, at.slice(), under));
+        let checked = self.check_layout(from, layout).and_then(|()| self.check_reading(from, at.slice(), read_version));
         if checked.is_ok() && !self.routing().rings.owns(&self.start.node, at) {
             return self.reject(from, "a proposal for a key that this node does not own");
         }
         let is_proposing = self.proposed.contains_key(key);
         planted!(self.bugs(), AcceptWhileProposing, is_proposing = false);
-        let may_accept = !is_proposing && checked.is_ok() && self.takes_proposals(at.slice());
-        let result = match checked.and_then(|()| self.holds(under, key)) {
+        let may_accept = !is_proposing && checked.is_ok() && self.accepts_proposals(at.slice());
+        let result = match checked.and_then(|()| self.read_local(read_version, key)) {
             Ok(ReplicaResponse::Holds { set, synced: true }) if may_accept => {
                 let is_current = write.set.context().descends(set.context());
                 planted!(self.bugs(), AcceptStaleProposal, is_current = true);
                 if is_current {
-                    self.merge_fresh(write, Some(set))
+                    self.merge_write(write, Some(set))
                 } else {
                     Ok(ReplicaResponse::Holds { set, synced: true })
                 }
             }
             other => other,
         };
-        if early && result == Ok(ReplicaResponse::Written) && self.is_awaiting_sync(key) {
+        if ack_before_sync && result == Ok(ReplicaResponse::Written) && self.is_awaiting_sync(key) {
             self.respond_after(None, from, request, key, Ok(ReplicaResponse::Accepted));
         }
         self.respond(from, request, key, result);
@@ -141,12 +141,12 @@ impl<S: Storage> Context<S> {
 
     /// Returns true if this store cannot have forgotten a proposal that may still be widened. A store that replaces a
     /// lost one waits until the layout names it, because no proposal is widened across layouts.
-    pub(super) fn takes_proposals(&self, slice: Slice) -> bool {
-        self.remembers_proposals() && self.routing().rings.is_settled(slice) && self.is_named(slice)
+    pub(super) fn accepts_proposals(&self, slice: Slice) -> bool {
+        self.remembers_proposals() && self.routing().rings.is_settled(slice) && self.is_store_in_layout(slice)
     }
 
     /// Returns true if a layout that writes to the slice require lists this store for this node.
-    fn is_named(&self, slice: Slice) -> bool {
+    fn is_store_in_layout(&self, slice: Slice) -> bool {
         let is_mine =
             |layout: &Layout| layout.role(&self.start.node).is_some_and(|role| role.store == self.start.actor);
         self.routing().rings.writing(slice).iter().any(|active| is_mine(&active.layout))
@@ -154,7 +154,7 @@ impl<S: Storage> Context<S> {
 
     /// Merges a coordinator's write. Rejects it if its fresh dot is sealed or superseded locally, because the write
     /// would vanish. A retried write that the coordinator already holds as superseded does not count as fresh.
-    fn merge_fresh(
+    fn merge_write(
         &mut self,
         ReplicaWrite { key, set, fresh }: ReplicaWrite<'_>,
         held: Option<SiblingSet>,
@@ -195,8 +195,8 @@ impl<S: Storage> Context<S> {
                 return self.reject(header.from, "the hint's target does not own the key, or this node does");
             }
         }
-        let result = result.and_then(|()| self.keep(target, key, set, fresh));
-        self.respond_after(self.hint_shown_by(target, key), header.from, header.request, key, result);
+        let result = result.and_then(|()| self.merge_hint(target, key, set, fresh));
+        self.respond_after(self.hint_pending_seq(target, key), header.from, header.request, key, result);
     }
 
     /// Merges an object from hinted handoff or from a former owner.

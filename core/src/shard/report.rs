@@ -104,7 +104,7 @@ impl<S: Storage> Shard<S> {
         range: PositionRange,
         convert: impl Fn(rows::Object) -> T,
     ) -> Result<Vec<T>, StorageError> {
-        let (mut from, to) = rows::places(range);
+        let (mut from, to) = rows::row_key_range(range);
         let mut entries = Vec::new();
         loop {
             let page = self.context.peek_page(&from, to.as_deref(), PAGE)?;

@@ -28,12 +28,12 @@ impl<S: Storage> Strong<S> {
 
     /// Returns whether the leader lacks an entry that is committed here.
     pub(crate) fn has_torn_log(&self) -> bool {
-        self.membership.replica().is_some_and(|replica| replica.raft.is_torn())
+        self.membership.replica().is_some_and(|replica| replica.raft.has_commit_conflict())
     }
 
     /// Returns whether the replica has a corrupt row that it may still read, detected or not.
     pub(crate) fn has_corrupt_rows(&self) -> bool {
-        let Some(map) = self.membership.replica().map(Replica::map) else {
+        let Some(map) = self.membership.replica().map(Replica::state_machine) else {
             return self.membership.unreadable().is_some();
         };
         let all = PageLimit { rows: u32::MAX, bytes: u32::MAX };
@@ -55,7 +55,7 @@ impl<S: Storage> Strong<S> {
 
     /// Returns all keys of this replica, with their revision.
     pub(crate) fn keys(&self) -> Option<(Revision, Keys)> {
-        let map = self.membership.replica()?.map();
+        let map = self.membership.replica()?.state_machine();
         let everything = KeyRange::with_prefix(bytes::Bytes::new());
         let limit = PageLimit { rows: u32::MAX, bytes: u32::MAX };
         let page = map.list(&self.context.storage, &everything, map.state.revision, limit).ok()?;
@@ -76,7 +76,7 @@ impl<S: Storage> Strong<S> {
     ) -> Option<VoteDecision> {
         let replica = self.membership.replica().filter(|replica| replica.raft.id() == to)?;
         self.context.routing.as_ref()?;
-        Some(match replica.raft.refusal(now, from, request) {
+        Some(match replica.raft.vote_rejection(now, from, request) {
             None => VoteDecision::Granted,
             Some(VoteRejection::HasLeader) => VoteDecision::HasLeader,
             Some(VoteRejection::StaleTerm) => VoteDecision::StaleTerm,

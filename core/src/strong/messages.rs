@@ -34,7 +34,7 @@ impl<S: Storage> Strong<S> {
                 membership.on_offer(context, group, member_id, store, since)?;
             }
             StrongMessage::NoSeat { group, seat: member_id } => {
-                if let Some(replica) = membership.replica_of(group).filter(|replica| replica.leads()) {
+                if let Some(replica) = membership.replica_of(group).filter(|replica| replica.is_ready_leader()) {
                     leadership.reconfiguration.on_not_member(context, replica, member_id);
                 }
             }
@@ -43,7 +43,7 @@ impl<S: Storage> Strong<S> {
                 self.readiness.note_unneeded();
             }
             StrongMessage::Dismissed { group, seat: member_id } => {
-                membership.on_removed(context, requests, group, member_id, None)?
+                membership.on_removed(context, requests, group, member_id, None)?;
             }
             StrongMessage::Removed { group, seat: member_id, committed } => {
                 membership.on_removed(context, requests, group, member_id, Some(committed))?;

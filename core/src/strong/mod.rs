@@ -62,7 +62,7 @@ const MAINTENANCE_INTERVAL: Duration = Duration::from_millis(100);
 /// The further pause between them on a node without a replica or requests.
 const IDLE_PAUSE: Duration = Duration::from_millis(1_900);
 /// The cause and the recovery steps for a follower whose committed entries the leader lacks.
-const TORN: &str = "the leader of the strong keys lacks entries that this node knows as committed, so other \
+const COMMIT_CONFLICT: &str = "the leader of the strong keys lacks entries that this node knows as committed, so other \
     nodes have lost data. This node's data is unchanged. To continue without those entries, move this node's data \
     directory aside and start it with an empty one. To keep them and lose the strong writes since then, stop the other \
     voters, start this node, and recover from it as if they were lost: `quorate layout force`, then \
@@ -125,7 +125,7 @@ impl<S: Storage> Strong<S> {
         self.applied.clear();
         let mut result = self.handle(input).and_then(|()| self.process_ready());
         if let Err(error @ StorageError::Corrupt(_)) = &result
-            && self.membership.replica().is_some_and(|replica| !replica.raft.is_torn())
+            && self.membership.replica().is_some_and(|replica| !replica.raft.has_commit_conflict())
         {
             self.membership.abandon_replica(&mut self.context, &mut self.requests, error);
             result = self.process_ready();
@@ -227,8 +227,8 @@ impl<S: Storage> Strong<S> {
     /// Persists changed state, applies committed entries, and sends the resulting messages.
     fn process_ready(&mut self) -> Result<(), StorageError> {
         if let Some(replica) = self.membership.replica_mut() {
-            if replica.raft.is_torn() {
-                return Err(StorageError::Corrupt(TORN.into()));
+            if replica.raft.has_commit_conflict() {
+                return Err(StorageError::Corrupt(COMMIT_CONFLICT.into()));
             }
             replica.save(&mut self.context)?;
         }
@@ -247,7 +247,7 @@ impl<S: Storage> Strong<S> {
             replica.save(context)?;
             requests.serve_reads(context, replica)?;
         }
-        if self.is_stopping && !membership.replica().is_some_and(Replica::is_elected) {
+        if self.is_stopping && !membership.replica().is_some_and(Replica::is_leader) {
             self.is_stopping = false;
             context.effects.push(Output::MayStop);
         }
@@ -267,7 +267,7 @@ impl<S: Storage> Strong<S> {
                 #[cfg(feature = "sim")]
                 self.applied.extend_from_slice(&entries);
                 requests.on_applied(context, replica, &entries, results)?;
-                if is_removed && !replica.leads() {
+                if is_removed && !replica.is_ready_leader() {
                     membership.drop_replica(context, requests)?;
                 }
             }

@@ -13,7 +13,7 @@ use core::time::Duration;
 
 use super::context::Context;
 use super::membership::Membership;
-use super::requests::{Number, Requests};
+use super::requests::{RequestNumber, Requests};
 use crate::cluster_version::ClusterVersion;
 use crate::id::{GroupId, NodeId, RequestId};
 use crate::layout::{Group, Layout};
@@ -33,7 +33,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// A recovery in progress.
 #[derive(Clone, Debug)]
 struct Attempt {
-    number: Number,
+    number: RequestNumber,
     since: Time,
     /// The last time at which a replica reported a leader, or the start of the recovery.
     led_at: Time,
@@ -90,7 +90,7 @@ impl Recovery {
         context: &mut Context<S>,
         requests: &mut Requests,
         membership: &Membership,
-        number: Number,
+        number: RequestNumber,
     ) {
         let Some((nodes, _)) = requests.as_recovery(number) else { return };
         let is_owner = |node: &NodeId| context.layout().is_some_and(|layout| layout.is_owner(node));

@@ -118,7 +118,7 @@ impl<S: Storage> Strong<S> {
             ..StrongStatus::default()
         };
         let Some(replica) = self.membership.replica() else { return status };
-        let (raft, state) = (&replica.raft, &replica.map().state);
+        let (raft, state) = (&replica.raft, &replica.state_machine().state);
         let configuration = raft.log().configuration();
         let last = raft.log().last().index;
         let of = |(id, node): (RaftMemberId, &NodeId)| RaftMemberStatus {
@@ -130,7 +130,7 @@ impl<S: Storage> Strong<S> {
         status.seats = configuration.all().map(of).collect();
         // A voter whose election timeout has expired still forwards requests to the last leader.
         status.leader.take_if(|_| raft.leader().is_none() && configuration.may_vote(raft.id()));
-        (status.seat, status.leads, status.term) = (Some(raft.id()), replica.leads(), raft.current_term());
+        (status.seat, status.leads, status.term) = (Some(raft.id()), replica.is_ready_leader(), raft.current_term());
         let is_decided = !configuration.is_joint() && raft.log().configuration_index() <= raft.commit_index();
         status.votes = is_decided && configuration.may_vote(raft.id());
         (status.revision, status.floor) = (state.revision, state.compaction_revision);

@@ -21,7 +21,7 @@ impl<S: Storage> Strong<S> {
     #[must_use]
     pub fn member_view(&self, from: Option<Index>) -> Option<RaftMemberView> {
         let replica = self.membership.replica()?;
-        let (raft, map) = (&replica.raft, replica.map());
+        let (raft, map) = (&replica.raft, replica.state_machine());
         let node = |id: RaftMemberId| replica.node_of(id);
         let last = raft.log().last().index;
         let from = from.unwrap_or_else(|| Index(RaftMemberView::first_shown(last.0)));

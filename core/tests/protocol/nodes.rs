@@ -88,7 +88,7 @@ impl Nodes {
                     Output::Asked { result, .. } => self.sent_queries.push(result),
                     Output::Answered { result, .. } => result.expect("a short response"),
                     Output::Heard(notification) => {
-                        self.notifications.entry(name.into()).or_default().push(notification)
+                        self.notifications.entry(name.into()).or_default().push(notification);
                     }
                     Output::Failed(error) => panic!("{error}"),
                     Output::Address(_) | Output::Level { .. } | Output::Shards(_) | Output::Left | Output::Event(_) => {

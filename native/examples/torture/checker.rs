@@ -342,7 +342,7 @@ mod tests {
     fn check(operations: &[Operation], left: &[u64], known: &[u64], expected: &[&str]) {
         let left =
             FinalState { node: "node-1".into(), key: "cart".into(), values: texts(left), context: context(known) };
-        let verdict = check(operations, &[left]);
+        let verdict = super::check(operations, &[left]);
         assert_eq!(verdict.unknown_dots, 0);
         let kinds: Vec<&str> =
             verdict.violations.iter().map(|text| text.split(':').next().unwrap_or_default()).collect();
@@ -363,7 +363,7 @@ mod tests {
             let operations = [put(1, None, &[1]), second, third, put(4, Some(&[1, 3]), &[1, 3, 4])];
             let (node, key) = ("node-1".into(), "cart".into());
             let left = FinalState { node, key, values: texts(&[2, 4]), context: context(&[1, 2, 3, 4]) };
-            let Verdict { violations, unknown_dots: found } = check(&operations, &[left]);
+            let Verdict { violations, unknown_dots: found } = super::check(&operations, &[left]);
             assert_eq!(found, unknown_dots);
             let first = violations.first().and_then(|text| text.split(':').next());
             assert_eq!(first, is_duplicate.then_some("DotsAreUnique"), "{violations:#?}");

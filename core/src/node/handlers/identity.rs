@@ -4,7 +4,7 @@ use crate::id::{ActorId, NodeId};
 use crate::message::IdentityVerdict;
 use crate::node::Node;
 use crate::node::local_store::NewActor;
-use crate::node::routing::Routing;
+use crate::node::routing::RoutingPublisher;
 use crate::storage::Storage;
 
 impl<S: Storage> Node<S> {
@@ -40,14 +40,14 @@ impl<S: Storage> Node<S> {
     /// Continues in this cluster under a new actor, and publishes the routing snapshot again.
     fn renew_identity(&mut self, new: NewActor) {
         self.mint_actor(new);
-        self.routing = Routing::default();
+        self.routing = RoutingPublisher::default();
     }
 
     /// Switches to a new actor. Afterwards no slice counts as synced.
     pub(super) fn mint_actor(&mut self, new: NewActor) {
         let (effects, event) = self.local_store.mint_actor(&mut self.context, &mut self.membership, new);
         self.apply_membership_effects(effects);
-        self.layouts.unsync();
+        self.layouts.reset_synced();
         self.context.notify_shards(event);
     }
 }

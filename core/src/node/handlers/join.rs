@@ -48,7 +48,7 @@ impl<S: Storage> Node<S> {
         let readmit = Change::Readmit { node: self.id().clone(), store: actor };
         // As the only owner, this node is the majority. If it was not an owner, it waits to be admitted.
         if let Ok(layout) = self.layouts.newest().with(&[readmit], &self.context.start.config.cluster) {
-            self.layouts.follow(&self.context, layout);
+            self.layouts.append(&self.context, layout);
             self.layout_changed();
             self.context.notify_shards(ToShard::Bootstrapped(self.layouts.id()));
         }
@@ -64,7 +64,7 @@ impl<S: Storage> Node<S> {
     pub(super) fn on_join(&mut self, from: &NodeId, cluster: Option<ClusterId>, join: JoinRequest) {
         let context = &mut self.context;
         if join.member.node == *context.me() {
-            if self.joining.on_own_name(context, self.local_store.nonce(), join) && !context.has_cluster() {
+            if self.joining.on_same_name_join(context, self.local_store.nonce(), join) && !context.has_cluster() {
                 self.bootstrap();
             }
         } else if self.joining.on_join(context, &self.membership, self.layouts.newest(), from, cluster, &join)

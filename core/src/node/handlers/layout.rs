@@ -24,7 +24,7 @@ impl<S: Storage> Node<S> {
 
     pub(super) fn learn_layout(&mut self, gossip: &LayoutGossip) {
         let was_alone = self.layouts.newest().len() == 1 && self.layouts.newest().is_owner(self.id());
-        let MergeOutcome { newer, changed } = self.layouts.learn(&self.context, gossip);
+        let MergeOutcome { newer, changed } = self.layouts.merge_gossip(&self.context, gossip);
         if newer {
             self.layout_changed();
             // A sole owner admits the next owner itself, durably. If it learns of other owners from a peer, its store
@@ -44,7 +44,7 @@ impl<S: Storage> Node<S> {
     /// Adopts a layout that this node decided or forced, and sends it to all owners.
     pub(super) fn follow(&mut self, layout: Layout) -> LayoutId {
         let id = layout.id();
-        self.layouts.follow(&self.context, layout);
+        self.layouts.append(&self.context, layout);
         self.layout_changed();
         self.user_events.announcements.announce_layout(self.context.now(), id.version, self.layouts.newest().len());
         self.layouts.send_to_owners(&mut self.context, &self.membership);
@@ -85,7 +85,7 @@ impl<S: Storage> Node<S> {
             // A member that reads were waiting for may have died.
             self.update_progress();
             if let Some(other) = self.context.rng.pick(&self.membership.live_peers()) {
-                self.layouts.compare(&mut self.context, other.clone());
+                self.layouts.send_digest(&mut self.context, other.clone());
             }
         }
     }

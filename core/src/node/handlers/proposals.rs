@@ -85,12 +85,12 @@ impl<S: Storage> Node<S> {
         changes.extend(self.versions.raise_when_due(context, membership, history));
         changes.extend(self.group.next_change(context, membership, layout));
         let next = self.reconciler.layout_when_due(context, history, &changes, stagger);
-        next.or_else(|| self.consensus.left_undecided(context, self.layouts.id(), stagger))
+        next.or_else(|| self.consensus.orphaned_proposal(context, self.layouts.id(), stagger))
     }
 
     /// Sends the current Paxos request to every voter that has not responded. This node votes last.
     fn send_to_voters(&mut self) {
-        if let Some(request) = self.consensus.send_to_voters(&mut self.context)
+        if let Some(request) = self.consensus.send_to_acceptors(&mut self.context)
             && let Some(response) = self.vote(request)
         {
             self.on_vote(&self.id().clone(), response);
@@ -100,7 +100,7 @@ impl<S: Storage> Node<S> {
     pub(super) fn on_decision(&mut self, from: NodeId, decision: PaxosMessage) {
         if decision.base != self.layouts.id() {
             // One of the two nodes has missed a version.
-            return self.layouts.compare(&mut self.context, from);
+            return self.layouts.send_digest(&mut self.context, from);
         }
         if !self.consensus.note_ballot(&mut self.context, &from, &decision.ballot) {
             return;
@@ -112,7 +112,7 @@ impl<S: Storage> Node<S> {
                 }
             }
             PaxosPayload::Promise { .. } | PaxosPayload::Accepted | PaxosPayload::Outbid => {
-                self.on_vote(&from, decision)
+                self.on_vote(&from, decision);
             }
         }
     }
@@ -126,7 +126,7 @@ impl<S: Storage> Node<S> {
         }
         let response = self.consensus.vote(&self.context, request)?;
         self.report_cluster_version();
-        self.consensus.save_vote(&mut self.context);
+        self.consensus.save_acceptor(&mut self.context);
         Some(response)
     }
 

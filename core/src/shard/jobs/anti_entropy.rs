@@ -121,7 +121,7 @@ impl AntiEntropy {
         for (peer, slice) in batches.of_turn(turn) {
             let Some(root) = self.root(context, &peer, slice) else { continue };
             let (request, layout, comparison) =
-                (context.new_request(), routing.rings.id, AntiEntropyRequest::Root(root));
+                (context.next_request_id(), routing.rings.id, AntiEntropyRequest::Root(root));
             batches.pending.insert((peer.clone(), slice), request);
             context.send_once_durable(
                 peer,
@@ -210,7 +210,7 @@ impl AntiEntropy {
         comparison: AntiEntropyRequest,
         awaiting: Awaiting,
     ) {
-        let request = context.new_request();
+        let request = context.next_request_id();
         let layout = context.routing().rings.id;
         exchange.request = request;
         (exchange.awaiting, exchange.sent_at) = (awaiting, context.effects.now);
@@ -342,11 +342,11 @@ impl AntiEntropy {
         key: &Key,
         theirs: &SiblingSet,
     ) -> Result<(), StorageError> {
-        let ours = rows::entry(key, &context.load(key)?);
+        let ours = rows::merkle_sum(key, &context.load(key)?);
         let merged = context.merge(key, theirs)?;
-        let after = rows::entry(key, &merged);
+        let after = rows::merkle_sum(key, &merged);
         let behind = |entry| entry != after;
-        let (we, they) = (behind(ours), behind(rows::entry(key, theirs)));
+        let (we, they) = (behind(ours), behind(rows::merkle_sum(key, theirs)));
         if we {
             note_repair(context, key, context.start.node.clone());
         }

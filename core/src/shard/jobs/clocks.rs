@@ -71,7 +71,7 @@ impl ClockPolls {
     }
 
     fn new_request<S: Storage>(&mut self, context: &mut Context<S>) -> RequestId {
-        let (now, request) = (context.effects.now, context.new_request());
+        let (now, request) = (context.effects.now, context.next_request_id());
         self.polls.retain(|(_, at)| now.since(*at) <= ROUND_TRIP_MAX);
         self.polls.push((request, now));
         request
@@ -91,7 +91,7 @@ impl ClockPolls {
         match took.filter(|took| *took <= ROUND_TRIP_MAX) {
             Some(took) => {
                 if context.is_clock_unchecked() {
-                    context.later(Task::ClockReported);
+                    context.queue_task(Task::ClockReported);
                 }
                 context.clocks.note(from.clone(), now, wall.after(took / 2));
                 if context.clocks.is_off(now) {

@@ -146,7 +146,7 @@ pub(super) fn list<S: Storage>(
     let (mut sum, mut whole) = (Sum::EMPTY, arcs.within(range).next() == Some(range));
     let limit_of = |rows: u32| PageLimit { rows: rows_max.saturating_sub(rows).max(1), ..PAGE };
     for part in arcs.within(range) {
-        let (from, to) = rows::places(part);
+        let (from, to) = rows::row_key_range(part);
         let page = context.scan(&from, to.as_deref(), limit_of(listed.rows))?;
         let bytes: usize = page.found.iter().map(|object| object.bytes).sum();
         let rows = page.found.len() + page.corrupt.len() + bytes / ROW_BYTES;
@@ -178,7 +178,7 @@ pub(super) fn list<S: Storage>(
 
 /// Reads the local objects at one position.
 pub(super) fn group<S: Storage>(context: &mut Context<S>, at: Position) -> Result<Group, StorageError> {
-    let (from, to) = rows::places(PositionRange { first: at, last: at });
+    let (from, to) = rows::row_key_range(PositionRange { first: at, last: at });
     let page = context.scan(&from, to.as_deref(), PAGE)?;
     let digest = page.found.iter().map(rows::Object::sum).sum::<Sum>().digest();
     let bytes = page.found.iter().map(|object| object.bytes).sum();

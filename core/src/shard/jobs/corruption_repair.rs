@@ -66,7 +66,7 @@ impl Repairs {
         if context.other_owners(key).is_empty() {
             return;
         }
-        let (request, due) = (context.new_request(), context.effects.now);
+        let (request, due) = (context.next_request_id(), context.effects.now);
         let (sets, synced, corrupt) = (SortedMap::new(), SortedSet::new(), SortedSet::new());
         self.0.insert(
             key.clone(),

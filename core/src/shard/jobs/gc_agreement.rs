@@ -186,7 +186,7 @@ impl Agreements {
         }
         if context.watermark(slice).descends(&upto) && context.horizon_below(slice, &upto) >= horizon {
             // The sender missed the announcement. The local sweep may have been interrupted too.
-            context.later(Task::Sweep(slice));
+            context.queue_task(Task::Sweep(slice));
             return context.agreed(slice).into_iter().for_each(|agreed| context.post(from, slice, agreed));
         }
         if self.0.contains_key(&slice) {
@@ -199,7 +199,7 @@ impl Agreements {
             upto,
             below,
             stage: Stage::Sealing,
-            request: context.new_request(),
+            request: context.next_request_id(),
             sealed: SortedSet::new(),
             horizon,
             earliest: None,
@@ -236,7 +236,7 @@ impl Agreements {
                 if owners.iter().all(|owner| round.compared.contains_key(*owner)) {
                     // The digests did not match, so start another attempt.
                     round.compared.clear();
-                    round.request = context.new_request();
+                    round.request = context.next_request_id();
                 }
                 owners.into_iter().filter(|owner| !round.compared.contains_key(*owner)).cloned().collect()
             }
@@ -299,7 +299,8 @@ impl Agreements {
     fn compare_if_sealed<S: Storage>(&mut self, context: &mut Context<S>, slice: Slice) {
         let (Some(routing), Some(round)) = (&context.routing, self.0.get_mut(&slice)) else { return };
         if routing.rings.layout().owners().all(|node| round.sealed.contains(node)) {
-            (round.stage, round.request, round.due) = (Stage::Comparing, context.new_request(), context.effects.now);
+            (round.stage, round.request, round.due) =
+                (Stage::Comparing, context.next_request_id(), context.effects.now);
         }
     }
 

@@ -85,7 +85,7 @@ impl Surveys {
         });
         match result {
             Err(rejection) => {
-                context.post(from, slice, TombstoneGcMessage::Compared { request, result: Err(rejection) })
+                context.post(from, slice, TombstoneGcMessage::Compared { request, result: Err(rejection) });
             }
             Ok((digests, parts)) => {
                 let (leader, due) = (from.clone(), context.effects.now);
@@ -176,7 +176,7 @@ fn sample<S: Storage>(
 }
 
 fn prefetch_part<S: Storage>(context: &Context<S>, survey: &Survey, part: PositionRange, rows: u32) {
-    let (first, end) = rows::places(part);
+    let (first, end) = rows::row_key_range(part);
     context.prefetch_page(survey.reading.as_ref().map_or(&first, |(from, _)| from), end.as_deref(), rows);
 }
 
@@ -188,7 +188,7 @@ fn read_part<S: Storage>(
     part: PositionRange,
     rows: u32,
 ) -> Result<u32, StorageError> {
-    let (first, end) = rows::places(part);
+    let (first, end) = rows::row_key_range(part);
     let (from, mut digest) = survey.reading.take().unwrap_or_else(|| (first, ArcDigest::default()));
     let limit = PageLimit { rows, bytes: limits::PAGE_BYTES_MAX };
     let page = context.scan(&from, end.as_deref(), limit)?;

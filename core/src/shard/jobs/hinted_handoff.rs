@@ -115,7 +115,7 @@ impl HintedHandoff {
         match context.hints_from((place.slice, &place.target), &from, limit) {
             Ok(page) => {
                 place.all_blocked &= self.send_page(context, &routing, &page);
-                place.from = page.rows.last().filter(|_| page.more).map(|(last, _)| rows::place_after(last));
+                place.from = page.rows.last().filter(|_| page.more).map(|(last, _)| rows::row_key_after(last));
             }
             Err(error) => {
                 context.note_failure(&error);
@@ -180,8 +180,8 @@ impl HintedHandoff {
         let hint = match hint_rows::read_row(place, row) {
             Err(StorageError::Corrupt(_)) => {
                 context.drop_corrupt_hint(place)?;
-                if !context.stays() {
-                    context.later(Task::ReportCleared);
+                if !context.remains_owner() {
+                    context.queue_task(Task::ReportCleared);
                 }
                 return Ok(false);
             }
@@ -194,8 +194,9 @@ impl HintedHandoff {
         });
         let at = Position::of(&key);
         let list = routing.rings.ring().preference_list(at);
-        let is_home =
-            hint.owners == hint_rows::owners_hash(&list) && list.primaries().contains(&target) && context.stays();
+        let is_home = hint.owners == hint_rows::owners_hash(&list)
+            && list.primaries().contains(&target)
+            && context.remains_owner();
         let rings = routing.rings.writing(at.slice()).iter();
         let owners = rings.flat_map(|active| active.ring.preference_list(at).primaries());
         let is_up = |node: &&NodeId| **node == context.start.node || !routing.down.contains(*node);
@@ -209,7 +210,7 @@ impl HintedHandoff {
         self.undelivered_since.entry(target).or_insert(context.effects.now);
         let layout = routing.rings.id;
         for node in waiting {
-            let request = context.new_request();
+            let request = context.next_request_id();
             self.in_flight.insert(request, place.clone());
             if node == context.start.node && !context.is_key_loaded(&key) {
                 let message = ShardMessage::HandOff { request, layout, key: key.clone(), set: hint.set.clone() };
@@ -247,8 +248,8 @@ impl HintedHandoff {
             Ok(true) => {
                 let to = from.clone();
                 context.effects.event(|| EventKind::HintDelivered { key, to });
-                if !context.stays() {
-                    context.later(Task::ReportCleared);
+                if !context.remains_owner() {
+                    context.queue_task(Task::ReportCleared);
                 }
             }
             Ok(false) => {}

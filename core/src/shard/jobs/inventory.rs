@@ -25,7 +25,7 @@ impl Inventory {
     /// Reads one page of the objects after a cursor.
     pub(super) fn read<S: Storage>(context: &Context<S>, slice: Slice, after: Option<&(Position, Key)>) -> Self {
         let (first, end) = rows::bounds(slice);
-        let from = after.map_or_else(|| first.to_vec(), |(at, key)| rows::place_after(&rows::placed(*at, key)));
+        let from = after.map_or_else(|| first.to_vec(), |(at, key)| rows::row_key_after(&rows::row_key_at(*at, key)));
         let limit = PageLimit { rows: limits::PAGE_ROWS_MAX, bytes: limits::PAGE_BYTES_MAX };
         let Ok(page) = context.peek_page(&from, end.as_ref().map(|end| &end[..]), limit) else {
             return Self::default();
@@ -37,7 +37,7 @@ impl Inventory {
     }
 
     pub(super) fn message(&self, request: RequestId) -> Option<ShardMessage> {
-        let entries: Vec<_> = self.0.iter().map(|(key, set)| (key.clone(), rows::entry(key, set))).collect();
+        let entries: Vec<_> = self.0.iter().map(|(key, set)| (key.clone(), rows::merkle_sum(key, set))).collect();
         (!entries.is_empty()).then_some(ShardMessage::Leftovers { request, layout: FLOW_CONTROL, entries })
     }
 
@@ -74,7 +74,7 @@ pub(super) fn omit(inventory: &BTreeMap<Key, Sum>, page: &mut TransferPage) {
         page.next = Some(last);
     }
     for (key, set) in &mut page.objects {
-        if inventory.get(key) == Some(&rows::entry(key, set)) {
+        if inventory.get(key) == Some(&rows::merkle_sum(key, set)) {
             *set = SiblingSet::default();
         }
     }

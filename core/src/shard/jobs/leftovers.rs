@@ -59,18 +59,18 @@ struct Offer {
 
 /// The scan of one slice.
 #[derive(Clone, Debug)]
-struct Search {
+struct Scan {
     from: Vec<u8>,
     due: Time,
     /// `None` between two pages.
     offer: Option<Offer>,
     /// The pause before another pass through the slice; `None` while this pass has seen no leftover.
-    again: Option<Duration>,
+    rescan_after: Option<Duration>,
 }
 
-impl Search {
+impl Scan {
     fn new(slice: Slice, due: Time) -> Self {
-        Self { from: rows::bounds(slice).0.to_vec(), due, offer: None, again: None }
+        Self { from: rows::bounds(slice).0.to_vec(), due, offer: None, rescan_after: None }
     }
 
     /// Prefetches the objects of the current offer, or else of the next.
@@ -78,7 +78,8 @@ impl Search {
         if let Some(offer) = &self.offer {
             return context.prefetch_keys(offer.objects.keys().map(|(_, key)| key));
         }
-        let ranges = unowned_ranges(context.routing().rings.ring(), slice, &context.start.node).map(rows::places);
+        let ranges =
+            unowned_ranges(context.routing().rings.ring(), slice, &context.start.node).map(rows::row_key_range);
         let ahead = ranges.filter(|(_, end)| end.as_ref().is_none_or(|end| self.from < *end));
         for (first, end) in ahead.take(EMPTY_RANGES_MAX) {
             let page = context.prefetch_page((&self.from).max(&first), end.as_deref(), limits::STEP_WRITES_MAX);
@@ -90,7 +91,7 @@ impl Search {
 }
 
 /// The outcome of one step of a scan.
-enum Found {
+enum ScanStep {
     Offer(Offer),
     /// There is no leftover before this storage key, where the next step continues.
     NothingBefore(Vec<u8>),
@@ -104,9 +105,9 @@ pub(super) struct Leftovers {
     layout: Option<LayoutId>,
     /// Slices that still have to be scanned.
     waiting: SortedSet<Slice>,
-    searches: SortedMap<Slice, Search>,
+    scans: SortedMap<Slice, Scan>,
     /// Slices without leftovers under the current layout.
-    clear: SortedSet<Slice>,
+    cleared: SortedSet<Slice>,
 }
 
 impl Leftovers {
@@ -118,47 +119,47 @@ impl Leftovers {
             let waiting = context.start.slices.iter().copied().collect();
             *self = Self { layout: Some(newest), waiting, ..Self::default() };
         }
-        let ready = |slice: &Slice| routing.rings.is_settled(*slice) && context.is_whole(*slice);
-        let free = SLICES_MAX.saturating_sub(self.searches.len());
+        let ready = |slice: &Slice| routing.rings.is_settled(*slice) && context.is_synced_under_newest(*slice);
+        let free = SLICES_MAX.saturating_sub(self.scans.len());
         let begin: Vec<Slice> = self.waiting.iter().copied().filter(ready).take(free).collect();
         for slice in begin {
             self.waiting.remove(&slice);
-            self.searches.insert(slice, Search::new(slice, context.effects.now));
+            self.scans.insert(slice, Scan::new(slice, context.effects.now));
         }
     }
 
     /// Offers the next page, or retries the current one.
     fn advance<S: Storage>(&mut self, context: &mut Context<S>, slice: Slice) {
-        let Some(mut search) = self.searches.remove(&slice) else { return };
-        let waited = search.offer.as_ref().map_or(Duration::ZERO, |offer| context.effects.now.since(offer.began_at));
-        search.due = context.effects.now + (waited / 4).clamp(RETRY, RETRY_MAX);
-        if search.offer.as_ref().is_some_and(|offer| context.flow.is_pushing(offer.sent.keys())) {
-            self.searches.insert(slice, search);
+        let Some(mut scan) = self.scans.remove(&slice) else { return };
+        let waited = scan.offer.as_ref().map_or(Duration::ZERO, |offer| context.effects.now.since(offer.began_at));
+        scan.due = context.effects.now + (waited / 4).clamp(RETRY, RETRY_MAX);
+        if scan.offer.as_ref().is_some_and(|offer| context.flow.is_pushing(offer.sent.keys())) {
+            self.scans.insert(slice, scan);
             return;
         }
-        if !context.is_loaded(|| search.prefetch(context, slice)) {
-            self.searches.insert(slice, Search { due: context.effects.now + POLL_INTERVAL, ..search });
+        if !context.is_loaded(|| scan.prefetch(context, slice)) {
+            self.scans.insert(slice, Scan { due: context.effects.now + POLL_INTERVAL, ..scan });
             return;
         }
-        if search.offer.is_none() {
-            match Self::next_offer(context, slice, &search.from) {
-                Ok(Found::Offer(offer)) => {
-                    search.offer = Some(offer);
-                    search.again.get_or_insert(PAUSE);
+        if scan.offer.is_none() {
+            match Self::next_offer(context, slice, &scan.from) {
+                Ok(ScanStep::Offer(offer)) => {
+                    scan.offer = Some(offer);
+                    scan.rescan_after.get_or_insert(PAUSE);
                 }
-                Ok(Found::NothingBefore(next)) => {
-                    (search.from, search.due) = (next, context.effects.now + PAUSE);
-                    self.searches.insert(slice, search);
+                Ok(ScanStep::NothingBefore(next)) => {
+                    (scan.from, scan.due) = (next, context.effects.now + PAUSE);
+                    self.scans.insert(slice, scan);
                     return;
                 }
-                Ok(Found::End) => return self.end_pass(context, slice, &search),
+                Ok(ScanStep::End) => return self.end_pass(context, slice, &scan),
                 Err(error) => context.note_failure(&error),
             }
         } else {
-            self.renew_offer(context, &mut search);
+            self.renew_offer(context, &mut scan);
         }
-        let offered = search.offer.as_ref().map(|offer| (offer.request, offer.unconfirmed()));
-        self.searches.insert(slice, search);
+        let offered = scan.offer.as_ref().map(|offer| (offer.request, offer.unconfirmed()));
+        self.scans.insert(slice, scan);
         let Some((request, unconfirmed)) = offered else { return };
         if unconfirmed.is_empty() {
             return self.drop_page(context, slice);
@@ -170,11 +171,11 @@ impl Leftovers {
     }
 
     /// Finds the next leftovers of a slice. Reads at most one page, and no rows that this node owns.
-    fn next_offer<S: Storage>(context: &mut Context<S>, slice: Slice, from: &[u8]) -> Result<Found, StorageError> {
-        let Some(routing) = context.routing.clone() else { return Ok(Found::End) };
+    fn next_offer<S: Storage>(context: &mut Context<S>, slice: Slice, from: &[u8]) -> Result<ScanStep, StorageError> {
+        let Some(routing) = context.routing.clone() else { return Ok(ScanStep::End) };
         let ring = routing.rings.ring();
         let limit = PageLimit { rows: limits::STEP_WRITES_MAX, bytes: limits::PAGE_BYTES_MAX };
-        let mut ranges = unowned_ranges(ring, slice, &routing.me).map(rows::places);
+        let mut ranges = unowned_ranges(ring, slice, &routing.me).map(rows::row_key_range);
         let mut left = EMPTY_RANGES_MAX;
         planted!(context.bugs(), ReadWholeSlice, {
             let (first, end) = rows::bounds(slice);
@@ -186,7 +187,7 @@ impl Leftovers {
         while let Some((first, end)) = ranges.find(|(_, end)| end.as_ref().is_none_or(|end| from < &end[..])) {
             let from = from.max(&first);
             if left == 0 {
-                return Ok(Found::NothingBefore(from.to_vec()));
+                return Ok(ScanStep::NothingBefore(from.to_vec()));
             }
             left -= 1;
             let page = context.peek_page(from, end.as_deref(), limit)?;
@@ -199,34 +200,34 @@ impl Leftovers {
                 objects.insert((object.at, object.key), (sum, owners));
             }
             if !objects.is_empty() {
-                let (request, sent, next) = (context.new_request(), SortedMap::new(), page.next.or(end));
-                return Ok(Found::Offer(Offer { request, began_at: context.effects.now, objects, sent, next }));
+                let (request, sent, next) = (context.next_request_id(), SortedMap::new(), page.next.or(end));
+                return Ok(ScanStep::Offer(Offer { request, began_at: context.effects.now, objects, sent, next }));
             }
             if let Some(next) = page.next {
-                return Ok(Found::NothingBefore(next));
+                return Ok(ScanStep::NothingBefore(next));
             }
         }
-        Ok(Found::End)
+        Ok(ScanStep::End)
     }
 
     /// Refreshes a page before a retry, so that changed objects are offered in their current state.
-    fn renew_offer<S: Storage>(&mut self, context: &mut Context<S>, search: &mut Search) {
-        let Some(offer) = &mut search.offer else { return };
+    fn renew_offer<S: Storage>(&mut self, context: &mut Context<S>, scan: &mut Scan) {
+        let Some(offer) = &mut scan.offer else { return };
         let Some(routing) = context.routing.clone() else { return };
         for ((at, key), (sum, owners)) in &mut offer.objects {
             let Ok(set) = context.peek(key) else { continue };
-            let now = rows::entry(key, &set);
+            let now = rows::merkle_sum(key, &set);
             if now != *sum {
                 // A late response still counts, unless it confirms an earlier state.
-                (*sum, offer.request) = (now, context.new_request());
+                (*sum, offer.request) = (now, context.next_request_id());
                 *owners = routing.rings.ring().preference_list(*at).primaries().iter().cloned().collect();
             }
-            if !context.stays() {
+            if !context.remains_owner() {
                 // A node that is leaving permanently cannot wait for dead owners. The live ones compensate for them.
                 let live = owners.iter().filter(|node| !routing.down.contains(*node)).cloned().collect();
                 let all = routing.rings.ring().preference_list(*at).primaries();
-                let have_it = all.len() - owners.len();
-                if have_it >= usize::from(routing.config.replication.w.get()).min(all.len()) {
+                let confirmations = all.len() - owners.len();
+                if confirmations >= usize::from(routing.config.replication.w.get()).min(all.len()) {
                     *owners = live;
                 }
             }
@@ -242,8 +243,8 @@ impl Leftovers {
         request: RequestId,
         result: Result<Vec<Key>, Rejection>,
     ) {
-        let Some(search) = self.searches.get_mut(&slice) else { return };
-        let Some(offer) = search.offer.as_mut().filter(|offer| offer.request == request) else { return };
+        let Some(scan) = self.scans.get_mut(&slice) else { return };
+        let Some(offer) = scan.offer.as_mut().filter(|offer| offer.request == request) else { return };
         let Ok(differing) = result else { return };
         let differing: BTreeSet<&Key> = differing.iter().collect();
         for ((_, key), (_, owners)) in &mut offer.objects {
@@ -251,7 +252,7 @@ impl Leftovers {
                 owners.remove(from);
             }
         }
-        let is_done = offer.is_held();
+        let is_done = offer.is_confirmed();
         let in_flight = offer.sent.iter().filter(|(_, (to, ..))| to == from).map(|(request, _)| request);
         if !is_done && context.flow.is_pushing(in_flight) {
             return;
@@ -269,47 +270,47 @@ impl Leftovers {
     /// Sends an object to an owner, using the hinted handoff message.
     fn hand_off<S: Storage>(&mut self, context: &mut Context<S>, to: &NodeId, slice: Slice, key: &Key) {
         let Ok(set) = context.peek(key) else { return };
-        let request = context.new_request();
-        let Some(offer) = self.searches.get_mut(&slice).and_then(|search| search.offer.as_mut()) else { return };
-        offer.sent.insert(request, (to.clone(), key.clone(), rows::entry(key, &set)));
+        let request = context.next_request_id();
+        let Some(offer) = self.scans.get_mut(&slice).and_then(|scan| scan.offer.as_mut()) else { return };
+        offer.sent.insert(request, (to.clone(), key.clone(), rows::merkle_sum(key, &set)));
         pushes::push(context, to.clone(), request, key.clone(), set);
     }
 
     /// Drops a page of objects that all owners hold, except those that have changed since.
     fn drop_page<S: Storage>(&mut self, context: &mut Context<S>, slice: Slice) {
-        let Some(mut search) = self.searches.remove(&slice) else { return };
-        if !context.is_loaded(|| search.prefetch(context, slice)) {
-            self.searches.insert(slice, Search { due: context.effects.now + POLL_INTERVAL, ..search });
+        let Some(mut scan) = self.scans.remove(&slice) else { return };
+        if !context.is_loaded(|| scan.prefetch(context, slice)) {
+            self.scans.insert(slice, Scan { due: context.effects.now + POLL_INTERVAL, ..scan });
             return;
         }
-        let Some(offer) = search.offer.take() else { return };
+        let Some(offer) = scan.offer.take() else { return };
         for ((_, key), (sum, owners)) in &offer.objects {
             assert!(owners.is_empty(), "every owner has confirmed {key:?}");
             let Ok(set) = context.peek(key) else { continue };
-            if rows::entry(key, &set) == *sum && context.remove(key, &set).is_ok() {
+            if rows::merkle_sum(key, &set) == *sum && context.remove(key, &set).is_ok() {
                 let key = key.clone();
                 context.effects.event(|| EventKind::LeftoverDropped { key });
             } else {
-                search.again = Some(RETRY);
+                scan.rescan_after = Some(RETRY);
             }
         }
         match offer.next {
             Some(next) => {
-                (search.from, search.due) = (next, context.effects.now + PAUSE);
-                self.searches.insert(slice, search);
+                (scan.from, scan.due) = (next, context.effects.now + PAUSE);
+                self.scans.insert(slice, scan);
             }
-            None => self.end_pass(context, slice, &search),
+            None => self.end_pass(context, slice, &scan),
         }
     }
 
     /// Ends a pass of the scan. If it saw any leftovers, schedules another, because objects may have changed or
     /// arrived since.
-    fn end_pass<S: Storage>(&mut self, context: &mut Context<S>, slice: Slice, search: &Search) {
-        if let Some(pause) = search.again {
-            self.searches.insert(slice, Search::new(slice, context.effects.now + pause));
+    fn end_pass<S: Storage>(&mut self, context: &mut Context<S>, slice: Slice, scan: &Scan) {
+        if let Some(pause) = scan.rescan_after {
+            self.scans.insert(slice, Scan::new(slice, context.effects.now + pause));
             return;
         }
-        self.clear.insert(slice);
+        self.cleared.insert(slice);
         self.start_scans(context);
         self.report_cleared(context);
     }
@@ -320,7 +321,7 @@ impl Leftovers {
         let bits = |slices: &mut dyn Iterator<Item = &Slice>| slices.fold(0, |bits, slice| bits | bit(*slice));
         let slices = bits(&mut context.start.slices.iter());
         let is_clear = |slice: &&Slice| !context.hints().has_any_in(**slice);
-        let cleared = bits(&mut self.clear.iter().filter(is_clear));
+        let cleared = bits(&mut self.cleared.iter().filter(is_clear));
         context.notify_control_plane(FromShard::Cleared { layout, slices, cleared });
     }
 
@@ -339,7 +340,7 @@ impl Leftovers {
 fn serve_offer<S: Storage>(context: &mut Context<S>, header: RequestHeader<'_>, slice: Slice, entries: &[(Key, Sum)]) {
     let RequestHeader { from, request, layout } = header;
     let result = context.check_layout(from, layout).and_then(|()| {
-        if !context.is_whole(slice) {
+        if !context.is_synced_under_newest(slice) {
             return Err(Rejection::NotSynced);
         }
         let mut differing = Vec::new();
@@ -347,7 +348,7 @@ fn serve_offer<S: Storage>(context: &mut Context<S>, header: RequestHeader<'_>, 
             let differs = match context.load(key) {
                 // The former owner may have the last intact replica.
                 Err(StorageError::Corrupt(_)) => true,
-                held => rows::entry(key, &held.map_err(Rejection::Storage)?) != *theirs,
+                held => rows::merkle_sum(key, &held.map_err(Rejection::Storage)?) != *theirs,
             };
             if differs {
                 differing.push(key.clone());
@@ -361,7 +362,7 @@ fn serve_offer<S: Storage>(context: &mut Context<S>, header: RequestHeader<'_>, 
 
 impl Offer {
     /// Returns true if every owner holds every object.
-    fn is_held(&self) -> bool {
+    fn is_confirmed(&self) -> bool {
         self.objects.values().all(|(_, owners)| owners.is_empty())
     }
 
@@ -405,11 +406,11 @@ impl Job for Leftovers {
     }
 
     fn due<S: Storage>(&self, _: &Context<S>) -> Option<Time> {
-        self.searches.values().map(|search| search.due).min()
+        self.scans.values().map(|scan| scan.due).min()
     }
 
     fn waiting_since<S: Storage>(&self, _: &Context<S>) -> Option<Time> {
-        self.searches.values().filter_map(|search| Some(search.offer.as_ref()?.began_at)).min()
+        self.scans.values().filter_map(|scan| Some(scan.offer.as_ref()?.began_at)).min()
     }
 
     fn prefetch<S: Storage>(&self, context: &Context<S>, _: &NodeId, _: Slice, message: &ShardMessage) {
@@ -424,7 +425,7 @@ impl Job for Leftovers {
 
     fn on_time<S: Storage>(&mut self, context: &mut Context<S>) {
         let now = context.effects.now;
-        let due = self.searches.iter().filter(|(_, search)| search.due <= now);
+        let due = self.scans.iter().filter(|(_, scan)| scan.due <= now);
         let due: Vec<Slice> = due.map(|(slice, _)| *slice).collect();
         due.into_iter().for_each(|slice| self.advance(context, slice));
     }
@@ -459,15 +460,15 @@ impl Job for Leftovers {
         if *result != Ok(ReplicaResponse::Written) {
             return false;
         }
-        let mut searches = self.searches.iter_mut();
-        let found = searches.find_map(|(slice, search)| {
-            let offer = search.offer.as_mut()?;
+        let mut searches = self.scans.iter_mut();
+        let found = searches.find_map(|(slice, scan)| {
+            let offer = scan.offer.as_mut()?;
             let (to, key, sum) = offer.sent.remove(&request).filter(|(to, ..)| to == from)?;
             let (offered, owners) = offer.objects.get_mut(&(Position::of(&key), key))?;
             if *offered == sum {
                 owners.remove(&to);
             }
-            Some((*slice, offer.is_held()))
+            Some((*slice, offer.is_confirmed()))
         });
         if let Some((slice, true)) = found {
             self.drop_page(context, slice);

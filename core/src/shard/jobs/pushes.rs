@@ -66,7 +66,7 @@ pub(super) fn push<S: Storage>(context: &mut Context<S>, to: NodeId, request: Re
 /// Pushes a large object for anti-entropy, unless it is on its way already.
 pub(super) fn push_repair<S: Storage>(context: &mut Context<S>, to: &NodeId, key: Key, set: SiblingSet) {
     if context.flow.pushes.values().all(|push| push.key != key || push.to != *to) {
-        let request = context.new_request();
+        let request = context.next_request_id();
         push(context, to.clone(), request, key, set);
         context.flow.pushes.entry(request).and_modify(|push| push.is_repair = true);
     }

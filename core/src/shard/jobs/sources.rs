@@ -12,9 +12,9 @@ use crate::sorted::SortedSet;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Completed {
     /// Synced owners that have sent everything they hold.
-    pub(super) done: SortedSet<NodeId>,
+    pub(super) synced: SortedSet<NodeId>,
     /// Unsynced owners that have sent what they have, which is less than what they own.
-    pub(super) bare: SortedSet<NodeId>,
+    pub(super) unsynced: SortedSet<NodeId>,
     /// Former owners that have sent the objects that they no longer own.
     pub(super) former: SortedSet<NodeId>,
 }
@@ -52,14 +52,14 @@ pub(super) fn missing_sources(
     let owned = |at: Position| whole && rings.reading(slice).ring.preference_list(at).primaries().contains(me);
     let kept = |at: Position| since.is_some_and(|since| rings.keeps(me, since, at)) || owned(at);
     let mut missing = Missing::default();
-    let reading = rings.giving(slice, me, whole);
+    let reading = rings.source_layout(slice, me, whole);
     let has_left = |node: &NodeId| {
         let role = reading.layout.role(node);
         role.is_some_and(|role| routing.left.get(node) == Some(&role.store))
     };
     // A node that left with a different store had already lost this one, so it has nothing to send.
     let has_given =
-        |node: &NodeId| gave.done.contains(node) || gave.bare.contains(node) || routing.left.contains_key(node);
+        |node: &NodeId| gave.synced.contains(node) || gave.unsynced.contains(node) || routing.left.contains_key(node);
     for at in rings.cuts(slice).into_iter().filter(|at| rings.will_own(me, *at)) {
         let is_kept = kept(at);
         if is_kept && !rings.shrinks(at) {
@@ -71,11 +71,11 @@ pub(super) fn missing_sources(
         let sources = Sources { owners: primaries.len(), others: others.len(), remaining };
         let replication = routing.config.replication;
         let needed = if is_kept { sources.needed_beside_own(replication) } else { sources.needed(replication) };
-        let done = others.iter().filter(|node| gave.done.contains(**node)).count();
+        let done = others.iter().filter(|node| gave.synced.contains(**node)).count();
         if done >= needed || others.iter().all(|node| has_given(node)) {
             continue;
         }
-        let may_give = |node: &&&NodeId| gave.done.contains(**node) || !routing.down.contains(**node);
+        let may_give = |node: &&&NodeId| gave.synced.contains(**node) || !routing.down.contains(**node);
         let former = rings.owners_before(me, store, at).filter(|_| !is_kept);
         let former = former.filter(|_| others.iter().filter(may_give).count() < needed);
         if let Some(former) = former {
@@ -113,7 +113,7 @@ fn intersects_all_quorums(
     former: &[NodeId],
 ) -> bool {
     let gave = |node: &&NodeId| {
-        if owners.contains(node) { sources.done.contains(*node) } else { sources.former.contains(*node) }
+        if owners.contains(node) { sources.synced.contains(*node) } else { sources.former.contains(*node) }
     };
     former.iter().filter(gave).count() + min_quorum(routing, former) > former.len()
 }

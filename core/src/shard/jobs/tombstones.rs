@@ -187,7 +187,7 @@ fn sweep_key<S: Storage>(
     let horizon = context.horizon_of(Position::of(key).slice(), [&set]);
     planted!(context.bugs(), SweepByOwnClock, horizon = context.wall_now());
     if !set.is_expired(horizon) {
-        return expired_at.map_or(Ok(()), |at| context.unlist(key, &set, at));
+        return expired_at.map_or(Ok(()), |at| context.remove_stale_expiry(key, &set, at));
     }
     if watermark.covers_all(set.context()) {
         context.remove(key, &set)?;

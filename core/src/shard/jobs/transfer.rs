@@ -54,24 +54,24 @@ const PAGE_TIMEOUT: Duration = Duration::from_millis(1_000);
 
 /// The part of its store that a source is asked to send.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Share {
+enum PullScope {
     /// Everything that it owns. It must be synced.
     #[default]
-    Whole,
+    Synced,
     /// Whatever it has of the data that it owns.
-    Bare,
+    Unsynced,
     /// Everything that it holds but no longer owns.
-    Former,
+    Leftovers,
 }
 
 /// The pull of one slice.
 #[derive(Clone, Debug, Default)]
 struct Pull {
     /// The layout version whose owners are the sources.
-    under: u64,
+    source_version: u64,
     /// The layout since which this store has held every position that the node has owned continuously.
     since: Option<LayoutId>,
-    gave: Completed,
+    completed: Completed,
     /// Sources that were not synced themselves at the last request.
     unsynced: SortedSet<NodeId>,
     /// The watermark of each source, as of its first page.
@@ -85,10 +85,10 @@ struct Pull {
     rejections: u32,
     /// The last source that had nothing to send. The next one in order is tried, so that the pull does not get stuck on
     /// it.
-    passed: Option<NodeId>,
-    requested_share: Share,
+    last_skipped: Option<NodeId>,
+    scope: PullScope,
     /// The object after which the current source's next page starts; `None` for its first page.
-    after: Option<(Position, Key)>,
+    cursor: Option<(Position, Key)>,
     /// True if the current source has omitted an unreadable object.
     corrupt: bool,
     /// The corrupt keys already reported, with the sources that could not read them.
@@ -101,11 +101,11 @@ struct Pull {
 
 impl Pull {
     /// Reports a corrupt key that blocks this pull, to the log and the control plane.
-    fn report_corrupt<S: Storage>(&mut self, context: &mut Context<S>, giver: &NodeId, key: Key) {
-        context.notify_control_plane(FromShard::WaitsForCorrupt { key: key.clone(), giver: giver.clone() });
-        if self.reported.len() < limits::CORRUPTION_REPAIRS_MAX && self.reported.insert((giver.clone(), key.clone())) {
+    fn report_corrupt<S: Storage>(&mut self, context: &mut Context<S>, source: &NodeId, key: Key) {
+        context.notify_control_plane(FromShard::WaitsForCorrupt { key: key.clone(), giver: source.clone() });
+        if self.reported.len() < limits::CORRUPTION_REPAIRS_MAX && self.reported.insert((source.clone(), key.clone())) {
             let reason = format!(
-                "this node cannot pull the key {:?} from {giver}. If no owner has an intact replica, write or delete the key",
+                "this node cannot pull the key {:?} from {source}. If no owner has an intact replica, write or delete the key",
                 key.as_str()
             );
             context.note_failure(&StorageError::Corrupt(reason));
@@ -133,26 +133,27 @@ impl Pulls {
         };
         let rings = &routing.rings;
         for slice in context.start.slices.clone() {
-            let has_turn = self.by_slice.values().filter(|pull| pull.due.is_some()).count() < PULLS_MAX;
-            if context.is_whole(slice) || !has_turn && self.queued.contains(&slice) {
+            let has_slot = self.by_slice.values().filter(|pull| pull.due.is_some()).count() < PULLS_MAX;
+            if context.is_synced_under_newest(slice) || !has_slot && self.queued.contains(&slice) {
                 continue;
             }
-            let is_whole = context.is_synced_under(slice, rings.reads_under(slice));
-            if is_whole && !rings.will_own_any(&routing.me, slice) {
+            let is_synced = context.is_synced_under(slice, rings.reads_under(slice));
+            if is_synced && !rings.will_own_any(&routing.me, slice) {
                 // This store has nothing to pull, and only serves reads and pulls under the older layout.
                 continue;
             }
-            let under = rings.giving(slice, &routing.me, is_whole).id.version;
+            let under = rings.source_layout(slice, &routing.me, is_synced).id.version;
             let since = context.synced(slice).map(|whole| whole.at).filter(|at| rings.knows(*at));
-            let fresh = Pull { under, since, due: Some(now), ..Pull::default() };
+            let fresh = Pull { source_version: under, since, due: Some(now), ..Pull::default() };
             match self.by_slice.get_mut(&slice) {
                 // Reads have moved to a newer layout version, so pull under that one instead.
-                Some(pull) if pull.under != under && pull.due.is_some() => *pull = fresh,
+                Some(pull) if pull.source_version != under && pull.due.is_some() => *pull = fresh,
                 Some(_) => {}
                 None => {
-                    let store = counted_store(context);
-                    let is_needed = !missing_sources(&routing, store, slice, (since, is_whole), &fresh.gave).is_empty();
-                    if !is_needed || has_turn {
+                    let store = trusted_actor(context);
+                    let is_needed =
+                        !missing_sources(&routing, store, slice, (since, is_synced), &fresh.completed).is_empty();
+                    if !is_needed || has_slot {
                         self.by_slice.insert(slice, fresh);
                         self.progressed_at = now;
                     } else {
@@ -170,23 +171,23 @@ impl Pulls {
     fn advance<S: Storage>(&mut self, context: &mut Context<S>, slice: Slice) {
         let Some(routing) = context.routing.clone() else { return };
         let due = context.effects.now + PAGE_TIMEOUT;
-        let (request, store) = (context.new_request(), counted_store(context));
-        let whole = self.by_slice.get(&slice).is_some_and(|pull| context.is_synced_under(slice, pull.under));
+        let (request, store) = (context.next_request_id(), trusted_actor(context));
+        let whole = self.by_slice.get(&slice).is_some_and(|pull| context.is_synced_under(slice, pull.source_version));
         let Some(pull) = self.by_slice.get_mut(&slice) else { return };
         pull.due = Some(due);
-        let missing = missing_sources(&routing, store, slice, (pull.since, whole), &pull.gave);
+        let missing = missing_sources(&routing, store, slice, (pull.since, whole), &pull.completed);
         if missing.is_empty() {
             let objects = pull.objects;
             return self.become_synced(context, slice, objects);
         }
         let up = |node: &&NodeId| !routing.down.contains(*node);
         // Unsynced stores that wait for each other would deadlock, so each sends what it has.
-        let (wanted, share) = if missing.former.iter().any(|node| up(&node)) {
-            (&missing.former, Share::Former)
+        let (wanted, scope) = if missing.former.iter().any(|node| up(&node)) {
+            (&missing.former, PullScope::Leftovers)
         } else if missing.owners.iter().all(|node| pull.unsynced.contains(node)) {
-            (&missing.owners, Share::Bare)
+            (&missing.owners, PullScope::Unsynced)
         } else {
-            (&missing.owners, Share::Whole)
+            (&missing.owners, PullScope::Synced)
         };
         pull.pending_request.take_if(|(node, _)| !wanted.contains(node) || !up(&&*node));
         if let (Some((source, _)), Some(requested_at)) = (&pull.pending_request, pull.requested_at)
@@ -198,27 +199,27 @@ impl Pulls {
         let current = pull.pending_request.take().map(|(node, _)| node);
         if current.is_none() {
             // A new source starts at its first page.
-            pull.after = None;
+            pull.cursor = None;
         }
-        let behind = wanted.iter().filter(|node| Some(*node) > pull.passed.as_ref());
+        let behind = wanted.iter().filter(|node| Some(*node) > pull.last_skipped.as_ref());
         let Some(source) = current.or_else(|| behind.chain(wanted).find(up).cloned()) else { return };
-        if share != pull.requested_share {
-            pull.after = None;
+        if scope != pull.scope {
+            pull.cursor = None;
         }
         pull.pending_request = Some((source.clone(), request));
-        pull.requested_share = share;
-        if !context.is_loaded(|| context.prefetch_after(slice, pull.after.as_ref(), limits::PAGE_ROWS_MAX)) {
+        pull.scope = scope;
+        if !context.is_loaded(|| context.prefetch_after(slice, pull.cursor.as_ref(), limits::PAGE_ROWS_MAX)) {
             (pull.requested_at, pull.due) = (None, Some(context.effects.now + POLL_INTERVAL));
             return;
         }
-        pull.pace.on_request(context.effects.now, pull.after.is_none());
+        pull.pace.on_request(context.effects.now, pull.cursor.is_none());
         pull.requested_at = Some(context.effects.now);
-        pull.inventory = Inventory::read(context, slice, pull.after.as_ref());
+        pull.inventory = Inventory::read(context, slice, pull.cursor.as_ref());
         if let Some(inventory) = pull.inventory.message(request) {
             context.send(source.clone(), slice, inventory);
         }
-        let bare = share != Share::Whole;
-        let (layout, under, since, after) = (routing.rings.id, pull.under, pull.since, pull.after.clone());
+        let bare = scope != PullScope::Synced;
+        let (layout, under, since, after) = (routing.rings.id, pull.source_version, pull.since, pull.cursor.clone());
         context.send(source, slice, ShardMessage::Pull { request, layout, under, since, after, bare });
     }
 
@@ -246,8 +247,11 @@ impl Pulls {
     /// nothing changes. That watermark is the lowest that any source had at its first page.
     fn marks_of_sources<S: Storage>(&self, context: &Context<S>, slice: Slice) -> Option<Marks> {
         let pull = self.by_slice.get(&slice)?;
-        let mut watermarks =
-            pull.watermarks.iter().filter(|(giver, _)| pull.gave.done.contains(*giver)).map(|(_, watermark)| watermark);
+        let mut watermarks = pull
+            .watermarks
+            .iter()
+            .filter(|(source, _)| pull.completed.synced.contains(*source))
+            .map(|(_, watermark)| watermark);
         let first = watermarks.next()?.clone();
         let lowest = watermarks.fold(first, |lowest, watermark| lowest.meet(watermark));
         let mut marks = context.marks(slice);
@@ -275,7 +279,7 @@ impl Pulls {
         }
         pull.rejections = if result.is_ok() { 0 } else { pull.rejections.saturating_add(1) };
         match result {
-            Ok(page) => self.take_page(context, from, slice, page),
+            Ok(page) => self.merge_page(context, from, slice, page),
             Err(rejection) => {
                 pull.due = Some(now + (RETRY_SOON * pull.rejections.saturating_sub(2).max(1)).min(PAGE_TIMEOUT));
                 let is_new = rejection == Rejection::NotSynced && pull.unsynced.insert(from.clone());
@@ -283,9 +287,9 @@ impl Pulls {
                     // The two nodes will exchange layouts, but a source that has sent nothing yet may be slow to learn
                     // the newest one, so try others meanwhile. The same applies when a source first turns out to be
                     // unsynced.
-                    _ if pull.after.is_none() && (is_new || rejection == Rejection::Layout) => {
+                    _ if pull.cursor.is_none() && (is_new || rejection == Rejection::Layout) => {
                         pull.pending_request = None;
-                        pull.passed = Some(from.clone());
+                        pull.last_skipped = Some(from.clone());
                     }
                     Rejection::Layout => {}
                     // Another source may have the data. Retry this one later.
@@ -304,26 +308,32 @@ impl Pulls {
         let due = context.effects.now + PAGE_TIMEOUT;
         let Some(pull) = self.by_slice.get_mut(&slice) else { return };
         pull.pending_request = None;
-        pull.passed = Some(current_source.clone());
-        pull.after = None;
+        pull.last_skipped = Some(current_source.clone());
+        pull.cursor = None;
         pull.corrupt = false;
         pull.due = Some(due);
     }
 
-    fn take_page<S: Storage>(&mut self, context: &mut Context<S>, from: &NodeId, slice: Slice, mut page: TransferPage) {
+    fn merge_page<S: Storage>(
+        &mut self,
+        context: &mut Context<S>,
+        from: &NodeId,
+        slice: Slice,
+        mut page: TransferPage,
+    ) {
         let Some(pull) = self.by_slice.get_mut(&slice) else { return };
         let pause = pull.pace.on_page(context.effects.now, page_bytes(&page));
         if let Some((key, _)) = page.objects.pop_if(|(_, set)| page.damaged && set.context().is_empty()) {
             pull.report_corrupt(context, from, key);
         }
         core::mem::take(&mut pull.inventory).complete(&mut page);
-        if pull.requested_share != Share::Whole && page.synced {
+        if pull.scope != PullScope::Synced && page.synced {
             // That source's release cannot send the objects that it no longer owns.
             pull.unsynced.remove(from);
             return self.switch_source(context, from, slice);
         }
-        let is_whole = page.synced;
-        if is_whole && !page.floor.descends(&context.watermark(slice)) {
+        let is_synced = page.synced;
+        if is_synced && !page.floor.descends(&context.watermark(slice)) {
             // The source may unknowingly hold versions that are long dead. Send it the watermark, and retry later.
             context.send_watermark_if_behind(from, slice, &page.floor);
             return self.switch_source(context, from, slice);
@@ -332,7 +342,7 @@ impl Pulls {
         let range = self.key_range_of(slice, &page);
         let merged = page.objects.iter().try_for_each(|(key, set)| context.merge(key, set).map(|_| ()));
         // An object that the source could not read is not necessarily dead, so drop nothing in that case.
-        let watermark = if page.damaged || !is_whole { GcWatermark::new() } else { page.floor.clone() };
+        let watermark = if page.damaged || !is_synced { GcWatermark::new() } else { page.floor.clone() };
         let next = match merged.and_then(|()| self.drop_dead_versions(context, from, slice, range, &given, &watermark))
         {
             // The local store has more objects in this range than one step may read. Resume where it stopped.
@@ -341,7 +351,7 @@ impl Pulls {
             Err(error) => return context.note_failure(&error),
         };
         let Some(pull) = self.by_slice.get_mut(&slice) else { return };
-        if is_whole {
+        if is_synced {
             pull.watermarks.entry(from.clone()).or_insert(page.floor);
         }
         pull.objects += u64::try_from(page.objects.len()).expect("a page is short");
@@ -356,37 +366,37 @@ impl Pulls {
                 // unreadable objects.
                 return self.switch_source(context, from, slice);
             }
-            let given = match pull.requested_share {
-                _ if is_whole => &mut pull.gave.done,
-                Share::Former => &mut pull.gave.former,
-                Share::Whole | Share::Bare => &mut pull.gave.bare,
+            let given = match pull.scope {
+                _ if is_synced => &mut pull.completed.synced,
+                PullScope::Leftovers => &mut pull.completed.former,
+                PullScope::Synced | PullScope::Unsynced => &mut pull.completed.unsynced,
             };
-            if given.insert(from.clone()) && !is_whole {
+            if given.insert(from.clone()) && !is_synced {
                 // An unsynced source's objects may have been deleted long ago. Pull from the synced sources again, and
                 // drop the versions that they lack.
-                pull.gave.done.clear();
+                pull.completed.synced.clear();
             }
         }
-        pull.after = next;
+        pull.cursor = next;
         self.advance_after(context, from, slice, pause);
     }
 
     /// Continues the pull after a page: at once, or later if the source or this node is busy.
     fn advance_after<S: Storage>(&mut self, context: &mut Context<S>, source: &NodeId, slice: Slice, pause: Duration) {
         let Some(pull) = self.by_slice.get_mut(&slice) else { return };
-        if pause.is_zero() || pull.after.is_none() {
+        if pause.is_zero() || pull.cursor.is_none() {
             return self.advance(context, slice);
         }
         // The new id keeps the source, and makes a duplicate of this page stale.
-        pull.pending_request = Some((source.clone(), context.new_request()));
+        pull.pending_request = Some((source.clone(), context.next_request_id()));
         pull.due = Some(context.effects.now + pause);
     }
 
     /// Returns the storage key range that a page covers, from the end of the previous page to its own end.
     fn key_range_of(&self, slice: Slice, page: &TransferPage) -> (Vec<u8>, Option<Vec<u8>>) {
         let (first, end) = rows::bounds(slice);
-        let behind = |(at, key): &(Position, Key)| rows::place_after(&rows::placed(*at, key));
-        let after = self.by_slice.get(&slice).and_then(|pull| pull.after.as_ref());
+        let behind = |(at, key): &(Position, Key)| rows::row_key_after(&rows::row_key_at(*at, key));
+        let after = self.by_slice.get(&slice).and_then(|pull| pull.cursor.as_ref());
         let from = after.map_or_else(|| first.to_vec(), behind);
         (from, page.next.as_ref().map(behind).or_else(|| end.map(|end| end.to_vec())))
     }
@@ -398,7 +408,7 @@ impl Pulls {
     fn drop_dead_versions<S: Storage>(
         &self,
         context: &mut Context<S>,
-        giver: &NodeId,
+        source: &NodeId,
         slice: Slice,
         (from, to): (Vec<u8>, Option<Vec<u8>>),
         given: &BTreeMap<&Key, &SiblingSet>,
@@ -409,7 +419,7 @@ impl Pulls {
         let limit = PageLimit { rows: limits::STEP_ROWS_MAX, bytes: limits::PAGE_BYTES_MAX };
         let page = context.peek_page(&from, to.as_deref(), limit)?;
         for object in &page.found {
-            if !routing.rings.gives(giver, pull.under, &routing.me, pull.since, object.at) {
+            if !routing.rings.transfers(source, pull.source_version, &routing.me, pull.since, object.at) {
                 continue;
             }
             let mut left = object.set.clone();
@@ -419,12 +429,12 @@ impl Pulls {
                 context.replace(&object.key, &object.set, left)?;
             }
         }
-        Ok(page.next.as_deref().and_then(rows::place_before))
+        Ok(page.next.as_deref().and_then(rows::parse_cursor))
     }
 }
 
 /// Returns the actor of the store that is trusted to have everything it acknowledged: this one.
-fn counted_store<S: Storage>(context: &Context<S>) -> ActorId {
+fn trusted_actor<S: Storage>(context: &Context<S>) -> ActorId {
     planted!(context.bugs(), DistrustOwnStore, return ActorId(0));
     context.start.actor
 }

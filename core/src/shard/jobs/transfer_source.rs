@@ -63,19 +63,19 @@ fn page_for<S: Storage>(
     let routing = context.routing().clone();
     let (first, end) = rows::bounds(slice);
     let from = match &wanted.after {
-        Some((at, key)) if at.slice() == slice => rows::place_after(&rows::placed(*at, key)),
+        Some((at, key)) if at.slice() == slice => rows::row_key_after(&rows::row_key_at(*at, key)),
         _ => first.to_vec(),
     };
     let end = end.as_ref().map(<[u8; 8]>::as_slice);
     let limit = PageLimit { rows: limits::PAGE_ROWS_MAX, bytes: limits::PAGE_BYTES_MAX };
     let page = context.scan(&from, end, limit).map_err(Rejection::Storage)?;
     let is_shared = |at| {
-        routing.rings.gives(&routing.me, wanted.under, requester, wanted.since, at)
+        routing.rings.transfers(&routing.me, wanted.under, requester, wanted.since, at)
             || wanted.bare && routing.rings.has_left_over(&routing.me, requester, at)
     };
     let corrupt = page.corrupt.into_iter().find(|key| is_shared(Position::of(key)));
     let is_corrupt = corrupt.is_some();
-    let next = page.next.as_deref().and_then(rows::place_before);
+    let next = page.next.as_deref().and_then(rows::parse_cursor);
     let found = page.found.into_iter().filter(|object| is_shared(object.at));
     let objects = found.map(|object| (object.key, object.set)).collect();
     let synced = !wanted.bare && context.is_synced_under(slice, wanted.under);

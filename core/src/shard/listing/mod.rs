@@ -249,7 +249,7 @@ impl Listing {
             }
         }
         for (node, parts) in parts_by_node {
-            let name = context.new_request();
+            let name = context.next_request_id();
             let query = SentQuery {
                 node,
                 name,

@@ -124,7 +124,7 @@ impl Reader<'_> {
 
     /// Lists the objects of a range, within the remaining budget.
     fn list<S: Storage>(&mut self, context: &mut Context<S>, range: PositionRange) -> Result<Listed, StorageError> {
-        let (from, to) = rows::places(range);
+        let (from, to) = rows::row_key_range(range);
         let limit = PageLimit { rows: self.rows_left.max(1), bytes: limits::PAGE_BYTES_MAX.saturating_sub(self.bytes) };
         let mut page = context.scan(&from, to.as_deref(), limit)?;
         let mut upto = range.last;
@@ -171,7 +171,7 @@ impl Reader<'_> {
         page: &mut rows::Objects,
         at: Position,
     ) -> Result<(), StorageError> {
-        let (_, to) = rows::places(PositionRange { first: at, last: at });
+        let (_, to) = rows::row_key_range(PositionRange { first: at, last: at });
         while let Some(from) = page.next.take() {
             let limit = PageLimit { rows: self.rows_left.max(1), bytes: limits::PAGE_BYTES_MAX };
             let more = context.scan(&from, to.as_deref(), limit)?;

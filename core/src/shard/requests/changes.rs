@@ -11,9 +11,9 @@ use alloc::vec::Vec;
 use core::time::Duration;
 use core::{iter, mem};
 
+use super::coordination::{AppliedChange, Coordination, Write};
 use super::coordinator::Coordinator;
 use super::mint::{MintError, Minted};
-use super::operation::{AppliedChange, Coordination, Write};
 use crate::causality::{
     Content, Counter, Dot, FreshDot, IdempotencyKey, Latest, Part, SiblingSet, Version, VersionVector,
 };
@@ -65,7 +65,7 @@ impl<S: Storage> Coordinator<'_, S> {
     /// Applies the request's change, and those combined with it, to the local set merged with `seen`.
     pub(super) fn mint_changes(&mut self, seen: Option<&SiblingSet>) -> Result<Minted, MintError> {
         let is_rewrite = !self.operation.applied.is_empty();
-        if !self.routing.rings.will_own(&self.routing.me, self.at()) {
+        if !self.routing.rings.will_own(&self.routing.me, self.position()) {
             let reason = String::from("it no longer owns the key");
             return Err(RequestError::NotReady { reason }.into());
         }
@@ -85,18 +85,18 @@ impl<S: Storage> Coordinator<'_, S> {
     /// key.
     pub(super) fn may_hold_dead_versions(&self) -> bool {
         planted!(self.context.bugs(), ChangeFromUnsyncedStore, return false);
-        !self.context.has_seen_all(self.at())
+        !self.context.has_seen_all(self.position())
     }
 
     fn batch(&mut self, seen: Option<&SiblingSet>) -> Result<Batch, RequestError> {
         let ((mut set, seen), mut incomplete_upto) = (self.prepare_to_mint(seen)?, 0);
         if let Some(seen) = seen.filter(|_| self.may_hold_dead_versions()) {
-            let issuer = self.context.issuer(self.at().slice());
+            let issuer = self.context.issuer(self.position().slice());
             if !seen.context().descends_for(issuer.actor(), set.context()) {
                 incomplete_upto = issuer.issued();
             }
             set = seen.into_owned();
-            self.context.forget_requests(&mut set);
+            self.context.prune_idempotency_keys(&mut set);
         }
         self.observe_timestamps(&set);
         Ok(Batch { rules: self.rules(&set), draft: Draft::of(set), minted: Vec::new(), incomplete_upto })
@@ -212,7 +212,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let usable = state.select(|generation| generation.is_none_or(|own| own == created));
         // A single node gets a new actor at each start, and no other store continues the runs of its former ones.
         let earlier =
-            usable.last_run(|first| first.actor == dot.actor || self.context.decides_alone(self.at().slice()));
+            usable.last_run(|first| first.actor == dot.actor || self.context.decides_alone(self.position().slice()));
         let complete = usable.complete_run(fresh);
         planted!(self.context.bugs(), ContinueRunAfterCrash, complete = complete.or(earlier));
         let run = match (complete, earlier) {
@@ -263,12 +263,12 @@ impl<S: Storage> Coordinator<'_, S> {
         };
         if !again {
             let key = &self.operation.request.key;
-            self.context.note_minted(self.at().slice(), key, fresh);
-            let held = self.held.take().expect("the set was just loaded");
+            self.context.note_minted(self.position().slice(), key, fresh);
+            let held = self.local_set.take().expect("the set was just loaded");
             let stored = self.context.merge_into(key, held, &set);
             // If that failed, no other node gets the dots either.
             self.context.note_stored_dot(key, fresh);
-            self.held = Some(stored.map_err(RequestError::Storage)?);
+            self.local_set = Some(stored.map_err(RequestError::Storage)?);
             batch.minted.into_iter().for_each(|(dot, replaces, key)| self.note_minted(dot, replaces, key));
         }
         planted!(
@@ -280,7 +280,7 @@ impl<S: Storage> Coordinator<'_, S> {
                 set
             }
         );
-        Ok(Minted::Fresh(Box::new(Write { set, fresh, seen: VersionVector::new(), again })))
+        Ok(Minted::Write(Box::new(Write { set, fresh, seen: VersionVector::new(), is_retry: again })))
     }
 
     /// Replies to the request and to those combined with it.

@@ -4,10 +4,10 @@
 use alloc::boxed::Box;
 use core::time::Duration;
 
+use super::coordination::{Confirmation, Stage};
 use super::coordinator::Coordinator;
 use super::forwarding::UNRESPONSIVE_PENALTY;
 use super::mint::MintError;
-use super::operation::{Confirmation, Stage};
 use super::quorum::{Requirements, RoundKind};
 use crate::causality::{SiblingSet, Timeline};
 use crate::change::{Resolution, Rules};
@@ -23,7 +23,7 @@ const CLOCK_MARGIN: Duration = Duration::from_secs(1);
 impl<S: Storage> Coordinator<'_, S> {
     /// Returns the circumstances of a write to this set.
     pub(super) fn rules(&self, set: &SiblingSet) -> Rules {
-        let (context, slice) = (&self.context, self.at().slice());
+        let (context, slice) = (&self.context, self.position().slice());
         let (now, has_scopes) = (context.clocks.corrected(context.effects.now), context.has_scopes());
         let confirmed = match self.operation.confirmation {
             Confirmation::Complete(passed) => passed,
@@ -56,10 +56,10 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Returns whether the write has seen the replicas of all owners. Interrupts it if they are worth reading.
     pub(super) fn has_read_all_owners(&self) -> Result<bool, MintError> {
-        let (routing, slice, now) = (self.routing, self.at().slice(), self.context.effects.now);
+        let (routing, slice, now) = (self.routing, self.position().slice(), self.context.effects.now);
         let is_responsive = |owner| !routing.down.contains(owner) && !self.shared.is_unresponsive(owner, now);
         let may_read = || {
-            routing.rings.ring().preference_list(self.at()).primaries().iter().all(is_responsive)
+            routing.rings.ring().preference_list(self.position()).primaries().iter().all(is_responsive)
                 && self.context.may_collect(slice)
                 && !self.context.is_clock_unchecked()
                 && !self.operation.may_be_stored
@@ -75,7 +75,7 @@ impl<S: Storage> Coordinator<'_, S> {
     pub(super) fn begin_confirming(&mut self, seen: Option<SiblingSet>) {
         self.operation.confirmation = Confirmation::Reading(seen.map(Box::new), self.passed_everywhere());
         let (all, now) = (self.routing.config.replication.n.get(), self.context.effects.now);
-        let needs = Requirements { votes: all, primaries: all, kind: RoundKind::ReadToWrite, sloppy: false };
+        let needs = Requirements { votes: all, primaries: all, kind: RoundKind::ReadBeforeWrite, sloppy: false };
         self.begin_round(needs, Stage::Reading);
         // It ends when its first retry is due, which must leave time for the write.
         let latest = now + self.operation.deadline.since(now) / 4;
@@ -96,7 +96,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let (Confirmation::Reading(seen, passed), Some(round)) = (state, self.operation.round()) else { return };
         let seen = SiblingSet::merged([&round.merged()].into_iter().chain(seen.as_deref()));
         for owner in round.waiting(self.view) {
-            self.shared.silent.insert(owner.clone(), self.context.effects.now + UNRESPONSIVE_PENALTY);
+            self.shared.unresponsive_until.insert(owner.clone(), self.context.effects.now + UNRESPONSIVE_PENALTY);
         }
         if is_complete {
             self.operation.confirmation = Confirmation::Complete(passed);

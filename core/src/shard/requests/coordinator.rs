@@ -1,14 +1,14 @@
 //! The life cycle of one request at its coordinator. Rounds, dot minting and forwarding have their own modules.
 //!
-//! A write without a context replaces exactly the versions that R replicas hold. It reads them first, unless `proposal`
-//! can do both in one round. Such writes are serialised per key.
+//! A write without a context replaces exactly the versions that R replicas hold. It reads them first, unless
+//! `optimistic_write` can do both in one round. Such writes are serialised per key.
 
 use alloc::string::String;
 use core::mem;
 use core::time::Duration;
 
-use super::operation::{Coordination, Stage};
-use super::quorum::View;
+use super::coordination::{Coordination, Stage};
+use super::quorum::KeyRouting;
 use super::retry;
 use super::shared_state::SharedState;
 use crate::causality::SiblingSet;
@@ -29,19 +29,19 @@ pub(super) struct Coordinator<'a, S> {
     pub(super) shared: &'a mut SharedState,
     pub(super) routing: &'a RoutingSnapshot,
     /// The routing state at the key's position.
-    pub(super) view: View<'a>,
+    pub(super) view: KeyRouting<'a>,
     pub(super) operation: &'a mut Coordination,
     /// True if so many requests are pending that none should contact or wait for more than its quorum.
     pub(super) is_busy: bool,
     /// The locally stored set at the time of minting. It is cached until the local write, so that the row is read only
     /// once.
-    pub(super) held: Option<SiblingSet>,
+    pub(super) local_set: Option<SiblingSet>,
 }
 
 impl<S: Storage> Coordinator<'_, S> {
     /// Returns the position of the key.
-    pub(super) fn at(&self) -> Position {
-        self.view.at
+    pub(super) fn position(&self) -> Position {
+        self.view.position
     }
 
     /// Starts the request. A TTL is first converted to an expiry time, once the local clock has been checked.
@@ -88,7 +88,7 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Coordinates the request if this node owns the key, and otherwise forwards it.
     pub(super) fn route(&mut self) {
-        if !self.routing.rings.will_own(&self.routing.me, self.at()) {
+        if !self.routing.rings.will_own(&self.routing.me, self.position()) {
             return self.forward_request();
         }
         let (request, context) = (&self.operation.request, &*self.context);
@@ -113,7 +113,7 @@ impl<S: Storage> Coordinator<'_, S> {
                 self.begin_writing(None);
             }
             Operation::Write { .. } | Operation::Change { .. } => match self.shared.queue(self.operation.id, request) {
-                Some(0) => self.begin_turn(),
+                Some(0) => self.begin_queued_write(),
                 Some(_) => {}
                 None => self.end(Err(RequestError::Overloaded)),
             },
@@ -126,7 +126,7 @@ impl<S: Storage> Coordinator<'_, S> {
         self.context.effects.cause = self.operation.cause;
         let deadline = self.operation.deadline;
         if self.operation.is_replied() && deadline <= now {
-            return self.finish_late();
+            return self.close_and_read_repair();
         }
         let lingering = self.operation.round().and_then(|round| round.linger_until);
         if lingering.is_some_and(|until| until <= now || deadline <= now) {
@@ -138,7 +138,7 @@ impl<S: Storage> Coordinator<'_, S> {
         match self.operation.stage {
             Stage::Forwarded(_) => self.forward_on_time(),
             Stage::Reading(_) | Stage::Writing { .. } => self.round_on_time(),
-            Stage::CheckingClock | Stage::Queued | Stage::Leasing { .. } | Stage::Over => {}
+            Stage::CheckingClock | Stage::Queued | Stage::Leasing { .. } | Stage::Finished => {}
         }
         self.reschedule();
     }
@@ -148,13 +148,13 @@ impl<S: Storage> Coordinator<'_, S> {
             Stage::Forwarded(_) => self.forward_timed_out(),
             Stage::CheckingClock => self.end(Err(RequestError::NotReady { reason: String::from(clocks::UNCHECKED) })),
             Stage::Queued | Stage::Leasing { .. } => self.end(Err(RequestError::Overloaded)),
-            Stage::Reading(_) | Stage::Writing { .. } => self.miss(),
-            Stage::Over => {}
+            Stage::Reading(_) | Stage::Writing { .. } => self.fail_quorum(),
+            Stage::Finished => {}
         }
     }
 
     /// Ends the request because the node is leaving its cluster.
-    pub(super) fn end_now(&mut self) {
+    pub(super) fn abort(&mut self) {
         match &self.operation.stage {
             Stage::Forwarded(_) => self.forward_timed_out(),
             Stage::Reading(round) | Stage::Writing { round, .. } if round.replied => _ = self.close(),
@@ -162,12 +162,12 @@ impl<S: Storage> Coordinator<'_, S> {
                 self.succeed();
                 self.close();
             }
-            Stage::Reading(_) | Stage::Writing { .. } => self.miss(),
+            Stage::Reading(_) | Stage::Writing { .. } => self.fail_quorum(),
             Stage::CheckingClock | Stage::Queued | Stage::Leasing { .. } => {
                 let reason = String::from("it is entering another cluster");
                 self.end(Err(RequestError::NotReady { reason }));
             }
-            Stage::Over => {}
+            Stage::Finished => {}
         }
     }
 
@@ -180,7 +180,7 @@ impl<S: Storage> Coordinator<'_, S> {
             Stage::Reading(round) | Stage::Writing { round, .. } => Some(round.due(view, now)),
             Stage::Forwarded(forwarded) => Some(forwarded.due()),
             Stage::CheckingClock | Stage::Queued | Stage::Leasing { .. } => None,
-            Stage::Over => return,
+            Stage::Finished => return,
         };
         let due = stage_due.map_or(operation.deadline, |due| due.min(operation.deadline));
         let before = mem::replace(&mut operation.due, due);
@@ -206,7 +206,7 @@ impl<S: Storage> Coordinator<'_, S> {
     pub(super) fn end(&mut self, reply: Reply) {
         let is_untrue = |error: &RequestError| self.operation.may_be_stored && !error.may_have_taken_effect();
         let reply = reply.map_err(|error| if is_untrue(&error) { self.unknown_outcome() } else { error });
-        if !matches!(self.close(), Stage::Over) {
+        if !matches!(self.close(), Stage::Finished) {
             self.reply(reply);
         }
     }
@@ -221,14 +221,14 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Ends the request without replying, and returns its last stage.
     pub(super) fn close(&mut self) -> Stage {
-        self.decide();
+        self.end_proposal();
         let operation = &mut *self.operation;
-        let stage = mem::replace(&mut operation.stage, Stage::Over);
-        if matches!(stage, Stage::Over) {
+        let stage = mem::replace(&mut operation.stage, Stage::Finished);
+        if matches!(stage, Stage::Finished) {
             return stage;
         }
         if let Stage::Reading(round) | Stage::Writing { round, .. } = &stage {
-            self.shared.rounds.remove(&round.name);
+            self.shared.rounds.remove(&round.id);
         }
         self.shared.replied.remove(&operation.id);
         self.shared.value_bytes -= operation.value_bytes;

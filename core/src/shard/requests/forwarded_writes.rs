@@ -50,9 +50,9 @@ pub(super) enum Idempotence {
 pub(super) struct Arrival {
     pub(super) from: NodeId,
     pub(super) request: RequestId,
-    pub(super) repeated: Idempotence,
+    pub(super) idempotence: Idempotence,
     /// True if the sender marked it as a retransmission.
-    pub(super) again: bool,
+    pub(super) is_retransmission: bool,
     /// The time left until its deadline.
     pub(super) timeout: Duration,
 }
@@ -78,7 +78,7 @@ struct Known {
     until: Time,
     /// The time after which no retransmission can arrive.
     end: Time,
-    repeated: Idempotence,
+    idempotence: Idempotence,
     /// Shared between clones of a simulation.
     reply: Option<Arc<Reply>>,
 }
@@ -107,7 +107,7 @@ impl ForwardedWrites {
     pub(super) fn look_up(&mut self, arrival: Arrival, now: Time) -> Lookup {
         self.forget(now);
         let may_have_run = self.may_have_run(&arrival, now);
-        let Arrival { from, request, repeated, timeout, .. } = arrival;
+        let Arrival { from, request, idempotence: repeated, timeout, .. } = arrival;
         let name = (from, request);
         match self.known.get(&name) {
             Some(Known { reply: Some(reply), .. }) => {
@@ -127,7 +127,7 @@ impl ForwardedWrites {
             None => {
                 let end = now + timeout + GRACE;
                 self.by_end.insert((end, name.clone()));
-                self.known.insert(name, Known { until: end, end, repeated, reply: None });
+                self.known.insert(name, Known { until: end, end, idempotence: repeated, reply: None });
                 Lookup::New
             }
         }
@@ -135,19 +135,19 @@ impl ForwardedWrites {
 
     /// Returns true if an unknown request is a write that may already have been executed.
     fn may_have_run(&self, arrival: &Arrival, now: Time) -> bool {
-        if arrival.repeated != Idempotence::Write {
+        if arrival.idempotence != Idempotence::Write {
             return false;
         }
         let is_young = self.since.is_none_or(|since| now.since(since) < limits::TIMEOUT_MAX + GRACE);
         let forgotten = self.forgotten.get(&sender(&arrival.from, arrival.request));
-        arrival.again && is_young || forgotten.is_some_and(|(last, _)| arrival.request <= *last)
+        arrival.is_retransmission && is_young || forgotten.is_some_and(|(last, _)| arrival.request <= *last)
     }
 
     /// Caches the reply to a request. A read is forgotten instead, because repeating it is harmless.
     pub(super) fn complete(&mut self, from: &NodeId, request: RequestId, reply: &Reply, now: Time) {
         let name = (from.clone(), request);
         let Some(known) = self.known.get_mut(&name) else { return };
-        if known.repeated == Idempotence::Read {
+        if known.idempotence == Idempotence::Read {
             self.by_end.remove(&(known.until, name.clone()));
             self.known.remove(&name);
             return;
@@ -177,7 +177,7 @@ impl ForwardedWrites {
             let (_, name) = self.by_end.pop_first().expect("the set is not empty");
             let known = self.known.remove(&name).expect("every indexed request has an entry");
             // Even after its `end`: a suspended process reads old messages when it resumes.
-            if known.repeated == Idempotence::Write {
+            if known.idempotence == Idempotence::Write {
                 self.note_forgotten(&name, known.end, now);
             }
         }
@@ -242,11 +242,17 @@ mod tests {
 
     fn write(request: u64) -> Arrival {
         let (repeated, again) = (Idempotence::Write, false);
-        Arrival { from: node("A"), request: RequestId(request), repeated, again, timeout: TIMEOUT }
+        Arrival {
+            from: node("A"),
+            request: RequestId(request),
+            idempotence: repeated,
+            is_retransmission: again,
+            timeout: TIMEOUT,
+        }
     }
 
     fn again(request: u64) -> Arrival {
-        Arrival { again: true, ..write(request) }
+        Arrival { is_retransmission: true, ..write(request) }
     }
 
     fn complete(forwards: &mut ForwardedWrites, request: u64, at: Time) {
@@ -301,7 +307,7 @@ mod tests {
             (Idempotence::Read, Lookup::New),
         ] {
             let mut forwards = forwards();
-            let arrival = Arrival { repeated, ..again(1) };
+            let arrival = Arrival { idempotence: repeated, ..again(1) };
             assert_eq!(forwards.look_up(arrival.clone(), Time::from_ms(64_000)), expected, "{repeated:?}");
             let later = Arrival { request: RequestId(2), ..arrival };
             assert_eq!(forwards.look_up(later, OLD), Lookup::New, "{repeated:?}");
@@ -312,7 +318,7 @@ mod tests {
     #[test]
     fn a_read_is_forgotten_once_it_completes() {
         let mut forwards = forwards();
-        let read = || Arrival { repeated: Idempotence::Read, ..write(1) };
+        let read = || Arrival { idempotence: Idempotence::Read, ..write(1) };
         assert_eq!((forwards.look_up(read(), OLD), forwards.look_up(read(), OLD)), (Lookup::New, Lookup::Known));
         complete(&mut forwards, 1, OLD);
         assert!(forwards.known.is_empty() && forwards.by_end.is_empty() && forwards.replies.is_empty());

@@ -16,9 +16,9 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::coordination::{CombinedChange, Coordination, Forwarded, Origin, Stage};
 use super::coordinator::Coordinator;
 use super::forwarded_writes::{Arrival, Idempotence, Lookup};
-use super::operation::{CombinedChange, Coordination, Forwarded, Origin, Stage};
 use super::retry::Retry;
 use super::shared_state::SharedState;
 use crate::error::RequestError;
@@ -58,7 +58,7 @@ impl<S: Storage> Coordinator<'_, S> {
         self.dequeue();
         self.operation.applied.clear();
         for CombinedChange { origin, request, cause } in core::mem::take(&mut self.operation.combined) {
-            let id = self.context.new_request();
+            let id = self.context.next_request_id();
             self.shared.to_forward.push(Coordination::new(id, origin, request, cause, self.operation.deadline));
         }
         self.forward_request();
@@ -78,11 +78,11 @@ impl<S: Storage> Coordinator<'_, S> {
             OperationKind::Put | OperationKind::Delete => self.is_idempotent().then_some(FORWARD_RETRY),
         };
         let forwarded = Forwarded {
-            to: Vec::new(),
+            awaiting: Vec::new(),
             tried: SortedMap::new(),
             hedge_at: hedge_delay.map(|hedge_delay| now + hedge_delay + transfer_time),
             retry: Retry::new(now, FORWARD_RETRY, transfer_time),
-            failed: None,
+            deferred_error: None,
         };
         self.operation.stage = Stage::Forwarded(Box::new(forwarded));
         self.forward_to(to);
@@ -91,22 +91,23 @@ impl<S: Storage> Coordinator<'_, S> {
     fn forward_to(&mut self, to: NodeId) {
         let now = self.context.effects.now;
         let Stage::Forwarded(forwarded) = &mut self.operation.stage else { return };
-        forwarded.to.push(to.clone());
+        forwarded.awaiting.push(to.clone());
         forwarded.tried.insert(to.clone(), now);
         self.send_forward(to, false);
         self.reschedule();
     }
 
-    fn send_forward(&mut self, to: NodeId, again: bool) {
+    fn send_forward(&mut self, to: NodeId, is_retransmission: bool) {
         let now = self.context.effects.now;
         // A rejection of this attempt says nothing about the earlier ones, which only their idempotency key links to
         // it.
-        let is_repeated = again || matches!(&self.operation.stage, Stage::Forwarded(sent) if sent.tried.len() > 1);
+        let is_repeated =
+            is_retransmission || matches!(&self.operation.stage, Stage::Forwarded(sent) if sent.tried.len() > 1);
         self.operation.may_be_stored |=
             is_repeated && matches!(self.operation.request.operation, Operation::Write { request_key: Some(_), .. });
         let operation = &*self.operation;
         let hops = match operation.origin {
-            _ if again => RETRANSMISSION,
+            _ if is_retransmission => RETRANSMISSION,
             Origin::Client(_) => 1,
             Origin::Peer { hops, .. } => hops.saturating_add(1),
         };
@@ -121,18 +122,18 @@ impl<S: Storage> Coordinator<'_, S> {
         let now = self.context.effects.now;
         let is_read = self.operation.request.kind() == OperationKind::Get;
         let Stage::Forwarded(forwarded) = &mut self.operation.stage else { return };
-        if !forwarded.to.contains(from) {
+        if !forwarded.awaiting.contains(from) {
             return;
         }
         // Measured per node, so that an unresponsive first owner does not inflate the hedge delay.
         if let Some(sent_at) = forwarded.tried.get(from).filter(|_| is_read) {
             self.shared.forward_latency.note(now.since(*sent_at));
         }
-        forwarded.to.retain(|node| node != from);
-        self.shared.silent.remove(from);
+        forwarded.awaiting.retain(|node| node != from);
+        self.shared.unresponsive_until.remove(from);
         match reply {
             // Another node may still succeed.
-            Err(error) if !forwarded.to.is_empty() => forwarded.failed = Some(error),
+            Err(error) if !forwarded.awaiting.is_empty() => forwarded.deferred_error = Some(error),
             reply => self.end(reply),
         }
     }
@@ -142,9 +143,9 @@ impl<S: Storage> Coordinator<'_, S> {
         let (now, transfer_time) = (self.context.effects.now, self.transfer_time());
         let Stage::Forwarded(forwarded) = &mut self.operation.stage else { return };
         if forwarded.retry.is_due(now, transfer_time) {
-            for node in forwarded.to.clone() {
+            for node in forwarded.awaiting.clone() {
                 self.context.notify_control_plane(FromShard::NoResponse(node.clone()));
-                self.shared.silent.insert(node.clone(), now + UNRESPONSIVE_PENALTY);
+                self.shared.unresponsive_until.insert(node.clone(), now + UNRESPONSIVE_PENALTY);
                 self.send_forward(node, true);
             }
         }
@@ -161,13 +162,13 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Re-evaluates the request after the layout or the set of down nodes has changed. If its coordinator is down,
     /// fails over to another owner, unless that could duplicate a write.
-    pub(super) fn review_forward(&mut self) {
+    pub(super) fn fail_over_forward(&mut self) {
         let down = &self.routing.down;
         let Stage::Forwarded(forwarded) = &mut self.operation.stage else { return };
-        let (lost, to): (Vec<NodeId>, Vec<NodeId>) = forwarded.to.drain(..).partition(|node| down.contains(node));
-        forwarded.to = to;
-        let Some(coordinator) = lost.into_iter().next().filter(|_| forwarded.to.is_empty()) else { return };
-        let error = forwarded.failed.take().unwrap_or(RequestError::Timeout { coordinator });
+        let (lost, to): (Vec<NodeId>, Vec<NodeId>) = forwarded.awaiting.drain(..).partition(|node| down.contains(node));
+        forwarded.awaiting = to;
+        let Some(coordinator) = lost.into_iter().next().filter(|_| forwarded.awaiting.is_empty()) else { return };
+        let error = forwarded.deferred_error.take().unwrap_or(RequestError::Timeout { coordinator });
         let tried = forwarded.tried.clone();
         match self.next_owner(&tried).filter(|_| self.is_idempotent()) {
             Some(to) => self.forward_to(to),
@@ -178,9 +179,9 @@ impl<S: Storage> Coordinator<'_, S> {
     /// Ends a forwarded request that has timed out.
     pub(super) fn forward_timed_out(&mut self) {
         let Stage::Forwarded(forwarded) = &self.operation.stage else { return };
-        let (silent, error) = (forwarded.to.clone(), forwarded.failed.clone());
-        silent.iter().for_each(|node| self.context.notify_control_plane(FromShard::NoResponse(node.clone())));
-        let coordinator = silent.into_iter().next().expect("a pending request awaits at least one node");
+        let (unresponsive, error) = (forwarded.awaiting.clone(), forwarded.deferred_error.clone());
+        unresponsive.iter().for_each(|node| self.context.notify_control_plane(FromShard::NoResponse(node.clone())));
+        let coordinator = unresponsive.into_iter().next().expect("a pending request awaits at least one node");
         self.end(Err(error.unwrap_or(RequestError::Timeout { coordinator })));
     }
 
@@ -203,23 +204,25 @@ impl<S: Storage> Coordinator<'_, S> {
     /// recently unresponsive, or one whose clock is far ahead and would expire values early, is a last resort.
     fn next_owner(&self, tried: &SortedMap<NodeId, Time>) -> Option<NodeId> {
         let (routing, now) = (self.routing, self.context.effects.now);
-        let primaries = routing.rings.ring().preference_list(self.at()).primaries();
-        let able = primaries
+        let primaries = routing.rings.ring().preference_list(self.position()).primaries();
+        let candidates = primaries
             .iter()
             .filter(|node| **node != routing.me && !routing.down.contains(*node) && !tried.contains_key(node));
         let is_sender = |owner: &NodeId| matches!(&self.operation.origin, Origin::Peer { node, .. } if node == owner);
         let is_ahead = |node: &NodeId| self.context.clocks.is_ahead(node, now);
-        able.min_by_key(|node| (is_sender(node), self.shared.is_unresponsive(node, now) || is_ahead(node))).cloned()
+        candidates
+            .min_by_key(|node| (is_sender(node), self.shared.is_unresponsive(node, now) || is_ahead(node)))
+            .cloned()
     }
 }
 
 impl SharedState {
     pub(super) fn is_unresponsive(&self, node: &NodeId, now: Time) -> bool {
-        self.silent.get(node).is_some_and(|until| *until > now)
+        self.unresponsive_until.get(node).is_some_and(|until| *until > now)
     }
 
     /// Returns true if a forwarded request is new. Otherwise resends its reply, if there is one.
-    pub(super) fn is_new<S: Storage>(
+    pub(super) fn admit_forward<S: Storage>(
         &mut self,
         context: &mut Context<S>,
         from: &NodeId,
@@ -230,15 +233,15 @@ impl SharedState {
         let arrival = Arrival {
             from: from.clone(),
             request,
-            repeated: match body.operation {
+            idempotence: match body.operation {
                 Operation::Get => Idempotence::Read,
                 Operation::Write { request_key: Some(_), .. } => Idempotence::Idempotent,
                 Operation::Write { request_key: None, .. } | Operation::Change { .. } => Idempotence::Write,
             },
-            again: hops == RETRANSMISSION,
+            is_retransmission: hops == RETRANSMISSION,
             timeout: body.timeout.unwrap_or(limits::TIMEOUT_MAX).min(limits::TIMEOUT_MAX),
         };
-        planted!(context.bugs(), RepeatForward, arrival = Arrival { again: false, ..arrival });
+        planted!(context.bugs(), RepeatForward, arrival = Arrival { is_retransmission: false, ..arrival });
         let reply = match self.forwarded.look_up(arrival, context.effects.now) {
             Lookup::New => return true,
             // Either the request is in flight and will be replied to, or the reply was evicted and the outcome is

@@ -6,8 +6,8 @@ use alloc::boxed::Box;
 use alloc::string::ToString;
 use alloc::vec::Vec;
 
+use super::coordination::Write;
 use super::coordinator::Coordinator;
-use super::operation::Write;
 use crate::causality::{
     Content, Counter, Dot, FreshDot, IdempotencyKey, IssueError, SiblingSet, Timestamp, UpdateError, Version,
     VersionVector,
@@ -27,7 +27,7 @@ use crate::time::WallTime;
 
 /// The outcome of minting a dot.
 pub(super) enum Minted {
-    Fresh(Box<Write>),
+    Write(Box<Write>),
     /// The changes are rejected, or have no effect on a key that was never written.
     Nothing,
 }
@@ -53,22 +53,23 @@ impl<S: Storage> Coordinator<'_, S> {
     /// Returns the key's set with the write added under a fresh dot. `seen` is the result of the preceding read, if
     /// any.
     pub(super) fn mint(&mut self, seen: Option<&SiblingSet>) -> Result<Minted, MintError> {
-        let again = self.operation.replacing.clone();
+        let replacing = self.operation.replacing.clone();
         let request_key = self.operation.request.request_key();
         let (mut set, seen) = self.prepare_to_mint(seen)?;
-        if let Some(kept) = self.keep_proposal(&set) {
+        if let Some(kept) = self.decide_unwidened(&set) {
             return kept;
         }
         // If the client retried, another owner may have executed the write in the meantime.
-        let is_replaced = |dot: &Dot| again.as_ref().is_some_and(|replaced| replaced.covers(*dot));
-        let retried = request_key.and_then(|name| set.find_request(name)).filter(|dot| !is_replaced(dot));
+        let is_replaced = |dot: &Dot| replacing.as_ref().is_some_and(|replaced| replaced.covers(*dot));
+        let retried =
+            request_key.and_then(|idempotency_key| set.find_request(idempotency_key)).filter(|dot| !is_replaced(dot));
         if let Some(dot) = retried {
             // Mint nothing, and replicate the existing set until enough replicas hold the write.
             let seen = set.context_of(dot);
-            return Ok(Minted::Fresh(Box::new(Write { set, fresh: dot, seen, again: true })));
+            return Ok(Minted::Write(Box::new(Write { set, fresh: dot, seen, is_retry: true })));
         }
-        let is_rewrite = again.is_some();
-        let mut replaces = self.replaces(&set, seen.as_deref(), again);
+        let is_rewrite = replacing.is_some();
+        let mut replaces = self.replaced_versions(&set, seen.as_deref(), replacing);
         let parts = self.replace_parts(&mut set, &mut replaces, is_rewrite)?;
         check_siblings(&set, &replaces, self.context.has_scopes().then(|| self.context.wall_now()))?;
         let scope = self.writes_scoped_tombstone().then(|| tombstone_scope(&set, &replaces, &parts)).flatten();
@@ -76,7 +77,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let fresh = proposed.map_or_else(|| self.next_dot(&set, &replaces), Ok)?;
         let part_dots: Vec<FreshDot> =
             parts.iter().map(|_| self.next_dot(&set, &replaces)).collect::<Result<_, _>>()?;
-        let version = self.version(&set, &replaces);
+        let version = self.new_version(&set, &replaces);
         let timestamp = version.stamp;
         let unknown = self.operation.context.as_ref().map(|context| context.requests_unknown_to(&set, request_key));
         // The dots are above all covered ones, so this fails only if the context has more actors than a key may have.
@@ -84,12 +85,12 @@ impl<S: Storage> Coordinator<'_, S> {
         set.update(&replaces, fresh, version).map_err(invalid)?;
         set.set_scope(fresh.dot(), scope);
         set.remember_replaced(&replaces, unknown.unwrap_or_default());
-        match self.decide() {
+        match self.end_proposal() {
             Some(proposal) => {
                 rows::merge(&mut set, &proposal.write.set).map_err(|_| self.unknown_outcome())?;
                 self.operation.is_widened = replaces != proposal.replaces;
             }
-            None => self.context.note_minted(self.at().slice(), &self.operation.request.key, fresh.dot()),
+            None => self.context.note_minted(self.position().slice(), &self.operation.request.key, fresh.dot()),
         }
         self.note_minted(fresh.dot(), replaces, request_key);
         for (fresh, part) in part_dots.into_iter().zip(parts) {
@@ -101,11 +102,11 @@ impl<S: Storage> Coordinator<'_, S> {
         self.note_siblings(&set);
         // Include superseded versions, or each response's context would have one more gap than the last.
         let seen = set.context_of(fresh.dot());
-        Ok(Minted::Fresh(Box::new(Write { set, fresh: fresh.dot(), seen, again: false })))
+        Ok(Minted::Write(Box::new(Write { set, fresh: fresh.dot(), seen, is_retry: false })))
     }
 
     /// Returns the version that a plain write adds to a set.
-    pub(super) fn version(&mut self, set: &SiblingSet, replaces: &VersionVector) -> Version {
+    pub(super) fn new_version(&mut self, set: &SiblingSet, replaces: &VersionVector) -> Version {
         let proposed = self.operation.proposal.as_ref().and_then(|proposal| proposal.write.set.live().next());
         if let Some((_, version)) = proposed {
             return version.clone();
@@ -113,7 +114,8 @@ impl<S: Storage> Coordinator<'_, S> {
         let Operation::Write { value, request_key, .. } = &self.operation.request.operation else {
             unreachable!("changes have their own versions");
         };
-        let (value, request) = (value.clone(), request_key.map(|name| IdempotencyKey::new(name, replaces)));
+        let (value, request) =
+            (value.clone(), request_key.map(|idempotency_key| IdempotencyKey::new(idempotency_key, replaces)));
         self.observe_timestamps(set);
         let mut timestamp = self.timestamp(&value);
         let expired_at = self.operation.context.as_ref().and_then(|context| context.expired_at);
@@ -129,19 +131,20 @@ impl<S: Storage> Coordinator<'_, S> {
         Version { stamp: timestamp, value, request }
     }
 
-    /// Like [`Self::held_and_seen`], and first brings the store's records of its dots and idempotency keys up to date.
+    /// Like [`Self::merge_with_local`], and first brings the store's records of its dots and idempotency keys up to
+    /// date.
     pub(super) fn prepare_to_mint<'a>(
         &mut self,
         seen: Option<&'a SiblingSet>,
     ) -> Result<(SiblingSet, Option<Cow<'a, SiblingSet>>), RequestError> {
-        let (mut set, seen) = self.held_and_seen(seen).map_err(RequestError::Storage)?;
+        let (mut set, seen) = self.merge_with_local(seen).map_err(RequestError::Storage)?;
         self.context.notice_unstored();
-        self.context.forget_requests(&mut set);
+        self.context.prune_idempotency_keys(&mut set);
         Ok((set, seen))
     }
 
     pub(super) fn next_dot(&mut self, set: &SiblingSet, replaces: &VersionVector) -> Result<FreshDot, MintError> {
-        let slice = self.at().slice();
+        let slice = self.position().slice();
         self.context.next_dot(slice, &self.operation.request.key, set, replaces).map_err(|error| match error {
             IssueError::LeaseNeeded { upto } => MintError::LeaseNeeded { slice, upto },
             IssueError::Exhausted => RequestError::Storage(StorageError::Io(error.to_string())).into(),
@@ -209,7 +212,7 @@ impl<S: Storage> Coordinator<'_, S> {
     ) -> Result<Counter, RequestError> {
         let read = self.operation.context.as_ref().and_then(|context| context.counter.as_ref());
         let (held, watermark, mut deleted) =
-            (set.counter(), self.context.watermark(self.at().slice()), read.cloned().unwrap_or_default());
+            (set.counter(), self.context.watermark(self.position().slice()), read.cloned().unwrap_or_default());
         // A run that has been collected must not come back shorter, or its store would continue it from there.
         deleted.retain_runs(|first| held.has_run(first) || self.may_hold_dead_versions() || !watermark.covers(first));
         if !is_rewrite && (replaces_all || read.is_some_and(|read| read.runs() == 0)) {
@@ -224,13 +227,13 @@ impl<S: Storage> Coordinator<'_, S> {
     }
 
     /// Returns the local set merged with `seen`, and `seen` stripped of dead versions.
-    fn held_and_seen<'a>(
+    fn merge_with_local<'a>(
         &mut self,
         seen: Option<&'a SiblingSet>,
     ) -> Result<(SiblingSet, Option<Cow<'a, SiblingSet>>), StorageError> {
-        let (at, key) = (self.at(), &self.operation.request.key);
+        let (at, key) = (self.position(), &self.operation.request.key);
         let mut set = self.context.load_to_write(key)?;
-        self.held = Some(set.clone());
+        self.local_set = Some(set.clone());
         let seen = seen.map(|seen| self.context.strip(at, &set, seen));
         if let Some(seen) = seen.as_deref() {
             self.context.observe(at.slice(), key, &set, seen);
@@ -243,10 +246,15 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Returns the versions that the write replaces: those in the client's context, or else those that the read
     /// returned.
-    fn replaces(&self, set: &SiblingSet, seen: Option<&SiblingSet>, again: Option<VersionVector>) -> VersionVector {
-        let (at, key) = (self.at(), &self.operation.request.key);
-        let mut replaces = match (again, &self.operation.context, seen) {
-            (Some(again), ..) => again,
+    fn replaced_versions(
+        &self,
+        set: &SiblingSet,
+        seen: Option<&SiblingSet>,
+        replacing: Option<VersionVector>,
+    ) -> VersionVector {
+        let (at, key) = (self.position(), &self.operation.request.key);
+        let mut replaces = match (replacing, &self.operation.context, seen) {
+            (Some(replacing), ..) => replacing,
             (None, Some(context), _) => {
                 let mut context = context.versions.clone();
                 self.context.issuer(at.slice()).clamp(&mut context);

@@ -7,30 +7,30 @@
 
 mod changes;
 mod confirmation;
+mod coordination;
 mod coordinator;
+mod fan_out;
 mod forwarded_writes;
 mod forwarding;
 mod latency;
 mod mint;
-mod operation;
+mod optimistic_write;
 mod outcome;
-mod proposal;
 mod quorum;
 mod retry;
-mod rounds;
 mod shared_state;
 
 #[cfg(test)]
-pub(super) use self::outcome::LATE_RESPONSES;
+pub(super) use self::outcome::READ_REPAIR_WINDOW;
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::mem;
 
+use self::coordination::{CombinedChange, Coordination, Origin, Stage};
 use self::coordinator::Coordinator;
-use self::operation::{CombinedChange, Coordination, Origin, Stage};
-use self::quorum::View;
+use self::quorum::KeyRouting;
 use self::shared_state::SharedState;
 use super::store::Context;
 use crate::change::Change;
@@ -84,7 +84,7 @@ impl Requests {
         hops: u8,
         body: Request,
     ) {
-        if self.shared.is_new(context, from, request, hops, &body) {
+        if self.shared.admit_forward(context, from, request, hops, &body) {
             self.begin(context, Origin::Peer { node: from.clone(), request, hops: hops.max(1) }, body);
         }
     }
@@ -96,7 +96,7 @@ impl Requests {
             Ok(seen) => seen,
             Err(error) => return self.shared.reply(context, &origin, request.kind(), &request.key, Err(error)),
         };
-        let id = context.new_request();
+        let id = context.next_request_id();
         let timeout = request.timeout.unwrap_or(context.start.config.request_timeout);
         let deadline = context.effects.now + timeout;
         let operation = Box::new(Coordination {
@@ -105,7 +105,7 @@ impl Requests {
         });
         self.shared.open(&operation);
         self.operations.insert(id, operation);
-        self.with(context, id, |coordinator| coordinator.begin());
+        self.with_coordinator(context, id, |coordinator| coordinator.begin());
     }
 
     fn has_capacity(&self, value_bytes: u64) -> bool {
@@ -120,13 +120,13 @@ impl Requests {
         while !self.has_capacity(value_bytes)
             && let Some(&id) = self.shared.replied.first()
         {
-            self.with(context, id, |coordinator| coordinator.finish_late());
+            self.with_coordinator(context, id, |coordinator| coordinator.close_and_read_repair());
         }
         context.effects.cause = cause;
     }
 
     /// Runs `work` on a request, and removes the request if it has finished. Does nothing if it finished earlier.
-    fn with<S: Storage>(
+    fn with_coordinator<S: Storage>(
         &mut self,
         context: &mut Context<S>,
         id: RequestId,
@@ -136,10 +136,10 @@ impl Requests {
         let is_busy = u32::try_from(pending).is_ok_and(|count| count > context.start.config.busy_from);
         let Some(operation) = self.operations.get_mut(&id) else { return };
         let routing = context.routing().clone();
-        let view = View::new(&routing, Position::of(&operation.request.key));
+        let view = KeyRouting::new(&routing, Position::of(&operation.request.key));
         let shared = &mut self.shared;
-        work(&mut Coordinator { context, shared, routing: &routing, view, operation, is_busy, held: None });
-        if matches!(operation.stage, Stage::Over) {
+        work(&mut Coordinator { context, shared, routing: &routing, view, operation, is_busy, local_set: None });
+        if matches!(operation.stage, Stage::Finished) {
             self.operations.remove(&id);
         }
         for operation in mem::take(&mut self.shared.to_forward) {
@@ -151,10 +151,10 @@ impl Requests {
     }
 
     fn forward<S: Storage>(&mut self, context: &mut Context<S>, id: RequestId) {
-        self.with(context, id, |coordinator| coordinator.forward_request());
+        self.with_coordinator(context, id, |coordinator| coordinator.forward_request());
     }
 
-    /// Calls [`Self::with`] for each selected in-flight request in turn.
+    /// Calls [`Self::with_coordinator`] for each selected in-flight request in turn.
     fn with_each<S: Storage>(
         &mut self,
         context: &mut Context<S>,
@@ -164,7 +164,7 @@ impl Requests {
         let selected = self.operations.iter().filter(|(_, operation)| is_selected(operation));
         let ids: Vec<RequestId> = selected.map(|(id, _)| *id).collect();
         for id in ids {
-            self.with(context, id, |coordinator| {
+            self.with_coordinator(context, id, |coordinator| {
                 coordinator.context.effects.cause = coordinator.operation.cause;
                 work(coordinator);
             });
@@ -177,20 +177,20 @@ impl Requests {
             && due <= context.effects.now
         {
             self.shared.timers.pop_first();
-            self.with(context, id, |coordinator| coordinator.on_due());
+            self.with_coordinator(context, id, |coordinator| coordinator.on_due());
         }
     }
 
     /// Continues a request that has waited for its row, unless it has ended in the meantime.
     pub(super) fn resume_loaded<S: Storage>(&mut self, context: &mut Context<S>, id: RequestId) {
-        self.with(context, id, |coordinator| coordinator.route());
+        self.with_coordinator(context, id, |coordinator| coordinator.route());
     }
 
     /// Starts a write that has reached the head of its key's queue, unless it has ended in the meantime.
     pub(super) fn start_queued<S: Storage>(&mut self, context: &mut Context<S>, id: RequestId) {
         if self.operations.get(&id).is_some_and(|operation| matches!(operation.stage, Stage::Queued)) {
             self.combine(id);
-            self.with(context, id, |coordinator| coordinator.begin_turn());
+            self.with_coordinator(context, id, |coordinator| coordinator.begin_queued_write());
         }
     }
 
@@ -218,7 +218,7 @@ impl Requests {
     /// Evaluates a round after its requests have been sent, unless it is over.
     pub(super) fn advance<S: Storage>(&mut self, context: &mut Context<S>, round: RequestId) {
         if let Some(&id) = self.shared.rounds.get(&round) {
-            self.with(context, id, |coordinator| coordinator.advance());
+            self.with_coordinator(context, id, |coordinator| coordinator.advance());
         }
     }
 
@@ -231,7 +231,7 @@ impl Requests {
         result: Result<ReplicaResponse, Rejection>,
     ) -> Option<Result<ReplicaResponse, Rejection>> {
         let Some(&id) = self.shared.rounds.get(&round) else { return Some(result) };
-        self.with(context, id, |coordinator| coordinator.on_response(from, result));
+        self.with_coordinator(context, id, |coordinator| coordinator.on_response(from, result));
         None
     }
 
@@ -243,7 +243,7 @@ impl Requests {
         id: RequestId,
         reply: Reply,
     ) {
-        self.with(context, id, |coordinator| coordinator.on_forward_response(from, reply));
+        self.with_coordinator(context, id, |coordinator| coordinator.on_forward_response(from, reply));
     }
 
     /// Resumes the writes that were waiting for another member's clock report.
@@ -254,7 +254,7 @@ impl Requests {
     }
 
     /// Retries the writes that are waiting for dots in the given slices.
-    pub(super) fn mint_again<S: Storage>(&mut self, context: &mut Context<S>, slices: impl Fn(Slice) -> bool) {
+    pub(super) fn resume_leasing<S: Storage>(&mut self, context: &mut Context<S>, slices: impl Fn(Slice) -> bool) {
         let waits = |operation: &Coordination| {
             matches!(operation.stage, Stage::Leasing { .. }) && slices(Position::of(&operation.request.key).slice())
         };
@@ -274,14 +274,14 @@ impl Requests {
 
     /// Handles a change in the set of down nodes: stops waiting for those that went down, and queries those that came
     /// back.
-    pub(super) fn review_rounds<S: Storage>(&mut self, context: &mut Context<S>, changed: &SortedSet<NodeId>) {
-        self.with_each(context, |_| true, |coordinator| coordinator.review_round(changed));
+    pub(super) fn on_liveness_change<S: Storage>(&mut self, context: &mut Context<S>, changed: &SortedSet<NodeId>) {
+        self.with_each(context, |_| true, |coordinator| coordinator.on_liveness_change(changed));
         context.effects.cause = None;
     }
 
     /// Ends all requests as if they had timed out. None can proceed without a routing snapshot.
-    pub(super) fn end_all<S: Storage>(&mut self, context: &mut Context<S>) {
-        self.with_each(context, |_| true, |coordinator| coordinator.end_now());
+    pub(super) fn abort_all<S: Storage>(&mut self, context: &mut Context<S>) {
+        self.with_each(context, |_| true, |coordinator| coordinator.abort());
         context.effects.cause = None;
     }
 }

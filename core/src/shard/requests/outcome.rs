@@ -9,8 +9,8 @@ use alloc::string::String;
 use core::mem;
 use core::time::Duration;
 
+use super::coordination::Stage;
 use super::coordinator::Coordinator;
-use super::operation::Stage;
 use super::quorum::RoundKind;
 use crate::causality::{SiblingSet, Version};
 use crate::error::RequestError;
@@ -24,7 +24,7 @@ use crate::request::Success;
 use crate::storage::{Storage, StorageError};
 
 /// The time after the reply during which late responses are still used for read repair.
-pub(in crate::shard) const LATE_RESPONSES: Duration = Duration::from_millis(500);
+pub(in crate::shard) const READ_REPAIR_WINDOW: Duration = Duration::from_millis(500);
 
 impl<S: Storage> Coordinator<'_, S> {
     pub(super) fn note_quorum(&mut self) {
@@ -37,7 +37,7 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Replies to a request whose quorum is met. Afterwards it only waits for late responses.
     pub(super) fn succeed(&mut self) {
-        let until = self.context.effects.now + LATE_RESPONSES;
+        let until = self.context.effects.now + READ_REPAIR_WINDOW;
         let written = match &self.operation.stage {
             Stage::Writing { write, .. } => Some(write.set.clone()),
             _ => None,
@@ -57,32 +57,32 @@ impl<S: Storage> Coordinator<'_, S> {
             self.note_quorum();
             self.dequeue();
         }
-        let (set, context) = self.shown(set);
-        let success = self.success(set, context);
+        let (set, context) = self.client_view(set);
+        let success = self.build_success(set, context);
         self.reply(Ok(success));
         self.reschedule();
         self.evaluate();
     }
 
     /// Returns the client's view of a set, and its context. The context of a write covers only what it replaced.
-    fn shown(&self, set: SiblingSet) -> (SiblingSet, String) {
+    fn client_view(&self, set: SiblingSet) -> (SiblingSet, String) {
         let key = &self.operation.request.key;
-        let now = self.context.reading_time(self.at().slice(), [&set]);
+        let now = self.context.expiry_check_time(self.position().slice(), [&set]);
         match &self.operation.stage {
             // Each change has its own view already.
             Stage::Writing { .. } if self.operation.request.change().is_some() => (SiblingSet::new(), String::new()),
             Stage::Writing { write, .. } => {
                 let now = if set.has_parts() { set.caught_up(now) } else { now };
                 let set = set.resolved(now, false);
-                let context = self.context.context_text(key, &set, &write.seen);
+                let context = self.context.encode_context(key, &set, &write.seen);
                 (set, context)
             }
             _ => self.context.resolve(key, set, now),
         }
     }
 
-    pub(super) fn success(&mut self, set: SiblingSet, context: String) -> Success {
-        let (routing, at, view) = (self.routing, self.at(), self.view);
+    pub(super) fn build_success(&mut self, set: SiblingSet, context: String) -> Success {
+        let (routing, at, view) = (self.routing, self.position(), self.view);
         let mut responders = self.operation.round().map(|round| round.responders(view)).unwrap_or_default();
         for pair in mem::take(&mut self.operation.read_fallbacks) {
             if responders.stand_ins.iter().all(|other| other.fallback != pair.fallback) {
@@ -98,7 +98,7 @@ impl<S: Storage> Coordinator<'_, S> {
         Success {
             context,
             coordinator: routing.me.clone(),
-            replicas: shown_owners(routing, at, request.kind()).to_vec(),
+            replicas: reported_owners(routing, at, request.kind()).to_vec(),
             answers: responders,
             layout_version: routing.rings.id.version,
             issuers,
@@ -108,50 +108,50 @@ impl<S: Storage> Coordinator<'_, S> {
     }
 
     /// Fails a request that can no longer meet its quorum or has timed out.
-    pub(super) fn miss(&mut self) {
-        let (routing, at, view) = (self.routing, self.at(), self.view);
+    pub(super) fn fail_quorum(&mut self) {
+        let (routing, at, view) = (self.routing, self.position(), self.view);
         let (operation, key) = (self.operation.request.kind(), self.operation.request.key.clone());
         let Some(round) = self.operation.round() else { return };
-        let (needed, responders) = (round.needed(view), round.responders(view));
+        let (needed, responders) = (round.votes_needed(view), round.responders(view));
         // The read before a write needs one owner. Mention that in the error only if no owner responded.
-        let is_implied = round.needs.kind == RoundKind::ReadToWrite
-            && round.needs.primaries == 1
+        let is_implied = round.requirements.kind == RoundKind::ReadBeforeWrite
+            && round.requirements.primaries == 1
             && responders.successful.len() > responders.stand_ins.len();
-        let primaries = if is_implied { 0 } else { round.needs.primaries };
+        let primaries = if is_implied { 0 } else { round.requirements.primaries };
         let by = responders.successful.clone();
         self.context.effects.detail_as_cause(|| EventKind::QuorumMissed { operation, key, by, needed });
         let write = operation != OperationKind::Get;
         if write && self.operation.disk_full {
             return self.end(Err(RequestError::Storage(StorageError::Full)));
         }
-        let replicas = shown_owners(routing, at, operation).to_vec();
+        let replicas = reported_owners(routing, at, operation).to_vec();
         self.end(Err(RequestError::QuorumNotMet { write, needed, primaries, answers: responders, replicas }));
     }
 
     /// Performs read repair once all responses have arrived or the wait is over: sends the merged set to each stale
     /// owner. Fallbacks deliver their hints independently.
-    pub(super) fn finish_late(&mut self) {
+    pub(super) fn close_and_read_repair(&mut self) {
         let Stage::Reading(round) = self.close() else { return };
-        let (trace, layout, at) = (self.operation.request.trace, self.routing.rings.id, self.at());
+        let (trace, layout, at) = (self.operation.request.trace, self.routing.rings.id, self.position());
         let key = &self.operation.request.key;
         self.context.effects.cause = self.operation.cause;
         if round.is_unanimous() {
             return;
         }
         let merged = round.merged();
-        let now = self.context.reading_time(at.slice(), [&merged]);
+        let now = self.context.expiry_check_time(at.slice(), [&merged]);
         let without_expired = |set: &SiblingSet| {
             let has_expired = |version: &Version| version.value.expires_at().is_some_and(|deadline| deadline <= now);
-            let mut left = set.live().any(|(_, version)| has_expired(version)).then(|| set.clone());
-            left.iter_mut().for_each(|left| _ = left.expire(now));
-            left
+            let mut unexpired = set.live().any(|(_, version)| has_expired(version)).then(|| set.clone());
+            unexpired.iter_mut().for_each(|unexpired| _ = unexpired.expire(now));
+            unexpired
         };
-        let left = without_expired(&merged);
+        let unexpired = without_expired(&merged);
         for (replica, set) in round.into_sets() {
             // Idempotency keys may differ, because each store forgets old ones by its own clock. So may dots below the
             // GC watermark, and expired values, which each store drops on its own schedule.
-            let lacks = match &left {
-                Some(left) => without_expired(&set).as_ref().unwrap_or(&set).live().ne(left.live()),
+            let lacks = match &unexpired {
+                Some(unexpired) => without_expired(&set).as_ref().unwrap_or(&set).live().ne(unexpired.live()),
                 None => set.live().ne(merged.live()),
             };
             let is_behind = lacks || !self.context.is_known_by(at, &merged, &set);
@@ -170,7 +170,7 @@ impl<S: Storage> Coordinator<'_, S> {
 }
 
 /// Returns the owners listed in a reply: those that serve reads, or for a write those of the newest layout.
-fn shown_owners(routing: &RoutingSnapshot, at: Position, kind: OperationKind) -> &[NodeId] {
+fn reported_owners(routing: &RoutingSnapshot, at: Position, kind: OperationKind) -> &[NodeId] {
     let rings = &routing.rings;
     let ring = if kind == OperationKind::Get { &rings.reading(at.slice()).ring } else { rings.ring() };
     ring.preference_list(at).primaries()

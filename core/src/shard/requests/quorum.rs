@@ -38,7 +38,7 @@ pub(super) enum RoundKind {
     Read,
     /// The read before a write, which finds the versions to replace. An empty fallback does vote, but
     /// [`Requirements::primaries`] owners must still respond.
-    ReadToWrite,
+    ReadBeforeWrite,
     /// A write, to be stored by the replicas.
     Write,
 }
@@ -47,8 +47,8 @@ pub(super) enum RoundKind {
 #[derive(Clone, Debug)]
 pub(super) struct Round {
     /// The id of the round. Responses to earlier rounds of the same request carry a different one.
-    pub(super) name: RequestId,
-    pub(super) needs: Requirements,
+    pub(super) id: RequestId,
+    pub(super) requirements: Requirements,
     /// The owners, followed by the fallbacks in the order in which they were contacted. A read uses the owners of one
     /// layout; a write uses those of all layouts that are still read.
     members: Vec<Member>,
@@ -57,7 +57,7 @@ pub(super) struct Round {
     /// The number of votes and rejections so far.
     response_count: u32,
     /// The wall-clock time against which responses are checked for expiry.
-    pub(super) reading_time: WallTime,
+    pub(super) expiry_check_time: WallTime,
     /// True if a response lacked a value that has not expired yet.
     lacks_value: bool,
     /// The time to wait for a response before also contacting another node.
@@ -90,16 +90,24 @@ struct Member {
 /// The outcome of the request to a member. The numbers give the order of arrival.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum State {
-    Open,
+    Pending,
     Voted(u32),
     /// It returned an error, but may still vote.
-    Refused(u32),
+    Rejected(u32),
 }
 
 impl Member {
     fn new(node: &NodeId, target: Option<usize>) -> Self {
         let node = node.clone();
-        Self { node, target, is_reserve: false, requested_at: None, state: State::Open, is_corrupt: false, set: None }
+        Self {
+            node,
+            target,
+            is_reserve: false,
+            requested_at: None,
+            state: State::Pending,
+            is_corrupt: false,
+            set: None,
+        }
     }
 
     const fn has_voted(&self) -> bool {
@@ -107,10 +115,10 @@ impl Member {
     }
 
     /// Returns true if it may still respond, whether contacted or in reserve.
-    fn is_awaited(&self, view: View<'_>) -> bool {
+    fn is_awaited(&self, view: KeyRouting<'_>) -> bool {
         // An empty response from a fallback is final, whereas an unsynced owner is retried.
         let was_empty = self.target.is_some() && self.set.is_some();
-        self.state == State::Open && !was_empty && !view.is_down(&self.node)
+        self.state == State::Pending && !was_empty && !view.is_down(&self.node)
     }
 }
 
@@ -119,16 +127,16 @@ impl Member {
 pub(super) enum QuorumState {
     Met,
     /// The quorum can still be met.
-    Open,
+    Pending,
     /// Too many nodes have failed.
     Missed,
 }
 
 /// The routing state against which a round is evaluated.
 #[derive(Clone, Copy)]
-pub(super) struct View<'a> {
+pub(super) struct KeyRouting<'a> {
     pub(super) rings: &'a Rings,
-    pub(super) at: Position,
+    pub(super) position: Position,
     /// The owners that serve reads.
     owners: &'a [NodeId],
     pub(super) down: &'a SortedSet<NodeId>,
@@ -136,11 +144,11 @@ pub(super) struct View<'a> {
     pub(super) me: &'a NodeId,
 }
 
-impl<'a> View<'a> {
+impl<'a> KeyRouting<'a> {
     pub(super) fn new(routing: &'a RoutingSnapshot, at: Position) -> Self {
         let rings = &*routing.rings;
         let owners = rings.reading(at.slice()).ring.preference_list(at).primaries();
-        Self { rings, at, owners, down: &routing.down, me: &routing.me }
+        Self { rings, position: at, owners, down: &routing.down, me: &routing.me }
     }
 
     fn is_down(&self, node: &NodeId) -> bool {
@@ -148,28 +156,31 @@ impl<'a> View<'a> {
     }
 
     /// Yields the owners under each layout in which a write needs a quorum.
-    fn writing(self) -> impl DoubleEndedIterator<Item = &'a [NodeId]> {
-        self.rings.writing(self.at.slice()).iter().map(move |active| active.ring.preference_list(self.at).primaries())
+    fn write_owner_sets(self) -> impl DoubleEndedIterator<Item = &'a [NodeId]> {
+        self.rings
+            .writing(self.position.slice())
+            .iter()
+            .map(move |active| active.ring.preference_list(self.position).primaries())
     }
 }
 
 impl Round {
     pub(super) fn new(
-        name: RequestId,
-        needs: Requirements,
+        id: RequestId,
+        requirements: Requirements,
         hedge_delay: Duration,
         retry: Retry,
-        view: View<'_>,
+        view: KeyRouting<'_>,
     ) -> Self {
         let read = view.owners.iter().map(|owner| Member::new(owner, None));
-        let members = if needs.kind == RoundKind::Write { writers(view) } else { read.collect() };
+        let members = if requirements.kind == RoundKind::Write { write_owners(view) } else { read.collect() };
         Self {
-            name,
-            needs,
+            id,
+            requirements,
             owners: members.len(),
             members,
             response_count: 0,
-            reading_time: WallTime::default(),
+            expiry_check_time: WallTime::default(),
             lacks_value: false,
             hedge_delay,
             replied: false,
@@ -213,20 +224,20 @@ impl Round {
 
     /// Contacts only as many owners as the quorum needs, and keeps the rest in reserve in case one fails. Picks the
     /// owners that follow this node, which spreads the load evenly.
-    pub(super) fn keep_reserve(&mut self, view: View<'_>) {
-        let (needed, first) = (self.owners_needed(), self.first_in_turn(view));
+    pub(super) fn keep_reserve(&mut self, view: KeyRouting<'_>) {
+        let (needed, first) = (self.owners_needed(), self.first_owner_index(view));
         let (before, from) = self.members[..self.owners].split_at_mut(first);
         let live = from.iter_mut().chain(before).filter(|owner| !view.is_down(&owner.node));
         live.skip(needed).for_each(|owner| owner.is_reserve = true);
     }
 
     /// Returns the index of the owner to contact first: this node, if it is an owner.
-    fn first_in_turn(&self, view: View<'_>) -> usize {
+    fn first_owner_index(&self, view: KeyRouting<'_>) -> usize {
         self.owners().iter().position(|owner| owner.node == *view.me).unwrap_or(0)
     }
 
     /// Releases the reserve if the contacted owners cannot meet the quorum or are late.
-    pub(super) fn call_reserve(&mut self, view: View<'_>, now: Time) -> Vec<NodeId> {
+    pub(super) fn release_reserve(&mut self, view: KeyRouting<'_>, now: Time) -> Vec<NodeId> {
         let is_viable = |owner: &&Member| {
             let has_responded = owner.has_voted() && !self.has_dropped(owner);
             let is_pending = || owner.set.is_none() && owner.is_awaited(view);
@@ -236,7 +247,7 @@ impl Round {
         {
             return Vec::new();
         }
-        let first = self.first_in_turn(view);
+        let first = self.first_owner_index(view);
         let (before, from) = self.members[..self.owners].split_at_mut(first);
         let call = |owner: &mut Member| mem::take(&mut owner.is_reserve).then(|| owner.node.clone());
         from.iter_mut().chain(before).filter_map(call).collect()
@@ -248,11 +259,11 @@ impl Round {
 
     /// Returns the number of owners that must respond for a read to meet its quorum without fallbacks.
     fn owners_needed(&self) -> usize {
-        at_most(self.needs.votes.max(self.needs.primaries), self.owners())
+        cap_quorum(self.requirements.votes.max(self.requirements.primaries), self.owners())
     }
 
     pub(super) fn is_write(&self) -> bool {
-        self.needs.kind == RoundKind::Write
+        self.requirements.kind == RoundKind::Write
     }
 
     /// Returns a fallback's target owner, or `None` for an owner.
@@ -275,7 +286,7 @@ impl Round {
             let later = self.members.iter().filter(|member| is_selected(member) && member.state > last);
             later.min_by_key(|member| member.state)
         };
-        iter::successors(after(State::Open), |last| after(last.state)).map(|member| member.node.clone()).collect()
+        iter::successors(after(State::Pending), |last| after(last.state)).map(|member| member.node.clone()).collect()
     }
 
     /// Records the time of the first request to a node.
@@ -291,7 +302,7 @@ impl Round {
     }
 
     /// Counts a vote. Returns true if it is the node's first.
-    pub(super) fn count(&mut self, from: &NodeId) -> bool {
+    pub(super) fn record_vote(&mut self, from: &NodeId) -> bool {
         let vote = State::Voted(self.response_count);
         let Some(member) = self.member_mut(from).filter(|member| !member.has_voted()) else { return false };
         member.state = vote;
@@ -303,14 +314,14 @@ impl Round {
     ///
     /// An unsynced owner may lack versions, so its response is not a vote and it is retried later. A fallback may lack
     /// versions too, so an empty response is not a vote unless the read precedes a write.
-    pub(super) fn take(&mut self, from: &NodeId, set: SiblingSet, synced: bool) -> bool {
+    pub(super) fn record_read(&mut self, from: &NodeId, set: SiblingSet, synced: bool) -> bool {
         let (precedes_write, lacks_value) =
-            (self.needs.kind == RoundKind::ReadToWrite, set.lacks_value(self.reading_time));
+            (self.requirements.kind == RoundKind::ReadBeforeWrite, set.lacks_value(self.expiry_check_time));
         let Some(member) = self.member_mut(from) else { return false };
         let is_vote = if member.target.is_none() { synced } else { !set.is_empty() || precedes_write };
         member.set = Some(set);
         self.lacks_value |= lacks_value;
-        is_vote && self.count(from)
+        is_vote && self.record_vote(from)
     }
 
     /// Returns the set that a node returned for a read.
@@ -339,72 +350,72 @@ impl Round {
 
     /// Returns true if every contacted node has responded or is down. An unsynced owner counts as having responded: it
     /// is retried, but may be waiting for this very key.
-    pub(super) fn all_responded(&self, view: View<'_>) -> bool {
+    pub(super) fn all_responded(&self, view: KeyRouting<'_>) -> bool {
         self.members.iter().all(|member| member.set.is_some() || !member.is_awaited(view))
     }
 
     /// Returns true if all owners that have responded have corrupt replicas, and all others may still respond.
-    pub(super) fn finds_only_corruption(&self, view: View<'_>) -> bool {
+    pub(super) fn finds_only_corruption(&self, view: KeyRouting<'_>) -> bool {
         self.members.iter().any(|member| member.is_corrupt)
             && self.owners().iter().all(|owner| owner.is_corrupt && !owner.has_voted() || owner.is_awaited(view))
     }
 
     /// Records that a node has rejected the request.
-    pub(super) fn refuse(&mut self, node: &NodeId) {
-        let rejection = State::Refused(self.response_count);
-        if let Some(member) = self.member_mut(node).filter(|member| member.state == State::Open) {
+    pub(super) fn record_rejection(&mut self, node: &NodeId) {
+        let rejection = State::Rejected(self.response_count);
+        if let Some(member) = self.member_mut(node).filter(|member| member.state == State::Pending) {
             member.state = rejection;
             self.response_count += 1;
         }
     }
 
     /// Yields the contacted nodes that may still respond.
-    pub(super) fn waiting(&self, view: View<'_>) -> impl Iterator<Item = &NodeId> {
+    pub(super) fn waiting(&self, view: KeyRouting<'_>) -> impl Iterator<Item = &NodeId> {
         let waiting = self.members.iter().filter(move |member| !member.is_reserve && member.is_awaited(view));
         waiting.map(|member| &member.node)
     }
 
     /// Returns true if no more responses are expected.
-    pub(super) fn is_complete(&self, view: View<'_>) -> bool {
+    pub(super) fn is_complete(&self, view: KeyRouting<'_>) -> bool {
         self.waiting(view).next().is_none()
     }
 
     /// Returns true if the owner has a vote, its own or a fallback's.
     fn is_covered(&self, owner: &NodeId) -> bool {
-        self.has_voted(owner) || self.needs.sloppy && self.fallbacks_for(owner).any(Member::has_voted)
+        self.has_voted(owner) || self.requirements.sloppy && self.fallbacks_for(owner).any(Member::has_voted)
     }
 
     /// Returns the number of votes among the owners that serve reads, for display.
-    pub(super) fn votes(&self, view: View<'_>) -> u8 {
+    pub(super) fn votes(&self, view: KeyRouting<'_>) -> u8 {
         to_u8(view.owners.iter().filter(|owner| self.is_covered(owner)).count())
     }
 
     /// Returns the number of votes needed among the owners that serve reads, for display.
-    pub(super) fn needed(&self, view: View<'_>) -> u8 {
-        to_u8(at_most(self.needs.votes, view.owners))
+    pub(super) fn votes_needed(&self, view: KeyRouting<'_>) -> u8 {
+        to_u8(cap_quorum(self.requirements.votes, view.owners))
     }
 
     /// Returns the state of the quorum. A write needs a quorum under every layout that is still read.
-    pub(super) fn quorum_state(&self, view: View<'_>) -> QuorumState {
+    pub(super) fn quorum_state(&self, view: KeyRouting<'_>) -> QuorumState {
         if self.is_write() {
-            let standings = view.writing().map(|owners| self.quorum_state_among(owners, view));
-            return standings.max().unwrap_or(QuorumState::Missed);
+            let states = view.write_owner_sets().map(|owners| self.quorum_state_among(owners, view));
+            return states.max().unwrap_or(QuorumState::Missed);
         }
         match self.quorum_state_among(view.owners, view) {
             QuorumState::Met if self.is_absence_confirmed(view) => QuorumState::Met,
             QuorumState::Met if !self.has_reserve() && self.is_complete(view) => QuorumState::Missed,
-            QuorumState::Met => QuorumState::Open,
+            QuorumState::Met => QuorumState::Pending,
             other => other,
         }
     }
 
-    fn quorum_state_among(&self, primaries: &[NodeId], view: View<'_>) -> QuorumState {
+    fn quorum_state_among(&self, primaries: &[NodeId], view: KeyRouting<'_>) -> QuorumState {
         let (mut responded, mut may_respond, mut covered, mut may_be_covered) = (0, 0, 0, 0);
         for owner in primaries {
             let member = self.member(owner);
             let has_voted = member.is_some_and(Member::has_voted);
             let may_vote = has_voted || member.map_or_else(|| !view.is_down(owner), |member| member.is_awaited(view));
-            let fallbacks = || self.fallbacks_for(owner).filter(|_| self.needs.sloppy);
+            let fallbacks = || self.fallbacks_for(owner).filter(|_| self.requirements.sloppy);
             let is_covered = has_voted || fallbacks().any(Member::has_voted);
             responded += usize::from(has_voted);
             may_respond += usize::from(may_vote);
@@ -415,13 +426,14 @@ impl Round {
             covered += usize::from(substitute.has_voted());
             may_be_covered += usize::from(substitute.has_voted() || substitute.is_awaited(view));
         }
-        let (votes, owners) = (at_most(self.needs.votes, primaries), at_most(self.needs.primaries, primaries));
+        let (votes, owners) =
+            (cap_quorum(self.requirements.votes, primaries), cap_quorum(self.requirements.primaries, primaries));
         if covered >= votes && responded >= owners {
             QuorumState::Met
         } else if may_be_covered < votes || may_respond < owners {
             QuorumState::Missed
         } else {
-            QuorumState::Open
+            QuorumState::Pending
         }
     }
 
@@ -431,9 +443,9 @@ impl Round {
     fn substitutes<'a>(
         &'a self,
         primaries: &'a [NodeId],
-        view: View<'a>,
+        view: KeyRouting<'a>,
     ) -> impl Iterator<Item = (&'a NodeId, &'a Member)> {
-        let owners = if self.needs.sloppy && self.owners > primaries.len() { self.owners() } else { &[] };
+        let owners = if self.requirements.sloppy && self.owners > primaries.len() { self.owners() } else { &[] };
         let others = owners.iter().filter(|owner| !primaries.contains(&owner.node));
         let others =
             others.clone().filter(|other| other.has_voted()).chain(others.filter(move |other| other.is_awaited(view)));
@@ -446,22 +458,22 @@ impl Round {
 
     /// Returns false if a client's read would find no value without enough responses from owners. Only a quorum of
     /// owners can establish that a key is absent.
-    fn is_absence_confirmed(&self, view: View<'_>) -> bool {
-        if self.needs.kind != RoundKind::Read {
+    fn is_absence_confirmed(&self, view: KeyRouting<'_>) -> bool {
+        if self.requirements.kind != RoundKind::Read {
             return true;
         }
-        if self.lacks_value && self.merged().lacks_value(self.reading_time) {
+        if self.lacks_value && self.merged().lacks_value(self.expiry_check_time) {
             return self.is_dropped_everywhere(view);
         }
         let owners = view.owners.iter().filter(|owner| self.has_voted(owner)).count();
-        owners >= at_most(self.needs.votes, view.owners)
-            || self.merged().resolved(self.reading_time, false).value_count() > 0
+        owners >= cap_quorum(self.requirements.votes, view.owners)
+            || self.merged().resolved(self.expiry_check_time, false).value_count() > 0
     }
 
     /// Returns true if owners have dropped a value that is unexpired by the local clock, and no other owner can supply
     /// it: all have responded, or a majority has dropped it. Then the local clock is wrong. Until then theirs may be,
     /// and an error must never be reported as an absence.
-    fn is_dropped_everywhere(&self, view: View<'_>) -> bool {
+    fn is_dropped_everywhere(&self, view: KeyRouting<'_>) -> bool {
         let members = view.owners.iter().filter_map(|owner| self.member(owner));
         let dropped = members.filter(|owner| self.has_dropped(owner)).count();
         let have_all_responded = view.owners.iter().all(|owner| self.has_voted(owner));
@@ -470,7 +482,7 @@ impl Round {
     }
 
     fn has_dropped(&self, member: &Member) -> bool {
-        self.lacks_value && member.set.as_ref().is_some_and(|set| set.lacks_value(self.reading_time))
+        self.lacks_value && member.set.as_ref().is_some_and(|set| set.lacks_value(self.expiry_check_time))
     }
 
     /// Returns the owners that currently need a fallback, in preference order.
@@ -478,18 +490,18 @@ impl Round {
     /// A write aims for one replica per owner, so every owner that is down or rejects it needs a fallback. An owner
     /// that is merely late needs one only while the quorum is not met. A read uses fallbacks only if the owners cannot
     /// meet its quorum.
-    pub(super) fn vacancies(&self, view: View<'_>, now: Time) -> Vec<NodeId> {
-        let counts = self.needs.sloppy || self.is_write();
+    pub(super) fn owners_needing_fallback(&self, view: KeyRouting<'_>, now: Time) -> Vec<NodeId> {
+        let counts = self.requirements.sloppy || self.is_write();
         if self.replied || !counts {
             return Vec::new();
         }
-        let is_missing = || self.needs.sloppy && self.quorum_state(view) != QuorumState::Met;
+        let is_missing = || self.requirements.sloppy && self.quorum_state(view) != QuorumState::Met;
         let serves = |member: &Member| {
             member.has_voted() || member.is_awaited(view) && !(self.is_late(member, now) && is_missing())
         };
         if !self.is_write() {
             let owners = self.owners().iter().filter(|owner| serves(owner)).count();
-            if owners >= at_most(self.needs.votes, self.owners()) || !is_missing() {
+            if owners >= cap_quorum(self.requirements.votes, self.owners()) || !is_missing() {
                 return Vec::new();
             }
         }
@@ -503,9 +515,10 @@ impl Round {
 
     /// Enlists the next fallbacks in the preference list that are up, have not been contacted, and do not own the key
     /// under any active layout.
-    pub(super) fn enlist(&mut self, vacancies: Vec<NodeId>, view: View<'_>) -> Vec<FallbackNode> {
-        let list = view.rings.ring().preference_list(view.at);
-        let is_free = |node: &&NodeId| !view.is_down(node) && !self.includes(node) && !view.rings.owns(node, view.at);
+    pub(super) fn assign_fallbacks(&mut self, vacancies: Vec<NodeId>, view: KeyRouting<'_>) -> Vec<FallbackNode> {
+        let list = view.rings.ring().preference_list(view.position);
+        let is_free =
+            |node: &&NodeId| !view.is_down(node) && !self.includes(node) && !view.rings.owns(node, view.position);
         let free = list.fallbacks().filter(is_free);
         let pair = |(target, fallback): (NodeId, &NodeId)| FallbackNode { fallback: fallback.clone(), target };
         let enlisted: Vec<FallbackNode> = vacancies.into_iter().zip(free).map(pair).collect();
@@ -517,14 +530,14 @@ impl Round {
     }
 
     /// Returns the time at which the round next needs attention.
-    pub(super) fn due(&self, view: View<'_>, now: Time) -> Time {
-        [self.linger_until, self.next_late(view, now)].into_iter().flatten().fold(self.retry.at, Time::min)
+    pub(super) fn due(&self, view: KeyRouting<'_>, now: Time) -> Time {
+        [self.linger_until, self.next_hedge_at(view, now)].into_iter().flatten().fold(self.retry.at, Time::min)
     }
 
     /// Returns the time at which the next awaited response becomes late, or `None` if that would not cause another node
     /// to be contacted.
-    fn next_late(&self, view: View<'_>, now: Time) -> Option<Time> {
-        let has_others = || self.has_reserve() || self.needs.sloppy;
+    fn next_hedge_at(&self, view: KeyRouting<'_>, now: Time) -> Option<Time> {
+        let has_others = || self.has_reserve() || self.requirements.sloppy;
         if self.replied || self.linger_until.is_some() || !has_others() {
             return None;
         }
@@ -542,14 +555,16 @@ impl Round {
     }
 
     /// Returns the nodes that succeeded, those that failed, and the fallbacks used.
-    pub(super) fn responders(&self, view: View<'_>) -> Responders {
-        let mut failed = self.in_order_of_arrival(|member| matches!(member.state, State::Refused(_)));
-        let down = self.owners().iter().filter(|owner| owner.state == State::Open && view.is_down(&owner.node));
+    pub(super) fn responders(&self, view: KeyRouting<'_>) -> Responders {
+        let mut failed = self.in_order_of_arrival(|member| matches!(member.state, State::Rejected(_)));
+        let down = self.owners().iter().filter(|owner| owner.state == State::Pending && view.is_down(&owner.node));
         failed.extend(down.map(|owner| owner.node.clone()));
         let mut fallbacks = self.voting_fallbacks();
-        for owners in view.writing().filter(|_| self.is_write()) {
+        for owners in view.write_owner_sets().filter(|_| self.is_write()) {
             let covered = owners.iter().filter(|owner| self.is_covered(owner)).count();
-            let needed = self.substitutes(owners, view).take(at_most(self.needs.votes, owners).saturating_sub(covered));
+            let needed = self
+                .substitutes(owners, view)
+                .take(cap_quorum(self.requirements.votes, owners).saturating_sub(covered));
             let voted = needed.filter(|(_, substitute)| substitute.has_voted());
             fallbacks
                 .extend(voted.map(|(owner, by)| FallbackNode { fallback: by.node.clone(), target: owner.clone() }));
@@ -577,9 +592,9 @@ impl Round {
 }
 
 /// Returns the owners under all layouts that are still read, newest layout first.
-fn writers(view: View<'_>) -> Vec<Member> {
+fn write_owners(view: KeyRouting<'_>) -> Vec<Member> {
     let mut owners: Vec<Member> = Vec::with_capacity(view.owners.len());
-    for node in view.writing().rev().flatten() {
+    for node in view.write_owner_sets().rev().flatten() {
         if owners.iter().all(|owner| owner.node != *node) {
             owners.push(Member::new(node, None));
         }
@@ -588,7 +603,7 @@ fn writers(view: View<'_>) -> Vec<Member> {
 }
 
 /// Caps the number of votes needed at the number of owners.
-fn at_most<T>(needed: u8, primaries: &[T]) -> usize {
+fn cap_quorum<T>(needed: u8, primaries: &[T]) -> usize {
     usize::from(needed).min(primaries.len())
 }
 

@@ -5,9 +5,9 @@ use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+use super::coordination::{Coordination, Origin};
 use super::forwarded_writes::ForwardedWrites;
 use super::latency::Latency;
-use super::operation::{Coordination, Origin};
 use crate::causality::{ClientContext, HybridClock};
 use crate::cluster_version::ClusterVersion;
 use crate::error::RequestError;
@@ -44,7 +44,7 @@ pub(super) struct SharedState {
     /// Changes that were combined with one that has just been forwarded, and must follow it.
     pub(super) to_forward: Vec<Coordination>,
     /// Owners that did not respond to a request, and until when they are deprioritised.
-    pub(super) silent: SortedMap<NodeId, Time>,
+    pub(super) unresponsive_until: SortedMap<NodeId, Time>,
     pub(super) replica_latency: Latency,
     pub(super) forward_latency: Latency,
     /// The clock that timestamps versions.
@@ -113,7 +113,7 @@ impl SharedState {
         if queue.is_empty() {
             self.write_queues.remove(key);
         }
-        next.into_iter().for_each(|next| context.later(Task::Turn(next)));
+        next.into_iter().for_each(|next| context.queue_task(Task::Turn(next)));
     }
 
     /// Replies to the client, or to the node that forwarded the request.

@@ -132,7 +132,7 @@ impl<S: Storage> Context<S> {
 
     pub(in crate::shard) fn set_wall(&mut self, wall: WallTime) {
         if self.clocks.set(self.effects.now, wall) {
-            self.later(Task::ClockJumped);
+            self.queue_task(Task::ClockJumped);
         }
     }
 
@@ -167,20 +167,22 @@ impl<S: Storage> Context<S> {
     }
 
     /// Drops a set's old idempotency keys. Uses the corrected time, so that one wrong clock has no effect.
-    pub(in crate::shard) fn forget_requests(&self, set: &mut SiblingSet) {
+    pub(in crate::shard) fn prune_idempotency_keys(&self, set: &mut SiblingSet) {
         set.forget_requests(self.clocks.corrected(self.effects.now), self.start.config.repair.request_memory);
     }
 
     /// Queues a task for this step, attributed to the current cause.
-    pub(in crate::shard) fn later(&mut self, task: Task) {
+    pub(in crate::shard) fn queue_task(&mut self, task: Task) {
         self.tasks.push_back((self.effects.cause, task));
     }
 
     /// Sends a message to a member. Garbage collection and list messages may also go to this node.
     pub(in crate::shard) fn send(&mut self, to: NodeId, slice: Slice, message: ShardMessage) {
         match message {
-            ShardMessage::Collection(message) if to == self.start.node => self.later(Task::Collect { slice, message }),
-            ShardMessage::List(message) if to == self.start.node => self.later(Task::List { slice, message }),
+            ShardMessage::Collection(message) if to == self.start.node => {
+                self.queue_task(Task::Collect { slice, message });
+            }
+            ShardMessage::List(message) if to == self.start.node => self.queue_task(Task::List { slice, message }),
             message => self.send_for(None, to, slice, message),
         }
     }
@@ -222,7 +224,7 @@ impl<S: Storage> Context<S> {
     }
 
     /// Returns a request id that is unique within this node.
-    pub(in crate::shard) fn new_request(&mut self) -> RequestId {
+    pub(in crate::shard) fn next_request_id(&mut self) -> RequestId {
         self.next_request = self.next_request.wrapping_add(1);
         RequestId(self.next_request)
     }
@@ -243,12 +245,12 @@ impl<S: Storage> Context<S> {
 
     /// Records that all batches up to `upto` are durable.
     pub(in crate::shard) fn durable(&mut self, upto: Seq) {
-        self.barrier.durable(upto);
+        self.barrier.on_durable(upto);
     }
 
     /// Pops the next deferred action whose batch has become durable.
     pub(in crate::shard) fn next_durable(&mut self) -> Option<(Option<EventId>, Deferred)> {
-        self.barrier.next_due()
+        self.barrier.pop_ready()
     }
 
     /// Restarts request ids from a new base, as every new store identity does.

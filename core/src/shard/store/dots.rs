@@ -146,7 +146,7 @@ impl<S: Storage> Context<S> {
         rows::put_lease(&mut batch, slice, self.start.actor, upto);
         let seq = self.apply(batch)?;
         self.leasing.insert(slice, upto);
-        self.barrier.wait(seq, None, Deferred::Leased { slice, upto });
+        self.barrier.defer(seq, None, Deferred::Leased { slice, upto });
         Ok(())
     }
 

@@ -66,7 +66,7 @@ impl<S: Storage> Context<S> {
             let actors = set.retired_actors(|actor| self.issues(actor));
             self.long_keys.remember(key, Retired { below: below.clone(), actors });
         }
-        self.later(Task::WantWatermark { slice, watermark: below });
+        self.queue_task(Task::WantWatermark { slice, watermark: below });
     }
 
     /// Folds the keys that were waiting for a slice's watermark, since no request may ever read them. Returns false if

@@ -7,7 +7,7 @@
 
 use alloc::borrow::Cow;
 
-use super::barrier::RowName;
+use super::barrier::RowHash;
 use super::marks::Marks;
 use super::{Context, rows};
 use crate::causality::{Dot, GcWatermark, SiblingSet};
@@ -71,7 +71,7 @@ impl<S: Storage> Context<S> {
         marks.sealed.raise(&marks.watermark);
         let seq = self.save_marks(slice, marks).ok()?;
         self.effects.event(|| EventKind::FloorRaised { slice: slice.number() });
-        self.later(Task::WatermarkRaised(slice));
+        self.queue_task(Task::WatermarkRaised(slice));
         Some(seq)
     }
 
@@ -88,7 +88,7 @@ impl<S: Storage> Context<S> {
         let mut batch = Batch::default();
         rows::put_marks(&mut batch, slice, &marks);
         let seq = self.apply(batch)?;
-        self.barrier.wrote(RowName::of(&rows::marks_key(slice)), seq);
+        self.barrier.record_write(RowHash::of(&rows::marks_key(slice)), seq);
         self.marks.insert(slice, marks);
         Ok(seq)
     }
@@ -116,7 +116,7 @@ impl<S: Storage> Context<S> {
 
     /// Sends a member the slice's agreed watermark and horizons, if the watermark is durable locally.
     pub(in crate::shard) fn send_agreed(&mut self, member: &NodeId, slice: Slice) {
-        if self.barrier.shown_by(RowName::of(&rows::marks_key(slice))).is_none() {
+        if self.barrier.pending_seq(RowHash::of(&rows::marks_key(slice))).is_none() {
             self.agreed(slice).into_iter().for_each(|agreed| self.post(member, slice, agreed));
         }
     }

@@ -62,7 +62,7 @@ impl Hints {
                 self.uncounted.remove(&slice);
                 return Ok(());
             };
-            from = rows::place_after(last);
+            from = rows::row_key_after(last);
         }
     }
 

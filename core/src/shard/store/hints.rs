@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 
-use super::barrier::RowName;
+use super::barrier::RowHash;
 use super::hint_rows::{Hint, Hints, end_place, owners_hash, place, read_place, read_row};
 use super::{Context, rows};
 use crate::causality::{Dot, SiblingSet};
@@ -24,7 +24,7 @@ use crate::wire;
 impl<S: Storage> Context<S> {
     /// Merges a write into the hint for an owner. Rejects it if its fresh dot is sealed or superseded in the hint, or
     /// if the owner has too many hints.
-    pub(in crate::shard) fn keep(
+    pub(in crate::shard) fn merge_hint(
         &mut self,
         target: &NodeId,
         key: &Key,
@@ -52,15 +52,15 @@ impl<S: Storage> Context<S> {
         }
         planted!(self.bugs(), ForgetHint, return Ok(ReplicaResponse::Written));
         if rows::merge(&mut hint.set, set).map_err(Rejection::Storage)? {
-            self.forget_requests(&mut hint.set);
+            self.prune_idempotency_keys(&mut hint.set);
             let mut batch = Batch::default();
             let place = place(target, key);
             batch.put(Space::Hints, place.clone(), rows::seal(&place, wire::encode(&hint)));
             let seq = self.apply(batch).map_err(Rejection::Storage)?;
-            self.barrier.wrote(RowName::of(&place), seq);
+            self.barrier.record_write(RowHash::of(&place), seq);
             if is_new {
                 self.hints.added(slice, target);
-                self.later(Task::Deliver);
+                self.queue_task(Task::Deliver);
             }
             self.effects.event(|| EventKind::HintStored { key: key.clone(), target: target.clone() });
         }
@@ -81,8 +81,8 @@ impl<S: Storage> Context<S> {
     }
 
     /// Returns the batch that a response exposing this hint must wait for.
-    pub(in crate::shard) fn hint_shown_by(&self, target: &NodeId, key: &Key) -> Option<Seq> {
-        self.barrier.shown_by(RowName::of(&place(target, key)))
+    pub(in crate::shard) fn hint_pending_seq(&self, target: &NodeId, key: &Key) -> Option<Seq> {
+        self.barrier.pending_seq(RowHash::of(&place(target, key)))
     }
 
     fn hint(&mut self, target: &NodeId, key: &Key) -> Result<Option<Hint>, StorageError> {
@@ -92,7 +92,7 @@ impl<S: Storage> Context<S> {
             Err(StorageError::Corrupt(_)) => {
                 // This fails for a corrupt block, in which the hint may not even exist.
                 let one = PageLimit { rows: 1, bytes: 0 };
-                if !self.storage.scan(Space::Hints, &place, Some(&rows::place_after(&place)), one)?.rows.is_empty() {
+                if !self.storage.scan(Space::Hints, &place, Some(&rows::row_key_after(&place)), one)?.rows.is_empty() {
                     self.drop_corrupt_hint(&place)?;
                 }
                 Ok(None)
@@ -114,13 +114,13 @@ impl<S: Storage> Context<S> {
         if let Err(error) = self.hints.count(&self.storage, slice) {
             self.note_failure(&error);
         }
-        if !self.hints.has_any_in(slice) && !self.stays() {
-            self.later(Task::ReportCleared);
+        if !self.hints.has_any_in(slice) && !self.remains_owner() {
+            self.queue_task(Task::ReportCleared);
         }
     }
 
     /// Merges a key's hints for all owners. Also returns the last batch that must be durable before they are exposed.
-    pub(in crate::shard) fn hinted(&mut self, key: &Key) -> Result<(SiblingSet, Option<Seq>), StorageError> {
+    pub(in crate::shard) fn merged_hints(&mut self, key: &Key) -> Result<(SiblingSet, Option<Seq>), StorageError> {
         let mut set = SiblingSet::default();
         let mut shown = None;
         if self.hints.uncounted().contains(&Position::of(key).slice()) {
@@ -130,7 +130,7 @@ impl<S: Storage> Context<S> {
         for target in targets {
             if let Some(hint) = self.hint(&target, key)? {
                 rows::merge(&mut set, &hint.set)?;
-                shown = shown.max(self.barrier.shown_by(RowName::of(&place(&target, key))));
+                shown = shown.max(self.barrier.pending_seq(RowHash::of(&place(&target, key))));
             }
         }
         Ok((set, shown))
@@ -149,7 +149,7 @@ impl<S: Storage> Context<S> {
         let mut batch = Batch::default();
         batch.remove(Space::Hints, place.clone());
         let seq = self.apply(batch)?;
-        self.barrier.wrote(RowName::of(place), seq);
+        self.barrier.record_write(RowHash::of(place), seq);
         self.hints.removed(Position::of(&key).slice(), &target);
         Ok(())
     }

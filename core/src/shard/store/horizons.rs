@@ -53,7 +53,7 @@ impl<S: Storage> Context<S> {
     }
 
     /// Returns the time against which reads check these sets for expiry: now, or their horizon if that is later.
-    pub(in crate::shard) fn reading_time<'a>(
+    pub(in crate::shard) fn expiry_check_time<'a>(
         &self,
         slice: Slice,
         sets: impl IntoIterator<Item = &'a SiblingSet>,
@@ -83,7 +83,7 @@ impl<S: Storage> Context<S> {
         batch.put(Space::Meta, row_key(slice), wire::encode(&horizons));
         let seq = self.apply(batch).ok()?;
         self.horizons.insert(slice, horizons);
-        self.later(Task::Sweep(slice));
+        self.queue_task(Task::Sweep(slice));
         Some(seq)
     }
 

@@ -31,7 +31,7 @@ impl<S: Storage> Context<S> {
         let mut held = rows::load(&self.storage, key);
         match &mut held {
             Ok(set) => self.fold(key, set),
-            Err(StorageError::Corrupt(_)) => self.later(Task::Repair(key.clone())),
+            Err(StorageError::Corrupt(_)) => self.queue_task(Task::Repair(key.clone())),
             Err(_) => {}
         }
         held
@@ -50,7 +50,7 @@ impl<S: Storage> Context<S> {
         limit: PageLimit,
     ) -> Result<rows::Objects, StorageError> {
         let page = rows::scan(&self.storage, from, to, limit)?;
-        page.corrupt.iter().for_each(|key| self.later(Task::Repair(key.clone())));
+        page.corrupt.iter().for_each(|key| self.queue_task(Task::Repair(key.clone())));
         Ok(page)
     }
 
@@ -78,17 +78,18 @@ impl<S: Storage> Context<S> {
             let (first, end) = rows::deleted_bounds(slice);
             let limit = PageLimit { rows, bytes: limits::PAGE_BYTES_MAX };
             let page = self.storage.scan(Space::Meta, from.unwrap_or(&first), Some(&end), limit)?;
-            let next = page.rows.last().filter(|_| page.more).map(|(place, _)| rows::place_after(place));
-            let deleted = |place: &[u8]| rows::deleted_key_in(place).map(|key| Collectable { key, expired_at: None });
-            keys = page.rows.iter().map(|(place, _)| deleted(place)).collect::<Result<_, _>>()?;
+            let next = page.rows.last().filter(|_| page.more).map(|(row_key, _)| rows::row_key_after(row_key));
+            let deleted =
+                |row_key: &[u8]| rows::deleted_key_in(row_key).map(|key| Collectable { key, expired_at: None });
+            keys = page.rows.iter().map(|(row_key, _)| deleted(row_key)).collect::<Result<_, _>>()?;
             if next.is_some() {
                 return Ok((keys, next));
             }
         }
         let left = rows.saturating_sub(u32::try_from(keys.len()).unwrap_or(u32::MAX)).max(1);
         let from = from.filter(|from| *from > &ending[..]).unwrap_or(&ending);
-        let (ended, next) = self.expired_keys(slice, from, at, left)?;
-        keys.extend(ended.into_iter().map(|ending| Collectable { key: ending.key, expired_at: Some(ending.at) }));
+        let (expired, next) = self.expired_keys(slice, from, at, left)?;
+        keys.extend(expired.into_iter().map(|ending| Collectable { key: ending.key, expired_at: Some(ending.at) }));
         Ok((keys, next))
     }
 
@@ -107,8 +108,8 @@ impl<S: Storage> Context<S> {
             return Ok((Vec::new(), None));
         }
         let page = self.storage.scan(Space::Meta, from, Some(&end), limit)?;
-        let next = page.rows.last().filter(|_| page.more).map(|(place, _)| rows::place_after(place));
-        Ok((page.rows.iter().filter_map(|(place, row)| rows::parse_expiry(place, row)).collect(), next))
+        let next = page.rows.last().filter(|_| page.more).map(|(row_key, _)| rows::row_key_after(row_key));
+        Ok((page.rows.iter().filter_map(|(row_key, row)| rows::parse_expiry(row_key, row)).collect(), next))
     }
 
     /// Returns up to `count` of the keys that expired most recently, as of `at`.
@@ -149,7 +150,12 @@ impl<S: Storage> Context<S> {
 
     /// Removes a key's expiry index row if the object has a different expiry time. Such a row is left over from a
     /// corrupt object.
-    pub(in crate::shard) fn unlist(&mut self, key: &Key, set: &SiblingSet, at: WallTime) -> Result<(), StorageError> {
+    pub(in crate::shard) fn remove_stale_expiry(
+        &mut self,
+        key: &Key,
+        set: &SiblingSet,
+        at: WallTime,
+    ) -> Result<(), StorageError> {
         if set.expires_at() == Some(at) {
             return Ok(());
         }
@@ -196,7 +202,7 @@ impl<S: Storage> Context<S> {
         }
         planted!(self.bugs(), KeepNewest, merged = merged.collapsed());
         self.drop_deleted_duplicates(&mut merged);
-        self.forget_requests(&mut merged);
+        self.prune_idempotency_keys(&mut merged);
         self.fold(key, &mut merged);
         if merged == before {
             // Everything new is below the GC watermark.
@@ -219,7 +225,7 @@ impl<S: Storage> Context<S> {
     }
 
     /// Encodes the context for a client that has seen these versions of a set.
-    pub(in crate::shard) fn context_text(&self, key: &Key, set: &SiblingSet, seen: &VersionVector) -> String {
+    pub(in crate::shard) fn encode_context(&self, key: &Key, set: &SiblingSet, seen: &VersionVector) -> String {
         let secret = &self.routing().secret;
         match self.has_keys_in_contexts() {
             true => ClientContext::encode(secret, key, seen, set, None, None),
@@ -228,7 +234,7 @@ impl<S: Storage> Context<S> {
     }
 
     /// Encodes the context for a client that is shown some generations of a set at time `now`.
-    fn shown_context(
+    fn encode_visible_context(
         &self,
         key: &Key,
         set: &SiblingSet,
@@ -239,7 +245,7 @@ impl<S: Storage> Context<S> {
         let (seen, counter) = set.coverage(&timeline, |state| is_shown(state, &timeline), self.has_scopes());
         let expiries = timeline.of_type(Some(CrdtType::Counter)).filter_map(|state| state.lifetime.expiry());
         match (counter, expiries.filter(|at| *at <= now && self.has_scopes()).max()) {
-            (None, None) => self.context_text(key, set, &seen),
+            (None, None) => self.encode_context(key, set, &seen),
             (counter, expired_at) => {
                 ClientContext::encode(&self.routing().secret, key, &seen, set, counter, expired_at)
             }
@@ -256,9 +262,9 @@ impl<S: Storage> Context<S> {
         let now = if set.has_parts() { set.caught_up(now) } else { now };
         // Earlier releases remove an expired sibling only if a context covers it.
         let is_shown = |state: &GenerationState, _: &Timeline| state.is_live(now) || !self.has_scopes();
-        let context = (!set.is_plain_and_live(now)).then(|| self.shown_context(key, &set, now, is_shown));
+        let context = (!set.is_plain_and_live(now)).then(|| self.encode_visible_context(key, &set, now, is_shown));
         let set = self.resolve_values(key, set, now);
-        let context = context.unwrap_or_else(|| self.context_text(key, &set, set.context()));
+        let context = context.unwrap_or_else(|| self.encode_context(key, &set, set.context()));
         (set, context)
     }
 
@@ -272,7 +278,7 @@ impl<S: Storage> Context<S> {
         let is_shown = |state: &GenerationState, timeline: &Timeline| {
             crdt.is_some_and(|(dot, kind)| set.is_part_of(state, (dot, Some(kind)), timeline, view))
         };
-        (resolved, self.shown_context(key, set, now, is_shown))
+        (resolved, self.encode_visible_context(key, set, now, is_shown))
     }
 
     /// Returns the number of different plain values that have not expired, if there may be several.

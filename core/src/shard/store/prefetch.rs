@@ -45,7 +45,7 @@ impl<S: Storage> Context<S> {
     /// Prefetches the page of a slice that starts after an object, or the first one.
     pub(in crate::shard) fn prefetch_after(&self, slice: Slice, after: Option<&(Position, Key)>, rows: u32) {
         let (first, end) = rows::bounds(slice);
-        let from = after.map_or_else(|| first.to_vec(), |(at, key)| rows::place_after(&rows::placed(*at, key)));
+        let from = after.map_or_else(|| first.to_vec(), |(at, key)| rows::row_key_after(&rows::row_key_at(*at, key)));
         self.prefetch_page(&from, end.as_ref().map(|end| &end[..]), rows);
     }
 
@@ -71,7 +71,7 @@ impl<S: Storage> Context<S> {
         mut left: u32,
     ) {
         for range in ranges {
-            let (from, to) = rows::places(range);
+            let (from, to) = rows::row_key_range(range);
             let page = self.prefetch_page(&from, to.as_deref(), left);
             // After a miss, the tree gives a lower bound.
             let count = match page.rows.len() as u64 {
@@ -89,7 +89,7 @@ impl<S: Storage> Context<S> {
     pub(in crate::shard) fn prefetch_positions(&self, positions: impl Iterator<Item = Position>) {
         let mut bytes = 0;
         for at in positions.take(limits::STEP_WRITES_MAX as usize) {
-            let (from, to) = rows::places(PositionRange { first: at, last: at });
+            let (from, to) = rows::row_key_range(PositionRange { first: at, last: at });
             let page = self.prefetch_page(&from, to.as_deref(), limits::PAGE_ROWS_MAX);
             bytes += page.rows.iter().map(|(_, row)| row.len()).sum::<usize>();
             if bytes > limits::PAGE_BYTES_MAX as usize {

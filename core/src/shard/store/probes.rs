@@ -32,7 +32,7 @@ impl<S: Storage> Context<S> {
         let probe = match last.filter(|last| last.first_sent_at > sent_at) {
             Some(last) if now.since(last.last_sent_at) < RETRY_INTERVAL => return false,
             Some(last) => Probe { last_sent_at: now, ..last },
-            None => Probe { request: self.new_request(), first_sent_at: now, last_sent_at: now, drained_before },
+            None => Probe { request: self.next_request_id(), first_sent_at: now, last_sent_at: now, drained_before },
         };
         let message = ShardMessage::Leftovers { request: probe.request, layout: FLOW_CONTROL, entries: Vec::new() };
         self.send_once_durable(peer.clone(), slice, message);

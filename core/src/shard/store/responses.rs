@@ -1,7 +1,7 @@
 //! Responses to peers. Two rules apply to all of them: a request under a different layout is rejected, and no response
 //! is sent until everything that it exposes or guarantees is durable.
 
-use super::barrier::{Deferred, RowName};
+use super::barrier::{Deferred, RowHash};
 use super::{Context, rows};
 use crate::event::EventKind;
 use crate::hash::{Position, Slice};
@@ -47,7 +47,7 @@ impl<S: Storage> Context<S> {
 
     /// Returns true if the key's row is not durable yet.
     pub(in crate::shard) fn is_awaiting_sync(&self, key: &Key) -> bool {
-        self.barrier.shown_by(RowName::of_object(key)).is_some()
+        self.barrier.pending_seq(RowHash::of_object(key)).is_some()
     }
 
     /// Responds to a request for a key once the key's row is durable.
@@ -58,7 +58,7 @@ impl<S: Storage> Context<S> {
         key: &Key,
         result: Result<ReplicaResponse, Rejection>,
     ) {
-        let shown = self.barrier.shown_by(RowName::of_object(key));
+        let shown = self.barrier.pending_seq(RowHash::of_object(key));
         self.respond_after(shown, to, request, key, result);
     }
 
@@ -82,21 +82,21 @@ impl<S: Storage> Context<S> {
                 } else {
                     Deferred::Send { to: to.clone(), slice, message: ShardMessage::Answer { request, result } }
                 };
-                self.barrier.wait(seq, self.effects.cause, then);
+                self.barrier.defer(seq, self.effects.cause, then);
             }
-            None if own => self.later(Task::OwnResponse { request, result }),
+            None if own => self.queue_task(Task::OwnResponse { request, result }),
             None => self.send(to.clone(), slice, ShardMessage::Answer { request, result }),
         }
     }
 
     /// Sends a message that exposes rows of a slice, once all batches so far are durable.
     pub(in crate::shard) fn send_once_durable(&mut self, to: NodeId, slice: Slice, message: ShardMessage) {
-        self.send_after(self.barrier.last(), to, slice, message);
+        self.send_after(self.barrier.last_pending_seq(), to, slice, message);
     }
 
     /// Sends a message that exposes a slice's GC watermark and seal, once they are durable.
     pub(in crate::shard) fn send_once_marked(&mut self, to: NodeId, slice: Slice, message: ShardMessage) {
-        self.send_after(self.barrier.shown_by(RowName::of(&rows::marks_key(slice))), to, slice, message);
+        self.send_after(self.barrier.pending_seq(RowHash::of(&rows::marks_key(slice))), to, slice, message);
     }
 
     /// Sends a message that exposes a range of objects, once they are durable.
@@ -106,14 +106,14 @@ impl<S: Storage> Context<S> {
         range: PositionRange,
         message: ShardMessage,
     ) {
-        let (from, until) = rows::places(range);
-        self.send_after(self.barrier.shown_between(&from, until.as_deref()), to, range.first.slice(), message);
+        let (from, until) = rows::row_key_range(range);
+        self.send_after(self.barrier.pending_seq_in_range(&from, until.as_deref()), to, range.first.slice(), message);
     }
 
     /// Sends a message once batch `shown` is durable.
     pub(in crate::shard) fn send_after(&mut self, shown: Option<Seq>, to: NodeId, slice: Slice, message: ShardMessage) {
         match shown {
-            Some(seq) => self.barrier.wait(seq, self.effects.cause, Deferred::Send { to, slice, message }),
+            Some(seq) => self.barrier.defer(seq, self.effects.cause, Deferred::Send { to, slice, message }),
             None => self.send(to, slice, message),
         }
     }

@@ -202,10 +202,10 @@ pub(in crate::shard) fn mark_deleted(batch: &mut Batch, key: &Key, deleted: bool
 
 /// Returns the storage key of an object.
 pub(crate) fn object_key(key: &Key) -> Bytes {
-    placed(Position::of(key), key)
+    row_key_at(Position::of(key), key)
 }
 
-pub(in crate::shard) fn placed(at: Position, key: &Key) -> Bytes {
+pub(in crate::shard) fn row_key_at(at: Position, key: &Key) -> Bytes {
     let mut place = Vec::with_capacity(8 + key.as_bytes().len());
     place.extend_from_slice(&at.0.to_be_bytes());
     place.extend_from_slice(key.as_bytes());
@@ -219,7 +219,7 @@ pub(in crate::shard) fn bounds(slice: Slice) -> ([u8; 8], Option<[u8; 8]>) {
 }
 
 /// Returns the first storage key of a position range and its exclusive end, which is `None` at the end of the ring.
-pub(in crate::shard) fn places(range: PositionRange) -> (Vec<u8>, Option<Vec<u8>>) {
+pub(in crate::shard) fn row_key_range(range: PositionRange) -> (Vec<u8>, Option<Vec<u8>>) {
     let after = range.last.0.checked_add(1);
     (range.first.0.to_be_bytes().to_vec(), after.map(|at| at.to_be_bytes().to_vec()))
 }
@@ -330,7 +330,7 @@ pub(in crate::shard) struct Object {
 impl Object {
     /// Returns its contribution to the Merkle tree's sums.
     pub(in crate::shard) fn sum(&self) -> Sum {
-        entry(&self.key, &self.set)
+        merkle_sum(&self.key, &self.set)
     }
 }
 
@@ -350,24 +350,24 @@ pub(in crate::shard) fn scan<S: Storage>(
             Err(_) => objects.corrupt.push(key),
         }
     }
-    objects.next = page.rows.last().filter(|_| page.more).map(|(place, _)| place_after(place));
+    objects.next = page.rows.last().filter(|_| page.more).map(|(place, _)| row_key_after(place));
     Ok(objects)
 }
 
 /// Returns the smallest storage key after this one.
-pub(in crate::shard) fn place_after(place: &[u8]) -> Vec<u8> {
+pub(in crate::shard) fn row_key_after(place: &[u8]) -> Vec<u8> {
     let mut after = place.to_vec();
     after.push(0);
     after
 }
 
 /// Reverses [`place_after`], and parses the position and key from the result.
-pub(in crate::shard) fn place_before(after: &[u8]) -> Option<(Position, Key)> {
+pub(in crate::shard) fn parse_cursor(after: &[u8]) -> Option<(Position, Key)> {
     placed_at(after.strip_suffix(&[0])?)
 }
 
 /// Returns an object's contribution to the Merkle tree's sums, which is empty if it has no live version.
-pub(in crate::shard) fn entry(key: &Key, set: &SiblingSet) -> Sum {
+pub(in crate::shard) fn merkle_sum(key: &Key, set: &SiblingSet) -> Sum {
     if set.is_empty() { Sum::EMPTY } else { Sum::of(key, set.digest()) }
 }
 

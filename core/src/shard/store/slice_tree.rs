@@ -80,7 +80,7 @@ impl SliceTree {
                 }
             }
             match page.rows.last().filter(|_| page.more) {
-                Some((key, _)) => from = rows::place_after(key),
+                Some((key, _)) => from = rows::row_key_after(key),
                 None => break,
             }
         }

@@ -18,7 +18,7 @@ impl<S: Storage> Context<S> {
     }
 
     /// Returns true if the slice is synced under the newest layout.
-    pub(in crate::shard) fn is_whole(&self, slice: Slice) -> bool {
+    pub(in crate::shard) fn is_synced_under_newest(&self, slice: Slice) -> bool {
         let newest = self.routing.as_ref().map(|routing| routing.rings.id);
         self.synced.get(slice).is_some_and(|whole| Some(whole.at) == newest)
     }
@@ -38,13 +38,14 @@ impl<S: Storage> Context<S> {
 
     /// Returns true if this node keeps a part of the ring. Otherwise it is leaving, and no node will come back for its
     /// hints.
-    pub(in crate::shard) fn stays(&self) -> bool {
+    pub(in crate::shard) fn remains_owner(&self) -> bool {
         self.routing.as_ref().is_none_or(|routing| routing.rings.layout().exclusion(&routing.me).is_none())
     }
 
     /// Returns true if garbage collection may run for a slice: its layout is settled, and this store is synced.
     pub(in crate::shard) fn may_collect(&self, slice: Slice) -> bool {
-        self.is_whole(slice) && self.routing.as_ref().is_some_and(|routing| routing.rings.is_settled(slice))
+        self.is_synced_under_newest(slice)
+            && self.routing.as_ref().is_some_and(|routing| routing.rings.is_settled(slice))
     }
 
     /// Marks a slice as synced, optionally with new GC bounds. Returns false if the disk rejected the write; the
@@ -62,10 +63,10 @@ impl<S: Storage> Context<S> {
             rows::put_marks(&mut batch, slice, marks);
         }
         let Ok(seq) = self.apply(batch) else { return false };
-        self.barrier.wait(seq, self.effects.cause, Deferred::Synced { slice, whole, objects });
+        self.barrier.defer(seq, self.effects.cause, Deferred::Synced { slice, mark: whole, objects });
         if let Some(marks) = marks {
             self.marks.insert(slice, marks);
-            self.later(Task::WatermarkRaised(slice));
+            self.queue_task(Task::WatermarkRaised(slice));
         }
         true
     }

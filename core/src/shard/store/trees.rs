@@ -13,7 +13,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::barrier::RowName;
+use super::barrier::RowHash;
 use super::slice_tree::{PAGE, Rebuild, SliceTree};
 use super::{Context, rows};
 use crate::causality::SiblingSet;
@@ -65,7 +65,7 @@ impl<S: Storage> Context<S> {
         let mut batch = Batch::default();
         let at = Position::of(key);
         let (slice, leaf) = (at.slice(), TreeNode::leaf_at(at).index());
-        let place = rows::placed(at, key);
+        let place = rows::row_key_at(at, key);
         match set {
             Some(set) => rows::put_object(&mut batch, place.clone(), set),
             None => batch.remove(Space::Objects, place.clone()),
@@ -73,7 +73,7 @@ impl<S: Storage> Context<S> {
         rows::put_deleted(&mut batch, key, before, set);
         rows::put_expiry(&mut batch, key, before, set);
         batch.more_objects = i64::from(set.is_some()) - i64::from(!before.context().is_empty());
-        let (old, new) = (rows::entry(key, before), set.map_or(Sum::EMPTY, |set| rows::entry(key, set)));
+        let (old, new) = (rows::merkle_sum(key, before), set.map_or(Sum::EMPTY, |set| rows::merkle_sum(key, set)));
         let state = &self.trees[slice];
         let mut leaf_sum = None;
         if state.is_whole() {
@@ -111,7 +111,7 @@ impl<S: Storage> Context<S> {
     }
 
     fn note_stored(&mut self, key: &Key, seq: Seq, holds: bool) {
-        self.barrier.wrote(RowName::of_object(key), seq);
+        self.barrier.record_write(RowHash::of_object(key), seq);
         if !holds {
             return;
         }
@@ -137,8 +137,8 @@ impl<S: Storage> Context<S> {
     pub(in crate::shard) fn overwrite_corrupt(&mut self, key: &Key, set: &SiblingSet) -> Result<(), StorageError> {
         let at = Position::of(key);
         let (slice, leaf) = (at.slice(), TreeNode::leaf_at(at));
-        let place = rows::placed(at, key);
-        let (from, to) = rows::places(leaf.range(slice));
+        let place = rows::row_key_at(at, key);
+        let (from, to) = rows::row_key_range(leaf.range(slice));
         let others = self.sum_of_others(key, &from, to.as_deref())?;
         let now = self.effects.now;
         self.lost_rows_at = Some(now);
@@ -151,7 +151,7 @@ impl<S: Storage> Context<S> {
         let state = self.trees.get_mut(slice).expect("a slice of this shard");
         // The cached sums omit the corrupt object, although the leaf's sum may be unchanged.
         state.cut.clear();
-        let leaf_sum = others.filter(|_| state.is_whole()).map(|others| others + rows::entry(key, set));
+        let leaf_sum = others.filter(|_| state.is_whole()).map(|others| others + rows::merkle_sum(key, set));
         let mut batch = Batch::default();
         if set.context().is_empty() {
             batch.more_objects = -1;
@@ -202,7 +202,7 @@ impl<S: Storage> Context<S> {
                 Err(Uncounted::Storage(error)) => return Err(error),
             });
         }
-        corrupt.into_iter().for_each(|key| self.later(Task::Repair(key)));
+        corrupt.into_iter().for_each(|key| self.queue_task(Task::Repair(key)));
         Ok(sums)
     }
 
@@ -223,7 +223,7 @@ impl<S: Storage> Context<S> {
     /// A store that is still pulling gets missing objects through `jobs::transfer`. The first anti-entropy exchange
     /// afterwards finds the objects that only this store has.
     pub(in crate::shard) fn can_compare(&self, slice: Slice) -> bool {
-        self.is_whole(slice) && self.trees.get(slice).is_some_and(SliceTree::is_whole)
+        self.is_synced_under_newest(slice) && self.trees.get(slice).is_some_and(SliceTree::is_whole)
     }
 
     pub(in crate::shard) fn trees(&self) -> impl Iterator<Item = (Slice, &SliceTree)> {
@@ -304,7 +304,7 @@ impl<S: Storage> Context<S> {
         }
         let finished = page.next.is_none();
         rebuild.from = page.next;
-        page.corrupt.into_iter().for_each(|key| self.later(Task::Repair(key)));
+        page.corrupt.into_iter().for_each(|key| self.queue_task(Task::Repair(key)));
         if finished { self.finish_rebuild(slice) } else { Ok(()) }
     }
 
@@ -346,7 +346,7 @@ fn sum_of_part<S: Storage>(
         return Ok(*sum);
     }
     let limit = PageLimit { rows: limits::CUT_LEAF_ROWS_MAX, bytes: limits::CUT_LEAF_BYTES_MAX };
-    let (from, to) = rows::places(part);
+    let (from, to) = rows::row_key_range(part);
     let page = rows::scan(storage, &from, to.as_deref(), limit).map_err(Uncounted::Storage)?;
     if page.next.is_some() {
         return Err(Uncounted::TooFull);

@@ -80,7 +80,7 @@ fn a_new_owner_is_synced_once_the_corrupt_key_is_rewritten() {
         cluster.start("a", Disk::default());
         cluster.run(10_000);
         let unsynced = |cluster: &Cluster| -> Vec<Slice> {
-            Slice::all().filter(|slice| !cluster.shards[&node("a")].context.is_whole(*slice)).collect()
+            Slice::all().filter(|slice| !cluster.shards[&node("a")].context.is_synced_under_newest(*slice)).collect()
         };
         assert_eq!(unsynced(&cluster), [slice], "every other slice is synced");
         write_again(&mut cluster, at, &put(&key, "2")).expect("it replaces the corrupt object");

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::limits;
-use crate::shard::requests::LATE_RESPONSES;
+use crate::shard::requests::READ_REPAIR_WINDOW;
 
 /// Sends a request through `a` and checks the reply.
 #[track_caller]
@@ -334,7 +334,7 @@ fn requests_that_only_wait_for_late_responses_are_evicted_for_new_ones() {
         let reply = cluster.send_request("a", get(&key));
         assert!(reply.is_ok(), "read {number}: {}", describe(&reply));
     }
-    assert!(cluster.now.since(begun) < LATE_RESPONSES, "all of them would still be waiting for late responses");
+    assert!(cluster.now.since(begun) < READ_REPAIR_WINDOW, "all of them would still be waiting for late responses");
 }
 
 /// Sends a request through a node on one side of a partition.

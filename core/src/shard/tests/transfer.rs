@@ -76,7 +76,7 @@ fn a_corrupt_object_is_repaired_from_the_owner_that_a_new_one_replaces() {
     cluster.start("a", Disk::default());
     cluster.run(5_000);
     assert_eq!(["a", "b", "c"].map(|name| cluster.holds(name, &key)), [["1"]; 3]);
-    assert!(cluster.shards[&node("a")].context.is_whole(Position::of(&key).slice()));
+    assert!(cluster.shards[&node("a")].context.is_synced_under_newest(Position::of(&key).slice()));
 }
 
 #[test]
@@ -85,8 +85,9 @@ fn a_store_is_synced_once_its_disk_accepts_the_sync_mark() {
     cluster.begin_change(after);
     cluster.start("a", Disk { full: true, ..Disk::default() });
     cluster.run(5_000);
-    let whole =
-        |cluster: &Cluster| Slice::all().filter(|slice| cluster.shards[&node("a")].context.is_whole(*slice)).count();
+    let whole = |cluster: &Cluster| {
+        Slice::all().filter(|slice| cluster.shards[&node("a")].context.is_synced_under_newest(*slice)).count()
+    };
     assert_eq!(whole(&cluster), 0);
     cluster.disk("a").full = false;
     cluster.run(5_000);

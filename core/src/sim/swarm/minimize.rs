@@ -55,19 +55,19 @@ pub fn minimize(
     budget_runs: u32,
     progress: &mut dyn FnMut(Progress) -> ControlFlow<()>,
 ) -> Minimized {
-    let mut judge = |candidate: &Schedule| candidate.breaks(invariant);
-    minimize_by(schedule, budget_runs, &mut judge, progress)
+    let mut check = |candidate: &Schedule| candidate.breaks(invariant);
+    minimize_by(schedule, budget_runs, &mut check, progress)
 }
 
-/// Like [`minimize`], for any kind of failure. `judge` returns the time of the failure, or `None` if there is none.
+/// Like [`minimize`], for any kind of failure. `check` returns the time of the failure, or `None` if there is none.
 pub fn minimize_by(
     schedule: &Schedule,
     budget_runs: u32,
-    judge: &mut dyn FnMut(&Schedule) -> Option<Time>,
+    check: &mut dyn FnMut(&Schedule) -> Option<Time>,
     progress: &mut dyn FnMut(Progress) -> ControlFlow<()>,
 ) -> Minimized {
-    let mut search = Search { best: schedule.clone(), fails_at: Time::ZERO, runs: 0, budget_runs, judge, progress };
-    if search.judge(schedule.clone()) {
+    let mut search = Search { best: schedule.clone(), fails_at: Time::ZERO, runs: 0, budget_runs, check, progress };
+    if search.check(schedule.clone()) {
         search.run();
     }
     Minimized { schedule: search.best, runs: search.runs }
@@ -80,7 +80,7 @@ struct Search<'a> {
     fails_at: Time,
     runs: u32,
     budget_runs: u32,
-    judge: &'a mut dyn FnMut(&Schedule) -> Option<Time>,
+    check: &'a mut dyn FnMut(&Schedule) -> Option<Time>,
     progress: &'a mut dyn FnMut(Progress) -> ControlFlow<()>,
 }
 
@@ -112,15 +112,15 @@ impl Search<'_> {
 
     /// Keeps a candidate if it differs from the best schedule and still fails.
     fn keep(&mut self, candidate: Schedule) -> bool {
-        candidate != self.best && self.judge(candidate)
+        candidate != self.best && self.check(candidate)
     }
 
-    fn judge(&mut self, candidate: Schedule) -> bool {
+    fn check(&mut self, candidate: Schedule) -> bool {
         if self.is_spent() {
             return false;
         }
         self.runs += 1;
-        let fails_at = (self.judge)(&candidate);
+        let fails_at = (self.check)(&candidate);
         if let Some(at) = fails_at {
             self.best = candidate;
             self.fails_at = at;
@@ -356,8 +356,8 @@ mod tests {
         }
     }
 
-    fn minimized(schedule: &Schedule, mut judge: impl FnMut(&Schedule) -> Option<Time>) -> Minimized {
-        minimize_by(schedule, 10_000, &mut judge, &mut |_| ControlFlow::Continue(()))
+    fn minimized(schedule: &Schedule, mut check: impl FnMut(&Schedule) -> Option<Time>) -> Minimized {
+        minimize_by(schedule, 10_000, &mut check, &mut |_| ControlFlow::Continue(()))
     }
 
     #[test]
@@ -430,11 +430,11 @@ mod tests {
         let all = schedule((0..100).map(get).collect());
         for budget_runs in [0, 1, 7] {
             let mut judged = 0;
-            let mut judge = |schedule: &Schedule| {
+            let mut check = |schedule: &Schedule| {
                 judged += 1;
                 schedule.steps.last().map(|step| step.at)
             };
-            let found = minimize_by(&all, budget_runs, &mut judge, &mut |_| ControlFlow::Continue(()));
+            let found = minimize_by(&all, budget_runs, &mut check, &mut |_| ControlFlow::Continue(()));
             assert_eq!((found.runs, judged), (budget_runs, budget_runs));
         }
         assert_eq!(minimized(&all, |_| None), Minimized { schedule: all, runs: 1 });
@@ -443,14 +443,14 @@ mod tests {
     #[test]
     fn a_cancelled_search_returns_the_shortest_schedule_so_far() {
         let all = schedule((0..100).map(get).collect());
-        let mut judge =
+        let mut check =
             |schedule: &Schedule| schedule.steps.iter().find(|step| step.action == get(7)).map(|step| step.at);
         let mut until_short = |so_far: Progress| match so_far.steps {
             ..=10 => ControlFlow::Break(()),
             _ => ControlFlow::Continue(()),
         };
-        let found = minimize_by(&all, 10_000, &mut judge, &mut until_short).schedule;
-        assert!((2..=10).contains(&found.steps.len()) && judge(&found).is_some(), "{:?}", actions(&found));
+        let found = minimize_by(&all, 10_000, &mut check, &mut until_short).schedule;
+        assert!((2..=10).contains(&found.steps.len()) && check(&found).is_some(), "{:?}", actions(&found));
     }
 
     #[test]
@@ -460,14 +460,14 @@ mod tests {
             let all: Vec<Action> = (0..rng.between(1, 60)).map(|_| get(rng.below(8))).collect();
             let (weight, modulus) = (rng.between(1, 9), rng.between(1, 5));
             // A predicate without structure: steps mask each other.
-            let mut judge = |schedule: &Schedule| {
+            let mut check = |schedule: &Schedule| {
                 let sum: u64 = schedule.steps.iter().map(|step| u64::from(step.action == get(3)) + weight).sum();
                 sum.is_multiple_of(modulus).then(|| schedule.steps.last().map_or(Time::ZERO, |step| step.at))
             };
             let all = schedule(all);
-            if judge(&all).is_some() {
-                let found = minimize_by(&all, 2_000, &mut judge, &mut |_| ControlFlow::Continue(())).schedule;
-                assert!(judge(&found).is_some(), "seed {seed}");
+            if check(&all).is_some() {
+                let found = minimize_by(&all, 2_000, &mut check, &mut |_| ControlFlow::Continue(())).schedule;
+                assert!(check(&found).is_some(), "seed {seed}");
                 assert!(found.steps.is_sorted_by_key(|step| step.at), "seed {seed}");
             }
         }

@@ -11,8 +11,8 @@ use crate::raft::Index;
 use crate::storage::{Storage, StorageError};
 use crate::strong::context::Context;
 use crate::strong::replica::Replica;
-use crate::strong::requests::{JUMP_MIN, advance_beyond};
-use crate::strong::state_machine::{Action, ExpiryBatch, Map, position_after};
+use crate::strong::requests::{BUMP_MIN, advance_beyond};
+use crate::strong::state_machine::{Action, ExpiryBatch, StateMachine, position_after};
 use crate::transaction::Revision;
 
 /// The interval at which the clock is recorded while any key has a TTL, in milliseconds. A restart of all voters loses
@@ -48,7 +48,7 @@ impl Maintenance {
         context: &mut Context<S>,
         replica: &mut Replica,
     ) -> Result<(), StorageError> {
-        self.forget_applied(replica.map().state.applied.index);
+        self.forget_applied(replica.state_machine().state.applied.index);
         self.propose(context, replica)
     }
 
@@ -58,8 +58,8 @@ impl Maintenance {
         context: &mut Context<S>,
         replica: &mut Replica,
     ) -> Result<(), StorageError> {
-        let state = &replica.map().state;
-        if !self.forget_applied(state.applied.index) || !replica.leads() {
+        let state = &replica.state_machine().state;
+        if !self.forget_applied(state.applied.index) || !replica.is_ready_leader() {
             return Ok(());
         }
         let reached = (state.revision, state.dropped);
@@ -86,11 +86,11 @@ impl Maintenance {
         }
         if self.advance.is_none() {
             // The lost voters may have reached a higher revision.
-            let beyond = Revision(replica.map().state.revision.0 + JUMP_MIN);
-            let advance = advance_beyond(replica.map(), beyond, context.wall);
+            let beyond = Revision(replica.state_machine().state.revision.0 + BUMP_MIN);
+            let advance = advance_beyond(replica.state_machine(), beyond, context.wall);
             self.advance = replica.append(context, advance).map(|entry| entry.index);
         }
-        self.advance.is_some_and(|index| replica.map().state.applied.index >= index)
+        self.advance.is_some_and(|index| replica.state_machine().state.applied.index >= index)
     }
 
     fn propose<S: Storage>(&mut self, context: &mut Context<S>, replica: &mut Replica) -> Result<(), StorageError> {
@@ -112,7 +112,7 @@ impl Maintenance {
         let (now, clock_ms, cluster_version) =
             (context.now(), replica.clock_ms(context.now()), context.cluster_version());
         let history_ms = if replica.is_short_of_space(context) { SHORT_HISTORY_MS } else { HISTORY_MS };
-        let (map, has_capacity) = (replica.map(), self.in_flight.len() < IN_FLIGHT_MAX);
+        let (map, has_capacity) = (replica.state_machine(), self.in_flight.len() < IN_FLIGHT_MAX);
         let from = self.in_flight.back().map_or_else(Bytes::new, |(_, position)| position.clone());
         let reads = |storage: &S| {
             if self.known_deadlines(map).unwrap_or_else(|| map.first_deadline(storage).is_ok()) {
@@ -153,7 +153,7 @@ impl Maintenance {
     }
 
     /// Returns whether any key may have a TTL.
-    fn has_deadlines<S: Storage>(&mut self, map: &Map, storage: &S) -> Result<bool, StorageError> {
+    fn has_deadlines<S: Storage>(&mut self, map: &StateMachine, storage: &S) -> Result<bool, StorageError> {
         if let Some(known) = self.known_deadlines(map) {
             return Ok(known);
         }
@@ -163,7 +163,7 @@ impl Maintenance {
     }
 
     /// Like [`Self::has_deadlines`], or `None` if that needs a scan.
-    fn known_deadlines(&self, map: &Map) -> Option<bool> {
+    fn known_deadlines(&self, map: &StateMachine) -> Option<bool> {
         if map.progress.last_deadline_ms.is_some_and(|deadline_ms| map.is_pending(deadline_ms)) {
             return Some(true);
         }

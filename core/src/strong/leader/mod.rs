@@ -55,12 +55,12 @@ impl Leadership {
             self.maintenance.forget_applied(Index(u64::MAX));
             return Ok(());
         };
-        if replica.follow_role(context.now()) {
+        if replica.update_role(context.now()) {
             self.reconfiguration.begin_term();
             (self.maintenance, self.announced_at) = (Maintenance::default(), None);
         }
         let group = replica.group();
-        if replica.leads()
+        if replica.is_ready_leader()
             && self.reported != Some((group, was_open))
             && self.maintenance.may_open(context, replica, was_open)
         {
@@ -76,10 +76,14 @@ impl Leadership {
         context: &mut Context<S>,
         replica: &mut Replica,
     ) -> Result<(), StorageError> {
-        if replica.is_elected() {
+        if replica.is_leader() {
             replica.send_loaded_pages(context, self.reconfiguration.lost())?;
         }
-        if self.maintenance.is_loading && replica.leads() { self.maintenance.run(context, replica) } else { Ok(()) }
+        if self.maintenance.is_loading && replica.is_ready_leader() {
+            self.maintenance.run(context, replica)
+        } else {
+            Ok(())
+        }
     }
 
     /// Runs the leader's jobs, or looks for the leader. `is_needed` is true if requests are waiting for one.
@@ -91,12 +95,12 @@ impl Leadership {
         is_needed: bool,
     ) -> Result<(), StorageError> {
         self.reconfiguration.track_dead_nodes(context);
-        if let Some(replica) = replica.as_mut().filter(|replica| replica.is_elected()) {
+        if let Some(replica) = replica.as_mut().filter(|replica| replica.is_leader()) {
             // The no-op of this term may be unable to commit until others have a snapshot.
             replica.send_snapshots(context, self.reconfiguration.lost())?;
         }
         match replica {
-            Some(replica) if replica.leads() => {
+            Some(replica) if replica.is_ready_leader() => {
                 self.maintenance.run(context, replica)?;
                 self.reconfiguration.propose(context, replica);
                 if self.is_due(context.now(), ANNOUNCE_INTERVAL) {
@@ -104,7 +108,7 @@ impl Leadership {
                 }
             }
             // It may never apply its no-op. An intact learner can still replace it.
-            Some(replica) if replica.is_elected() && replica.health.is_corrupt() => {
+            Some(replica) if replica.is_leader() && replica.health.is_corrupt() => {
                 self.reconfiguration.propose(context, replica);
             }
             // No leader serves clients yet.

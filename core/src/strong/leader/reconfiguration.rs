@@ -69,16 +69,16 @@ impl Reconfiguration {
         replica: &Replica,
         id: RaftMemberId,
     ) {
-        let has_anything = replica.raft.match_index(id).is_some_and(|index| index > Index(0));
+        let has_entries = replica.raft.match_index(id).is_some_and(|index| index > Index(0));
         let configuration = replica.raft.log().configuration();
         self.lost = self.lost.iter().copied().filter(|id| configuration.node(*id).is_some()).collect();
         self.unaccepted_since.retain(|id, _| configuration.node(*id).is_some());
         let now = context.now();
         let mut has_timed_out = || now.since(*self.unaccepted_since.entry(id).or_insert(now)) >= OFFER_TIMEOUT;
-        if has_anything || configuration.may_vote(id) || has_timed_out() {
+        if has_entries || configuration.may_vote(id) || has_timed_out() {
             self.lost.insert(id);
         } else {
-            offer(context, replica, id);
+            offer_membership(context, replica, id);
         }
     }
 
@@ -91,7 +91,7 @@ impl Reconfiguration {
         let known: Vec<RaftMemberId> = replica.raft.log().configuration().all().map(|(id, _)| id).collect();
         let new: Vec<RaftMemberId> = next.all().map(|(id, _)| id).filter(|id| !known.contains(id)).collect();
         if replica.raft.propose(context.now(), Payload::Seats(next)).is_some() {
-            new.into_iter().for_each(|id| offer(context, replica, id));
+            new.into_iter().for_each(|id| offer_membership(context, replica, id));
         }
     }
 
@@ -101,11 +101,11 @@ impl Reconfiguration {
         let mut configurations = raft.log().configurations_from(raft.commit_index());
         configurations.all(|members| members.all().all(|(_, other)| other != node))
             && !self.dead_since.contains_key(node)
-            && !self.wanted_nodes(context.now(), raft.log().configuration(), layout).contains(node)
+            && !self.desired_voters(context.now(), raft.log().configuration(), layout).contains(node)
     }
 
     /// Returns the usable nodes that should be voters.
-    fn wanted_nodes(&self, now: Time, configuration: &RaftConfiguration, layout: &Layout) -> Vec<NodeId> {
+    fn desired_voters(&self, now: Time, configuration: &RaftConfiguration, layout: &Layout) -> Vec<NodeId> {
         let is_member =
             |node: &NodeId| configuration.all().any(|(id, other)| other == node && !self.lost.contains(&id));
         // Wait for a dead member, unless a voter must be removed anyway.
@@ -136,7 +136,7 @@ impl Reconfiguration {
     fn next_configuration<S>(&self, context: &mut Context<S>, raft: &Raft) -> Option<RaftConfiguration> {
         let layout = context.layout().filter(|_| raft.may_change_configuration())?;
         let (configuration, lost) = (raft.log().configuration(), &self.lost);
-        let wanted = self.wanted_nodes(context.now(), configuration, layout);
+        let wanted = self.desired_voters(context.now(), configuration, layout);
         if wanted.is_empty() {
             return None;
         }
@@ -168,7 +168,7 @@ impl Reconfiguration {
 }
 
 /// Offers a node its membership. Only the store that the layout names may accept it.
-fn offer<S>(context: &mut Context<S>, replica: &Replica, id: RaftMemberId) {
+fn offer_membership<S>(context: &mut Context<S>, replica: &Replica, id: RaftMemberId) {
     let log = replica.raft.log();
     let Some(node) = log.configuration().node(id).cloned() else { return };
     let Some(store) = context.layout().and_then(|layout| layout.role(&node)).map(|role| role.store) else { return };
@@ -186,7 +186,7 @@ pub(in crate::strong) fn notify_if_removed<S>(
     let (group, raft) = (replica.group(), &replica.raft);
     let committed = raft.commit_index();
     planted!(context.bugs(), RemoveBeforeCommit, committed = raft.log().last().index);
-    if !replica.leads()
+    if !replica.is_ready_leader()
         || raft.log().configurations_from(committed).any(|configuration| configuration.node(id).is_some())
     {
         return false;

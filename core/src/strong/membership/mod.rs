@@ -50,7 +50,7 @@ impl Membership {
     /// Loads the store's replicas.
     pub(super) fn read<S: Storage>(now: Time, context: &mut Context<S>, actor: ActorId) -> Result<Self, StorageError> {
         let row = read_row(&context.storage)?;
-        let (replica, unreadable) = match row.member_id.map(|id| Replica::read(now, context, &row, id)) {
+        let (replica, unreadable) = match row.member_id.map(|id| Replica::load(now, context, &row, id)) {
             Some(Err(error @ StorageError::Corrupt(_))) => (None, Some(unreadable(&error))),
             read => (read.transpose()?, None),
         };
@@ -119,7 +119,7 @@ impl Membership {
         if !is_owner && !self.row.was_open && !replica.has_data() {
             return None;
         }
-        let (last, revision) = (replica.raft.log().last(), replica.map().state.revision);
+        let (last, revision) = (replica.raft.log().last(), replica.state_machine().state.revision);
         Some(StrongReplicaState { group: replica.group(), last, revision, leader })
     }
 
@@ -192,7 +192,8 @@ impl Membership {
         requests.restart_reads(context.now());
         self.salvaged = None;
         let unreadable = self.unreadable.take().map(|_| Generation::default());
-        let Some(generation) = self.replica.take().map(|replica| replica.map().generation).or(unreadable) else {
+        let Some(generation) = self.replica.take().map(|replica| replica.state_machine().generation).or(unreadable)
+        else {
             return Ok(());
         };
         requests.pending.skip_entries(Index(u64::MAX - 1));

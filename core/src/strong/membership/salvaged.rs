@@ -13,7 +13,7 @@ use crate::planted::Planted;
 use crate::raft::{Index, LogId, RaftConfiguration, Term};
 use crate::storage::{Batch, Space, Storage, StorageError};
 use crate::strong::replica::{LogRows, MEMBER_KEY, MemberRow, Replica, read_generation, read_row};
-use crate::strong::state_machine::{Generation, Map, decode, encode, if_readable};
+use crate::strong::state_machine::{Generation, StateMachine, decode, encode, if_readable};
 
 const SALVAGED: &[u8] = b"strong/salvaged";
 /// The row of a retired replica, which is a [`SalvagedRow`] too.
@@ -39,7 +39,7 @@ impl SalvagedRow {
     pub(super) const fn of(replica: &Replica) -> Self {
         Self {
             group: replica.group(),
-            generation: replica.map().generation,
+            generation: replica.state_machine().generation,
             member_id: replica.raft.id(),
             has_gaps: false,
         }
@@ -92,7 +92,9 @@ impl Salvaged {
         bugs: Planted,
     ) -> Result<Option<Self>, StorageError> {
         let SalvagedRow { group, generation, member_id, has_gaps } = row;
-        let Some(Map { state, .. }) = if_readable(Map::read(storage, generation, first.clone(), bugs))? else {
+        let Some(StateMachine { state, .. }) =
+            if_readable(StateMachine::read(storage, generation, first.clone(), bugs))?
+        else {
             return Ok(None);
         };
         let log = if_readable(LogRows::read(storage, member_id, state.configuration.clone(), state.applied))?

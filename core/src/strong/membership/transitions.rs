@@ -88,7 +88,7 @@ impl Membership {
     fn note_opening<S: Storage>(&mut self, context: &mut Context<S>, is_open: bool) -> Result<(), StorageError> {
         let Some(replica) = self.replica.as_ref().filter(|_| is_open && !self.row.was_open) else { return Ok(()) };
         self.row.was_open = true;
-        sync_row(context, &self.row, replica.map().generation)
+        sync_row(context, &self.row, replica.state_machine().generation)
     }
 
     /// Accepts the leader's offer of membership, unless this store is already a member.
@@ -133,7 +133,7 @@ impl Membership {
         let Some(id) = row.member_id else { return Ok(()) };
         let generation = Generation::random(&mut context.rng);
         sync_row(context, &row, generation)?;
-        self.replica = Some(Replica::read(context.now(), context, &row, id)?);
+        self.replica = Some(Replica::load(context.now(), context, &row, id)?);
         (self.row, self.unreadable, self.salvaged) = (row, None, None);
         self.cleanup.request();
         context.notify_control(FromShard::RaftMembership { is_member: true });
@@ -175,7 +175,8 @@ impl Membership {
 
     /// Leaves a group that was replaced, and keeps its replica.
     fn retire<S: Storage>(&mut self, context: &mut Context<S>, requests: &mut Requests) -> Result<(), StorageError> {
-        let current = self.replica().filter(|replica| replica.map().state.revision.0 > 0 || self.row.was_open);
+        let current =
+            self.replica().filter(|replica| replica.state_machine().state.revision.0 > 0 || self.row.was_open);
         let row = current.map(SalvagedRow::of).or_else(|| self.salvaged.as_ref().map(|salvaged| salvaged.row));
         if let Some(row) = row
             .filter(|_| context.cluster_version() >= ClusterVersion::STRONG_BOUNDS && self.retired_replica().is_none())
@@ -213,7 +214,7 @@ impl Membership {
         if let Some(applied) = restart_log {
             LogRows::restart(&mut context.storage, row.member_id, applied)?;
         }
-        self.replica = Some(Replica::read(context.now(), context, &self.row, row.member_id)?);
+        self.replica = Some(Replica::load(context.now(), context, &self.row, row.member_id)?);
         (self.row.member_id, self.unreadable) = (Some(row.member_id), None);
         context.notify_control(FromShard::RaftMembership { is_member: true });
         self.continue_as_group(context, group)
@@ -223,8 +224,8 @@ impl Membership {
     fn continue_as_group<S: Storage>(&mut self, context: &mut Context<S>, group: GroupId) -> Result<(), StorageError> {
         let Some(replica) = &mut self.replica else { return Ok(()) };
         // Save the log before the member row. After a crash between the two, this runs again.
-        replica.continue_as(context, group)?;
+        replica.force_new_group(context, group)?;
         (self.row.group, self.row.was_open) = (group, false);
-        sync_row(context, &self.row, replica.map().generation)
+        sync_row(context, &self.row, replica.state_machine().generation)
     }
 }

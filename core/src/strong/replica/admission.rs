@@ -29,7 +29,7 @@ impl Replica {
     pub(in crate::strong) fn measure_space<S: Storage>(&mut self, context: &Context<S>) -> FreeSpace {
         let free = context.storage.free_space();
         // A leader of an earlier release sends a full follower everything.
-        let is_flooded = context.cluster_version() < ClusterVersion::STRONG_BOUNDS && !self.is_elected();
+        let is_flooded = context.cluster_version() < ClusterVersion::STRONG_BOUNDS && !self.is_leader();
         let least = if is_flooded { FreeSpace::Reserve } else { FreeSpace::Low };
         // A replica that cannot apply its log cannot compact it either.
         let is_clogged = self.health.is_stalled() && self.raft.log().bytes() > LOG_BYTES_MAX;
@@ -47,7 +47,7 @@ impl Replica {
         let (now, free) = (context.now(), self.measure_space(context));
         self.drop_stale_snapshot(now, free);
         self.quotas.limit_full_followers(now, &mut self.raft, context.bugs());
-        if self.is_elected() && self.quotas.should_step_down(now, self.raft.current_term(), free) {
+        if self.is_leader() && self.quotas.should_step_down(now, self.raft.current_term(), free) {
             self.yield_to_free_disk(now);
         }
         !core::mem::replace(&mut self.is_left_behind, self.raft.is_left_behind(now)) && self.is_left_behind
@@ -99,7 +99,7 @@ impl Replica {
             return true;
         }
         let (now, is_short) = (context.now(), self.is_short_of_space(context));
-        let (applied, last) = (self.map.state.applied.index, self.raft.log().last().index);
+        let (applied, last) = (self.state_machine.state.applied.index, self.raft.log().last().index);
         let unapplied = self.raft.log().bytes_after(applied);
         // Renewals and deletes overtake waiting puts, so that a burst of puts cannot make a lock expire.
         let (unapplied_max, debt_max) = match Effect::of(transaction) {
@@ -108,7 +108,9 @@ impl Replica {
         };
         // An entry changes twice its size in rows: the key and its history.
         let is_ahead = |debt: usize| debt + 2 * unapplied > debt_max;
-        if unapplied > unapplied_max || self.sending.values().filter_map(|sending| sending.debt(now)).any(is_ahead) {
+        if unapplied > unapplied_max
+            || self.outgoing_snapshots.values().filter_map(|sending| sending.debt(now)).any(is_ahead)
+        {
             return true;
         }
         is_short && self.is_large(&context.storage, transaction) && !self.quotas.admit_large(applied, last)
@@ -116,7 +118,9 @@ impl Replica {
 
     /// Returns whether applying the next entries could take the last free bytes.
     pub(super) fn may_take_last_bytes<S: Storage>(&self, storage: &S) -> bool {
-        if self.map.state.applied.index >= self.raft.commit_index() || storage.free_space() > FreeSpace::Exhausted {
+        if self.state_machine.state.applied.index >= self.raft.commit_index()
+            || storage.free_space() > FreeSpace::Exhausted
+        {
             return false;
         }
         let mut next = self.unapplied().take(ENTRIES_MAX).filter_map(|(_, entry)| transaction_of(entry));
@@ -126,7 +130,7 @@ impl Replica {
     /// Returns whether a transaction writes more than [`SMALL_BYTES`].
     fn is_large<S: Storage>(&self, storage: &S, transaction: &Transaction) -> bool {
         let stored = |op: &Op| {
-            let row = storage.get(Space::Strong, &self.map.generation.now(op.key()));
+            let row = storage.get(Space::Strong, &self.state_machine.generation.now(op.key()));
             row.ok().flatten().map_or(0, |row| row.len())
         };
         let mut bytes = 0;

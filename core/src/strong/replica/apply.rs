@@ -27,7 +27,7 @@ pub(in crate::strong) enum ApplyOutcome {
 impl Replica {
     /// Returns whether a committed entry is ready to be applied.
     pub(in crate::strong) fn can_apply(&self) -> bool {
-        let next = self.map.state.applied.index.next();
+        let next = self.state_machine.state.applied.index.next();
         !self.health.is_stalled()
             && !self.entry_rows.is_waiting
             && next <= self.raft.commit_index()
@@ -54,26 +54,26 @@ impl Replica {
         if entries.is_empty() {
             return Ok(ApplyOutcome::Idle);
         }
-        let tracks_changes = !self.sending.is_empty();
+        let tracks_changes = !self.outgoing_snapshots.is_empty();
         planted!(context.bugs(), SnapshotWithoutNews, tracks_changes = false);
-        self.map.is_only_replica = self.raft.is_leader() && self.raft.log().configuration().is_single();
-        let (results, changes) = match self.map.apply(&mut context.storage, &entries, tracks_changes) {
+        self.state_machine.is_only_replica = self.raft.is_leader() && self.raft.log().configuration().is_single();
+        let (results, changes) = match self.state_machine.apply(&mut context.storage, &entries, tracks_changes) {
             Ok(applied) => applied,
             Err(error) => {
                 self.health.note_corruption(now, error, None)?;
                 self.health.stall(now);
                 // Snapshots in progress have missed the rows written before the failure.
-                self.sending.clear();
-                return self.map.reload(&context.storage).map(|()| ApplyOutcome::Stalled);
+                self.outgoing_snapshots.clear();
+                return self.state_machine.reload(&context.storage).map(|()| ApplyOutcome::Stalled);
             }
         };
         entries.truncate(results.len());
-        self.sending.values_mut().for_each(|sending| sending.note(&changes));
-        let is_named = self.map.state.configuration.node(self.raft.id()).is_some();
-        let is_removed = core::mem::replace(&mut self.is_in_applied_config, is_named) && !is_named;
+        self.outgoing_snapshots.values_mut().for_each(|sending| sending.note(&changes));
+        let is_member = self.state_machine.state.configuration.node(self.raft.id()).is_some();
+        let is_removed = core::mem::replace(&mut self.is_in_applied_config, is_member) && !is_member;
         // Compact past an entry that has failed here, so that a replica that joins later does not apply it.
         let upto = if results.contains(&Applied::Corrupt) { Index(u64::MAX) } else { self.compaction_point() };
-        self.raft.compact(upto.min(self.map.state.applied.index));
+        self.raft.compact(upto.min(self.state_machine.state.applied.index));
         let mut batch = Batch::default();
         self.log_rows.compact(&mut batch, self.raft.log().start().index);
         if !batch.changes.is_empty() {

@@ -3,7 +3,7 @@
 
 use crate::planted::planted;
 use crate::raft::{Log, Raft, Term};
-use crate::strong::state_machine::{Command, Map, decode};
+use crate::strong::state_machine::{Command, StateMachine, decode};
 use crate::time::Time;
 
 /// One replica's estimate of the group's clock.
@@ -31,7 +31,7 @@ impl Clock {
     }
 
     /// Updates the clock from the applied commands. Returns true if this member has just begun to lead.
-    pub(super) fn follow(&mut self, now: Time, raft: &Raft, map: &Map, leads: bool) -> bool {
+    pub(super) fn follow(&mut self, now: Time, raft: &Raft, map: &StateMachine, leads: bool) -> bool {
         let (term, applied_ms) = (raft.current_term(), map.state.clock_ms);
         let logged = *self.logged.get_or_insert_with(|| (last_reading(raft.log()).unwrap_or(applied_ms), now));
         let has_led = self.led == Some(term);

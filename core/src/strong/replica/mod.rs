@@ -6,7 +6,7 @@
 //! prefetch  apply       applies committed entries, and compacts the log
 //! clock                 the group's clock, for TTLs
 //! admission  quota      full disks and backpressure
-//! transfer  snapshot    sends and installs snapshots
+//! snapshot_transfer     sends and installs each `snapshot`
 //! repair                detects corrupt rows, and has them replaced from an intact replica
 //! ```
 
@@ -19,7 +19,7 @@ mod prefetch;
 mod quota;
 mod repair;
 mod snapshot;
-mod transfer;
+mod snapshot_transfer;
 
 use alloc::collections::VecDeque;
 
@@ -41,7 +41,7 @@ use crate::raft::{DurableVersion, Entry, Index, LogId, Outgoing, Payload, Raft, 
 use crate::sorted::SortedMap;
 use crate::storage::{Batch, Seq, Space, Storage, StorageError};
 use crate::strong::context::Context;
-use crate::strong::state_machine::{Action, Command, Map, decode, encode};
+use crate::strong::state_machine::{Action, Command, StateMachine, decode, encode};
 use crate::time::Time;
 
 /// This store's replica in the Raft group.
@@ -49,22 +49,22 @@ use crate::time::Time;
 pub(super) struct Replica {
     group: GroupId,
     pub(super) raft: Raft,
-    map: Map,
+    state_machine: StateMachine,
     log_rows: LogRows,
     entry_rows: EntryRows,
     /// The Raft states that are being written, with their batches.
-    saves: VecDeque<(Seq, DurableVersion)>,
+    pending_saves: VecDeque<(Seq, DurableVersion)>,
     /// True once an applied configuration has included this member.
     is_in_applied_config: bool,
     clock: Clock,
-    sending: SortedMap<RaftMemberId, Sending>,
-    pauses: SortedMap<RaftMemberId, Pause>,
+    outgoing_snapshots: SortedMap<RaftMemberId, Sending>,
+    snapshot_pauses: SortedMap<RaftMemberId, Pause>,
     quotas: Quotas,
     /// True if this replica's reads are forwarded to the leader, because its disk is full.
     is_left_behind: bool,
-    receiving: Option<Receiving>,
+    incoming_snapshot: Option<Receiving>,
     /// The sender of the last message. A new learner has no log yet from which to look up the leader's node.
-    sender: Option<(RaftMemberId, NodeId)>,
+    last_sender: Option<(RaftMemberId, NodeId)>,
     pub(super) health: Health,
     /// True if a snapshot may have left unused rows since [`Self::take_unused_rows`].
     has_unused_rows: bool,
@@ -72,14 +72,14 @@ pub(super) struct Replica {
 
 impl Replica {
     /// Loads a member's replica from the store.
-    pub(super) fn read<S: Storage>(
+    pub(super) fn load<S: Storage>(
         now: Time,
         context: &mut Context<S>,
         row: &MemberRow,
         member_id: RaftMemberId,
     ) -> Result<Self, StorageError> {
         let (rng, bugs, storage) = (context.rng.fork(), context.bugs(), &context.storage);
-        let map = Map::read(storage, read_generation(storage)?, row.first.clone(), bugs)?;
+        let map = StateMachine::read(storage, read_generation(storage)?, row.first.clone(), bugs)?;
         let vote = storage.get(Space::Meta, &vote_key(member_id))?;
         let (current_term, voted_for) = vote.map_or_else(|| Ok(Default::default()), |row| decode(&row))?;
         let (log_rows, log) = LogRows::read(storage, member_id, map.state.configuration.clone(), map.state.applied)?;
@@ -90,17 +90,17 @@ impl Replica {
             group: row.group,
             raft: Raft::start(now, start, rng, bugs),
             clock: Clock::new(map.state.clock_ms, now),
-            map,
+            state_machine: map,
             log_rows,
             entry_rows: EntryRows::default(),
-            saves: VecDeque::new(),
+            pending_saves: VecDeque::new(),
             is_in_applied_config,
-            sending: SortedMap::new(),
-            pauses: SortedMap::new(),
+            outgoing_snapshots: SortedMap::new(),
+            snapshot_pauses: SortedMap::new(),
             quotas: Quotas::default(),
             is_left_behind: false,
-            receiving: None,
-            sender: None,
+            incoming_snapshot: None,
+            last_sender: None,
             health: Health::default(),
             has_unused_rows: false,
         })
@@ -110,8 +110,8 @@ impl Replica {
         self.group
     }
 
-    pub(super) const fn map(&self) -> &Map {
-        &self.map
+    pub(super) const fn state_machine(&self) -> &StateMachine {
+        &self.state_machine
     }
 
     pub(super) const fn is_in_applied_config(&self) -> bool {
@@ -119,56 +119,63 @@ impl Replica {
     }
 
     /// Returns whether this member is the leader, even if its no-op is not applied yet.
-    pub(super) const fn is_elected(&self) -> bool {
+    pub(super) const fn is_leader(&self) -> bool {
         self.raft.is_leader()
     }
 
     /// Returns whether this member is the leader and has applied an entry of its term, so that it knows what is
     /// committed.
-    pub(super) fn leads(&self) -> bool {
-        planted!(self.map.bugs, ReadBeforeFirstEntry, return self.is_elected());
-        self.is_elected() && self.map.state.applied.term == self.raft.current_term()
+    pub(super) fn is_ready_leader(&self) -> bool {
+        planted!(self.state_machine.bugs, ReadBeforeFirstEntry, return self.is_leader());
+        self.is_leader() && self.state_machine.state.applied.term == self.raft.current_term()
     }
 
     /// Returns whether clients have written to this replica. After a crash, acknowledged writes may be in the log only.
     pub(super) fn has_data(&self) -> bool {
         let is_command = |(_, entry): (Index, &Entry)| entry.command().is_some();
-        self.map.state.revision.0 > 0 || self.raft.log().from(self.map.state.applied.index.next()).any(is_command)
+        self.state_machine.state.revision.0 > 0
+            || self.raft.log().from(self.state_machine.state.applied.index.next()).any(is_command)
     }
 
     /// Returns the node of a member, from the log, the applied configuration or the last message.
     pub(super) fn node_of(&self, id: RaftMemberId) -> Option<NodeId> {
         let configuration = self.raft.log().configuration();
-        let sender = self.sender.iter().find(|(sender, _)| *sender == id).map(|(_, node)| node);
-        configuration.node(id).or_else(|| self.map.state.configuration.node(id)).or(sender).cloned()
+        let sender = self.last_sender.iter().find(|(sender, _)| *sender == id).map(|(_, node)| node);
+        configuration.node(id).or_else(|| self.state_machine.state.configuration.node(id)).or(sender).cloned()
     }
 
     /// Returns whether reads may use this replica. A follower's may not while it is corrupt or still catching up.
     /// Unless the read may be stale, it also may not while it receives a snapshot or its disk is full.
     pub(super) fn is_readable(&self, may_be_stale: bool) -> bool {
-        let is_replaced = self.receiving.as_ref().is_some_and(|receiving| receiving.generation != self.map.generation);
+        let is_replaced = self
+            .incoming_snapshot
+            .as_ref()
+            .is_some_and(|receiving| receiving.generation != self.state_machine.generation);
         let is_current = may_be_stale || !is_replaced && !self.is_left_behind;
-        self.is_elected() || self.is_in_applied_config && !self.health.is_corrupt() && is_current
+        self.is_leader() || self.is_in_applied_config && !self.health.is_corrupt() && is_current
     }
 
     /// Returns the committed entries that are not applied yet.
     fn unapplied(&self) -> impl Iterator<Item = (Index, &Entry)> {
         let commit = self.raft.commit_index();
-        self.raft.log().from(self.map.state.applied.index.next()).take_while(move |(index, _)| *index <= commit)
+        self.raft
+            .log()
+            .from(self.state_machine.state.applied.index.next())
+            .take_while(move |(index, _)| *index <= commit)
     }
 
     /// Returns this replica's estimate of the group's clock, in milliseconds.
     pub(super) fn clock_ms(&self, now: Time) -> u64 {
-        self.clock.read(now).max(self.map.state.clock_ms)
+        self.clock.read(now).max(self.state_machine.state.clock_ms)
     }
 
     /// Updates the clock and the snapshots for the current Raft role. Returns true if this member has just begun to
     /// lead.
-    pub(super) fn follow_role(&mut self, now: Time) -> bool {
-        if !self.is_elected() {
-            self.sending.clear();
+    pub(super) fn update_role(&mut self, now: Time) -> bool {
+        if !self.is_leader() {
+            self.outgoing_snapshots.clear();
         }
-        self.clock.follow(now, &self.raft, &self.map, self.leads())
+        self.clock.follow(now, &self.raft, &self.state_machine, self.is_ready_leader())
     }
 
     /// Appends a command to the log. Returns `None` if this member is not the leader, or is transferring leadership.
@@ -180,12 +187,12 @@ impl Replica {
 
     /// Delivers a message of the member `from`, which is on `node`.
     pub(super) fn on_message(&mut self, now: Time, node: &NodeId, from: RaftMemberId, message: crate::raft::Message) {
-        self.sender = Some((from, node.clone()));
+        self.last_sender = Some((from, node.clone()));
         self.raft.handle(now, from, message);
     }
 
     pub(super) fn on_durable(&mut self, now: Time, upto: Seq) {
-        while let Some((_, saved)) = self.saves.pop_front_if(|(seq, _)| *seq <= upto) {
+        while let Some((_, saved)) = self.pending_saves.pop_front_if(|(seq, _)| *seq <= upto) {
             self.raft.on_durable(now, saved);
         }
     }
@@ -203,7 +210,7 @@ impl Replica {
         }
         if !batch.changes.is_empty() {
             let seq = context.storage.apply(batch)?;
-            self.saves.push_back((seq, self.raft.state()));
+            self.pending_saves.push_back((seq, self.raft.state()));
             context.sync(seq);
         }
         for Outgoing { to, message, after_disk } in self.raft.take_messages() {
@@ -215,15 +222,15 @@ impl Replica {
     }
 
     /// Continues the log as the only voter of a new group.
-    pub(super) fn continue_as<S: Storage>(
+    pub(super) fn force_new_group<S: Storage>(
         &mut self,
         context: &mut Context<S>,
         group: GroupId,
     ) -> Result<(), StorageError> {
         self.raft.force_single_voter(context.now(), context.node().clone());
         self.save(context)?;
-        (self.group, self.receiving) = (group, None);
-        self.sending.clear();
+        (self.group, self.incoming_snapshot) = (group, None);
+        self.outgoing_snapshots.clear();
         Ok(())
     }
 
@@ -235,7 +242,7 @@ impl Replica {
     /// Raises the compaction revision outside the log. Used only by a planted bug.
     #[cfg(feature = "planted")]
     pub(super) fn compact_alone(&mut self) {
-        let state = &mut self.map.state;
+        let state = &mut self.state_machine.state;
         state.compaction_revision.0 = state.compaction_revision.0.max(state.revision.0.saturating_sub(20));
     }
 }

@@ -30,7 +30,7 @@ impl Replica {
         if !context.prefetcher.is_enabled() {
             return;
         }
-        let (rows, applied) = (&mut self.entry_rows, self.map.state.applied.index);
+        let (rows, applied) = (&mut self.entry_rows, self.state_machine.state.applied.index);
         while context.is_loaded(|storage| rows.keys.iter().for_each(|key| _ = storage.get(Space::Strong, key))) {
             rows.keys.clear();
             // A snapshot or a new leader may have changed the log.
@@ -44,7 +44,7 @@ impl Replica {
                 }
                 (rows.requested, bytes) = (index, bytes + entry.bytes());
                 let Some(Ok(command)) = entry.command().map(|command| decode::<Command>(command)) else { continue };
-                rows.keys.extend(self.map.rows_of(&command.action));
+                rows.keys.extend(self.state_machine.rows_of(&command.action));
                 if command.action.transaction().is_none() {
                     rows.maintenance = (index, command.clock_ms);
                 }
@@ -57,7 +57,7 @@ impl Replica {
 
     /// Returns the last entry that can be applied without waiting for the disk.
     pub(super) fn loaded_index<S: Storage>(&mut self, context: &mut Context<S>) -> Index {
-        let (applied, committed) = (self.map.state.applied.index, self.raft.commit_index());
+        let (applied, committed) = (self.state_machine.state.applied.index, self.raft.commit_index());
         self.entry_rows.is_waiting = false;
         if !context.prefetcher.is_enabled() || committed <= applied {
             return committed;
@@ -68,7 +68,9 @@ impl Replica {
         let (loaded, (maintenance, clock_ms)) = (self.entry_rows.loaded.min(committed), self.entry_rows.maintenance);
         let maintenance_ms = (maintenance > applied).then_some(clock_ms);
         let is_loaded = loaded > applied
-            && context.is_loaded(|storage| self.map.prefetch_compaction(storage, loaded.0 - applied.0, maintenance_ms));
+            && context.is_loaded(|storage| {
+                self.state_machine.prefetch_compaction(storage, loaded.0 - applied.0, maintenance_ms);
+            });
         self.entry_rows.is_waiting = !is_loaded;
         if is_loaded { loaded } else { applied }
     }

@@ -19,7 +19,7 @@ use crate::raft::{Index, Raft, Term};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::{PageLimit, Space, Storage, StorageError};
 use crate::strong::context::Context;
-use crate::strong::state_machine::{Map, key_of_now, successor};
+use crate::strong::state_machine::{StateMachine, key_of_now, successor};
 use crate::time::Time;
 use crate::transaction::StrongKey;
 
@@ -63,7 +63,7 @@ impl Replica {
         context: &mut Context<S>,
         leader: Option<NodeId>,
     ) -> Result<(), StorageError> {
-        let (now, Self { group, raft, health, map, .. }) = (context.now(), self);
+        let (now, Self { group, raft, health, state_machine: map, .. }) = (context.now(), self);
         health.scrub(context, map)?;
         health.corrupt_peers.retain(|_, at| now.since(*at) < REQUEST_TIMEOUT);
         if raft.is_leader() {
@@ -163,7 +163,7 @@ impl Health {
 
     /// Reads the next page of the replica, to detect corruption that no client reads. The scrub stays at a corrupt row,
     /// so a completed pass means that the replica is intact.
-    fn scrub<S: Storage>(&mut self, context: &mut Context<S>, map: &Map) -> Result<(), StorageError> {
+    fn scrub<S: Storage>(&mut self, context: &mut Context<S>, map: &StateMachine) -> Result<(), StorageError> {
         let now = context.now();
         if now < self.scrub_due {
             return Ok(());

@@ -5,12 +5,12 @@ use alloc::vec::Vec;
 use crate::limits;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::{Space, Storage, StorageError};
-use crate::strong::state_machine::{Map, corrupt_row, is_corrupt_row};
+use crate::strong::state_machine::{StateMachine, corrupt_row, is_corrupt_row};
 use crate::transaction::{Op, OpResult, Outcome, StrongKey, Transaction};
 
 /// Returns the keys of a transaction whose rows are unreadable. Reads as many keys of each branch as applying would.
 pub(super) fn unreadable_keys<S: Storage>(
-    map: &Map,
+    map: &StateMachine,
     storage: &S,
     transaction: &Transaction,
 ) -> Vec<(StrongKey, StorageError)> {
@@ -42,7 +42,12 @@ pub(super) fn unreadable_keys<S: Storage>(
 /// Rewrites a transaction so that it overwrites a corrupt key without reading it. A put keeps the key's creation
 /// revision, so a delete precedes it: all replicas then reach the same result. Returns false if the transaction needs
 /// the old value.
-pub(super) fn overwrite<S: Storage>(map: &Map, storage: &S, transaction: &mut Transaction, key: &StrongKey) -> bool {
+pub(super) fn overwrite<S: Storage>(
+    map: &StateMachine,
+    storage: &S,
+    transaction: &mut Transaction,
+    key: &StrongKey,
+) -> bool {
     let is_tested = transaction.conditions.iter().any(|condition| condition.key == *key);
     if is_tested || !is_corrupt_row(storage, &map.generation.now(key)) {
         return false;

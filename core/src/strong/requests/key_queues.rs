@@ -7,7 +7,7 @@
 use alloc::collections::btree_map::Entry;
 use alloc::collections::{BTreeMap, BTreeSet};
 
-use super::request::Number;
+use super::request::RequestNumber;
 use crate::transaction::StrongKey;
 
 /// The id of the evaluation that holds a key.
@@ -34,10 +34,10 @@ enum Lock {
 #[derive(Clone, Debug, Default)]
 pub(super) struct KeyQueues {
     locks: BTreeMap<StrongKey, Lock>,
-    waiting: BTreeSet<(StrongKey, Number)>,
-    requests: BTreeMap<Number, (Access, BTreeSet<StrongKey>)>,
+    waiting: BTreeSet<(StrongKey, RequestNumber)>,
+    requests: BTreeMap<RequestNumber, (Access, BTreeSet<StrongKey>)>,
     /// The requests that may have become ready.
-    candidates: BTreeSet<Number>,
+    candidates: BTreeSet<RequestNumber>,
 }
 
 impl KeyQueues {
@@ -47,7 +47,7 @@ impl KeyQueues {
     }
 
     /// Returns the first request that waits for a key, from a number on.
-    fn first_from(&self, key: &StrongKey, from: Number) -> Option<Number> {
+    fn first_from(&self, key: &StrongKey, from: RequestNumber) -> Option<RequestNumber> {
         if self.waiting.is_empty() {
             return None;
         }
@@ -55,19 +55,19 @@ impl KeyQueues {
         (found == key).then_some(*number)
     }
 
-    pub(super) fn enqueue(&mut self, number: Number, access: Access, keys: BTreeSet<StrongKey>) {
+    pub(super) fn enqueue(&mut self, number: RequestNumber, access: Access, keys: BTreeSet<StrongKey>) {
         self.waiting.extend(keys.iter().map(|key| (key.clone(), number)));
         self.requests.insert(number, (access, keys));
         self.candidates.insert(number);
     }
 
     /// Returns the keys that a request waits for.
-    pub(super) fn keys(&self, number: Number) -> Option<&BTreeSet<StrongKey>> {
+    pub(super) fn keys(&self, number: RequestNumber) -> Option<&BTreeSet<StrongKey>> {
         self.requests.get(&number).map(|(_, keys)| keys)
     }
 
     /// Returns whether each key of a request is either held by `holder`, or available with this request first in line.
-    pub(super) fn is_ready(&self, number: Number, holder: Option<Holder>) -> bool {
+    pub(super) fn is_ready(&self, number: RequestNumber, holder: Option<Holder>) -> bool {
         let Some((access, keys)) = self.requests.get(&number) else { return false };
         keys.iter().all(|key| match self.locks.get(key) {
             Some(Lock::Exclusive(held)) => Some(*held) == holder,
@@ -77,7 +77,7 @@ impl KeyQueues {
     }
 
     /// Returns the requests that wait directly behind a request.
-    pub(super) fn behind(&self, number: Number) -> impl Iterator<Item = Number> {
+    pub(super) fn behind(&self, number: RequestNumber) -> impl Iterator<Item = RequestNumber> {
         self.keys(number).into_iter().flatten().filter_map(move |key| self.first_from(key, number + 1))
     }
 
@@ -86,7 +86,7 @@ impl KeyQueues {
     }
 
     /// Returns a request that is ready. The caller must grant it its keys, or remove it.
-    pub(super) fn next_ready(&mut self) -> Option<Number> {
+    pub(super) fn next_ready(&mut self) -> Option<RequestNumber> {
         while let Some(number) = self.candidates.pop_first() {
             if self.is_ready(number, None) {
                 return Some(number);
@@ -96,7 +96,7 @@ impl KeyQueues {
     }
 
     /// Lets `holder` hold the keys of a ready program.
-    pub(super) fn grant(&mut self, number: Number, holder: Holder) {
+    pub(super) fn grant(&mut self, number: RequestNumber, holder: Holder) {
         let keys = self.dequeue(number);
         self.locks.extend(keys.into_iter().map(|key| (key, Lock::Exclusive(holder))));
     }
@@ -109,7 +109,7 @@ impl KeyQueues {
     }
 
     /// Removes a request from its queues, if it is in any.
-    pub(super) fn remove(&mut self, number: Number) {
+    pub(super) fn remove(&mut self, number: RequestNumber) {
         self.dequeue(number).iter().for_each(|key| self.wake(key));
     }
 
@@ -126,7 +126,7 @@ impl KeyQueues {
         }
     }
 
-    fn dequeue(&mut self, number: Number) -> BTreeSet<StrongKey> {
+    fn dequeue(&mut self, number: RequestNumber) -> BTreeSet<StrongKey> {
         let keys = self.requests.remove(&number).map(|(_, keys)| keys).unwrap_or_default();
         keys.iter().for_each(|key| _ = self.waiting.remove(&(key.clone(), number)));
         keys
@@ -156,7 +156,7 @@ mod tests {
     fn a_request_is_ready_exactly_if_no_conflicting_holder_and_no_earlier_request_shares_a_key() {
         for seed in 0..200 {
             let (mut rng, mut queues) = (Rng::labelled(seed, "key queues"), KeyQueues::default());
-            let (mut waiting, mut held) = (BTreeMap::<Number, Request>::new(), Vec::<Request>::new());
+            let (mut waiting, mut held) = (BTreeMap::<RequestNumber, Request>::new(), Vec::<Request>::new());
             for _ in 0..60 {
                 let number = rng.below(40);
                 if !held.is_empty() && rng.chance(300_000) {
@@ -170,7 +170,7 @@ mod tests {
                     waiting.insert(number, (access, keys));
                 }
                 loop {
-                    let is_ready = |(number, (access, keys)): &(&Number, &Request)| {
+                    let is_ready = |(number, (access, keys)): &(&RequestNumber, &Request)| {
                         let conflicting = held.iter().filter(|(other, _)| [*other, *access] != [Access::Shared; 2]);
                         let earlier = waiting.range(..**number).map(|(_, request)| request);
                         earlier.chain(conflicting).all(|(_, other)| other.is_disjoint(keys))

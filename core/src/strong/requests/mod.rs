@@ -36,10 +36,10 @@ use self::idempotency_keys::IdempotencyKeys;
 pub(super) use self::known_leader::KnownLeader;
 use self::pending::Pending;
 use self::programs::Programs;
-pub(super) use self::proposals::{JUMP_MIN, advance_beyond};
+pub(super) use self::proposals::{BUMP_MIN, advance_beyond};
 use self::read_index::Reads;
 use self::request::State;
-pub(super) use self::request::{Caller, Number};
+pub(super) use self::request::{Caller, RequestNumber};
 use self::watches::Watches;
 use crate::id::{GroupId, NodeId};
 use crate::raft::Term;
@@ -78,15 +78,15 @@ impl Requests {
     /// Returns the time at which there is something to dispatch or to time out.
     pub(super) fn next_due<S>(&self, context: &Context<S>, replica: Option<&Replica>) -> Option<Time> {
         let can_request_read_index = |replica: &Replica| {
-            if replica.is_elected() {
+            if replica.is_leader() {
                 // A leader that cannot apply its no-op drops every round that it starts.
-                replica.raft.has_committed_in_term() && replica.leads()
+                replica.raft.has_committed_in_term() && replica.is_ready_leader()
             } else {
                 self.leader.remote(context).is_some()
             }
         };
         let has_reads = self.reads.needs_request() && replica.is_some_and(can_request_read_index)
-            || replica.is_some_and(|replica| self.reads.has_ready(replica.map().state.applied.index));
+            || replica.is_some_and(|replica| self.reads.has_ready(replica.state_machine().state.applied.index));
         let is_due = self.pending.has_new() || has_reads || self.watches.has_backlog() || self.programs.is_due();
         if is_due { Some(context.now()) } else { self.pending.next_timeout() }
     }
@@ -102,12 +102,12 @@ impl Requests {
     }
 
     /// Returns the named nodes and the flag `empty`, if this is a request to recover from quorum loss.
-    pub(super) fn as_recovery(&self, number: Number) -> Option<(&[NodeId], bool)> {
+    pub(super) fn as_recovery(&self, number: RequestNumber) -> Option<(&[NodeId], bool)> {
         let StrongQuery::FoundAgain { nodes, empty } = &self.pending.get(number)?.query else { return None };
         Some((nodes, *empty))
     }
 
-    pub(super) fn note_recovering(&mut self, number: Number) {
+    pub(super) fn note_recovering(&mut self, number: RequestNumber) {
         self.pending.set_state(number, State::Recovering);
     }
 
@@ -139,7 +139,7 @@ impl Requests {
     /// Retries everything that was sent to the previous leader.
     fn redirect(&mut self, now: Time, replica: Option<&Replica>) {
         self.pending.retry_forwarded(|_| true);
-        self.reads.cancel_stale(now, replica.is_some_and(Replica::leads), true);
+        self.reads.cancel_stale(now, replica.is_some_and(Replica::is_ready_leader), true);
     }
 
     /// Handles a report that `from` is not the leader and will never lead `term`; the next leader has a higher term.
@@ -152,13 +152,13 @@ impl Requests {
 
     /// Records the leader that the local replica knows.
     pub(super) fn follow_replica<S>(&mut self, context: &Context<S>, replica: &Replica) {
-        let (now, raft, leads) = (context.now(), &replica.raft, replica.leads());
+        let (now, raft, leads) = (context.now(), &replica.raft, replica.is_ready_leader());
         if let Some(leader) = raft.leader().and_then(|leader| replica.node_of(leader))
             && (leads || leader != *context.node())
         {
             self.note_leader(now, Some(replica), replica.group(), raft.current_term(), leader);
         }
-        if !replica.is_elected() && self.leader.node() == Some(context.node()) {
+        if !replica.is_leader() && self.leader.node() == Some(context.node()) {
             self.forget_leader(now, Some(replica));
         }
         if !leads {

@@ -7,7 +7,7 @@ use core::time::Duration;
 
 use super::forwarded::Forwarded;
 use super::idempotency_keys::IdempotencyKeys;
-use super::request::{Caller, Number, Request, State, Watch, WatchFormat};
+use super::request::{Caller, Request, RequestNumber, State, Watch, WatchFormat};
 use crate::cluster_version::ClusterVersion;
 use crate::limits;
 use crate::planted::{Planted, planted};
@@ -36,17 +36,17 @@ const WATCH_REPORT_AFTER: Duration = Duration::from_millis(100);
 /// All requests in flight.
 #[derive(Clone, Debug, Default)]
 pub(in crate::strong) struct Pending {
-    next: Number,
-    by_number: BTreeMap<Number, Request>,
-    until: BTreeSet<(Time, Number)>,
+    next: RequestNumber,
+    by_number: BTreeMap<RequestNumber, Request>,
+    until: BTreeSet<(Time, RequestNumber)>,
     /// The requests that wait for the end of the turn.
-    new: Vec<Number>,
+    new: Vec<RequestNumber>,
     /// The requests that wait for a leader.
-    waiting: Vec<Number>,
+    waiting: Vec<RequestNumber>,
     /// The requests of each proposed entry, by their place in it.
-    proposed: BTreeMap<(Index, usize), (Term, Number)>,
+    proposed: BTreeMap<(Index, usize), (Term, RequestNumber)>,
     /// The watches among the open requests.
-    watches: BTreeMap<Number, Watch>,
+    watches: BTreeMap<RequestNumber, Watch>,
     forwarded: Forwarded,
     keys: IdempotencyKeys,
     timeout: Duration,
@@ -64,22 +64,22 @@ impl Pending {
         self.by_number.len()
     }
 
-    pub(super) fn get(&self, number: Number) -> Option<&Request> {
+    pub(super) fn get(&self, number: RequestNumber) -> Option<&Request> {
         self.by_number.get(&number)
     }
 
-    pub(super) fn watch(&self, number: Number) -> Option<&Watch> {
+    pub(super) fn watch(&self, number: RequestNumber) -> Option<&Watch> {
         self.watches.get(&number)
     }
 
-    pub(super) fn set_state(&mut self, number: Number, state: State) {
+    pub(super) fn set_state(&mut self, number: RequestNumber, state: State) {
         if let Some(request) = self.by_number.get_mut(&number) {
             request.state = state;
         }
     }
 
     /// Replaces the program that a request evaluates. Returns false if the request has ended.
-    pub(super) fn replace_program(&mut self, number: Number, program: Box<Program>) -> bool {
+    pub(super) fn replace_program(&mut self, number: RequestNumber, program: Box<Program>) -> bool {
         self.by_number.get_mut(&number).map(|request| request.replacement = Some(program)).is_some()
     }
 
@@ -134,7 +134,7 @@ impl Pending {
     }
 
     /// Registers a watch, and returns its timeout.
-    fn add_watch(&mut self, now: Time, number: Number, format: WatchFormat, timeout: Duration) -> Duration {
+    fn add_watch(&mut self, now: Time, number: RequestNumber, format: WatchFormat, timeout: Duration) -> Duration {
         let timeout = timeout.min(WATCH_TIMEOUT_MAX);
         let idle_after = WATCH_IDLE_AFTER.min(timeout / 3);
         planted!(self.bugs, WatchersFillRequests, idle_after = timeout * 5 / 6);
@@ -144,7 +144,7 @@ impl Pending {
     }
 
     /// Returns the watches that wait for this node's replica, each with the revision that it has reached.
-    pub(super) fn watching(&self) -> impl Iterator<Item = (Number, Revision)> {
+    pub(super) fn watching(&self) -> impl Iterator<Item = (RequestNumber, Revision)> {
         self.watches.keys().filter_map(|number| match self.by_number.get(number)?.state {
             State::Watching { since } => Some((*number, since)),
             _ => None,
@@ -152,19 +152,19 @@ impl Pending {
     }
 
     /// Records that a watch has read the history up to `upto`. It resumes there, on any node.
-    pub(super) fn advance_watch(&mut self, number: Number, upto: Revision) {
+    pub(super) fn advance_watch(&mut self, number: RequestNumber, upto: Revision) {
         if let Some(Request { query: StrongQuery::Watch { since, .. }, state, .. }) = self.by_number.get_mut(&number) {
             (*since, *state) = (Some(upto), State::Watching { since: upto });
         }
     }
 
     /// Records that a watch waits for a read to confirm the leader. Returns false if it already did.
-    pub(super) fn begin_confirming(&mut self, number: Number) -> bool {
+    pub(super) fn begin_confirming(&mut self, number: RequestNumber) -> bool {
         self.watches.get_mut(&number).is_some_and(|watch| !core::mem::replace(&mut watch.is_confirming, true))
     }
 
     /// Removes a request without responding. Returns `None` if it was already removed.
-    pub(super) fn end(&mut self, number: Number) -> Option<Request> {
+    pub(super) fn end(&mut self, number: RequestNumber) -> Option<Request> {
         let request = self.by_number.remove(&number)?;
         self.until.remove(&(request.until, number));
         self.watches.remove(&number);
@@ -182,14 +182,20 @@ impl Pending {
     }
 
     /// Completes a request with a response.
-    pub(in crate::strong) fn finish<S>(&mut self, context: &mut Context<S>, number: Number, reply: StrongReply) {
+    pub(in crate::strong) fn finish<S>(&mut self, context: &mut Context<S>, number: RequestNumber, reply: StrongReply) {
         if let Some((caller, reply)) = self.conclude(number, reply) {
             caller.reply(context, reply);
         }
     }
 
     /// Completes a watch with a page of changes.
-    pub(super) fn finish_watch<S>(&mut self, context: &mut Context<S>, number: Number, clock_ms: u64, page: Events) {
+    pub(super) fn finish_watch<S>(
+        &mut self,
+        context: &mut Context<S>,
+        number: RequestNumber,
+        clock_ms: u64,
+        page: Events,
+    ) {
         let Some(watch) = self.watches.get(&number) else { return };
         let found = watch.format.found(page.changes, page.expired);
         self.finish(context, number, Ok(StrongResponse { revision: page.upto, clock_ms, found }));
@@ -200,12 +206,12 @@ impl Pending {
         &mut self,
         context: &mut Context<S>,
         replica: &mut Replica,
-        number: Number,
+        number: RequestNumber,
         error: StorageError,
         key: Option<StrongKey>,
     ) -> Result<(), StorageError> {
         replica.health.note_corruption(context.now(), error, key.as_ref())?;
-        if replica.is_elected() && !replica.has_intact_peer(context.now()) {
+        if replica.is_leader() && !replica.has_intact_peer(context.now()) {
             self.finish(context, number, Err(StrongError::Corrupt { key }));
         } else {
             self.postpone(number);
@@ -214,7 +220,7 @@ impl Pending {
     }
 
     /// Completes a request. Returns its caller, and a response that accounts for all its attempts.
-    fn conclude(&mut self, number: Number, reply: StrongReply) -> Option<(Caller, StrongReply)> {
+    fn conclude(&mut self, number: RequestNumber, reply: StrongReply) -> Option<(Caller, StrongReply)> {
         let Request { caller, query, state, attempts, .. } = self.end(number)?;
         // The response refers to the attempt in flight, if there is one.
         let has_other_attempts = attempts > u32::from(matches!(state, State::Forwarded { .. } | State::Proposed));
@@ -254,7 +260,7 @@ impl Pending {
     pub(super) fn forward(
         &mut self,
         now: Time,
-        number: Number,
+        number: RequestNumber,
         cluster_version: ClusterVersion,
     ) -> Option<StrongRequest> {
         let request = self.by_number.get_mut(&number)?;
@@ -282,7 +288,7 @@ impl Pending {
     }
 
     /// Records the log entry of some requests.
-    pub(super) fn propose(&mut self, numbers: impl IntoIterator<Item = Number>, entry: LogId) {
+    pub(super) fn propose(&mut self, numbers: impl IntoIterator<Item = RequestNumber>, entry: LogId) {
         for (place, number) in numbers.into_iter().enumerate() {
             if let Some(request) = self.by_number.get_mut(&number) {
                 (request.state, request.attempts) = (State::Proposed, request.attempts + 1);
@@ -292,7 +298,7 @@ impl Pending {
     }
 
     /// Retries a request whose entry was applied without effect. That attempt no longer counts.
-    pub(super) fn retry_without_effect(&mut self, number: Number) {
+    pub(super) fn retry_without_effect(&mut self, number: RequestNumber) {
         if let Some(request) = self.by_number.get_mut(&number) {
             request.attempts -= 1;
         }
@@ -305,7 +311,7 @@ impl Pending {
     }
 
     /// Handles an applied entry, and returns its next request. Requests whose entries were replaced are retried.
-    pub(super) fn applied(&mut self, entry: LogId) -> Option<Number> {
+    pub(super) fn applied(&mut self, entry: LogId) -> Option<RequestNumber> {
         // An entry of an earlier term can no longer commit, even if no other entry takes its index.
         while let Some(first) = self.proposed.first_entry()
             && (first.get().0 < entry.term || first.key().0 == entry.index)
@@ -326,7 +332,7 @@ impl Pending {
         skipped.into_values().for_each(|(_, number)| self.retry(number));
     }
 
-    pub(super) fn retry(&mut self, number: Number) {
+    pub(super) fn retry(&mut self, number: RequestNumber) {
         if let Some(request) = self.by_number.get_mut(&number)
             && request.state != State::New
         {
@@ -336,7 +342,7 @@ impl Pending {
     }
 
     /// Defers a request to the next dispatch. A watch resumes at the revision that it has reached.
-    pub(super) fn postpone(&mut self, number: Number) {
+    pub(super) fn postpone(&mut self, number: RequestNumber) {
         let Some(request) = self.by_number.get_mut(&number) else { return };
         if let Some(watch) = self.watches.get_mut(&number) {
             watch.is_confirming = false;
@@ -354,7 +360,7 @@ impl Pending {
         local.into_iter().for_each(|number| self.postpone(number));
     }
 
-    fn in_state(&self, is_wanted: impl Fn(&State) -> bool) -> Vec<Number> {
+    fn in_state(&self, is_wanted: impl Fn(&State) -> bool) -> Vec<RequestNumber> {
         self.by_number.iter().filter(|(_, request)| is_wanted(&request.state)).map(|(number, _)| *number).collect()
     }
 
@@ -366,12 +372,12 @@ impl Pending {
     }
 
     /// Returns the requests that have timed out.
-    pub(in crate::strong) fn overdue(&self, now: Time) -> Vec<Number> {
+    pub(in crate::strong) fn overdue(&self, now: Time) -> Vec<RequestNumber> {
         self.until.iter().take_while(|(until, _)| *until <= now).map(|(_, number)| *number).collect()
     }
 
     /// Lets a new request wait for the next dispatch.
-    pub(super) fn wait(&mut self, number: Number) {
+    pub(super) fn wait(&mut self, number: RequestNumber) {
         self.waiting.push(number);
     }
 
@@ -384,7 +390,7 @@ impl Pending {
     }
 
     /// Returns the requests to dispatch.
-    pub(super) fn take_new(&mut self) -> Vec<Number> {
+    pub(super) fn take_new(&mut self) -> Vec<RequestNumber> {
         self.resume_waiting();
         core::mem::take(&mut self.new)
     }
@@ -417,7 +423,7 @@ mod tests {
         StrongQuery::Transact { name: None, transaction: Transaction::of([delete].into()) }
     }
 
-    fn add(requests: &mut Pending, caller: &Caller, query: StrongQuery) -> Number {
+    fn add(requests: &mut Pending, caller: &Caller, query: StrongQuery) -> RequestNumber {
         requests.add(Time::ZERO, caller.clone(), StrongRequest { query, timeout: None });
         requests.next - 1
     }

@@ -1,15 +1,20 @@
 //! Lets a request wait for its rows before the local replica serves it; see [`crate::prefetch`].
 
 use super::request::{PAGE, Request};
-use super::{Number, Requests};
+use super::{RequestNumber, Requests};
 use crate::storage::{PageLimit, Space, Storage};
 use crate::strong::context::Context;
-use crate::strong::state_machine::Map;
+use crate::strong::state_machine::StateMachine;
 use crate::transaction::{ReadConsistency, StrongKey, StrongQuery};
 
 impl Requests {
     /// Returns false if a request must wait: for its rows, or for an earlier request with one of its keys.
-    pub(super) fn is_loaded<S: Storage>(&mut self, context: &mut Context<S>, map: &Map, number: Number) -> bool {
+    pub(super) fn is_loaded<S: Storage>(
+        &mut self,
+        context: &mut Context<S>,
+        map: &StateMachine,
+        number: RequestNumber,
+    ) -> bool {
         let Some(request) = self.pending.get(number) else { return true };
         let mut is_behind = false;
         each_key(request, |key| is_behind |= self.loading_keys.contains(key));
@@ -33,11 +38,11 @@ fn each_key(request: &Request, mut visit: impl FnMut(&StrongKey)) {
     }
 }
 
-fn prefetch<S: Storage>(map: &Map, storage: &S, request: &Request) {
+fn prefetch<S: Storage>(map: &StateMachine, storage: &S, request: &Request) {
     each_key(request, |key| _ = storage.get(Space::Strong, &map.generation.now(key)));
     match &request.query {
         StrongQuery::Get { key, at: ReadConsistency::At(at) } => {
-            _ = (map.time_of(storage, *at), map.get(storage, key, *at))
+            _ = (map.time_of(storage, *at), map.get(storage, key, *at));
         }
         StrongQuery::List { range, limit, at } => {
             let at = if let ReadConsistency::At(revision) = at { *revision } else { map.state.revision };

@@ -13,7 +13,7 @@ use core::time::Duration;
 use super::Requests;
 use super::key_queues::{Access, Holder, KeyQueues};
 use super::read_set::{KEY_COST_BYTES, ReadSet, Unread};
-use super::request::{Number, State};
+use super::request::{RequestNumber, State};
 use crate::limits;
 use crate::planted::{Planted, planted};
 use crate::raft::{Index, Term};
@@ -36,7 +36,7 @@ const FULL_DISK_REPLY_BYTES_MAX: usize = 64 * 1_024;
 /// A request in an evaluation.
 #[derive(Clone, Copy, Debug)]
 struct Member {
-    number: Number,
+    number: RequestNumber,
     name: StrongIdempotencyKey,
     fingerprint: u64,
 }
@@ -128,7 +128,7 @@ pub(super) fn keys_to_lock(action: &Action, bugs: Planted) -> Vec<StrongKey> {
 
 impl Requests {
     /// Queues a program, or a transaction that shares a key with one. Returns false for any other request.
-    pub(super) fn queue_for_keys(&mut self, number: Number, bugs: Planted) -> bool {
+    pub(super) fn queue_for_keys(&mut self, number: RequestNumber, bugs: Planted) -> bool {
         let queues = &mut self.programs.queues;
         match self.pending.get(number).map(|request| (request.program(), &request.query)) {
             Some((Some(program), _)) => queues.enqueue(number, Access::Exclusive, program.all_keys()),
@@ -145,13 +145,13 @@ impl Requests {
 
     /// Releases the keys of applied entries. If this node's leadership has changed, routes all queued requests again.
     pub(super) fn follow_log(&mut self, replica: Option<&Replica>) {
-        let leader = replica.filter(|replica| replica.leads());
+        let leader = replica.filter(|replica| replica.is_ready_leader());
         let (term, programs) = (leader.map(|leader| leader.raft.current_term()), &mut self.programs);
         if term != programs.term {
             *programs = Programs { term, next: programs.next, ..Programs::default() };
             self.pending.retry_queued();
         }
-        let applied = leader.map_or(Index(0), |leader| leader.map().state.applied.index);
+        let applied = leader.map_or(Index(0), |leader| leader.state_machine().state.applied.index);
         while let Some((_, keys)) = programs.proposed.pop_front_if(|(index, _)| *index <= applied) {
             programs.queues.release(&keys);
         }
@@ -194,7 +194,7 @@ impl Requests {
         &mut self,
         context: &mut Context<S>,
         replica: &mut Replica,
-        first: Number,
+        first: RequestNumber,
     ) -> Result<usize, StorageError> {
         let (id, clock_ms) = (self.programs.next, replica.clock_ms(context.now()));
         self.programs.next += 1;
@@ -223,7 +223,7 @@ impl Requests {
             if !queues.is_ready(number, Some(id)) || members.iter().any(|member| member.name.id == name.id) {
                 continue;
             }
-            match read.add((replica.map(), &context.storage), clock_ms, program, keys) {
+            match read.add((replica.state_machine(), &context.storage), clock_ms, program, keys) {
                 Ok(has_changed) => {
                     cost += program.code.len();
                     members.push(Member { number, name: *name, fingerprint: fingerprint(original) });
@@ -254,7 +254,7 @@ impl Requests {
         &mut self,
         context: &mut Context<S>,
         replica: &mut Replica,
-        number: Number,
+        number: RequestNumber,
         unread: Unread,
     ) -> Result<(), StorageError> {
         self.programs.queues.remove(number);

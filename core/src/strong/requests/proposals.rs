@@ -6,13 +6,13 @@ use super::Requests;
 use super::bootstrap::needs_upgrade;
 use super::corrupt_keys::{hide_added_deletes, overwrite, unreadable_keys};
 use super::programs::keys_to_lock;
-use super::request::{Number, Request};
+use super::request::{Request, RequestNumber};
 use crate::cluster_version::ClusterVersion;
 use crate::raft::{Entry, LogId};
 use crate::storage::{Storage, StorageError};
 use crate::strong::context::Context;
 use crate::strong::replica::Replica;
-use crate::strong::state_machine::{Action, Applied, Map, fingerprint};
+use crate::strong::state_machine::{Action, Applied, StateMachine, fingerprint};
 use crate::time::WallTime;
 use crate::transaction::{
     ResponsePayload, Revision, StrongError, StrongIdempotencyKey, StrongQuery, StrongResponse, Transaction,
@@ -22,36 +22,36 @@ use crate::transaction::{
 /// beyond any earlier history, even an unknown one.
 const REVISIONS_PER_MS: u64 = 1_000;
 /// The jump if the wall clock is slightly behind the known revisions.
-pub(in crate::strong) const JUMP_MIN: u64 = 1_000_000;
+pub(in crate::strong) const BUMP_MIN: u64 = 1_000_000;
 /// The jump if the wall clock is wrong.
-const BLIND_JUMP: u64 = 1_000_000_000;
+const FALLBACK_BUMP: u64 = 1_000_000_000;
 /// The number of revisions (one minute) by which a clock must be behind to count as wrong.
 const SKEW_MAX: u64 = 60_000 * REVISIONS_PER_MS;
 /// The plausible wall-clock readings: the years 2001 to 2112. JSON numbers are exact up to twice the maximum.
 const CLOCK_MIN: u64 = 1_000_000_000_000_000;
-const JUMP_TARGET_MAX: u64 = 1 << 52;
+const BUMP_TARGET_MAX: u64 = 1 << 52;
 
 /// Returns the revision at which a new history starts, if a lost one reached at least `known`. With correct clocks it
 /// is never ahead of them, because a later jump that is unaware of this one must still pass it.
-fn jump_target(Revision(known): Revision, WallTime(wall_ms): WallTime) -> Revision {
+fn bumped_revision(Revision(known): Revision, WallTime(wall_ms): WallTime) -> Revision {
     let by_clock = wall_ms.saturating_mul(REVISIONS_PER_MS);
-    let is_wrong = !(CLOCK_MIN..=JUMP_TARGET_MAX).contains(&by_clock) || by_clock + SKEW_MAX < known;
+    let is_wrong = !(CLOCK_MIN..=BUMP_TARGET_MAX).contains(&by_clock) || by_clock + SKEW_MAX < known;
     if is_wrong {
-        return Revision(known.saturating_add(BLIND_JUMP));
+        return Revision(known.saturating_add(FALLBACK_BUMP));
     }
-    Revision(if by_clock > known { by_clock } else { known + JUMP_MIN })
+    Revision(if by_clock > known { by_clock } else { known + BUMP_MIN })
 }
 
 /// Returns the action that starts a new history, beyond both a lost one and this replica's.
-pub(in crate::strong) fn advance_beyond(map: &Map, beyond: Revision, wall: WallTime) -> Action {
-    Action::Advance { to: jump_target(beyond, wall).max(map.state.revision.next()) }
+pub(in crate::strong) fn advance_beyond(map: &StateMachine, beyond: Revision, wall: WallTime) -> Action {
+    Action::Advance { to: bumped_revision(beyond, wall).max(map.state.revision.next()) }
 }
 
 /// Returns the reason why the revision cannot be advanced past `beyond`, if there is one.
-pub(super) fn rejects_advance(cluster_version: ClusterVersion, beyond: Revision) -> Option<StrongError> {
-    let future = StrongError::Future { revision: beyond, last: Revision(JUMP_TARGET_MAX) };
+pub(super) fn advance_rejection(cluster_version: ClusterVersion, beyond: Revision) -> Option<StrongError> {
+    let future = StrongError::Future { revision: beyond, last: Revision(BUMP_TARGET_MAX) };
     needs_upgrade("advancing the revision", cluster_version, ClusterVersion::STRONG_BOUNDS)
-        .or_else(|| (beyond.0 > JUMP_TARGET_MAX).then_some(future))
+        .or_else(|| (beyond.0 > BUMP_TARGET_MAX).then_some(future))
 }
 
 impl Requests {
@@ -60,7 +60,7 @@ impl Requests {
         &mut self,
         context: &mut Context<S>,
         replica: &mut Replica,
-        number: Number,
+        number: RequestNumber,
     ) -> Result<(), StorageError> {
         if self.queue_for_keys(number, context.bugs()) { Ok(()) } else { self.append(context, replica, number) }
     }
@@ -70,13 +70,15 @@ impl Requests {
         &mut self,
         context: &mut Context<S>,
         replica: &mut Replica,
-        number: Number,
+        number: RequestNumber,
     ) -> Result<(), StorageError> {
         let action = match self.pending.get(number).map(|request| request.query.clone()) {
-            Some(StrongQuery::Transact { name, transaction }) => {
-                self.admit(context, replica, number, name, transaction)?
+            Some(StrongQuery::Transact { name: idempotency_key, transaction }) => {
+                self.admit(context, replica, number, idempotency_key, transaction)?
             }
-            Some(StrongQuery::Advance { beyond }) => Some(advance_beyond(replica.map(), beyond, context.wall)),
+            Some(StrongQuery::Advance { beyond }) => {
+                Some(advance_beyond(replica.state_machine(), beyond, context.wall))
+            }
             _ => None,
         };
         let Some(action) = action else { return Ok(()) };
@@ -98,8 +100,8 @@ impl Requests {
         &mut self,
         context: &mut Context<S>,
         replica: &mut Replica,
-        number: Number,
-        name: Option<StrongIdempotencyKey>,
+        number: RequestNumber,
+        idempotency_key: Option<StrongIdempotencyKey>,
         mut transaction: Transaction,
     ) -> Result<Option<Action>, StorageError> {
         if replica.lacks_space_for(context, &transaction) {
@@ -112,19 +114,19 @@ impl Requests {
         }
         let fingerprint = fingerprint(&transaction);
         let mut corrupt = Vec::new();
-        for (key, error) in unreadable_keys(replica.map(), &context.storage, &transaction) {
+        for (key, error) in unreadable_keys(replica.state_machine(), &context.storage, &transaction) {
             if replica.has_intact_peer(context.now())
-                || !overwrite(replica.map(), &context.storage, &mut transaction, &key)
+                || !overwrite(replica.state_machine(), &context.storage, &mut transaction, &key)
             {
                 return self.pending.fail_over(context, replica, number, error, Some(key)).map(|()| None);
             }
             corrupt.push(key);
         }
-        Ok(Some(match name {
-            Some(name) if context.cluster_version() >= ClusterVersion::STRONG_BOUNDS => {
-                Action::Request { name, fingerprint, transaction, corrupt }
+        Ok(Some(match idempotency_key {
+            Some(idempotency_key) if context.cluster_version() >= ClusterVersion::STRONG_BOUNDS => {
+                Action::Request { name: idempotency_key, fingerprint, transaction, corrupt }
             }
-            name => Action::Transact { name, transaction },
+            idempotency_key => Action::Transact { name: idempotency_key, transaction },
         }))
     }
 
@@ -136,18 +138,18 @@ impl Requests {
         entries: &[(LogId, Entry)],
         results: Vec<Applied>,
     ) -> Result<(), StorageError> {
-        for ((point, _), result) in entries.iter().zip(results) {
-            let clock_ms = replica.map().state.clock_ms;
+        for ((log_id, _), result) in entries.iter().zip(results) {
+            let clock_ms = replica.state_machine().state.clock_ms;
             if let Applied::Programs(results) = result {
                 for result in results {
-                    match (self.pending.applied(*point), result) {
+                    match (self.pending.applied(*log_id), result) {
                         (Some(number), Some(result)) => self.respond_to_applied(context, number, result, clock_ms),
                         (Some(number), None) => self.pending.retry_without_effect(number),
                         (None, _) => break,
                     }
                 }
             } else {
-                while let Some(number) = self.pending.applied(*point) {
+                while let Some(number) = self.pending.applied(*log_id) {
                     self.respond_to_applied(context, number, result.clone(), clock_ms);
                 }
             }
@@ -155,7 +157,13 @@ impl Requests {
         self.advance_watches(context, replica)
     }
 
-    fn respond_to_applied<S>(&mut self, context: &mut Context<S>, number: Number, result: Applied, clock_ms: u64) {
+    fn respond_to_applied<S>(
+        &mut self,
+        context: &mut Context<S>,
+        number: RequestNumber,
+        result: Applied,
+        clock_ms: u64,
+    ) {
         let reply = match result {
             Applied::Nothing | Applied::Programs(_) => return,
             Applied::Forgotten => Err(StrongError::NoMajority { write: true }),
@@ -186,12 +194,12 @@ mod tests {
             (0, NOW_MS, NOW),
             (41, NOW_MS, NOW),
             (NOW - 5, NOW_MS, NOW),
-            (NOW + 5, NOW_MS, NOW + 5 + JUMP_MIN),
-            (NOW + 2 * SKEW_MAX, NOW_MS, NOW + 2 * SKEW_MAX + BLIND_JUMP),
-            (41, 0, 41 + BLIND_JUMP),
-            (41, u64::MAX, 41 + BLIND_JUMP),
+            (NOW + 5, NOW_MS, NOW + 5 + BUMP_MIN),
+            (NOW + 2 * SKEW_MAX, NOW_MS, NOW + 2 * SKEW_MAX + FALLBACK_BUMP),
+            (41, 0, 41 + FALLBACK_BUMP),
+            (41, u64::MAX, 41 + FALLBACK_BUMP),
         ] {
-            assert_eq!(jump_target(Revision(known), WallTime(wall_ms)), Revision(target), "{known} at {wall_ms}");
+            assert_eq!(bumped_revision(Revision(known), WallTime(wall_ms)), Revision(target), "{known} at {wall_ms}");
         }
     }
 }

@@ -6,7 +6,7 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::request::Number;
+use super::request::RequestNumber;
 use crate::id::{NodeId, RequestId};
 use crate::limits;
 use crate::planted::{Planted, planted};
@@ -21,14 +21,14 @@ const PIPELINE_AFTER: Duration = Duration::from_millis(50);
 /// A batch of reads that share one read index.
 #[derive(Clone, Debug, Default)]
 struct ReadBatch {
-    own: Vec<Number>,
+    local: Vec<RequestNumber>,
     /// Read index requests that other replicas sent to this leader.
-    others: Vec<(NodeId, RequestId)>,
+    remote: Vec<(NodeId, RequestId)>,
 }
 
 impl ReadBatch {
     const fn is_empty(&self) -> bool {
-        self.own.is_empty() && self.others.is_empty()
+        self.local.is_empty() && self.remote.is_empty()
     }
 }
 
@@ -44,15 +44,15 @@ enum ReadIndexRequest {
 /// All pending reads.
 #[derive(Clone, Debug)]
 pub(super) struct Reads {
-    new: ReadBatch,
+    queued: ReadBatch,
     /// The requests in flight, oldest first.
     in_flight: VecDeque<(ReadIndexRequest, Time, ReadBatch)>,
     /// The time of the last request or retry.
     requested_at: Time,
     /// Reads that wait only for their read index to be applied, with the time of their request.
-    ready: Vec<(Index, Time, Vec<Number>)>,
+    awaiting_apply: Vec<(Index, Time, Vec<RequestNumber>)>,
     /// The id of the last request to a leader.
-    last: u64,
+    last_request_id: u64,
     bugs: Planted,
 }
 
@@ -60,21 +60,21 @@ impl Reads {
     /// Numbers requests from `first` on. It is random, because responses to an earlier process of this node may arrive
     /// late.
     pub(super) fn new(first: u64, bugs: Planted) -> Self {
-        let (new, in_flight, requested_at, ready) = Default::default();
-        Self { new, in_flight, requested_at, ready, last: first, bugs }
+        let (queued, in_flight, requested_at, awaiting_apply) = Default::default();
+        Self { queued, in_flight, requested_at, awaiting_apply, last_request_id: first, bugs }
     }
 
-    pub(super) fn add(&mut self, number: Number) {
-        self.new.own.push(number);
+    pub(super) fn add(&mut self, number: RequestNumber) {
+        self.queued.local.push(number);
     }
 
-    pub(super) fn add_for(&mut self, node: NodeId, request: RequestId) {
-        self.new.others.push((node, request));
+    pub(super) fn add_remote(&mut self, node: NodeId, request: RequestId) {
+        self.queued.remote.push((node, request));
     }
 
     /// Returns whether reads are waiting and no request is in flight.
     pub(super) fn needs_request(&self) -> bool {
-        self.in_flight.is_empty() && !self.new.is_empty()
+        self.in_flight.is_empty() && !self.queued.is_empty()
     }
 
     fn may_request(&self, now: Time) -> bool {
@@ -83,27 +83,27 @@ impl Reads {
 
     /// Starts a heartbeat round for the new reads, if this member is the leader.
     pub(super) fn start_round(&mut self, now: Time, raft: &mut Raft) {
-        if !self.new.is_empty()
+        if !self.queued.is_empty()
             && self.may_request(now)
             && let Some((round, index)) = raft.begin_read_round(now)
         {
-            self.in_flight.push_back((ReadIndexRequest::Round(round, index), now, core::mem::take(&mut self.new)));
+            self.in_flight.push_back((ReadIndexRequest::Round(round, index), now, core::mem::take(&mut self.queued)));
             self.requested_at = now;
         }
     }
 
     /// Returns the id of a request to send to the leader, if one is due for new reads or as a retry.
     pub(super) fn next_leader_request(&mut self, now: Time) -> Option<RequestId> {
-        let is_new = !self.new.own.is_empty() && self.may_request(now);
+        let is_new = !self.queued.local.is_empty() && self.may_request(now);
         let is_retry = !self.in_flight.is_empty() && now.since(self.requested_at) >= RETRY_AFTER;
         if !is_new && !is_retry {
             return None;
         }
-        (self.last, self.requested_at) = (self.last + 1, now);
-        let request = RequestId(self.last);
+        (self.last_request_id, self.requested_at) = (self.last_request_id + 1, now);
+        let request = RequestId(self.last_request_id);
         if is_new {
-            let own = core::mem::take(&mut self.new.own);
-            self.in_flight.push_back((ReadIndexRequest::Leader(request), now, ReadBatch { own, others: Vec::new() }));
+            let local = core::mem::take(&mut self.queued.local);
+            self.in_flight.push_back((ReadIndexRequest::Leader(request), now, ReadBatch { local, remote: Vec::new() }));
         }
         Some(request)
     }
@@ -116,20 +116,20 @@ impl Reads {
             && raft.is_leader()
             && raft.confirmed_read_round() >= round
         {
-            let (.., ReadBatch { own, mut others }) = self.in_flight.pop_front()?;
-            self.ready.push((index, at, own));
-            others.extend(confirmed.into_iter().flat_map(|(_, earlier)| earlier));
-            confirmed = Some((index, others));
+            let (.., ReadBatch { local, mut remote }) = self.in_flight.pop_front()?;
+            self.awaiting_apply.push((index, at, local));
+            remote.extend(confirmed.into_iter().flat_map(|(_, earlier)| earlier));
+            confirmed = Some((index, remote));
         }
         confirmed
     }
 
     /// Handles the leader's response. It serves every read that had arrived when its request was sent.
     pub(super) fn on_response(&mut self, request: RequestId, index: Index) {
-        let covers = |id: RequestId| (id.0..=self.last).contains(&request.0);
+        let covers = |id: RequestId| (id.0..=self.last_request_id).contains(&request.0);
         let is_served = |(kind, ..): &mut (_, _, _)| matches!(*kind, ReadIndexRequest::Leader(id) if covers(id));
         while let Some((_, at, batch)) = self.in_flight.pop_front_if(is_served) {
-            self.ready.push((index, at, batch.own));
+            self.awaiting_apply.push((index, at, batch.local));
         }
     }
 
@@ -147,31 +147,31 @@ impl Reads {
             );
             if is_void {
                 // Other nodes retry with the next leader themselves.
-                self.new.own.append(&mut batch.own);
+                self.queued.local.append(&mut batch.local);
             }
             !is_void && now.since(*at) < limits::TIMEOUT_MAX
         });
-        self.ready.retain(|(_, at, _)| now.since(*at) < limits::TIMEOUT_MAX);
+        self.awaiting_apply.retain(|(_, at, _)| now.since(*at) < limits::TIMEOUT_MAX);
         if !leads {
-            self.new.others.clear();
+            self.queued.remote.clear();
         }
     }
 
     /// Returns the reads whose read index is at most `applied`.
-    pub(super) fn take_ready(&mut self, applied: Index) -> Vec<Number> {
-        self.ready.extract_if(.., |(index, ..)| *index <= applied).flat_map(|(.., numbers)| numbers).collect()
+    pub(super) fn take_ready(&mut self, applied: Index) -> Vec<RequestNumber> {
+        self.awaiting_apply.extract_if(.., |(index, ..)| *index <= applied).flat_map(|(.., numbers)| numbers).collect()
     }
 
     /// Puts back ready reads that exceed the budget of a step. They go first in the next one.
-    pub(super) fn defer(&mut self, now: Time, applied: Index, numbers: Vec<Number>) {
+    pub(super) fn defer(&mut self, now: Time, applied: Index, numbers: Vec<RequestNumber>) {
         if !numbers.is_empty() {
-            self.ready.insert(0, (applied, now, numbers));
+            self.awaiting_apply.insert(0, (applied, now, numbers));
         }
     }
 
     /// Returns whether [`Self::take_ready`] has anything to take.
     pub(super) fn has_ready(&self, applied: Index) -> bool {
-        self.ready.iter().any(|(index, ..)| *index <= applied)
+        self.awaiting_apply.iter().any(|(index, ..)| *index <= applied)
     }
 }
 

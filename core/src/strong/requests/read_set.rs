@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use crate::limits;
 use crate::planted::planted;
 use crate::storage::{Storage, StorageError};
-use crate::strong::state_machine::Map;
+use crate::strong::state_machine::StateMachine;
 use crate::transaction::{Item, KeyVersion, Program, Stored, StrongKey};
 
 /// The cost of a key, beyond its value, in the budgets of a step and of memory.
@@ -21,7 +21,7 @@ pub(super) enum Unread {
 
 /// Reads keys whose values total at most `bytes_max`, and at most the limit of a transaction. Also returns the cost.
 pub(super) fn read_values<S: Storage>(
-    map: &Map,
+    map: &StateMachine,
     storage: &S,
     keys: &[StrongKey],
     bytes_max: u32,
@@ -50,7 +50,7 @@ impl ReadSet {
     /// Adds all keys of a program, or none. Returns true if one of its watched keys has changed.
     pub(super) fn add<S: Storage>(
         &mut self,
-        (map, storage): (&Map, &S),
+        (map, storage): (&StateMachine, &S),
         clock_ms: u64,
         program: &Program,
         keys: &BTreeSet<StrongKey>,

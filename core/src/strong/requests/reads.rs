@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use super::Requests;
 use super::read_set::{Unread, read_values};
-use super::request::{Number, PAGE, State};
+use super::request::{PAGE, RequestNumber, State};
 use crate::id::{NodeId, RequestId};
 use crate::limits;
 use crate::message::StrongMessage;
@@ -30,9 +30,9 @@ impl Requests {
         &mut self,
         context: &mut Context<S>,
         replica: &mut Replica,
-        number: Number,
+        number: RequestNumber,
     ) -> Result<(), StorageError> {
-        let last = replica.map().state.revision;
+        let last = replica.state_machine().state.revision;
         let Some(request) = self.pending.get(number) else { return Ok(()) };
         let is_here = match &request.query {
             StrongQuery::Get { at, .. } | StrongQuery::List { at, .. } => match at {
@@ -64,8 +64,8 @@ impl Requests {
         from: NodeId,
         request: RequestId,
     ) {
-        if replica.is_some_and(Replica::is_elected) {
-            self.reads.add_for(from, request);
+        if replica.is_some_and(Replica::is_leader) {
+            self.reads.add_remote(from, request);
         } else {
             self.leader.reply_not_leader(context, replica, from);
         }
@@ -86,14 +86,14 @@ impl Requests {
                 context.send(node, StrongMessage::ReadAt { request, index });
             }
         }
-        let applied = replica.map().state.applied.index;
+        let applied = replica.state_machine().state.applied.index;
         let (mut ready, mut cost) = (self.reads.take_ready(applied).into_iter(), 0);
         while cost < limits::STRONG_STEP_BYTES
             && let Some(number) = ready.next()
         {
             match self.pending.get(number).map(|request| &request.query) {
                 Some(StrongQuery::Read { keys, bytes_max }) => {
-                    let (values, bytes) = read_values(replica.map(), &context.storage, keys, *bytes_max);
+                    let (values, bytes) = read_values(replica.state_machine(), &context.storage, keys, *bytes_max);
                     cost += bytes;
                     self.respond_with_values(context, replica, number, values)?;
                 }
@@ -108,10 +108,10 @@ impl Requests {
         &mut self,
         context: &mut Context<S>,
         replica: &mut Replica,
-        number: Number,
+        number: RequestNumber,
         values: Result<Vec<Option<Stored>>, Unread>,
     ) -> Result<(), StorageError> {
-        let (revision, clock_ms) = (replica.map().state.revision, replica.clock_ms(context.now()));
+        let (revision, clock_ms) = (replica.state_machine().state.revision, replica.clock_ms(context.now()));
         match values {
             Ok(values) => {
                 let response = StrongResponse { revision, clock_ms, found: ResponsePayload::Values(values) };
@@ -126,12 +126,14 @@ impl Requests {
         &mut self,
         context: &mut Context<S>,
         replica: &mut Replica,
-        number: Number,
+        number: RequestNumber,
     ) -> Result<(), StorageError> {
         let Err(error) = self.read(context, replica, number) else { return Ok(()) };
         let key = match self.pending.get(number).map(|request| &request.query) {
             Some(StrongQuery::Get { key, .. }) => Some(key.clone()),
-            Some(StrongQuery::List { range, at, .. }) => replica.map().first_key(&context.storage, range, *at),
+            Some(StrongQuery::List { range, at, .. }) => {
+                replica.state_machine().first_key(&context.storage, range, *at)
+            }
             _ => None,
         };
         self.pending.fail_over(context, replica, number, error, key)
@@ -141,10 +143,10 @@ impl Requests {
         &mut self,
         context: &mut Context<S>,
         replica: &Replica,
-        number: Number,
+        number: RequestNumber,
     ) -> Result<(), StorageError> {
         let Some(request) = self.pending.get(number) else { return Ok(()) };
-        let (map, last) = (replica.map(), replica.map().state.revision);
+        let (map, last) = (replica.state_machine(), replica.state_machine().state.revision);
         let revision = match &request.query {
             StrongQuery::Get { at: ReadConsistency::At(revision), .. }
             | StrongQuery::List { at: ReadConsistency::At(revision), .. } => *revision,

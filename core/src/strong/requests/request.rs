@@ -17,7 +17,7 @@ use crate::transaction::{
 };
 
 /// The local number of a request.
-pub(in crate::strong) type Number = u64;
+pub(in crate::strong) type RequestNumber = u64;
 
 /// The maximum rows and bytes in one page of keys or changes.
 pub(super) const PAGE: PageLimit = PageLimit { rows: 256, bytes: 1_024 * 1_024 };

@@ -5,9 +5,9 @@ use alloc::vec::Vec;
 
 use super::Requests;
 use super::bootstrap::{NotReady, needs_upgrade};
-use super::proposals::rejects_advance;
+use super::proposals::advance_rejection;
 use super::reads::serves_read;
-use super::request::{Caller, Number, Request, State};
+use super::request::{Caller, Request, RequestNumber, State};
 use crate::cluster_version::ClusterVersion;
 use crate::id::RequestId;
 use crate::message::StrongMessage;
@@ -44,7 +44,7 @@ impl Requests {
     ) {
         if let (Caller::Node(node, _), true) = (&caller, self.pending.is_duplicate(&caller)) {
             // The response to the original request also covers this duplicate.
-            if !replica.is_some_and(Replica::is_elected) {
+            if !replica.is_some_and(Replica::is_leader) {
                 self.leader.reply_not_leader(context, replica, node.clone());
             }
             return;
@@ -55,15 +55,15 @@ impl Requests {
         let rejection = match &request.query {
             query if self.pending.is_full(query) => Some(StrongError::Overloaded),
             StrongQuery::Transact { transaction, .. } => transaction.validate().err().map(StrongError::Transaction),
-            StrongQuery::Advance { beyond } => rejects_advance(context.cluster_version(), *beyond),
+            StrongQuery::Advance { beyond } => advance_rejection(context.cluster_version(), *beyond),
             StrongQuery::Read { keys, .. } => check_key_count(keys.len()).err().map(Into::into),
             StrongQuery::Run { program, .. } => program.validate().err().map(Into::into),
             _ => None,
         };
         let needs_group = !matches!(request.query, StrongQuery::FoundAgain { .. });
-        let closed = || NotReady::of(context.layout()).filter(|closed| needs_group && !closed.opens_soon);
+        let not_ready = || NotReady::of(context.layout()).filter(|not_ready| needs_group && !not_ready.opens_soon);
         let is_lost = needs_group && is_unreadable && context.layout().is_some_and(|layout| layout.len() == 1);
-        let rejection = rejection.or_else(|| closed().map(NotReady::error));
+        let rejection = rejection.or_else(|| not_ready().map(NotReady::error));
         match rejection.or_else(|| is_lost.then_some(StrongError::Corrupt { key: None })) {
             Some(error) => {
                 let error = self.pending.reject(&caller, &request.query, error);
@@ -78,7 +78,7 @@ impl Requests {
         &mut self,
         context: &mut Context<S>,
         replica: Option<&mut Replica>,
-    ) -> Result<Vec<Number>, StorageError> {
+    ) -> Result<Vec<RequestNumber>, StorageError> {
         self.follow_log(replica.as_deref());
         self.poll_watches(context, replica)?;
         self.loading_keys.clear();
@@ -90,11 +90,11 @@ impl Requests {
         &mut self,
         context: &mut Context<S>,
         replica: Option<&mut Replica>,
-        number: Number,
+        number: RequestNumber,
     ) -> Result<(), StorageError> {
         if let (Some(replica), Some(request)) = (&replica, self.pending.get(number))
-            && (replica.leads() || serves_read(replica, &request.query))
-            && !self.is_loaded(context, replica.map(), number)
+            && (replica.is_ready_leader() || serves_read(replica, &request.query))
+            && !self.is_loaded(context, replica.state_machine(), number)
         {
             self.pending.wait(number);
             return Ok(());
@@ -108,10 +108,12 @@ impl Requests {
             {
                 self.pending.finish(context, number, Err(error));
             }
-            (Some(replica), _) if replica.leads() && query.is_proposal() => self.propose(context, replica, number)?,
+            (Some(replica), _) if replica.is_ready_leader() && query.is_proposal() => {
+                self.propose(context, replica, number)?;
+            }
             (Some(replica), _) if serves_read(replica, query) => self.begin_read(context, replica, number)?,
             // It can serve the request once its no-op is committed.
-            (Some(replica), _) if replica.is_elected() => self.pending.wait(number),
+            (Some(replica), _) if replica.is_leader() => self.pending.wait(number),
             (replica, Caller::Node(sender, _)) => {
                 self.leader.reply_not_leader(context, replica.as_deref(), sender.clone());
                 self.pending.end(number);
@@ -121,7 +123,7 @@ impl Requests {
         Ok(())
     }
 
-    fn forward<S>(&mut self, context: &mut Context<S>, number: Number) {
+    fn forward<S>(&mut self, context: &mut Context<S>, number: RequestNumber) {
         let Some(leader) = self.leader.remote(context) else { return self.pending.wait(number) };
         if let Some(body) = self.pending.forward(context.now(), number, context.cluster_version()) {
             context.send(leader, StrongMessage::Ask { request: RequestId(number), body: Box::new(body) });
@@ -133,7 +135,7 @@ impl Requests {
         let now = context.now();
         replica.raft.replicate(now);
         self.reads.start_round(now, &mut replica.raft);
-        if !replica.leads()
+        if !replica.is_ready_leader()
             && let Some(leader) = self.leader.remote(context)
             && let Some(request) = self.reads.next_leader_request(now)
         {
@@ -146,7 +148,7 @@ impl Requests {
         &mut self,
         context: &mut Context<S>,
         _replica: Option<&Replica>,
-        number: Number,
+        number: RequestNumber,
     ) {
         let Some(request) = self.pending.get(number) else { return };
         planted!(context.bugs(), WatchWithoutLeader, {
@@ -159,7 +161,7 @@ impl Requests {
             }
         });
         let error = match (&request.state, &request.query) {
-            (State::New, _) if let Some(closed) = NotReady::of(context.layout()) => closed.error(),
+            (State::New, _) if let Some(not_ready) = NotReady::of(context.layout()) => not_ready.error(),
             (_, query) => StrongError::NoMajority { write: query.writes() },
         };
         self.programs.queues.remove(number);

@@ -5,7 +5,7 @@
 use alloc::vec::Vec;
 
 use super::Requests;
-use super::request::{Number, PAGE, Request, State, Watch, WatchFormat};
+use super::request::{PAGE, Request, RequestNumber, State, Watch, WatchFormat};
 use crate::planted::planted;
 use crate::storage::{Storage, StorageError};
 use crate::strong::context::Context;
@@ -20,7 +20,7 @@ const PAGES_MAX: usize = 2;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Watches {
     /// The watch that most recently read the history.
-    served_last: Number,
+    served_last: RequestNumber,
     /// True if a watch has more history to read.
     has_backlog: bool,
 }
@@ -38,8 +38,8 @@ impl Requests {
         context: &mut Context<S>,
         replica: &mut Replica,
     ) -> Result<(), StorageError> {
-        let last = replica.map().state.revision;
-        let mut behind: Vec<Number> =
+        let last = replica.state_machine().state.revision;
+        let mut behind: Vec<RequestNumber> =
             self.pending.watching().filter(|(_, since)| *since < last).map(|(number, _)| number).collect();
         let served = behind.partition_point(|number| *number <= self.watches.served_last);
         behind.rotate_left(served);
@@ -78,8 +78,9 @@ impl Requests {
     /// Starts a read for each idle watch, to confirm that there is still a leader.
     fn confirm_idle_watches<S>(&mut self, context: &mut Context<S>, _replica: &Replica) {
         let now = context.now();
-        let is_idle =
-            |(number, _): &(Number, Revision)| self.pending.watch(*number).is_some_and(|watch| now >= watch.idle_at);
+        let is_idle = |(number, _): &(RequestNumber, Revision)| {
+            self.pending.watch(*number).is_some_and(|watch| now >= watch.idle_at)
+        };
         for (number, _since) in self.pending.watching().filter(is_idle).collect::<Vec<_>>() {
             planted!(context.bugs(), WatchWithoutLeader, {
                 self.pending.finish_watch(context, number, _replica.clock_ms(now), Events::none(_since));
@@ -96,7 +97,7 @@ impl Requests {
         &mut self,
         context: &mut Context<S>,
         replica: &Replica,
-        number: Number,
+        number: RequestNumber,
     ) -> Result<(), StorageError> {
         self.read_changes(context, replica, number)?;
         if let Some(&Request { state: State::Watching { since }, .. }) = self.pending.get(number)
@@ -112,12 +113,12 @@ impl Requests {
         &mut self,
         context: &mut Context<S>,
         replica: &Replica,
-        number: Number,
+        number: RequestNumber,
     ) -> Result<(), StorageError> {
         let Some(&Watch { format, report_at, .. }) = self.pending.watch(number) else { return Ok(()) };
         let Some(&Request { state: State::Watching { since }, .. }) = self.pending.get(number) else { return Ok(()) };
         self.pending.advance_watch(number, since);
-        let (now, map) = (context.now(), replica.map());
+        let (now, map) = (context.now(), replica.state_machine());
         let (last, compaction_revision) = (map.state.revision, map.state.compaction_revision);
         if since >= last {
             return Ok(());

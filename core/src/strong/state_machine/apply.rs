@@ -6,7 +6,7 @@ use super::codec::decode;
 use super::command::{Action, Applied, Command};
 use super::expiry::position_after;
 use super::idempotency::Idempotent;
-use super::map::{Map, Progress};
+use super::state::{Progress, StateMachine};
 use super::write_buffer::{Change, WriteBuffer};
 use crate::cluster_version::ClusterVersion;
 use crate::limits;
@@ -17,7 +17,7 @@ use crate::transaction::{Outcome, Revision};
 /// The number of rows after which a step applies no further entry.
 const STEP_ROWS: usize = 256;
 
-impl Map {
+impl StateMachine {
     /// Applies log entries in order, up to the budget of one step. Returns their results and, if `tracks_changes`, the
     /// changed rows for a snapshot in progress.
     ///

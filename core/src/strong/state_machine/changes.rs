@@ -3,8 +3,8 @@
 use alloc::vec::Vec;
 
 use super::codec::{decode, if_readable};
-use super::map::{ChangesRow, Map};
 use super::rows::{Table, number, within_table};
+use super::state::{ChangesRow, StateMachine};
 use crate::storage::{PageLimit, Space, Storage, StorageError};
 use crate::transaction::{Changed, KeyRange, Revision, Stored, StrongKey};
 
@@ -25,7 +25,7 @@ impl Events {
     }
 }
 
-impl Map {
+impl StateMachine {
     /// Returns the changes after `since`. Unless `values` is set, reads only their keys. A page never splits a
     /// revision.
     pub(in crate::strong) fn events<S: Storage>(

@@ -7,8 +7,8 @@ use bytes::Bytes;
 use super::codec::{decode, decode_with, if_readable};
 use super::idempotency::{IDEMPOTENCY_TTL_MS, IdempotencyRow, IdempotencySuffix};
 use super::idempotency_cache::LastUse;
-use super::map::{ChangesRow, Map};
 use super::rows::{Table, number, rows, within_table};
+use super::state::{ChangesRow, StateMachine};
 use super::write_buffer::WriteBuffer;
 use crate::limits;
 use crate::storage::{PageLimit, Space, Storage, StorageError};
@@ -21,7 +21,7 @@ const DROPPED_BYTES_MAX: u32 = 256 * 1_024;
 /// The number of old values after which a command removes no further revision.
 const DROPPED_VALUES_MAX: usize = 256;
 
-impl Map {
+impl StateMachine {
     /// Returns whether a transaction should first remove old rows, so that they are removed faster than they are added.
     pub(super) const fn is_compaction_due(&self) -> bool {
         let Self { state, progress, .. } = self;

@@ -5,14 +5,14 @@ use alloc::vec::Vec;
 use super::codec::decode;
 use super::command::{Applied, ProgramReply};
 use super::idempotency::Idempotent;
-use super::map::Map;
 use super::rows::rows;
+use super::state::StateMachine;
 use super::write_buffer::WriteBuffer;
 use crate::planted::planted;
 use crate::storage::{Space, Storage, StorageError};
 use crate::transaction::{Op, OpResult, Outcome, Revision, Stored, Transaction, Watched};
 
-impl Map {
+impl StateMachine {
     /// Applies the effects of programs and records their replies. Changes nothing if a key is no longer as they read
     /// it, or if one of them has already been applied.
     pub(super) fn apply_effects<S: Storage>(

@@ -8,9 +8,9 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 
 use super::codec::decode;
-use super::map::{ChangesRow, Map};
 use super::revision::Touched;
 use super::rows::{Table, number, rows, successor, within_table};
+use super::state::{ChangesRow, StateMachine};
 use super::write_buffer::{Before, WriteBuffer};
 use crate::limits;
 use crate::planted::planted;
@@ -42,7 +42,7 @@ fn parse(row: &Bytes) -> Result<(u64, StrongKey), StorageError> {
     Ok((number(&row), key.map_err(|error| StorageError::Corrupt(alloc::format!("{error}")))?))
 }
 
-impl Map {
+impl StateMachine {
     /// Returns whether a key has expired at this time of the group's clock, although its row still exists.
     pub(in crate::strong) fn is_expired(&self, stored: &Stored, clock_ms: u64) -> bool {
         planted!(self.bugs, ExpiryWaitsInLine, return false);

@@ -5,15 +5,15 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 
 use super::codec::decode;
-use super::map::Map;
 use super::rows::{Table, read_past, rows, successor, within_table};
+use super::state::StateMachine;
 use crate::storage::{PageLimit, Space, Storage, StorageError};
 use crate::transaction::{KeyPage, KeyRange, ReadConsistency, Revision, Stored, StrongKey};
 
 /// The maximum number of keys that one step examines for a past revision. Each takes up to four rows.
 const PAST_KEYS_MAX: u32 = 128;
 
-impl Map {
+impl StateMachine {
     /// Reads a key at a revision, which must not be compacted.
     pub(in crate::strong) fn get<S: Storage>(
         &self,

@@ -7,7 +7,7 @@ use xxhash_rust::xxh64::xxh64;
 use super::codec::corrupt_row;
 use super::command::Applied;
 use super::idempotency_cache::LastUse;
-use super::map::Map;
+use super::state::StateMachine;
 use super::transaction::returned_bytes;
 use super::write_buffer::WriteBuffer;
 use crate::limits;
@@ -67,7 +67,7 @@ pub(in crate::strong) fn fingerprint(request: &impl Serialize) -> u64 {
     xxh64(&crate::wire::encode(request), 0)
 }
 
-impl Map {
+impl StateMachine {
     /// Executes a transaction unless it is a retry. `corrupt` are the keys that the leader could not read.
     pub(super) fn transact_once<S: Storage>(
         &mut self,

@@ -3,7 +3,7 @@
 //! clock or setting (both come with the command), sends a message, or knows who leads.
 //!
 //! ```text
-//! command  map                     what a log entry holds; the metadata of one replica
+//! command  state                   what a log entry holds; the metadata of one replica
 //! apply                            applies entries, through:
 //!   transaction  idempotency         one transaction, executed at most once
 //!   effects                          the effects of programs, applied at most once
@@ -25,12 +25,12 @@ mod expiry;
 mod history;
 mod idempotency;
 mod idempotency_cache;
-mod map;
 #[cfg(any(test, feature = "sim"))]
 pub(crate) mod model;
 mod prefetch;
 mod revision;
 mod rows;
+mod state;
 #[cfg(test)]
 mod tests;
 mod transaction;
@@ -42,8 +42,8 @@ pub(crate) use self::command::key_of;
 pub(super) use self::command::{Action, Applied, Command, ProgramReply};
 pub(super) use self::expiry::{ExpiryBatch, position_after};
 pub(super) use self::idempotency::fingerprint;
-pub(super) use self::map::Map;
-#[cfg(test)]
-pub(super) use self::map::State;
 pub(super) use self::rows::{Generation, key_of_now, successor};
+#[cfg(test)]
+pub(super) use self::state::State;
+pub(super) use self::state::StateMachine;
 pub(super) use self::write_buffer::{Change, write_row};

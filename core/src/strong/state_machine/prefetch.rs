@@ -6,8 +6,8 @@ use bytes::Bytes;
 
 use super::command::Action;
 use super::expiry::position_after;
-use super::map::Map;
 use super::rows::Table;
+use super::state::StateMachine;
 use crate::limits;
 use crate::storage::{PageLimit, Space, Storage};
 use crate::transaction::{KeyRange, Revision, Transaction};
@@ -15,7 +15,7 @@ use crate::transaction::{KeyRange, Revision, Transaction};
 /// The expiry index is loaded ahead of the clock, but not far: renewed TTLs leave many storage tombstones there.
 const EXPIRY_AHEAD_MS: u64 = 4_000;
 
-impl Map {
+impl StateMachine {
     /// Returns the keys of the rows that an action reads, except in scans.
     pub(in crate::strong) fn rows_of(&self, action: &Action) -> impl Iterator<Item = Vec<u8>> {
         let (name, replies) = match action {

@@ -4,8 +4,8 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 
-use super::map::{ChangesRow, Map};
 use super::rows::number;
+use super::state::{ChangesRow, StateMachine};
 use super::write_buffer::{Before, WriteBuffer};
 use crate::sorted::SortedMap;
 use crate::storage::Storage;
@@ -24,7 +24,7 @@ impl Touched {
     }
 }
 
-impl Map {
+impl StateMachine {
     /// Writes keys, as one revision if any of them has changed.
     pub(super) fn write<S: Storage>(
         &mut self,

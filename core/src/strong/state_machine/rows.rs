@@ -8,7 +8,7 @@
 //! | changes | revision | the keys that it changed |
 //! | ends | expiry time, key | nothing |
 //! | names | id | the last transaction of that idempotency key |
-//! | state | nothing | [`super::map::State`] |
+//! | state | nothing | [`super::state::State`] |
 //! | results | id | the results of that transaction, if they are large |
 //!
 //! From `ClusterVersion::STRONG_BOUNDS` on, rows of `changes`, `names` and `state` have a suffix with further fields.

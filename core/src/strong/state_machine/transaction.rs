@@ -2,8 +2,8 @@
 
 use alloc::vec::Vec;
 
-use super::map::Map;
 use super::revision::Touched;
+use super::state::StateMachine;
 use super::write_buffer::{Before, WriteBuffer};
 use crate::limits;
 use crate::planted::planted;
@@ -48,7 +48,7 @@ impl ReadSet {
     }
 }
 
-impl Map {
+impl StateMachine {
     /// Executes a transaction. `corrupt` are keys that it deletes although the leader could not read them.
     pub(super) fn transact<S: Storage>(
         &mut self,

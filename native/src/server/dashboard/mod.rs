@@ -342,7 +342,7 @@ impl Gatherer {
 
     fn follow(&mut self, runtime: &Runtime, pace: Option<Duration>) {
         if self.pace != Some(pace) {
-            self.pace = runtime.follow(pace).then_some(pace);
+            self.pace = runtime.set_trace_interval(pace).then_some(pace);
         }
     }
 
@@ -356,9 +356,12 @@ impl Gatherer {
                 needs_full_report = true;
                 let fresh = update.events.iter().filter(|event| !past.contains(event)).cloned();
                 let events = past.iter().cloned().chain(fresh).collect();
-                runtime.show(node, Frame::Update(Box::new(Update { events, ..update.clone() })).encode().into());
+                runtime.send_view_update(
+                    node,
+                    Frame::Update(Box::new(Update { events, ..update.clone() })).encode().into(),
+                );
             } else if let Some(frame) = &frame {
-                runtime.show(node, frame.clone());
+                runtime.send_view_update(node, frame.clone());
             }
         }
         if needs_full_report {
@@ -408,7 +411,7 @@ impl Gatherer {
         self.renewed_at = Some(now);
         let frame = Bytes::from(Frame::Watch(self.wanted()).encode());
         for node in self.known.keys().filter(|node| **node != self.settings.node_id) {
-            runtime.show(node, frame.clone());
+            runtime.send_view_update(node, frame.clone());
         }
     }
 

@@ -185,7 +185,7 @@ impl ControlMachine {
 impl Machine for ControlMachine {
     type Input = ControlInput;
 
-    fn take(&mut self, now: Time, input: ControlInput) -> Due {
+    fn on_input(&mut self, now: Time, input: ControlInput) -> Due {
         match input {
             ControlInput::Message { from, envelope } => {
                 self.discovery.observe(&from, &envelope);
@@ -252,8 +252,8 @@ impl Machine for ControlMachine {
         self.step(now, Input::Durable { upto })
     }
 
-    fn hand_over(&mut self) {
-        self.outbox.hand_over();
+    fn flush_outputs(&mut self) {
+        self.outbox.flush();
     }
 
     /// Completes a shutdown. Its announcement waits until the state that it reports is durable, so it has only now

@@ -54,7 +54,7 @@ pub(super) trait Machine: Send + 'static {
     const WRITER: Option<Writer> = None;
 
     /// Steps with one input and executes the outputs, except for syncs, wake-ups and those left to [`Self::hand_over`].
-    fn take(&mut self, now: Time, input: Self::Input) -> Due;
+    fn on_input(&mut self, now: Time, input: Self::Input) -> Due;
 
     /// Handles a timer. Early or spurious calls are harmless.
     fn on_time(&mut self, now: Time) -> Due;
@@ -63,7 +63,7 @@ pub(super) trait Machine: Send + 'static {
     fn on_durable(&mut self, now: Time, upto: Seq) -> Due;
 
     /// Sends the messages and replies produced since the last call, together, so that each receiver is woken only once.
-    fn hand_over(&mut self);
+    fn flush_outputs(&mut self);
 
     /// Returns true if rows have been loaded for [`Self::on_time`].
     fn has_loads(&self) -> bool {
@@ -142,18 +142,18 @@ impl<M: Machine> Driver<M> {
         }
         for input in waiting.drain(..) {
             let now = self.now();
-            due.add(self.machine.take(now, input));
+            due.add(self.machine.on_input(now, input));
         }
         let now = self.now();
         due.add(self.machine.on_time(now));
-        self.machine.hand_over();
+        self.machine.flush_outputs();
         while let Some(upto) = due.sync.take() {
-            if !self.settle(upto) {
+            if !self.flush_or_request_sync(upto) {
                 break;
             }
             let now = self.now();
             due.add(self.machine.on_durable(now, upto));
-            self.machine.hand_over();
+            self.machine.flush_outputs();
         }
         if self.store.has_backlog() {
             // Some batches are never waited for, but must not pile up.
@@ -172,7 +172,7 @@ impl<M: Machine> Driver<M> {
 
     /// Settles the batches up to `upto` and returns true, or else leaves that to the fsync thread. A write to the page
     /// cache is faster than waking a thread, but nothing here may wait for an fsync.
-    fn settle(&mut self, upto: Seq) -> bool {
+    fn flush_or_request_sync(&mut self, upto: Seq) -> bool {
         let Some(syncer) = &mut self.syncer else { return true };
         // Batches are reported in order, so none may overtake the fsync thread.
         let is_settled = !M::WAITS_FOR_DISK

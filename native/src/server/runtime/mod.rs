@@ -182,26 +182,27 @@ impl Runtime {
         let (shards, shard_inputs): (Vec<_>, Vec<_>) = (0..settings.shards).map(|_| mpsc::channel(QUEUE_MAX)).unzip();
         let (strong, strong_inputs) = mpsc::channel(QUEUE_MAX);
         let instance = identity.instance;
-        let witness = EventSink { metrics: metrics.clone(), watch: watch.clone() };
+        let event_sink = EventSink { metrics: metrics.clone(), watch: watch.clone() };
         let inbox = Inbox::new(control.clone(), shards.clone(), strong.clone(), watch.clone(), clock);
         let peers = Peers::with_tokens(identity, inbox, tokens);
         let mut pulses = Vec::new();
         for (index, inputs) in (0_u32..).zip(shard_inputs) {
             let shard = Shard::start(clock.now(), shard_start(settings, &node, index), store.keys_only())?;
             let machine =
-                ShardMachine::new(shard, clock, Outbox::relayed(peers.clone()), control.clone(), witness.clone());
+                ShardMachine::new(shard, clock, Outbox::relayed(peers.clone()), control.clone(), event_sink.clone());
             pulses.extend(machine::spawn(format!("shard-{index}"), clock, store.clone(), machine, inputs)?);
         }
         let machine = Strong::start(clock.now(), strong_start(settings, &node), store.clone(), strong_rng)?;
         let (outbox, evaluators) = (Outbox::relayed(peers.clone()), Arc::new(Evaluators::new(strong.downgrade())));
-        let machine = StrongMachine::new(machine, outbox, control.clone(), evaluators.clone(), witness.clone());
+        let machine = StrongMachine::new(machine, outbox, control.clone(), evaluators.clone(), event_sink.clone());
         pulses.extend(machine::spawn("strong".into(), clock, store.clone(), machine, strong_inputs)?);
-        let (leaves, left) = oneshot::channel();
+        let (left_sender, left) = oneshot::channel();
         let (events, _) = broadcast::channel(EVENTS_WAITING_MAX);
         let discovery = Discovery::new(settings);
         let received = events.clone();
         let announcements = Announcements::new(shards.clone(), strong.clone());
-        let machine = ControlMachine::new(node, peers.clone(), discovery, announcements, received, witness, leaves);
+        let machine =
+            ControlMachine::new(node, peers.clone(), discovery, announcements, received, event_sink, left_sender);
         let cluster_ids = machine.cluster_ids.clone();
         pulses.extend(machine::spawn("control".into(), clock, store.clone(), machine, control_inputs)?);
         let (left, interval) = (Mutex::new(Some(left)), Interval::start(store.clone())?);
@@ -227,11 +228,11 @@ impl Runtime {
 
     /// Executes a client request.
     pub async fn request(&self, request: Request) -> Reply {
-        self.request_for(request, None).await
+        self.charged_request(request, None).await
     }
 
     /// Like [`Self::request`], but charges the values read to `account`. A read that exceeds it fails as overloaded.
-    pub(crate) async fn request_for(&self, request: Request, account: Option<Arc<Account>>) -> Reply {
+    pub(crate) async fn charged_request(&self, request: Request, account: Option<Arc<Account>>) -> Reply {
         let slice = Position::of(&request.key).slice();
         let shard = &self.shards[shard_of(slice, self.shards.len())];
         let (reply, receiver) = oneshot::channel();
@@ -246,25 +247,25 @@ impl Runtime {
     pub(crate) async fn batch(&self, requests: Vec<Request>, budget: &ReplyBudget) -> Vec<TimedReply> {
         let mut parts: Vec<(Vec<usize>, Vec<Request>)> = self.shards.iter().map(|_| Default::default()).collect();
         let mut all: Vec<Option<TimedReply>> = requests.iter().map(|_| None).collect();
-        for (place, request) in requests.into_iter().enumerate() {
-            let (places, part) = &mut parts[shard_of(Position::of(&request.key).slice(), self.shards.len())];
-            places.push(place);
+        for (index, request) in requests.into_iter().enumerate() {
+            let (indices, part) = &mut parts[shard_of(Position::of(&request.key).slice(), self.shards.len())];
+            indices.push(index);
             part.push(request);
         }
-        let dispatch = |(shard, (places, requests)): (&mpsc::Sender<ShardInput>, (Vec<usize>, Vec<Request>))| {
+        let dispatch = |(shard, (indices, requests)): (&mpsc::Sender<ShardInput>, (Vec<usize>, Vec<Request>))| {
             let (replies, receiver) = oneshot::channel();
             let budget = budget.clone();
             let sent = requests.is_empty() || shard.try_send(ShardInput::Batch { requests, budget, replies }).is_ok();
-            (places, sent, receiver)
+            (indices, sent, receiver)
         };
         let dispatched: Vec<_> = self.shards.iter().zip(parts).map(dispatch).collect();
-        for (places, sent, receiver) in dispatched {
+        for (indices, sent, receiver) in dispatched {
             // An empty part was not sent, and gets no reply.
-            let replies = if places.is_empty() { Vec::new() } else { receiver.await.unwrap_or_default() };
+            let replies = if indices.is_empty() { Vec::new() } else { receiver.await.unwrap_or_default() };
             let mut replies = replies.into_iter();
-            for place in places {
+            for index in indices {
                 let missing = || if sent { self.unknown_outcome() } else { RequestError::Overloaded };
-                all[place] = Some(replies.next().unwrap_or_else(|| (Box::new(Err(missing())), Duration::ZERO)));
+                all[index] = Some(replies.next().unwrap_or_else(|| (Box::new(Err(missing())), Duration::ZERO)));
             }
         }
         all.into_iter().flatten().collect()
@@ -312,9 +313,9 @@ impl Runtime {
     /// Inspects the state machine of the strong keys.
     pub(crate) async fn inspect_strong<T: Send + 'static>(
         &self,
-        look: fn(&Strong<Store>) -> T,
+        inspector: fn(&Strong<Store>) -> T,
     ) -> Result<T, NoResponse> {
-        inspect(&self.strong, StrongInput::Inspect, look).await
+        inspect(&self.strong, StrongInput::Inspect, inspector).await
     }
 
     /// Returns this node's state as a Raft member, with log entries: the last ones, or those starting at `from`.
@@ -327,7 +328,7 @@ impl Runtime {
     }
 
     /// Transfers Raft leadership if this node is the leader. Returns once another node can lead, or after a timeout.
-    pub async fn hand_over(&self) {
+    pub async fn transfer_leadership(&self) {
         let _ = timeout(LEADERSHIP_TRANSFER_TIMEOUT, call(&self.strong, |notify| StrongInput::Stop { notify })).await;
     }
 
@@ -388,13 +389,13 @@ impl Runtime {
     }
 
     /// Sends a live view update to another node.
-    pub(crate) fn show(&self, to: &NodeId, frame: Bytes) {
+    pub(crate) fn send_view_update(&self, to: &NodeId, frame: Bytes) {
         self.peers.send(to, Lane::View, vec![frame]);
     }
 
     /// Sets the sampling interval for step-by-step tracing; `None` disables it. Returns false if a state machine's
     /// queue was full.
-    pub(crate) fn follow(&self, interval: Option<Duration>) -> bool {
+    pub(crate) fn set_trace_interval(&self, interval: Option<Duration>) -> bool {
         let shards = u32::try_from(self.shards.len()).unwrap_or(u32::MAX);
         let each = interval.map(|interval| interval.saturating_mul(shards));
         let notified = self.shards.iter().filter(|shard| shard.try_send(ShardInput::Follow(each)).is_ok());
@@ -438,9 +439,9 @@ impl Runtime {
     /// [`NoResponse`] if its thread hangs.
     pub async fn node<T: Send + 'static>(
         &self,
-        look: impl FnOnce(&Node<Store>) -> T + Send + 'static,
+        inspector: impl FnOnce(&Node<Store>) -> T + Send + 'static,
     ) -> Result<T, NoResponse> {
-        inspect(&self.control, ControlInput::Inspect, look).await
+        inspect(&self.control, ControlInput::Inspect, inspector).await
     }
 
     /// Inspects each shard in turn.
@@ -449,12 +450,12 @@ impl Runtime {
     /// [`NoResponse`] if a thread hangs.
     pub async fn shards<T: Send + 'static>(
         &self,
-        look: impl Fn(&Shard<Store>) -> T + Clone + Send + 'static,
+        inspector: impl Fn(&Shard<Store>) -> T + Clone + Send + 'static,
     ) -> Result<Vec<T>, NoResponse> {
         let mut all = Vec::with_capacity(self.shards.len());
         for shard in &self.shards {
             all.push(
-                timeout(INSPECTION_TIMEOUT, inspect_once_loaded(shard, look.clone()))
+                timeout(INSPECTION_TIMEOUT, inspect_once_loaded(shard, inspector.clone()))
                     .await
                     .map_err(|_| NoResponse)??,
             );
@@ -505,10 +506,10 @@ impl Runtime {
 
     /// Returns the length of each thread's input queue.
     pub(crate) fn queue_lengths(&self) -> Vec<(String, usize)> {
-        let control = ("control".to_owned(), waiting(&self.control));
-        let strong = ("strong".to_owned(), waiting(&self.strong));
+        let control = ("control".to_owned(), queue_len(&self.control));
+        let strong = ("strong".to_owned(), queue_len(&self.strong));
         let shards = self.shards.iter().enumerate();
-        shards.map(|(index, shard)| (format!("shard-{index}"), waiting(shard))).chain([strong, control]).collect()
+        shards.map(|(index, shard)| (format!("shard-{index}"), queue_len(shard))).chain([strong, control]).collect()
     }
 
     /// Returns the numbers of sent, dropped, received and malformed messages since the start.
@@ -527,22 +528,23 @@ async fn call<I, T>(machine: &mpsc::Sender<I>, input: impl FnOnce(oneshot::Sende
     receiver.await.ok()
 }
 
-/// Runs `look` on a state machine's thread, between two steps.
+/// Runs `inspector` on a state machine's thread, between two steps.
 async fn inspect<I, M: 'static, T: Send + 'static>(
     machine: &mpsc::Sender<I>,
     input: fn(Inspection<M>) -> I,
-    look: impl FnOnce(&M) -> T + Send + 'static,
+    inspector: impl FnOnce(&M) -> T + Send + 'static,
 ) -> Result<T, NoResponse> {
-    let input = move |reply: oneshot::Sender<T>| input(Box::new(move |state| drop(reply.send(look(state)))));
+    let input = move |reply: oneshot::Sender<T>| input(Box::new(move |state| drop(reply.send(inspector(state)))));
     timeout(INSPECTION_TIMEOUT, call(machine, input)).await.ok().flatten().ok_or(NoResponse)
 }
 
-/// Runs `look` on a shard once the rows that it reads are loaded.
+/// Runs `inspector` on a shard once the rows that it reads are loaded.
 async fn inspect_once_loaded<T: Send + 'static>(
     shard: &mpsc::Sender<ShardInput>,
-    look: impl Fn(&Shard<Store>) -> T + Clone + Send + 'static,
+    inspector: impl Fn(&Shard<Store>) -> T + Clone + Send + 'static,
 ) -> Result<T, NoResponse> {
-    let attempt = move |shard: &Shard<Store>| shard.storage().is_loaded(&mut || drop(look(shard))).then(|| look(shard));
+    let attempt =
+        move |shard: &Shard<Store>| shard.storage().is_loaded(&mut || drop(inspector(shard))).then(|| inspector(shard));
     loop {
         let inspection = inspect(shard, ShardInput::Inspect, attempt.clone());
         if let Some(found) = inspection.await? {
@@ -570,7 +572,7 @@ fn strong_start(settings: &Settings, node: &Node<Store>) -> core_strong::Start {
     core_strong::Start { node: settings.node_id.clone(), actor, boot, config }
 }
 
-fn waiting<T>(queue: &mpsc::Sender<T>) -> usize {
+fn queue_len<T>(queue: &mpsc::Sender<T>) -> usize {
     queue.max_capacity() - queue.capacity()
 }
 

@@ -56,12 +56,12 @@ impl Outbox {
         frames.push(start..buffer.len());
         self.bytes += buffer.len() - start;
         if self.bytes > BYTES_MAX {
-            self.hand_over();
+            self.flush();
         }
     }
 
     /// Sends all messages, preserving their order on each connection.
-    pub(super) fn hand_over(&mut self) {
+    pub(super) fn flush(&mut self) {
         self.hand_over_with(None::<fn()>);
     }
 

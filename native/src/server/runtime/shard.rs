@@ -85,7 +85,7 @@ impl Machine for ShardMachine {
 
     const WRITER: Option<Writer> = Some(Writer::Eventual);
 
-    fn take(&mut self, now: Time, input: ShardInput) -> Due {
+    fn on_input(&mut self, now: Time, input: ShardInput) -> Due {
         match input {
             ShardInput::Messages(arrival) => {
                 let mut due = Due::default();
@@ -158,7 +158,7 @@ impl Machine for ShardMachine {
         self.shard.storage().has_loads()
     }
 
-    fn hand_over(&mut self) {
+    fn flush_outputs(&mut self) {
         self.shard.storage().start_loads();
         self.outbox.hand_over_with(self.callers.take_replies());
     }

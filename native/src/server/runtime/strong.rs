@@ -122,7 +122,7 @@ impl Machine for StrongMachine {
     /// Raft's votes and log must be fsynced in every durability mode.
     const WAITS_FOR_DISK: bool = true;
 
-    fn take(&mut self, now: Time, input: StrongInput) -> Due {
+    fn on_input(&mut self, now: Time, input: StrongInput) -> Due {
         match input {
             StrongInput::Messages(arrival) => {
                 let mut due = Due::default();
@@ -179,7 +179,7 @@ impl Machine for StrongMachine {
         self.strong.storage().has_loads()
     }
 
-    fn hand_over(&mut self) {
+    fn flush_outputs(&mut self) {
         self.strong.storage().start_loads();
         let replies = std::mem::take(&mut self.replies);
         self.outbox.hand_over_with((!replies.is_empty()).then_some(move || deliver(replies)));

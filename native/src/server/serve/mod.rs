@@ -217,7 +217,7 @@ pub(crate) async fn serve_with_options(
     supervisor.stops();
     let end = Instant::now() + SHUTDOWN_TIMEOUT;
     // Requests for strong keys that this node still accepts go to the next leader.
-    tokio::join!(runtime.hand_over(), app.stop(DRAIN_TIMEOUT), stop_redis);
+    tokio::join!(runtime.transfer_leadership(), app.stop(DRAIN_TIMEOUT), stop_redis);
     let ended = runtime.stop().await;
     operations.flush(LOG_FLUSH_TIMEOUT);
     // Stop the server last: this closes peer connections, and the shutdown announcement had to be sent first.

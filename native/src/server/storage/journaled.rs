@@ -37,7 +37,7 @@ const MERGE_PANICKED: &str = "the merge thread has panicked";
 /// An engine, its journal, and the rows that are not merged yet.
 pub(super) struct Journaled<F: Folder> {
     pub(super) engine: Arc<dyn Engine>,
-    ahead: Arc<Mutex<Unmerged>>,
+    unflushed: Arc<Mutex<Unflushed>>,
     /// Lock this before `ahead` if both are needed.
     journal: Mutex<JournalWriter<F::File>>,
     /// See [`Self::defer_flushes`].
@@ -72,27 +72,27 @@ impl Sizes {
 
 /// The rows that the engine may not have yet.
 #[derive(Default)]
-struct Unmerged {
+struct Unflushed {
     rows: Rows,
     /// The rows that are being merged into the engine.
     merging: Arc<Rows>,
     /// The number of merges finished.
-    merged: u64,
-    recent: RowCache,
+    merge_count: u64,
+    cache: RowCache,
     /// The writes that are not in the journal yet.
     record: Record,
     /// The first write error. After it the state of the disk is unknown, so no later write may be acknowledged.
     failure: Option<StorageError>,
 }
 
-impl Unmerged {
+impl Unflushed {
     /// Looks up the row or removal of a key in memory. Returns `None` if the engine must be read.
     fn find(&mut self, table: Table, key: &[u8]) -> Option<Option<Bytes>> {
-        if let Some(change) = self.recent.get(table, key) {
+        if let Some(change) = self.cache.get(table, key) {
             return Some(change.to_row());
         }
         let change = self.rows.find(table, key).or_else(|| self.merging.find(table, key))?;
-        self.recent.keep(table, change);
+        self.cache.keep(table, change);
         Some(change.to_row())
     }
 
@@ -103,7 +103,7 @@ impl Unmerged {
     fn add(&mut self, write: Write) {
         self.record.add(|bytes| postcard::to_extend(&write, bytes).expect("rows can be written"));
         let change = Change::new(&write.key, write.row.as_deref());
-        self.recent.write(write.table, &change);
+        self.cache.write(write.table, &change);
         self.rows.set(write.table, change);
     }
 }
@@ -143,8 +143,8 @@ impl<F: Folder> Journaled<F> {
         sizes.journal.store(wide(journal.bytes()), Ordering::Relaxed);
         let journal =
             Mutex::new(JournalWriter { journal, record: Record::default(), merging: None, generation_bytes: 0 });
-        let ahead = Arc::new(Mutex::new(Unmerged { recent: RowCache::new(cache), ..Unmerged::default() }));
-        Ok(Self { engine, ahead, journal, defers_flushes: false.into(), sizes, values: Arc::new(values), volume })
+        let unflushed = Arc::new(Mutex::new(Unflushed { cache: RowCache::new(cache), ..Unflushed::default() }));
+        Ok(Self { engine, unflushed, journal, defers_flushes: false.into(), sizes, values: Arc::new(values), volume })
     }
 
     /// Reads the row under a key, as of the last batch.
@@ -170,15 +170,15 @@ impl<F: Folder> Journaled<F> {
         let read = self.values.get(pointer);
         match &read {
             Ok(Some(row)) if MEDIUM_BYTES.contains(&row.len()) => {
-                let (change, recent) = (Change::new(key, Some(row)), &mut locked(&self.ahead).recent);
-                if recent.get(table, key).and_then(Change::row) == Some(&pointer.to_row()) {
-                    recent.write(table, &change);
+                let (change, cache) = (Change::new(key, Some(row)), &mut locked(&self.unflushed).cache);
+                if cache.get(table, key).and_then(Change::row) == Some(&pointer.to_row()) {
+                    cache.write(table, &change);
                 }
             }
             Err(StorageError::Corrupt(_)) => {
                 let Some(row) = self.values.correct(pointer) else { return read };
                 self.volume.corrected(format_args!("the value at {pointer}"));
-                self.replace(table, &Bytes::copy_from_slice(key), &pointer.to_row(), row.clone())?;
+                self.compare_and_swap(table, &Bytes::copy_from_slice(key), &pointer.to_row(), row.clone())?;
                 return Ok(Some(row));
             }
             _ => {}
@@ -189,18 +189,18 @@ impl<F: Folder> Journaled<F> {
     /// Reads a row as stored: for a large row, its pointer into the value log.
     fn read(&self, source: &impl Source, table: Table, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
         let (found, merges) = {
-            let mut ahead = locked(&self.ahead);
-            (ahead.find(table, key), ahead.merged)
+            let mut unflushed = locked(&self.unflushed);
+            (unflushed.find(table, key), unflushed.merge_count)
         };
         if let Some(row) = found {
             return Ok(row);
         }
         let row = source.row(TableVersion { table, merges }, key, || self.engine.get(table, key))?;
         if let Some(row) = &row {
-            let mut ahead = locked(&self.ahead);
+            let mut unflushed = locked(&self.unflushed);
             // A write may have replaced the row meanwhile.
-            if ahead.merged == merges && ahead.find(table, key).is_none() {
-                ahead.recent.keep(table, &Change::new(key, Some(row)));
+            if unflushed.merge_count == merges && unflushed.find(table, key).is_none() {
+                unflushed.cache.keep(table, &Change::new(key, Some(row)));
             }
         }
         Ok(row)
@@ -238,13 +238,13 @@ impl<F: Folder> Journaled<F> {
     }
 
     /// Reads rows from `from` (inclusive) as stored, with pointers in place of large rows.
-    pub(super) fn stored(&self, table: Table, from: &[u8], limit: PageLimit) -> Result<Page, StorageError> {
+    pub(super) fn scan_raw(&self, table: Table, from: &[u8], limit: PageLimit) -> Result<Page, StorageError> {
         self.page(&Direct, table, from, None, limit, |_, row| Ok(Some(row)))
     }
 
     /// Returns the pointer under a key that was written recently.
     pub(super) fn unmerged_pointer(&self, table: Table, key: &[u8]) -> Option<Pointer> {
-        self.values.pointer(table, locked(&self.ahead).unmerged(table, key)?.row()?)
+        self.values.pointer(table, locked(&self.unflushed).unmerged(table, key)?.row()?)
     }
 
     fn page(
@@ -260,8 +260,8 @@ impl<F: Folder> Journaled<F> {
             return Ok(Page::default());
         }
         let (changes, merges) = {
-            let ahead = locked(&self.ahead);
-            (rows::first([&ahead.rows, &ahead.merging], table, from, to, limit), ahead.merged)
+            let unflushed = locked(&self.unflushed);
+            (rows::first([&unflushed.rows, &unflushed.merging], table, from, to, limit), unflushed.merge_count)
         };
         let stored = source.range(TableVersion { table, merges }, from, to, || self.engine.range(table, from, to))?;
         rows::page(changes, stored, limit, read)
@@ -280,15 +280,15 @@ impl<F: Folder> Journaled<F> {
             return Err(StorageError::Io("the disk cannot keep up with the writes".into()));
         }
         let unreferenced = self.values.separate_large_rows(&mut batch).inspect_err(|_| self.check_values())?;
-        let mut ahead = locked(&self.ahead);
-        if let Some(error) = &ahead.failure {
+        let mut unflushed = locked(&self.unflushed);
+        if let Some(error) = &unflushed.failure {
             return Err(error.clone());
         }
-        batch.into_iter().for_each(|write| ahead.add(write));
-        let pending = ahead.record.len();
+        batch.into_iter().for_each(|write| unflushed.add(write));
+        let pending = unflushed.record.len();
         self.sizes.pending.store(wide(pending), Ordering::Relaxed);
         // A flush may wait for a merge, which may wait behind a sweep that waits for this guard.
-        drop((ahead, unreferenced));
+        drop((unflushed, unreferenced));
         match pending {
             ..=RECORD_BYTES_MAX => Ok(()),
             _ if defers && pending <= 2 * BACKLOG_BYTES_MAX => self.try_flush().map(drop),
@@ -307,23 +307,29 @@ impl<F: Folder> Journaled<F> {
     }
 
     /// Replaces a row if it is still stored as `old` (compare-and-swap).
-    pub(super) fn replace(&self, table: Table, key: &Bytes, old: &[u8], new: Bytes) -> Result<(), StorageError> {
+    pub(super) fn compare_and_swap(
+        &self,
+        table: Table,
+        key: &Bytes,
+        old: &[u8],
+        new: Bytes,
+    ) -> Result<(), StorageError> {
         loop {
             // Every reader needs the lock, so the engine is read without it.
-            let merged = locked(&self.ahead).merged;
+            let merged = locked(&self.unflushed).merge_count;
             let stored = self.engine.get(table, key);
-            let mut ahead = locked(&self.ahead);
-            if let Some(error) = &ahead.failure {
+            let mut unflushed = locked(&self.unflushed);
+            if let Some(error) = &unflushed.failure {
                 return Err(error.clone());
             }
             // Not from the cache, which may hold a medium row in place of its pointer.
-            let found = match ahead.unmerged(table, key) {
+            let found = match unflushed.unmerged(table, key) {
                 Some(change) => change.to_row(),
-                None if ahead.merged == merged => stored?,
+                None if unflushed.merge_count == merged => stored?,
                 None => continue,
             };
             if found.as_deref() == Some(old) {
-                ahead.add(Write { table, key: key.clone(), row: Some(new) });
+                unflushed.add(Write { table, key: key.clone(), row: Some(new) });
             }
             return Ok(());
         }
@@ -338,42 +344,42 @@ impl<F: Folder> Journaled<F> {
 
     /// Blocks until the operating system has everything written before the call, so that it survives a process crash.
     pub(super) fn flush(&self) -> Result<(), StorageError> {
-        self.commit().map(drop)
+        self.write_journal().map(drop)
     }
 
     /// Like [`Self::flush`], but does nothing and returns false if that could wait for an fsync.
     pub(super) fn try_flush(&self) -> Result<bool, StorageError> {
         let Ok(mut writer) = self.journal.try_lock() else { return Ok(false) };
-        let mut ahead = locked(&self.ahead);
-        // While `ahead` is locked, the record gains no pointer to a large row.
-        if ahead.failure.is_some() || writer.journal.is_full() || self.values.needs_sync() {
+        let mut unflushed = locked(&self.unflushed);
+        // While `unflushed` is locked, the record gains no pointer to a large row.
+        if unflushed.failure.is_some() || writer.journal.is_full() || self.values.needs_sync() {
             return Ok(false);
         }
-        self.take_pending(&mut ahead, &mut writer);
-        drop(ahead);
+        self.take_pending(&mut unflushed, &mut writer);
+        drop(unflushed);
         self.append(&mut writer).inspect_err(|error| self.fail(error)).map(|()| true)
     }
 
     /// Blocks until everything written before the call is durable, so that it survives a power failure. The fsync does
     /// not block callers of [`Self::flush`].
     pub(super) fn sync(&self) -> Result<(), StorageError> {
-        let unsynced = self.commit()?;
+        let unsynced = self.write_journal()?;
         unsynced.sync().inspect_err(|error| self.fail(error))
     }
 
     /// Records a failure: no later write is accepted.
     fn fail(&self, error: &StorageError) {
-        locked(&self.ahead).failure.get_or_insert_with(|| error.clone());
+        locked(&self.unflushed).failure.get_or_insert_with(|| error.clone());
         self.volume.fail(error);
     }
 
     /// Writes the pending record to the journal. If the file is full, starts a merge, provided there is free space for
     /// it.
-    fn commit(&self) -> Result<Unsynced<F::File>, StorageError> {
+    fn write_journal(&self) -> Result<Unsynced<F::File>, StorageError> {
         let writer = &mut *locked(&self.journal);
         // The failure is recorded while the journal is locked, so that no record is written after an incomplete one.
-        let is_full = writer.journal.is_full() && self.can_merge();
-        self.write_pending(writer, is_full).inspect_err(|error| self.fail(error))
+        let rotate = writer.journal.is_full() && self.can_merge();
+        self.write_pending(writer, rotate).inspect_err(|error| self.fail(error))
     }
 
     fn can_merge(&self) -> bool {
@@ -404,30 +410,30 @@ impl<F: Folder> Journaled<F> {
         // Keep the journal locked until the merge finishes: the next rotation relies on the engine having these rows.
         match writer.merging.take().map(JoinHandle::join) {
             Some(Err(_)) => Err(StorageError::Io(MERGE_PANICKED.into())),
-            _ => locked(&self.ahead).failure.clone().map_or(Ok(()), Err),
+            _ => locked(&self.unflushed).failure.clone().map_or(Ok(()), Err),
         }
     }
 
-    /// Writes the pending record to the journal. If `is_full`, rotates the journal and starts merging the rows of the
+    /// Writes the pending record to the journal. If `rotate`, rotates the journal and starts merging the rows of the
     /// old file.
     fn write_pending(
         &self,
         writer: &mut JournalWriter<F::File>,
-        is_full: bool,
+        rotate: bool,
     ) -> Result<Unsynced<F::File>, StorageError> {
-        if is_full && let Some(merging) = writer.merging.take() {
+        if rotate && let Some(merging) = writer.merging.take() {
             merging.join().map_err(|_| StorageError::Io(MERGE_PANICKED.into()))?;
         }
         let merging = {
-            let mut ahead = locked(&self.ahead);
-            if let Some(error) = &ahead.failure {
+            let mut unflushed = locked(&self.unflushed);
+            if let Some(error) = &unflushed.failure {
                 return Err(error.clone());
             }
-            if is_full {
-                ahead.merging = Arc::new(std::mem::take(&mut ahead.rows));
+            if rotate {
+                unflushed.merging = Arc::new(std::mem::take(&mut unflushed.rows));
             }
-            self.take_pending(&mut ahead, writer);
-            is_full.then(|| Arc::clone(&ahead.merging))
+            self.take_pending(&mut unflushed, writer);
+            rotate.then(|| Arc::clone(&unflushed.merging))
         };
         if writer.record.len() > 0 {
             // Large rows must be durable before a record points to them.
@@ -447,8 +453,8 @@ impl<F: Folder> Journaled<F> {
         Ok(writer.journal.unsynced())
     }
 
-    fn take_pending(&self, ahead: &mut Unmerged, writer: &mut JournalWriter<F::File>) {
-        std::mem::swap(&mut ahead.record, &mut writer.record);
+    fn take_pending(&self, unflushed: &mut Unflushed, writer: &mut JournalWriter<F::File>) {
+        std::mem::swap(&mut unflushed.record, &mut writer.record);
         writer.generation_bytes += wide(writer.record.len());
         self.sizes.unmerged.fetch_add(wide(writer.record.len()), Ordering::Relaxed);
         self.sizes.pending.store(0, Ordering::Relaxed);
@@ -471,7 +477,8 @@ impl<F: Folder> Journaled<F> {
         previous: PreviousGeneration<F::File>,
         generation_bytes: u64,
     ) -> Result<JoinHandle<()>, StorageError> {
-        let (engine, ahead, sizes) = (Arc::clone(&self.engine), Arc::clone(&self.ahead), Arc::clone(&self.sizes));
+        let (engine, unflushed, sizes) =
+            (Arc::clone(&self.engine), Arc::clone(&self.unflushed), Arc::clone(&self.sizes));
         let (volume, values) = (Arc::clone(&self.volume), Arc::clone(&self.values));
         let merge = move || {
             // Its guard must outlive `ahead.merging`, which hides the new pointers from a sweep.
@@ -482,12 +489,12 @@ impl<F: Folder> Journaled<F> {
                 .inspect_err(|error| volume.fail(error));
             sizes.measure(&*engine);
             sizes.unmerged.fetch_sub(generation_bytes, Ordering::Relaxed);
-            let mut ahead = locked(&ahead);
+            let mut unflushed = locked(&unflushed);
             match merged {
-                Ok(()) => (ahead.merging, ahead.merged) = (Arc::default(), ahead.merged + 1),
-                Err(error) => ahead.failure = Some(error),
+                Ok(()) => (unflushed.merging, unflushed.merge_count) = (Arc::default(), unflushed.merge_count + 1),
+                Err(error) => unflushed.failure = Some(error),
             }
-            drop(ahead);
+            drop(unflushed);
             // Freeing many rows takes a while, so the lock is released first.
             drop((separated, rows));
         };

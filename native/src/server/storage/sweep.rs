@@ -154,7 +154,7 @@ impl<F: Folder> Journaled<F> {
         for table in [Table::Objects, Table::Hints] {
             let mut from = Some(Vec::new());
             while let Some(first) = from {
-                let page = self.stored(table, &first, PAGE)?;
+                let page = self.scan_raw(table, &first, PAGE)?;
                 from = page.rows.last().filter(|_| page.more).map(|(key, _)| [&key[..], &[0]].concat());
                 let pointers = page.rows.into_iter().filter_map(|(key, row)| {
                     let pointer = self.values.pointer(table, &row)?;
@@ -172,7 +172,7 @@ impl<F: Folder> Journaled<F> {
             match self.values.get(row.pointer) {
                 Ok(Some(content)) => {
                     let pointer = self.values.put(&content).inspect_err(|_| self.check_values())?;
-                    self.replace(row.table, &row.key, &row.pointer.to_row(), pointer.to_row())?;
+                    self.compare_and_swap(row.table, &row.key, &row.pointer.to_row(), pointer.to_row())?;
                 }
                 Ok(None) => {}
                 Err(StorageError::Corrupt(_)) => return Ok(()),

@@ -9,7 +9,6 @@ use proptest::prelude::*;
 
 use super::super::command::{Action, Applied, Command, ProgramReply};
 use super::super::expiry::position_after;
-use super::super::map::Map;
 use super::super::model::Model;
 use super::super::rows::{Generation, Table};
 use super::{ALL, apply, check, entry_of, key, op, ttl, value};
@@ -18,6 +17,7 @@ use crate::id::RequestKey;
 use crate::planted::Planted;
 use crate::raft::RaftConfiguration;
 use crate::storage::{MemoryStore, Space, Storage as _};
+use crate::strong::state_machine::state::StateMachine;
 use crate::transaction::{
     Compare, Condition, Op, Revision, Stored, StrongIdempotencyKey, StrongKey, Transaction, Watched,
 };
@@ -85,7 +85,7 @@ fn effects(model: &Model, changes: BTreeMap<StrongKey, Change>, programs: BTreeM
 }
 
 /// Checks, for each key that is absent now and was so at an earlier revision, whether it has existed in between.
-fn check_watches(map: &Map, storage: &MemoryStore, model: &Model, keys: &[StrongKey]) {
+fn check_watches(map: &StateMachine, storage: &MemoryStore, model: &Model, keys: &[StrongKey]) {
     for key in keys.iter().filter(|key| !model.now().contains_key(key)) {
         for (&at, _) in model.maps.range(model.compaction_revision..).filter(|(_, keys)| !keys.contains_key(key)) {
             let has_existed = |(revision, keys): (&Revision, &BTreeMap<StrongKey, Stored>)| {
@@ -107,7 +107,7 @@ proptest! {
         watched in vec(key(), 2),
     ) {
         let mut storage = MemoryStore::default();
-        let mut map = Map::read(&storage, Generation::default(), RaftConfiguration::default(), Planted::default()).expect("reads");
+        let mut map = StateMachine::read(&storage, Generation::default(), RaftConfiguration::default(), Planted::default()).expect("reads");
         let mut models = Vec::from([Model::default()]);
         let last = steps.len() as u64 + 1;
         for (number, (passed, step)) in (1..).zip(steps.into_iter().chain([(0, Step::Maintain)])) {

@@ -13,9 +13,9 @@ use super::changes::Events;
 use super::command::{Action, Applied, Command};
 use super::idempotency::{IdempotencyRow, IdempotencySuffix, fingerprint};
 use super::idempotency_cache::IdempotencyCache;
-use super::map::{ChangesRow, Map, Progress, State};
 use super::model::Model;
 use super::rows::Generation;
+use super::state::{ChangesRow, Progress, State, StateMachine};
 use crate::cluster_version::ClusterVersion;
 use crate::id::RequestKey;
 use crate::planted::Planted;
@@ -78,7 +78,7 @@ fn command() -> impl Strategy<Value = (u64, Option<(Option<StrongIdempotencyKey>
 
 const ALL: PageLimit = PageLimit { rows: 1_000, bytes: u32::MAX };
 
-fn check(map: &Map, storage: &MemoryStore, model: &Model) {
+fn check(map: &StateMachine, storage: &MemoryStore, model: &Model) {
     let everything = KeyRange::with_prefix(Bytes::new());
     for (&at, keys) in model.maps.range(map.state.compaction_revision..) {
         let page = map.list(storage, &everything, at, ALL).expect("lists");
@@ -115,7 +115,7 @@ fn entry_of(number: u64, command: &Command) -> (LogId, Entry) {
 }
 
 /// Applies all entries, in as many steps as that takes.
-fn apply(map: &mut Map, storage: &mut MemoryStore, mut entries: &[(LogId, Entry)]) -> Vec<Applied> {
+fn apply(map: &mut StateMachine, storage: &mut MemoryStore, mut entries: &[(LogId, Entry)]) -> Vec<Applied> {
     let mut results = Vec::new();
     while !entries.is_empty() {
         let (applied, _) = map.apply(storage, entries, false).expect("applies");
@@ -144,7 +144,8 @@ fn old_idempotency_keys_are_removed_identically_by_a_voter_that_has_just_started
     for names in [1, 100, 300, 2_000] {
         let mut rng = Rng::labelled(names, "names");
         let mut voters = [MemoryStore::default(), MemoryStore::default()].map(|storage| {
-            let map = Map::read(&storage, Generation::default(), RaftConfiguration::default(), Planted::default());
+            let map =
+                StateMachine::read(&storage, Generation::default(), RaftConfiguration::default(), Planted::default());
             (map.expect("reads"), storage)
         });
         let mut clock_ms = 0;
@@ -188,8 +189,9 @@ fn a_replica_with_a_corrupt_key_deletes_and_expires_it_like_an_intact_one() {
     ] {
         let [intact, corrupt] = [false, true].map(|is_corrupt| {
             let mut storage = MemoryStore::default();
-            let mut map = Map::read(&storage, Generation::default(), RaftConfiguration::default(), Planted::default())
-                .expect("reads");
+            let mut map =
+                StateMachine::read(&storage, Generation::default(), RaftConfiguration::default(), Planted::default())
+                    .expect("reads");
             apply(&mut map, &mut storage, &[entry(1, 0, first.clone())]);
             if is_corrupt {
                 storage.corrupt(Space::Strong, &map.generation.now(&key), Bytes::new());
@@ -208,8 +210,9 @@ fn only_a_single_replica_may_fail_a_transaction_that_reads_a_corrupt_key() {
         Action::Transact { name: None, transaction: Transaction::of([Op::Add { key: key.clone(), amount: 1 }].into()) };
     for (is_only_replica, expected) in [(true, Some(Vec::from([Applied::Corrupt]))), (false, None)] {
         let mut storage = MemoryStore::default();
-        let mut map = Map::read(&storage, Generation::default(), RaftConfiguration::default(), Planted::default())
-            .expect("reads");
+        let mut map =
+            StateMachine::read(&storage, Generation::default(), RaftConfiguration::default(), Planted::default())
+                .expect("reads");
         apply(&mut map, &mut storage, &[entry(1, 0, add.clone())]);
         storage.corrupt(Space::Strong, &map.generation.now(&key), Bytes::new());
         map.is_only_replica = is_only_replica;
@@ -228,7 +231,7 @@ proptest! {
         upgraded_at in 0_u64..100,
     ) {
         let mut storage = MemoryStore::default();
-        let mut map = Map::read(&storage, Generation::default(), RaftConfiguration::default(), Planted::default()).expect("reads");
+        let mut map = StateMachine::read(&storage, Generation::default(), RaftConfiguration::default(), Planted::default()).expect("reads");
         let mut model = Model::default();
         let (mut entries, mut expected) = (Vec::new(), Vec::new());
         for (number, (passed, action)) in (1..).zip(commands) {

@@ -8,7 +8,6 @@ use bytes::Bytes;
 use super::super::command::{Action, Applied, Command};
 use super::super::expiry::position_after;
 use super::super::idempotency::{IDEMPOTENCY_TTL_MS, fingerprint};
-use super::super::map::Map;
 use super::super::rows::{Generation, Table};
 use super::{ALL, apply, entry_of};
 use crate::cluster_version::ClusterVersion;
@@ -17,6 +16,7 @@ use crate::limits;
 use crate::planted::Planted;
 use crate::raft::RaftConfiguration;
 use crate::storage::{MemoryStore, Space, Storage as _};
+use crate::strong::state_machine::state::StateMachine;
 use crate::transaction::{
     Op, OpResult, Outcome, Revision, StrongIdempotencyKey, StrongKey, Transaction, TransactionError,
 };
@@ -25,7 +25,7 @@ use crate::value::Value;
 const MIB: usize = 1_024 * 1_024;
 
 struct Replica {
-    map: Map,
+    map: StateMachine,
     storage: MemoryStore,
     cluster_version: ClusterVersion,
     clock_ms: u64,
@@ -34,7 +34,7 @@ struct Replica {
 impl Replica {
     fn new(cluster_version: ClusterVersion) -> Self {
         let storage = MemoryStore::default();
-        let map = Map::read(&storage, Generation::default(), RaftConfiguration::default(), Planted::default())
+        let map = StateMachine::read(&storage, Generation::default(), RaftConfiguration::default(), Planted::default())
             .expect("reads");
         Self { map, storage, cluster_version, clock_ms: 1 }
     }

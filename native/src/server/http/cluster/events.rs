@@ -21,7 +21,7 @@ use quorate_client::api::{
     QueryHealth, QueryReply, QueryRequest, QueryResponse, QueryTargets, UserEventMessage, UserEventRequest,
     UserEventResponse,
 };
-use quorate_core::broadcast::{self, Audience, EventTimestamp, Health, Reply, UserEvent};
+use quorate_core::broadcast::{Audience, EventTimestamp, Health, Reply, UserEvent};
 use quorate_core::id::{EventName, NodeId};
 use serde_json::value::{RawValue, to_raw_value};
 use tokio::sync::broadcast;
@@ -84,7 +84,7 @@ pub(crate) async fn send_query(State(app): State<Arc<App>>, request: Request) ->
         }
     };
     let timeout = Duration::from_millis(timeout_ms.unwrap_or(QUERY_TIMEOUT_MS));
-    let request = broadcast::QueryRequest { name: name.clone(), payload: bytes_of(payload), timeout, to };
+    let request = quorate_core::broadcast::QueryRequest { name: name.clone(), payload: bytes_of(payload), timeout, to };
     let result = app.runtime.send_query(request).await.ok_or_else(ApiError::interrupted)??;
     let replies = result.replies.into_iter().map(|(node, reply)| (node.into(), query_reply(reply))).collect();
     Ok(response::json(&QueryResponse { name: name.into(), answers: replies, missing: strings(result.missing) }))

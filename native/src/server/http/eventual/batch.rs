@@ -15,7 +15,7 @@ use quorate_core::shard::{Operation, Request as CoreRequest, Success};
 use quorate_core::value::Value;
 
 use super::crdt;
-use super::single_key::{self, Given, RequestOptions};
+use super::single_key::{self, PutValue, RequestOptions};
 use crate::server::http::App;
 use crate::server::http::common::error::ApiError;
 use crate::server::http::common::json_body::{Form, parse};
@@ -54,7 +54,7 @@ fn core_request(operation: BatchOperation<'_>, name: Option<RequestKey>) -> Resu
         idempotency_key,
     } = operation;
     let is_bare = value.is_none() && value_base64.is_none() && content_type.is_none() && ttl_s.is_none();
-    let own_name = idempotency_key.map(|name| single_key::request_key(name.as_bytes())).transpose()?;
+    let own_name = idempotency_key.map(|name| single_key::hash_idempotency_key(name.as_bytes())).transpose()?;
     let name = own_name.or(name);
     match (&get, &put, &post, &delete, change) {
         (Some(key), None, None, None, None) if is_bare && context.is_none() && own_name.is_none() => {
@@ -103,10 +103,10 @@ pub(crate) async fn execute(State(app): State<Arc<App>>, request: Request) -> Re
         };
         check_key(&parts.extensions, &request.key).inspect_err(audit_denial)?;
         match &request.operation {
-            Operation::Get => Ok(read.apply(request, single_key::name_of(&parts))),
+            Operation::Get => Ok(read.apply(request, single_key::request_id_of(&parts))),
             Operation::Write { .. } | Operation::Change { .. } => {
                 may_write.clone().inspect_err(audit_denial)?;
-                Ok(write.apply(request, single_key::name_of(&parts)))
+                Ok(write.apply(request, single_key::request_id_of(&parts)))
             }
         }
     };
@@ -147,7 +147,7 @@ impl App {
         for submitted in submitted {
             let outcome = submitted.and_then(|submitted| {
                 let (reply, took) = replies.next().expect("every request has a reply");
-                self.count(head, submitted.kind, &submitted.key, &reply, took);
+                self.record_outcome(head, submitted.kind, &submitted.key, &reply, took);
                 match *reply {
                     Err(RequestError::Overloaded) if submitted.kind == OperationKind::Get => Err(match &budget {
                         Ok(budget) if budget.is_spent() => ApiError::batch_response_too_large(BATCH_RESPONSE_BYTES_MAX),
@@ -207,13 +207,14 @@ impl App {
             OperationKind::Get if outcomes.is_full() => {
                 outcomes.add_error(&ApiError::batch_response_too_large(BATCH_RESPONSE_BYTES_MAX));
             }
-            OperationKind::Get => match self.found(key, success) {
+            OperationKind::Get => match self.read_response(key, success) {
                 Ok(found) => outcomes.add(&found),
                 Err(error) => outcomes.add_error(&error),
             },
             OperationKind::Put | OperationKind::Delete => {
-                let given = value.as_ref().map(|value| Given { value: value.clone(), json: response::json_of(value) });
-                match self.written(key, given.as_ref(), *is_ttl_change, success) {
+                let given =
+                    value.as_ref().map(|value| PutValue { value: value.clone(), json: response::json_of(value) });
+                match self.write_response(key, given.as_ref(), *is_ttl_change, success) {
                     Ok(written) => outcomes.add(&written),
                     Err(error) => outcomes.add_error(&error),
                 }

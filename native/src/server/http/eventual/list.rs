@@ -200,7 +200,7 @@ impl App {
     /// Deletes exactly the versions of a key that were listed.
     async fn delete_found(&self, found: ListedKey, query: &Query, head: &Parts) -> Result<(), ApiError> {
         let request = CoreRequest::write(found.key, None, Some(found.context));
-        let (timeout, trace) = (query.timeout()?, single_key::name_of(head).map(|name| name.id));
+        let (timeout, trace) = (query.timeout()?, single_key::request_id_of(head).map(|name| name.id));
         self.execute(CoreRequest { timeout, trace, ..request }, head).await?;
         Ok(())
     }

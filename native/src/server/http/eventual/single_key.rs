@@ -59,7 +59,7 @@ const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 const PREFER: HeaderName = HeaderName::from_static("prefer");
 
 /// A value to write, and its JSON if the response is to repeat that.
-pub(crate) struct Given<'a> {
+pub(crate) struct PutValue<'a> {
     pub(crate) value: Value,
     pub(crate) json: Option<&'a RawValue>,
 }
@@ -73,13 +73,13 @@ pub(crate) struct BodyOptions {
 
 impl BodyOptions {
     /// Returns the TTL from the query or the body.
-    pub(crate) fn agreed_ttl(&self, in_query: Option<u64>) -> Result<Option<u64>, ApiError> {
-        agreed(in_query, self.ttl_s, TTL_CONFLICT)
+    pub(crate) fn merge_ttl(&self, in_query: Option<u64>) -> Result<Option<u64>, ApiError> {
+        merge_option(in_query, self.ttl_s, TTL_CONFLICT)
     }
 }
 
 /// Returns an option that a request can set in two places. If both have one, they must be equal.
-fn agreed<T: PartialEq>(one: Option<T>, other: Option<T>, conflict: &str) -> Result<Option<T>, ApiError> {
+fn merge_option<T: PartialEq>(one: Option<T>, other: Option<T>, conflict: &str) -> Result<Option<T>, ApiError> {
     match (one, other) {
         (Some(one), Some(other)) if one != other => Err(ApiError::invalid(conflict)),
         (one, other) => Ok(one.or(other)),
@@ -106,15 +106,15 @@ pub(crate) async fn put(State(app): State<Arc<App>>, request: Request) -> Result
         Some(_) => crdt::read_body(&parts.headers, body).await?,
         None => app.read_value_body(&parts, body).await?,
     };
-    let (mut given, named) = written_value(&parts, &body)?;
+    let (mut put_value, body_options) = parse_write_body(&parts, &body)?;
     if list_items(&parts.headers, PREFER).any(|preference| preference.trim() == "return=minimal") {
-        given.json = None;
+        put_value.json = None;
     }
-    app.write(key, Some(given), named, &query, &parts).await
+    app.write(key, Some(put_value), body_options, &query, &parts).await
 }
 
 /// Parses the body of a write into its value and its options.
-pub(crate) fn written_value<'a>(head: &Parts, body: &'a Bytes) -> Result<(Given<'a>, BodyOptions), ApiError> {
+pub(crate) fn parse_write_body<'a>(head: &Parts, body: &'a Bytes) -> Result<(PutValue<'a>, BodyOptions), ApiError> {
     let content_type = head.headers.get(CONTENT_TYPE).map(|value| value.to_str()).transpose();
     let content_type =
         content_type.map_err(|_| ApiError::invalid("the Content-Type header contains invalid characters"))?;
@@ -124,16 +124,16 @@ pub(crate) fn written_value<'a>(head: &Parts, body: &'a Bytes) -> Result<(Given<
         _ => None,
     };
     match form {
-        Some((given, named)) => {
+        Some((put_value, body_options)) => {
             // Parsing a large body again would double the cost.
-            if !has_nothing_else(body, &given) {
+            if !has_only_value(body, &put_value) {
                 unknown_fields::check_body(&head.extensions, body)?;
             }
-            Ok((given, named))
+            Ok((put_value, body_options))
         }
         None => {
             let value = raw_value(content_type.unwrap_or(DEFAULT_CONTENT_TYPE), body.clone())?;
-            Ok((Given { value, json: None }, BodyOptions::default()))
+            Ok((PutValue { value, json: None }, BodyOptions::default()))
         }
     }
 }
@@ -145,9 +145,9 @@ pub(crate) async fn post(State(app): State<Arc<App>>, request: Request) -> Resul
     let options = RequestOptions::of_write(&Query::of(&head.uri)?, app.replication_factor())?;
     let body = app.read_whole_body(&head, body, CHANGE_BODY_BYTES_MAX).await?;
     let mut change = crdt::parse_change(&body)?;
-    change.ttl_s = agreed(options.ttl_s.map(Some), change.ttl_s, TTL_CONFLICT)?;
+    change.ttl_s = merge_option(options.ttl_s.map(Some), change.ttl_s, TTL_CONFLICT)?;
     let request = crdt::change_request(key, change, idempotency_key(&head.headers)?)?;
-    app.respond_to_write(options.apply(request, name_of(&head)), None, &head).await
+    app.respond_to_write(options.apply(request, request_id_of(&head)), None, &head).await
 }
 
 pub(crate) async fn delete(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
@@ -155,8 +155,8 @@ pub(crate) async fn delete(State(app): State<Arc<App>>, request: Request) -> Res
     let key = key_in_path(&parts.uri, PREFIX)?;
     let query = Query::of(&parts.uri)?;
     let body = app.read_body(&parts, body).await?;
-    let named = if body.is_empty() { BodyOptions::default() } else { parse::<KvSetRequest<'_>>(&body)?.into() };
-    app.write(key, None, named, &query, &parts).await
+    let body_options = if body.is_empty() { BodyOptions::default() } else { parse::<KvSetRequest<'_>>(&body)?.into() };
+    app.write(key, None, body_options, &query, &parts).await
 }
 
 pub(crate) async fn get(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
@@ -216,7 +216,7 @@ pub(crate) fn write_request(
         }
         return crdt::replacement(key, kind, value, name);
     }
-    let mut request = CoreRequest::write(key, value.map(storable).transpose()?, context);
+    let mut request = CoreRequest::write(key, value.map(validate_value).transpose()?, context);
     if let Operation::Write { request_key, .. } = &mut request.operation {
         *request_key = name;
     }
@@ -229,93 +229,98 @@ impl App {
         let is_change = request.change().is_some();
         let (kind, key, begun) = (request.kind(), request.key.clone(), Instant::now());
         audit::begin(&request);
-        let reply = self.runtime.request_for(request, Some(Account::current())).await;
-        self.count(head, kind, &key, &reply, begun.elapsed());
+        let reply = self.runtime.charged_request(request, Some(Account::current())).await;
+        self.record_outcome(head, kind, &key, &reply, begun.elapsed());
         reply.map_err(|error| ApiError::of_write(error, is_change))
     }
 
     /// Executes and records a read. If there is no memory for its values, waits for memory and retries.
-    async fn charged_read(&self, key: &Key, terms: &RequestOptions, head: &Parts) -> Result<Success, ApiError> {
+    async fn charged_read(&self, key: &Key, options: &RequestOptions, head: &Parts) -> Result<Success, ApiError> {
         let (account, begun) = (Account::current(), Instant::now());
         loop {
-            let request = terms.apply(CoreRequest::get(key.clone()), name_of(head));
-            let reply = self.runtime.request_for(request, Some(account.clone())).await;
+            let request = options.apply(CoreRequest::get(key.clone()), request_id_of(head));
+            let reply = self.runtime.charged_request(request, Some(account.clone())).await;
             if reply.is_ok() || !account.is_refused() {
-                self.count(head, OperationKind::Get, key, &reply, begun.elapsed());
+                self.record_outcome(head, OperationKind::Get, key, &reply, begun.elapsed());
                 return Ok(reply?);
             }
             if let Err(exhausted) = account.prepare_retry(0).await {
-                self.count(head, OperationKind::Get, key, &Err(RequestError::Overloaded), begun.elapsed());
+                self.record_outcome(head, OperationKind::Get, key, &Err(RequestError::Overloaded), begun.elapsed());
                 return Err(exhausted.into());
             }
         }
     }
 
     /// Records the result of a request in the metrics and logs.
-    pub(crate) fn count(&self, head: &Parts, kind: OperationKind, key: &Key, reply: &Reply, took: Duration) {
+    pub(crate) fn record_outcome(&self, head: &Parts, kind: OperationKind, key: &Key, reply: &Reply, took: Duration) {
         let error = reply.as_ref().err().map(RequestError::code);
         self.metrics.requested(kind, error, took);
         let not_found = reply.as_ref().is_ok_and(crdt::found_nothing).then_some(Failure::NotFound.code());
         audit::end(kind, key, error.or(not_found));
-        trace::log_outcome(name_of(head), kind, key, reply, took);
+        trace::log_outcome(request_id_of(head), kind, key, reply, took);
     }
 
     /// Executes a write and builds its response.
     pub(crate) async fn write(
         &self,
         key: Key,
-        given: Option<Given<'_>>,
-        named: BodyOptions,
+        put_value: Option<PutValue<'_>>,
+        body_options: BodyOptions,
         query: &Query,
         head: &Parts,
     ) -> Result<Response, ApiError> {
         check_key(&head.extensions, &key)?;
-        let mut terms = RequestOptions::of_write(query, self.replication_factor())?;
-        terms.ttl_s = named.agreed_ttl(terms.ttl_s)?;
+        let mut options = RequestOptions::of_write(query, self.replication_factor())?;
+        options.ttl_s = body_options.merge_ttl(options.ttl_s)?;
         let conflict = "the header and the body have different contexts: send only one";
-        let context = agreed(context_header(&head.headers)?, named.context, conflict)?;
-        let value = given.as_ref().map(|given| given.value.clone());
+        let context = merge_option(context_header(&head.headers)?, body_options.context, conflict)?;
+        let value = put_value.as_ref().map(|put_value| put_value.value.clone());
         let request = write_request(key, value, context, idempotency_key(&head.headers)?)?;
-        self.respond_to_write(terms.apply(request, name_of(head)), given.as_ref(), head).await
+        self.respond_to_write(options.apply(request, request_id_of(head)), put_value.as_ref(), head).await
     }
 
     /// Executes a put, a change or a delete, and builds its response.
     async fn respond_to_write(
         &self,
         request: CoreRequest,
-        given: Option<&Given<'_>>,
+        put_value: Option<&PutValue<'_>>,
         head: &Parts,
     ) -> Result<Response, ApiError> {
         crdt::reserve_memory([&request]).await?;
         let (key, is_ttl_change) = (request.key.clone(), crdt::is_ttl_change(&request));
         let success = self.execute(request, head).await?;
-        let written = self.written(&key, given, is_ttl_change, &success);
+        let written = self.write_response(&key, put_value, is_ttl_change, &success);
         let mut response = written.map_or_else(IntoResponse::into_response, Document::into_response);
-        describe(&success, head, response.headers_mut());
+        add_routing_headers(&success, head, response.headers_mut());
         Ok(response)
     }
 
     /// Logs a successful write and formats its result.
-    pub(crate) fn written<'a>(
+    pub(crate) fn write_response<'a>(
         &self,
         key: &Key,
-        given: Option<&Given<'_>>,
+        put_value: Option<&PutValue<'_>>,
         is_ttl_change: bool,
         success: &'a Success,
     ) -> Result<Document<'a>, ApiError> {
         if success.changed.is_some() {
-            return self.changed(key, is_ttl_change, success);
+            return self.change_response(key, is_ttl_change, success);
         }
-        let kind = if given.is_some() { OperationKind::Put } else { OperationKind::Delete };
-        let (event_count, clocks) = self.note(kind, key, given.map(|given| &given.value), success);
-        let value_bytes = given.map_or(0, |given| given.value.bytes.len());
-        let value = given.and_then(|given| given.json);
+        let kind = if put_value.is_some() { OperationKind::Put } else { OperationKind::Delete };
+        let (event_count, clocks) = self.log_operation(kind, key, put_value.map(|put_value| &put_value.value), success);
+        let value_bytes = put_value.map_or(0, |put_value| put_value.value.bytes.len());
+        let value = put_value.and_then(|put_value| put_value.json);
         let response = WriteResponse { value, ..response::written(key, success, &clocks, event_count) };
         Ok(Document::new(&response, &success.context, value_bytes))
     }
 
     /// Logs a successful change and formats its result.
-    fn changed<'a>(&self, key: &Key, is_ttl_change: bool, success: &'a Success) -> Result<Document<'a>, ApiError> {
+    fn change_response<'a>(
+        &self,
+        key: &Key,
+        is_ttl_change: bool,
+        success: &'a Success,
+    ) -> Result<Document<'a>, ApiError> {
         if is_ttl_change && crdt::found_nothing(success) {
             return Err(ApiError::not_found(format!("key {key:?} not found, so its TTL was not changed")));
         }
@@ -324,7 +329,7 @@ impl App {
         // A plain value is not returned, and a batch drops the bytes of CRDTs beyond its limit.
         let crdt_type = stored.and_then(|value| CrdtType::of(value.content_type.as_str()));
         let stored = stored.filter(|value| crdt_type.is_some() && !value.bytes.is_empty());
-        let (event_count, clocks) = self.note(OperationKind::Put, key, stored, success);
+        let (event_count, clocks) = self.log_operation(OperationKind::Put, key, stored, success);
         let StoredValue { ttl_s, deadline_ms, .. } = newest.map(response::expiry).unwrap_or_default();
         let response = WriteResponse {
             crdt_type,
@@ -340,27 +345,27 @@ impl App {
     /// Executes a read and builds its response.
     pub(crate) async fn read(&self, key: Key, query: &Query, head: &Parts) -> Result<Response, ApiError> {
         check_key(&head.extensions, &key)?;
-        let terms = RequestOptions::of_read(query, self.replication_factor())?;
-        let success = self.charged_read(&key, &terms, head).await?;
+        let options = RequestOptions::of_read(query, self.replication_factor())?;
+        let success = self.charged_read(&key, &options, head).await?;
         let found = if wants_bytes(&head.headers) {
-            self.found_bytes(&key, &success)
+            self.raw_read_response(&key, &success)
         } else {
-            self.found(&key, &success).map(Document::into_response)
+            self.read_response(&key, &success).map(Document::into_response)
         };
         let mut response = found.unwrap_or_else(IntoResponse::into_response);
-        describe(&success, head, response.headers_mut());
+        add_routing_headers(&success, head, response.headers_mut());
         Ok(response)
     }
 
     /// Logs a read that reached its quorum, and formats its result.
-    pub(crate) fn found<'a>(&self, key: &Key, success: &'a Success) -> Result<Document<'a>, ApiError> {
-        let (newest, clocks) = self.newest(key, success)?;
+    pub(crate) fn read_response<'a>(&self, key: &Key, success: &'a Success) -> Result<Document<'a>, ApiError> {
+        let (newest, clocks) = self.record_read(key, success)?;
         Ok(response::found(key, success, &clocks, newest))
     }
 
-    /// Like [`Self::found`], for a client that requested the raw value.
-    fn found_bytes(&self, key: &Key, success: &Success) -> Result<Response, ApiError> {
-        let (newest, clocks) = self.newest(key, success)?;
+    /// Like [`Self::read_response`], for a client that requested the raw value.
+    fn raw_read_response(&self, key: &Key, success: &Success) -> Result<Response, ApiError> {
+        let (newest, clocks) = self.record_read(key, success)?;
         let count = success.set.value_count();
         match newest.value.value() {
             Some(value) if count == 1 => Ok(response::raw(value, newest.value.expires_at(), &success.context)),
@@ -373,19 +378,25 @@ impl App {
     }
 
     /// Counts and logs a read. Returns the newest value and the key's vector clock.
-    fn newest<'a>(&self, key: &Key, success: &'a Success) -> Result<(&'a Version, Arc<Clocks>), ApiError> {
+    fn record_read<'a>(&self, key: &Key, success: &'a Success) -> Result<(&'a Version, Arc<Clocks>), ApiError> {
         let values = success.set.values();
         self.metrics.found(values.len());
         let newest = values.first().map(|(_, version)| *version);
         let newest_value = newest.and_then(|version| version.value.value());
-        let (_, clocks) = self.note(OperationKind::Get, key, newest_value, success);
+        let (_, clocks) = self.log_operation(OperationKind::Get, key, newest_value, success);
         let absent = || ApiError::not_found(format!("key {key:?} not found"));
         let newest = newest.ok_or_else(|| absent().with_context(success.context.clone()))?;
         Ok((newest, clocks))
     }
 
     /// Logs an operation. Returns the number of logged operations and the key's vector clock.
-    fn note(&self, kind: OperationKind, key: &Key, value: Option<&Value>, success: &Success) -> (usize, Arc<Clocks>) {
+    fn log_operation(
+        &self,
+        kind: OperationKind,
+        key: &Key,
+        value: Option<&Value>,
+        success: &Success,
+    ) -> (usize, Arc<Clocks>) {
         let clocks = Arc::new(Clocks::of(success.set.context(), &success.issuers));
         let siblings = success.set.value_count();
         let logged = operations::LoggedOperation { kind, key, value, clocks: clocks.clone(), siblings };
@@ -394,7 +405,7 @@ impl App {
 }
 
 /// Adds the headers that report the layout version and the fallback nodes that served a request.
-fn describe(success: &Success, head: &Parts, headers: &mut HeaderMap) {
+fn add_routing_headers(success: &Success, head: &Parts, headers: &mut HeaderMap) {
     layout_version::add_header(&head.headers, headers, success.layout_version);
     let fallbacks: Vec<&str> = success.answers.stand_ins.iter().map(|pair| pair.fallback.as_str()).collect();
     if !fallbacks.is_empty() {
@@ -403,25 +414,25 @@ fn describe(success: &Success, head: &Parts, headers: &mut HeaderMap) {
 }
 
 /// Returns the id of a request in the logs.
-pub(crate) fn name_of(head: &Parts) -> Option<RequestName> {
+pub(crate) fn request_id_of(head: &Parts) -> Option<RequestName> {
     head.extensions.get().copied()
 }
 
-pub(crate) fn json_body(bytes: &Bytes) -> Result<(Given<'_>, BodyOptions), ApiError> {
+pub(crate) fn json_body(bytes: &Bytes) -> Result<(PutValue<'_>, BodyOptions), ApiError> {
     let body: KvSetRequest<'_> = parse(bytes)?;
     Ok((json_value(bytes, body.value)?, body.into()))
 }
 
 /// Returns true if a JSON body has no field other than `value`.
-fn has_nothing_else(body: &[u8], given: &Given<'_>) -> bool {
+fn has_only_value(body: &[u8], put_value: &PutValue<'_>) -> bool {
     let rest = body.strip_prefix(br#"{"value":"#).and_then(|rest| rest.strip_suffix(b"}"));
-    rest.is_some_and(|rest| rest.trim_ascii().len() == given.value.bytes.len())
+    rest.is_some_and(|rest| rest.trim_ascii().len() == put_value.value.bytes.len())
 }
 
 /// Returns the value of a JSON body, as a slice of its bytes.
-pub(crate) fn json_value<'a>(body: &Bytes, json: Option<&'a RawValue>) -> Result<Given<'a>, ApiError> {
+pub(crate) fn json_value<'a>(body: &Bytes, json: Option<&'a RawValue>) -> Result<PutValue<'a>, ApiError> {
     match json {
-        Some(value) => Ok(Given { value: Value::json(body.slice_ref(value.get().as_bytes())), json }),
+        Some(value) => Ok(PutValue { value: Value::json(body.slice_ref(value.get().as_bytes())), json }),
         None => Err(ApiError::invalid("the body has no \"value\": it must be {\"value\": ANY JSON}")),
     }
 }
@@ -451,7 +462,7 @@ pub(crate) fn raw_value(content_type: &str, bytes: Bytes) -> Result<Value, ApiEr
 }
 
 /// Checks the value of a put. That of a condition is not checked, so that it can match a malformed one.
-pub(crate) fn storable(value: Value) -> Result<Value, ApiError> {
+pub(crate) fn validate_value(value: Value) -> Result<Value, ApiError> {
     object::checked(value).map_err(ApiError::invalid)
 }
 
@@ -480,11 +491,11 @@ pub(crate) fn context_header(headers: &HeaderMap) -> Result<Option<String>, ApiE
 
 /// Returns the idempotency key from the request's header, hashed for the core.
 pub(crate) fn idempotency_key(headers: &HeaderMap) -> Result<Option<RequestKey>, ApiError> {
-    headers.get(IDEMPOTENCY_KEY).map(|value| request_key(value.as_bytes())).transpose()
+    headers.get(IDEMPOTENCY_KEY).map(|value| hash_idempotency_key(value.as_bytes())).transpose()
 }
 
 /// Validates and hashes an idempotency key, which may be any text.
-pub(crate) fn request_key(name: &[u8]) -> Result<RequestKey, ApiError> {
+pub(crate) fn hash_idempotency_key(name: &[u8]) -> Result<RequestKey, ApiError> {
     if name.is_empty() || name.len() > IDEMPOTENCY_KEY_BYTES_MAX {
         return Err(ApiError::invalid(format!(
             "an idempotency key must be 1 to {IDEMPOTENCY_KEY_BYTES_MAX} bytes long"
@@ -512,7 +523,7 @@ mod tests {
             ("", None),
         ] {
             let (body, expected) = (Bytes::from(body), expected.map(Value::json));
-            let value = json_body(&body).ok().map(|(given, _)| given.value);
+            let value = json_body(&body).ok().map(|(put_value, _)| put_value.value);
             assert_eq!(value, expected, "{body:?}");
         }
     }
@@ -527,7 +538,7 @@ mod tests {
             (r#"{"value":1,"value":12}"#, false),
         ] {
             let body = Bytes::from(body);
-            let found = json_body(&body).is_ok_and(|(given, _)| has_nothing_else(&body, &given));
+            let found = json_body(&body).is_ok_and(|(put_value, _)| has_only_value(&body, &put_value));
             assert_eq!(found, expected, "{body:?}");
         }
     }
@@ -536,8 +547,8 @@ mod tests {
     fn deeply_nested_json_does_not_overflow_the_stack() {
         let deep = format!("{}{}", "[".repeat(100_000), "]".repeat(100_000));
         let body = format!(r#"{{"value":{deep}}}"#).into();
-        let (given, _) = json_body(&body).expect("JSON");
-        assert_eq!(response::json_of(&given.value).expect("JSON").get(), deep);
+        let (put_value, _) = json_body(&body).expect("JSON");
+        assert_eq!(response::json_of(&put_value.value).expect("JSON").get(), deep);
     }
 
     #[test]

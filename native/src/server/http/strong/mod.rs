@@ -193,9 +193,9 @@ pub(crate) async fn put(State(app): State<Arc<App>>, request: Request) -> Result
     let value_bytes_max = app.settings.core.value_bytes_max.min(limits::TRANSACTION_BYTES_MAX);
     let too_large = || ApiError::too_large(value_bytes_max);
     let body = super::common::body::read(&head.headers, body, value_bytes_max + BODY_OVERHEAD_BYTES, too_large).await?;
-    let (given, named) = single_key::written_value(&head, &body)?;
-    let ttl_ms = ttl_ms(named.agreed_ttl(query.number("ttl_s")?)?)?;
-    let step = Op::Put { key: strong(&key)?, value: single_key::storable(given.value)?, ttl_ms };
+    let (given, named) = single_key::parse_write_body(&head, &body)?;
+    let ttl_ms = ttl_ms(named.merge_ttl(query.number("ttl_s")?)?)?;
+    let step = Op::Put { key: strong(&key)?, value: single_key::validate_value(given.value)?, ttl_ms };
     let (Revision(revision), done) = app.change(&key, step, &head, &query).await?;
     let OpResult::Put(Revision(created_revision)) = done else { return Err(other_request()) };
     let mut response = response::json(&StrongPutResponse { key: key.as_str().into(), revision, created_revision });

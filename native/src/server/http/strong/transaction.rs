@@ -65,7 +65,7 @@ fn step(
     match (verbs, value, given.amount, ttl_ms) {
         ((Some(key), None, None, None, None), None, None, None) => Ok(Op::Get(check(key)?)),
         ((None, Some(key), None, None, None), Some(value), None, ttl_ms) => {
-            Ok(Op::Put { key: check(key)?, value: single_key::storable(value)?, ttl_ms })
+            Ok(Op::Put { key: check(key)?, value: single_key::validate_value(value)?, ttl_ms })
         }
         ((None, None, Some(key), None, None), None, None, None) => Ok(Op::Delete(check(key)?)),
         ((None, None, None, Some(key), None), None, amount, None) => {

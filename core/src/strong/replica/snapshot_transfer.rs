@@ -15,7 +15,7 @@ use crate::raft::Index;
 use crate::sorted::SortedSet;
 use crate::storage::{Batch, FreeSpace, Space, Storage, StorageError};
 use crate::strong::context::Context;
-use crate::strong::state_machine::{Generation, Map, encode};
+use crate::strong::state_machine::{Generation, StateMachine, encode};
 use crate::time::Time;
 
 /// The initial pause after a snapshot that did not fit on its receiver's disk. It doubles with each further failure.
@@ -31,17 +31,19 @@ const LOW_PAGES_MAX: u32 = 8;
 impl Replica {
     /// Returns the size of the change buffer of each snapshot that is being sent.
     pub(in crate::strong) fn snapshot_buffers(&self) -> impl Iterator<Item = usize> {
-        self.sending.values().map(Sending::buffer_bytes)
+        self.outgoing_snapshots.values().map(Sending::buffer_bytes)
     }
 
     pub(in crate::strong) fn snapshot_stalled_for(&self, now: Time) -> Duration {
-        let sending = self.sending.values().filter(|_| self.raft.is_leader());
+        let sending = self.outgoing_snapshots.values().filter(|_| self.raft.is_leader());
         sending.map(|sending| sending.stalled_for(now)).max().unwrap_or_default()
     }
 
     /// Returns the generations in use: the state machine's, and that of a snapshot that is arriving.
     pub(in crate::strong) fn generations(&self) -> impl Iterator<Item = Generation> {
-        [self.map.generation].into_iter().chain(self.receiving.as_ref().map(|receiving| receiving.generation))
+        [self.state_machine.generation]
+            .into_iter()
+            .chain(self.incoming_snapshot.as_ref().map(|receiving| receiving.generation))
     }
 
     /// Returns whether a snapshot may have left unused rows since the last call.
@@ -62,26 +64,26 @@ impl Replica {
         // The receiver may report the corrupt rows of a snapshot before it acknowledges the last page.
         let can_send = |id: &RaftMemberId| {
             !self.health.is_corrupt()
-                || self.sending.get(id).is_some_and(Sending::has_sent_all)
+                || self.outgoing_snapshots.get(id).is_some_and(Sending::has_sent_all)
                 || self.health.may_send_corrupt_rows(&self.raft, *id, lost)
         };
         let waiting: Vec<RaftMemberId> = waiting.filter(can_send).collect();
-        self.sending.retain(|id, sending| {
+        self.outgoing_snapshots.retain(|id, sending| {
             waiting.contains(id) && !sending.is_abandoned(now, self.raft.is_recently_active(now, *id))
         });
-        self.pauses.retain(|id, _| waiting.contains(id));
+        self.snapshot_pauses.retain(|id, _| waiting.contains(id));
         let is_due = |id: &RaftMemberId| {
             let is_in_contact = self.raft.is_recently_active(now, *id);
             planted!(bugs, UnboundedSnapshot, is_in_contact = true);
             is_in_contact
                 && !full.contains(id)
-                && self.pauses.get(id).is_none_or(|pause| now.since(pause.since) >= pause.duration)
-                && self.sending.get(id).is_none_or(|sending| sending.is_due(now))
+                && self.snapshot_pauses.get(id).is_none_or(|pause| now.since(pause.since) >= pause.duration)
+                && self.outgoing_snapshots.get(id).is_none_or(|sending| sending.is_due(now))
         };
         // One at a time, since each reads many rows.
         let Some(id) = waiting.into_iter().find(is_due) else { return Ok(()) };
         let number = context.rng.u64().max(OWN_REPLICA + 1);
-        self.sending.entry(id).or_insert_with(|| Sending::new(number, now, bugs));
+        self.outgoing_snapshots.entry(id).or_insert_with(|| Sending::new(number, now, bugs));
         self.send_page(context, id, lost)
     }
 
@@ -92,7 +94,7 @@ impl Replica {
         lost: &SortedSet<RaftMemberId>,
     ) -> Result<(), StorageError> {
         let loading: Vec<RaftMemberId> =
-            self.sending.iter().filter(|(_, sending)| sending.is_loading).map(|(id, _)| *id).collect();
+            self.outgoing_snapshots.iter().filter(|(_, sending)| sending.is_loading).map(|(id, _)| *id).collect();
         loading.into_iter().try_for_each(|id| self.send_page(context, id, lost))
     }
 
@@ -100,9 +102,10 @@ impl Replica {
     fn pause_full_members(&mut self, now: Time) -> Vec<RaftMemberId> {
         let is_needed = |id| self.raft.needs_full_follower(now) && self.raft.log().configuration().may_vote(id);
         let full: Vec<RaftMemberId> = self.raft.full_followers().filter(|id| !is_needed(*id)).collect();
-        for (id, _) in self.sending.extract_if(|id, _| full.contains(id)) {
-            let duration = self.pauses.get(&id).map_or(FULL_PAUSE, |last| (last.duration * 2).min(FULL_PAUSE_MAX));
-            self.pauses.insert(id, Pause { since: now, duration });
+        for (id, _) in self.outgoing_snapshots.extract_if(|id, _| full.contains(id)) {
+            let duration =
+                self.snapshot_pauses.get(&id).map_or(FULL_PAUSE, |last| (last.duration * 2).min(FULL_PAUSE_MAX));
+            self.snapshot_pauses.insert(id, Pause { since: now, duration });
         }
         full
     }
@@ -117,17 +120,22 @@ impl Replica {
     ) -> Result<(), StorageError> {
         let may_be_corrupt = context.cluster_version() >= ClusterVersion::RECOVERY
             && self.health.may_send_corrupt_rows(&self.raft, id, lost);
-        let Some(sending) = self.sending.get_mut(&id) else { return Ok(()) };
-        sending.is_loading = !context.is_loaded(|storage| sending.prefetch(storage, self.map.generation));
+        let Some(sending) = self.outgoing_snapshots.get_mut(&id) else { return Ok(()) };
+        sending.is_loading = !context.is_loaded(|storage| sending.prefetch(storage, self.state_machine.generation));
         if sending.is_loading {
             return Ok(());
         }
-        let is_corrupt = |row: &_, content: &_| !may_be_corrupt && self.map.is_corrupt(row, content);
-        let page =
-            match sending.page(context.now(), &context.storage, self.map.generation, (self.group, id), is_corrupt) {
-                Ok(page) => page,
-                Err(error) => return self.health.note_corruption(context.now(), error, None),
-            };
+        let is_corrupt = |row: &_, content: &_| !may_be_corrupt && self.state_machine.is_corrupt(row, content);
+        let page = match sending.page(
+            context.now(),
+            &context.storage,
+            self.state_machine.generation,
+            (self.group, id),
+            is_corrupt,
+        ) {
+            Ok(page) => page,
+            Err(error) => return self.health.note_corruption(context.now(), error, None),
+        };
         if let Some(node) = self.node_of(id) {
             context.send(node, StrongMessage::Snapshot(page));
         }
@@ -143,7 +151,7 @@ impl Replica {
         complete: Option<Index>,
         lost: &SortedSet<RaftMemberId>,
     ) -> Result<(), StorageError> {
-        let Some(sending) = self.sending.get_mut(&id) else { return Ok(()) };
+        let Some(sending) = self.outgoing_snapshots.get_mut(&id) else { return Ok(()) };
         if !sending.stored(context.now(), snapshot, number) {
             if let Some((page, node)) = sending.lost_page(context.now(), snapshot, number).zip(self.node_of(id)) {
                 context.send(node, StrongMessage::Snapshot(page));
@@ -151,7 +159,7 @@ impl Replica {
             return Ok(());
         }
         let Some(index) = complete else { return self.send_page(context, id, lost) };
-        self.sending.remove(&id);
+        self.outgoing_snapshots.remove(&id);
         self.health.note_repaired(id);
         self.raft.on_snapshot_installed(id, index);
         Ok(())
@@ -160,7 +168,7 @@ impl Replica {
     /// Handles a member's report that it has lost a snapshot in progress, or that its own replica is corrupt.
     pub(in crate::strong) fn on_snapshot_lost(&mut self, now: Time, id: RaftMemberId, snapshot: u64) {
         if snapshot != OWN_REPLICA {
-            self.sending.retain(|to, sending| *to != id || !sending.is(snapshot));
+            self.outgoing_snapshots.retain(|to, sending| *to != id || !sending.is(snapshot));
         } else if self.raft.log().configuration().node(id).is_some() {
             self.health.note_corrupt_peer(now, id);
         }
@@ -180,12 +188,12 @@ impl Replica {
         if !fits {
             return Ok(None);
         }
-        if number == 0 && self.receiving.as_ref().is_none_or(|receiving| receiving.id != snapshot) {
+        if number == 0 && self.incoming_snapshot.as_ref().is_none_or(|receiving| receiving.id != snapshot) {
             let generation = Generation::random(&mut context.rng);
-            self.receiving = Some(Receiving { id: snapshot, generation, next: 0, last_contact: now });
+            self.incoming_snapshot = Some(Receiving { id: snapshot, generation, next: 0, last_contact: now });
             self.has_unused_rows = true;
         }
-        let Some(receiving) = self.receiving.as_mut().filter(|receiving| receiving.id == snapshot) else {
+        let Some(receiving) = self.incoming_snapshot.as_mut().filter(|receiving| receiving.id == snapshot) else {
             context.send(from.clone(), StrongMessage::SnapshotLost { group, seat: member_id, snapshot });
             return Ok(None);
         };
@@ -197,11 +205,12 @@ impl Replica {
             receiving.store(&mut context.storage, page)?;
         }
         let generation = receiving.generation;
-        let is_installed = is_last && generation != self.map.generation && self.install(context, generation)?;
+        let is_installed =
+            is_last && generation != self.state_machine.generation && self.install(context, generation)?;
         // This batch must be durable, which makes everything before it durable too.
         let seq = save_mark(&mut context.storage)?;
         context.sync(seq);
-        let complete = is_last.then_some(self.map.state.applied.index);
+        let complete = is_last.then_some(self.state_machine.state.applied.index);
         context.send_when_durable(
             from.clone(),
             StrongMessage::SnapshotStored { group, seat: member_id, snapshot, number, complete },
@@ -211,14 +220,19 @@ impl Replica {
 
     /// Installs a completely received snapshot. Returns false if this replica has no use for it.
     fn install<S: Storage>(&mut self, context: &mut Context<S>, generation: Generation) -> Result<bool, StorageError> {
-        let map = Map::read(&context.storage, generation, self.map.state.configuration.clone(), context.bugs())?;
+        let map = StateMachine::read(
+            &context.storage,
+            generation,
+            self.state_machine.state.configuration.clone(),
+            context.bugs(),
+        )?;
         let last = map.state.applied;
         let is_in_log = self.raft.log().term(last.index) == Some(last.term);
         self.has_unused_rows = true;
         // A corrupt replica reverts to an older snapshot if it can reapply the entries since then.
         let repairs = self.health.is_corrupt() && is_in_log;
-        if last.index <= self.map.state.applied.index && !repairs {
-            self.receiving = None;
+        if last.index <= self.state_machine.state.applied.index && !repairs {
+            self.incoming_snapshot = None;
             return Ok(false);
         }
         // Switch to the new rows atomically with resetting the log to start after them.
@@ -228,12 +242,12 @@ impl Replica {
             self.log_rows.begin_after(&mut batch, last);
         }
         let seq = context.storage.apply(batch)?;
-        self.saves.clear();
+        self.pending_saves.clear();
         self.raft.restore(last, map.state.configuration.clone());
-        self.saves.push_back((seq, self.raft.state()));
-        self.is_in_applied_config &= last.index >= self.map.state.applied.index;
+        self.pending_saves.push_back((seq, self.raft.state()));
+        self.is_in_applied_config &= last.index >= self.state_machine.state.applied.index;
         self.is_in_applied_config |= map.state.configuration.node(self.raft.id()).is_some();
-        (self.map, self.health) = (map, Health::default());
+        (self.state_machine, self.health) = (map, Health::default());
         context.sync(seq);
         Ok(true)
     }
@@ -245,7 +259,7 @@ impl Replica {
         } else {
             FULL_ABANDONED_AFTER
         };
-        let stale = self.receiving.take_if(|receiving| now.since(receiving.last_contact) >= timeout);
-        self.has_unused_rows |= stale.is_some_and(|stale| stale.generation != self.map.generation);
+        let stale = self.incoming_snapshot.take_if(|receiving| now.since(receiving.last_contact) >= timeout);
+        self.has_unused_rows |= stale.is_some_and(|stale| stale.generation != self.state_machine.generation);
     }
 }

@@ -64,7 +64,7 @@ pub(super) struct ChangesRow {
 
 /// The state machine of one replica.
 #[derive(Clone, Debug)]
-pub(in crate::strong) struct Map {
+pub(in crate::strong) struct StateMachine {
     pub(in crate::strong) generation: Generation,
     pub(in crate::strong) state: State,
     /// True from the first command of `ClusterVersion::STRONG_BOUNDS` on. That version's rules then apply to all
@@ -77,7 +77,7 @@ pub(in crate::strong) struct Map {
     pub(in crate::strong) bugs: Planted,
 }
 
-impl Map {
+impl StateMachine {
     /// Reads the state of a replica. An empty replica starts with the initial configuration `first`.
     pub(in crate::strong) fn read<S: Storage>(
         storage: &S,

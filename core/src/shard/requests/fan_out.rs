@@ -7,9 +7,9 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::coordination::{Coordination, Stage, Write};
 use super::coordinator::Coordinator;
 use super::mint::{MintError, Minted};
-use super::operation::{Coordination, Stage, Write};
 use super::quorum::{QuorumState, Requirements, Round, RoundKind};
 use super::retry::Retry;
 use crate::causality::SiblingSet;
@@ -34,20 +34,20 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 /// below what a user notices, and well above disk latency.
 const FALLBACK_AFTER: Duration = Duration::from_millis(150);
 /// Under load, one in this many reads still queries all owners and repairs stale ones.
-const READS_TO_ALL: u8 = 8;
+const FULL_READ_EVERY: u8 = 8;
 /// The retry delay after a request was rejected because of a layout mismatch.
 const RETRY_SOON: Duration = Duration::from_millis(20);
 
 impl<S: Storage> Coordinator<'_, S> {
     pub(super) fn begin_reading(&mut self) {
         let replication = self.routing.config.replication;
-        let needs = match self.operation.request.operation {
-            Operation::Get => self.operation.needs(replication),
+        let requirements = match self.operation.request.operation {
+            Operation::Get => self.operation.requirements(replication),
             Operation::Write { .. } | Operation::Change { .. } => {
-                self.operation.needs_to_write(replication, self.context.bugs())
+                self.operation.pre_read_requirements(replication, self.context.bugs())
             }
         };
-        self.begin_round(needs, Stage::Reading);
+        self.begin_round(requirements, Stage::Reading);
     }
 
     /// Mints the write's dot, stores the write locally and replicates it to the other owners. `seen` is the result of
@@ -56,23 +56,23 @@ impl<S: Storage> Coordinator<'_, S> {
         let is_change = self.operation.request.change().is_some();
         match if is_change { self.mint_changes(seen.as_ref()) } else { self.mint(seen.as_ref()) } {
             Ok(Minted::Nothing) => {
-                let success = self.success(SiblingSet::new(), String::new());
+                let success = self.build_success(SiblingSet::new(), String::new());
                 self.end(Ok(success));
             }
-            Ok(Minted::Fresh(write)) => self.replicate(write),
+            Ok(Minted::Write(write)) => self.replicate(write),
             Err(MintError::LeaseNeeded { slice, upto }) => {
                 self.enter(Stage::Leasing { seen });
                 if let Err(error) = self.context.lease(slice, upto) {
-                    self.fail(RequestError::Storage(error));
+                    self.forward_or_fail(RequestError::Storage(error));
                 }
             }
             Err(MintError::ConfirmationNeeded) => self.begin_confirming(seen),
-            Err(MintError::Failed(error)) => self.fail(error),
+            Err(MintError::Failed(error)) => self.forward_or_fail(error),
         }
     }
 
     /// Ends a write that cannot get its dot. If the local disk is full or behind, another owner coordinates it instead.
-    fn fail(&mut self, error: RequestError) {
+    fn forward_or_fail(&mut self, error: RequestError) {
         let is_rejected = match error {
             RequestError::Storage(StorageError::Full) => true,
             RequestError::Storage(StorageError::Io(_)) => self.context.peek(&self.operation.request.key).is_ok(),
@@ -87,18 +87,18 @@ impl<S: Storage> Coordinator<'_, S> {
 
     pub(super) fn replicate(&mut self, write: Box<Write>) {
         self.operation.may_be_stored = true;
-        let needs = self.operation.needs(self.routing.config.replication);
+        let requirements = self.operation.requirements(self.routing.config.replication);
         planted!(
             self.context.bugs(),
             AcknowledgeEarly,
-            needs = Requirements { votes: needs.votes.saturating_sub(1).max(1), ..needs }
+            requirements = Requirements { votes: requirements.votes.saturating_sub(1).max(1), ..requirements }
         );
-        self.begin_round(needs, |round| Stage::Writing { round, write });
+        self.begin_round(requirements, |round| Stage::Writing { round, write });
     }
 
-    pub(super) fn begin_round(&mut self, needs: Requirements, stage: impl FnOnce(Box<Round>) -> Stage) {
-        let name = self.context.new_request();
-        let is_write = needs.kind == RoundKind::Write;
+    pub(super) fn begin_round(&mut self, requirements: Requirements, stage: impl FnOnce(Box<Round>) -> Stage) {
+        let round_id = self.context.next_request_id();
+        let is_write = requirements.kind == RoundKind::Write;
         let hedge_delay = match (is_write, &self.operation.proposal) {
             (true, None) if !self.operation.has_late_owners => FALLBACK_AFTER,
             // A proposal is a read and a write. Between distant nodes, it must not be given up for taking as long.
@@ -107,22 +107,22 @@ impl<S: Storage> Coordinator<'_, S> {
         };
         let transfer_time = self.transfer_time();
         let retry = Retry::new(self.context.effects.now, RETRY_INTERVAL, transfer_time);
-        let mut round = Round::new(name, needs, hedge_delay + transfer_time, retry, self.view);
+        let mut round = Round::new(round_id, requirements, hedge_delay + transfer_time, retry, self.view);
         if !is_write && self.is_busy {
-            self.shared.busy_reads = (self.shared.busy_reads + 1) % READS_TO_ALL;
+            self.shared.busy_reads = (self.shared.busy_reads + 1) % FULL_READ_EVERY;
             if self.shared.busy_reads != 0 {
                 round.keep_reserve(self.view);
             }
         }
         self.enter(stage(Box::new(round)));
-        self.shared.rounds.insert(name, self.operation.id);
+        self.shared.rounds.insert(round_id, self.operation.id);
         self.send_round();
     }
 
     /// Moves the request to its next stage. Late responses to the previous round are ignored from then on.
     fn enter(&mut self, stage: Stage) {
         if let Some(round) = self.operation.round() {
-            self.shared.rounds.remove(&round.name);
+            self.shared.rounds.remove(&round.id);
         }
         self.operation.stage = stage;
     }
@@ -132,25 +132,25 @@ impl<S: Storage> Coordinator<'_, S> {
     fn send_round(&mut self) {
         let view = self.view;
         let Some(round) = self.operation.round() else { return };
-        let (name, waiting) = (round.name, round.waiting(view).cloned().collect());
+        let (round_id, waiting) = (round.id, round.waiting(view).cloned().collect());
         self.send_requests(waiting);
-        self.context.later(Task::Advance(name));
+        self.context.queue_task(Task::Advance(round_id));
     }
 
     /// Sends the round's request to `nodes`, serving this node last.
     pub(super) fn send_requests(&mut self, nodes: Vec<NodeId>) {
         let now = self.context.effects.now;
         self.context.effects.cause = self.operation.cause;
-        let (slice, trace) = (self.at().slice(), self.operation.request.trace);
+        let (slice, trace) = (self.position().slice(), self.operation.request.trace);
         let rings = &self.routing.rings;
-        let (layout, under) = (rings.id, rings.reads_under(slice));
+        let (layout, read_version) = (rings.id, rings.reads_under(slice));
         let (mut own, is_proposing) = (None, self.is_proposing());
         let early = is_proposing && self.awaits_own_vote();
         for node in nodes.into_iter().filter(|node| !is_proposing || *node != self.routing.me) {
-            let Some(message) = self.operation.message_for(&node, (layout, under), now) else { continue };
+            let Some(message) = self.operation.message_for(&node, (layout, read_version), now) else { continue };
             let message = match message {
                 ShardMessage::Write { request, layout, key, set, fresh } if is_proposing => {
-                    ShardMessage::Propose { request, layout, under, key, set, fresh, early }
+                    ShardMessage::Propose { request, layout, under: read_version, key, set, fresh, early }
                 }
                 message => message,
             };
@@ -172,10 +172,10 @@ impl<S: Storage> Coordinator<'_, S> {
             }
             Some(ShardMessage::Write { request, layout, key, set, fresh }) => {
                 let write = ReplicaWrite { key: &key, set: &set, fresh };
-                self.context.serve_write(RequestHeader { from, request, layout }, write, self.held.take());
+                self.context.serve_write(RequestHeader { from, request, layout }, write, self.local_set.take());
             }
-            Some(ShardMessage::Read { request, layout, under, key }) => {
-                self.context.serve_read(RequestHeader { from, request, layout }, under, &key);
+            Some(ShardMessage::Read { request, layout, under: read_version, key }) => {
+                self.context.serve_read(RequestHeader { from, request, layout }, read_version, &key);
             }
             _ => {}
         }
@@ -187,14 +187,14 @@ impl<S: Storage> Coordinator<'_, S> {
             return self.on_proposal_response(from, result);
         }
         let now = self.context.effects.now;
-        let result = self.without_dead(from, result);
+        let result = self.strip_stale_hints(from, result);
         let Some(round) = self.operation.round() else { return };
-        round.reading_time = self.context.wall_now();
+        round.expiry_check_time = self.context.wall_now();
         match result {
             Ok(ReplicaResponse::Holds { set, synced }) if !round.is_write() => {
                 let took = round.waited_for(from, now).filter(|_| *from != self.routing.me);
                 let value_bytes = if round.set_of(from).is_some() { 0 } else { set.value_bytes() };
-                let is_vote = round.take(from, set, synced);
+                let is_vote = round.record_read(from, set, synced);
                 let held = if round.set_of(from).is_some() { value_bytes } else { 0 };
                 took.into_iter().for_each(|took| self.shared.replica_latency.note(took));
                 self.hold_bytes(held);
@@ -203,7 +203,7 @@ impl<S: Storage> Coordinator<'_, S> {
                 }
             }
             Ok(ReplicaResponse::Written) if round.is_write() => {
-                if !round.count(from) {
+                if !round.record_vote(from) {
                     return;
                 }
                 self.note_vote(from);
@@ -212,13 +212,13 @@ impl<S: Storage> Coordinator<'_, S> {
             Ok(ReplicaResponse::Holds { .. }) => return self.send_requests(vec![from.clone()]),
             Ok(_) | Err(Rejection::NotSynced) => return,
             Err(Rejection::Storage(error)) => {
-                round.refuse(from);
+                round.record_rejection(from);
                 if let StorageError::Corrupt(_) = error {
                     round.note_corrupt(from);
                 }
                 self.operation.disk_full |= error == StorageError::Full;
             }
-            Err(Rejection::HintsFull) => round.refuse(from),
+            Err(Rejection::HintsFull) => round.record_rejection(from),
             Err(Rejection::Sealed) => return self.on_sealed_dot(),
             Err(Rejection::Layout) => {
                 // The two control planes are about to exchange their layouts.
@@ -232,13 +232,13 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Strips superseded versions from a fallback's response. A restored fallback may return hints that were delivered
     /// long ago. Unlike this node, it does not own the key and cannot detect which versions are superseded.
-    fn without_dead(
+    fn strip_stale_hints(
         &self,
         from: &NodeId,
         result: Result<ReplicaResponse, Rejection>,
     ) -> Result<ReplicaResponse, Rejection> {
         let Ok(ReplicaResponse::Holds { set, synced }) = result else { return result };
-        let at = self.at();
+        let at = self.position();
         if self.routing.rings.owns(from, at) {
             return Ok(ReplicaResponse::Holds { set, synced });
         }
@@ -257,7 +257,7 @@ impl<S: Storage> Coordinator<'_, S> {
             return;
         };
         self.context.effects.detail_as_cause(|| {
-            let (votes, needed) = (round.votes(view), round.needed(view));
+            let (votes, needed) = (round.votes(view), round.votes_needed(view));
             EventKind::VoteCounted { key: request.key.clone(), from: from.clone(), votes, needed }
         });
     }
@@ -268,13 +268,13 @@ impl<S: Storage> Coordinator<'_, S> {
     /// them, and the write gets a higher dot. Otherwise a client has already read and replaced this write, which counts
     /// as an acknowledgement.
     fn on_covered_dot(&mut self, from: &NodeId, held: &SiblingSet) {
-        let issuer = self.context.issuer(self.at().slice());
+        let issuer = self.context.issuer(self.position().slice());
         let Stage::Writing { round, write } = &mut self.operation.stage else { return };
         let own = write.fresh.actor == issuer.actor();
         let (is_change, is_known) =
             (self.operation.request.change().is_some(), held.context().get(issuer.actor()) <= issuer.issued());
-        if is_known && (is_change || own && !write.again) {
-            if !self.complete_widening(held) && self.operation.round().is_some_and(|round| round.count(from)) {
+        if is_known && (is_change || own && !write.is_retry) {
+            if !self.complete_widening(held) && self.operation.round().is_some_and(|round| round.record_vote(from)) {
                 self.note_vote(from);
                 self.advance();
             }
@@ -285,12 +285,12 @@ impl<S: Storage> Coordinator<'_, S> {
         }
         if is_change {
             // Other replicas may have accepted the change, so it cannot be applied again.
-            self.context.report_forgotten_dots(self.view.at.slice(), held);
+            self.context.report_forgotten_dots(self.view.position.slice(), held);
             return self.end(Err(self.unknown_outcome()));
         }
         // A previously stored write is replicated as superseded. Otherwise the rejected dot keeps the idempotency key,
         // so that a retry finds it, and the write continues without one.
-        if !write.again
+        if !write.is_retry
             && let Operation::Write { request_key, .. } = &mut self.operation.request.operation
         {
             *request_key = None;
@@ -315,22 +315,22 @@ impl<S: Storage> Coordinator<'_, S> {
         if self.is_proposing() {
             // Only a read can use fallbacks.
             let (now, view) = (self.context.effects.now, self.view);
-            if self.operation.round().is_some_and(|round| !round.vacancies(view, now).is_empty()) {
+            if self.operation.round().is_some_and(|round| !round.owners_needing_fallback(view, now).is_empty()) {
                 self.operation.has_late_owners = true;
                 self.begin_reading();
             }
             return;
         }
-        self.call_reserve();
-        self.enlist();
+        self.hedge_read();
+        self.contact_fallbacks();
         self.evaluate();
     }
 
-    fn call_reserve(&mut self) {
+    fn hedge_read(&mut self) {
         let (now, view) = (self.context.effects.now, self.view);
         let cause = self.operation.cause;
         let Some(round) = self.operation.round() else { return };
-        let called = round.call_reserve(view, now);
+        let called = round.release_reserve(view, now);
         if called.is_empty() {
             return;
         }
@@ -342,14 +342,14 @@ impl<S: Storage> Coordinator<'_, S> {
         self.send_requests(called);
     }
 
-    fn enlist(&mut self) {
+    fn contact_fallbacks(&mut self) {
         let now = self.context.effects.now;
         let view = self.view;
         let cause = self.operation.cause;
         let Some(round) = self.operation.round() else { return };
-        let vacancies = round.vacancies(view, now);
+        let vacancies = round.owners_needing_fallback(view, now);
         planted!(self.context.bugs(), NoFallbackWhileRebalancing, {
-            if !view.rings.is_settled(view.at.slice()) {
+            if !view.rings.is_settled(view.position.slice()) {
                 return;
             }
         });
@@ -358,7 +358,7 @@ impl<S: Storage> Coordinator<'_, S> {
         }
         let is_write = round.is_write();
         let late: SortedSet<NodeId> = round.waiting(view).cloned().collect();
-        let enlisted = round.enlist(vacancies, view);
+        let enlisted = round.assign_fallbacks(vacancies, view);
         self.context.effects.cause = cause;
         let key = &self.operation.request.key;
         for FallbackNode { fallback, target } in &enlisted {
@@ -380,11 +380,11 @@ impl<S: Storage> Coordinator<'_, S> {
         let reading_for_write =
             matches!(self.operation.stage, Stage::Reading(_)) && self.operation.request.kind() != OperationKind::Get;
         let Some(round) = self.operation.round() else { return };
-        round.reading_time = self.context.reading_time(view.at.slice(), round.sets());
+        round.expiry_check_time = self.context.expiry_check_time(view.position.slice(), round.sets());
         let complete = round.is_complete(view);
         if round.replied {
             if complete {
-                self.finish_late();
+                self.close_and_read_repair();
             }
             return;
         }
@@ -404,7 +404,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let overwrites = reading_for_write && self.operation.request.change().is_none_or(|change| change.replace);
         let Some(round) = self.operation.round() else { return };
         match state {
-            QuorumState::Open | QuorumState::Missed if overwrites && round.finds_only_corruption(view) => {
+            QuorumState::Pending | QuorumState::Missed if overwrites && round.finds_only_corruption(view) => {
                 // If no owner can return the versions to replace, each one decides independently whether to accept the
                 // write.
                 if round.all_responded(view) {
@@ -412,8 +412,8 @@ impl<S: Storage> Coordinator<'_, S> {
                     self.begin_writing(Some(seen));
                 }
             }
-            QuorumState::Open => {}
-            QuorumState::Missed => self.miss(),
+            QuorumState::Pending => {}
+            QuorumState::Missed => self.fail_quorum(),
             QuorumState::Met if reading_for_write => {
                 let seen = if needs_owners { round.merged_by_owners() } else { round.merged() };
                 self.operation.read_fallbacks = round.voting_fallbacks();
@@ -442,19 +442,19 @@ impl<S: Storage> Coordinator<'_, S> {
             Stage::Reading(round) if !round.replied => self.begin_reading(),
             Stage::Writing { round, write } if !round.replied && round.linger_until.is_none() => {
                 let write = write.clone();
-                let needs = self.operation.needs(replication);
-                self.begin_round(needs, |round| Stage::Writing { round, write });
+                let requirements = self.operation.requirements(replication);
+                self.begin_round(requirements, |round| Stage::Writing { round, write });
             }
-            Stage::Forwarded(_) => self.review_forward(),
+            Stage::Forwarded(_) => self.fail_over_forward(),
             Stage::CheckingClock => self.begin(),
-            Stage::Reading(_) | Stage::Writing { .. } | Stage::Queued | Stage::Leasing { .. } | Stage::Over => {}
+            Stage::Reading(_) | Stage::Writing { .. } | Stage::Queued | Stage::Leasing { .. } | Stage::Finished => {}
         }
     }
 
     /// Resends the round's request if any of its members went down or came back.
-    pub(super) fn review_round(&mut self, changed: &SortedSet<NodeId>) {
+    pub(super) fn on_liveness_change(&mut self, changed: &SortedSet<NodeId>) {
         if matches!(self.operation.stage, Stage::Forwarded(_)) {
-            self.review_forward();
+            self.fail_over_forward();
         } else if matches!(self.operation.stage, Stage::CheckingClock) {
             self.begin();
         } else if let Some(round) = self.operation.round()
@@ -480,22 +480,29 @@ impl<S: Storage> Coordinator<'_, S> {
 
 impl Coordination {
     /// Builds the current round's message for a node, and records the time of the request.
-    fn message_for(&mut self, node: &NodeId, (layout, under): (LayoutId, u64), now: Time) -> Option<ShardMessage> {
+    fn message_for(
+        &mut self,
+        node: &NodeId,
+        (layout, read_version): (LayoutId, u64),
+        now: Time,
+    ) -> Option<ShardMessage> {
         let key = self.request.key.clone();
         match &mut self.stage {
             Stage::Reading(round) => {
                 round.record_request_time(node, now);
-                Some(ShardMessage::Read { request: round.name, layout, under, key })
+                Some(ShardMessage::Read { request: round.id, layout, under: read_version, key })
             }
             Stage::Writing { round, write } => {
                 round.record_request_time(node, now);
-                let (request, set, fresh) = (round.name, write.set.clone(), write.fresh);
+                let (request, set, fresh) = (round.id, write.set.clone(), write.fresh);
                 Some(match round.target_of(node).cloned() {
                     Some(target) => ShardMessage::Hint { request, layout, target, key, set, fresh },
                     None => ShardMessage::Write { request, layout, key, set, fresh },
                 })
             }
-            Stage::CheckingClock | Stage::Queued | Stage::Forwarded(_) | Stage::Leasing { .. } | Stage::Over => None,
+            Stage::CheckingClock | Stage::Queued | Stage::Forwarded(_) | Stage::Leasing { .. } | Stage::Finished => {
+                None
+            }
         }
     }
 }

@@ -113,7 +113,7 @@ pub(super) enum Stage {
     /// Waiting for replicas to acknowledge the write.
     Writing { round: Box<Round>, write: Box<Write> },
     /// Finished.
-    Over,
+    Finished,
 }
 
 /// A write whose dot has been minted.
@@ -126,7 +126,7 @@ pub(super) struct Write {
     /// The context returned to the writer: its own version and all superseded ones, but not the other siblings.
     pub(super) seen: VersionVector,
     /// True if the write already existed under its idempotency key, so nothing was minted.
-    pub(super) again: bool,
+    pub(super) is_retry: bool,
 }
 
 /// A write that was minted without a read, and that other owners may have accepted.
@@ -137,8 +137,8 @@ pub(super) struct Proposal {
     /// The context of the coordinator's replica at the time.
     pub(super) replaces: VersionVector,
     /// The layout version that served reads at the time.
-    pub(super) under: u64,
-    pub(super) at: Time,
+    pub(super) read_version: u64,
+    pub(super) proposed_at: Time,
     /// The owners that could neither store it nor return a synced replica.
     pub(super) rejected_by: Vec<NodeId>,
 }
@@ -147,14 +147,14 @@ pub(super) struct Proposal {
 #[derive(Clone, Debug)]
 pub(super) struct Forwarded {
     /// Nodes that may still respond.
-    pub(super) to: Vec<NodeId>,
+    pub(super) awaiting: Vec<NodeId>,
     /// All nodes that it was forwarded to, with the time of the first attempt.
     pub(super) tried: SortedMap<NodeId, Time>,
     /// The time at which to hedge to another owner; `None` after hedging, or if hedging is unsafe.
     pub(super) hedge_at: Option<Time>,
     pub(super) retry: Retry,
     /// The error from one node, held back while another may still succeed.
-    pub(super) failed: Option<RequestError>,
+    pub(super) deferred_error: Option<RequestError>,
 }
 
 impl Forwarded {
@@ -191,7 +191,7 @@ impl Coordination {
     }
 
     /// Returns the request's quorum: the client's choice, or else the cluster default.
-    pub(super) fn needs(&self, replication: Replication) -> Requirements {
+    pub(super) fn requirements(&self, replication: Replication) -> Requirements {
         let is_read = self.request.kind() == OperationKind::Get;
         let default = if is_read { replication.r } else { replication.w };
         let votes = match self.request.quorum {
@@ -213,25 +213,28 @@ impl Coordination {
     /// A version that this read misses survives as a sibling. Next to a new value that is harmless, so one owner is
     /// enough. But it would outlive a delete or a value with a TTL, so those need a read quorum of owners, as a `404`
     /// does. A change merges with what it misses, so it needs no more responses to read than to write.
-    pub(super) fn needs_to_write(&self, replication: Replication, bugs: Planted) -> Requirements {
+    pub(super) fn pre_read_requirements(&self, replication: Replication, bugs: Planted) -> Requirements {
         let votes = replication.r.get();
-        let needs = Requirements { votes, primaries: 0, kind: RoundKind::ReadToWrite, sloppy: self.request.sloppy };
-        planted!(bugs, EmptyFallbackVotes, return needs);
+        let requirements =
+            Requirements { votes, primaries: 0, kind: RoundKind::ReadBeforeWrite, sloppy: self.request.sloppy };
+        planted!(bugs, EmptyFallbackVotes, return requirements);
         match &self.request.operation {
-            _ if self.context.is_some() => needs,
-            Operation::Write { value: Content::Value(_), .. } => Requirements { primaries: 1, ..needs },
+            _ if self.context.is_some() => requirements,
+            Operation::Write { value: Content::Value(_), .. } => Requirements { primaries: 1, ..requirements },
             Operation::Change { change, .. } if !change.replace => {
-                let required = self.request.quorum.map_or(votes, |_| self.needs(replication).votes);
-                Requirements { votes: votes.min(required), primaries: 1, ..needs }
+                let required = self.request.quorum.map_or(votes, |_| self.requirements(replication).votes);
+                Requirements { votes: votes.min(required), primaries: 1, ..requirements }
             }
-            _ => Requirements { primaries: votes, sloppy: false, ..needs },
+            _ => Requirements { primaries: votes, sloppy: false, ..requirements },
         }
     }
 
     pub(super) const fn round(&mut self) -> Option<&mut Round> {
         match &mut self.stage {
             Stage::Reading(round) | Stage::Writing { round, .. } => Some(round),
-            Stage::CheckingClock | Stage::Queued | Stage::Forwarded(_) | Stage::Leasing { .. } | Stage::Over => None,
+            Stage::CheckingClock | Stage::Queued | Stage::Forwarded(_) | Stage::Leasing { .. } | Stage::Finished => {
+                None
+            }
         }
     }
 
@@ -239,7 +242,9 @@ impl Coordination {
     pub(super) const fn is_replied(&self) -> bool {
         match &self.stage {
             Stage::Reading(round) | Stage::Writing { round, .. } => round.replied,
-            Stage::CheckingClock | Stage::Queued | Stage::Forwarded(_) | Stage::Leasing { .. } | Stage::Over => false,
+            Stage::CheckingClock | Stage::Queued | Stage::Forwarded(_) | Stage::Leasing { .. } | Stage::Finished => {
+                false
+            }
         }
     }
 }

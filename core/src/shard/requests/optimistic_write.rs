@@ -18,9 +18,9 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
+use super::coordination::{Proposal, Stage, Write};
 use super::coordinator::Coordinator;
 use super::mint::{MintError, Minted};
-use super::operation::{Proposal, Stage, Write};
 use crate::causality::SiblingSet;
 use crate::cluster_version::ClusterVersion;
 use crate::event::EventKind;
@@ -33,7 +33,7 @@ use crate::storage::Storage;
 
 impl<S: Storage> Coordinator<'_, S> {
     /// Starts a write that has reached the head of its key's queue.
-    pub(super) fn begin_turn(&mut self) {
+    pub(super) fn begin_queued_write(&mut self) {
         match self.may_propose().then(|| self.mint_proposal()).flatten() {
             Some(proposal) => {
                 let write = proposal.write.clone();
@@ -46,8 +46,8 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Returns true if this node and any other owner form a read quorum and a majority, and all owners are up.
     fn may_propose(&self) -> bool {
-        let (routing, slice) = (self.routing, self.at().slice());
-        let owners = routing.rings.ring().preference_list(self.at()).primaries();
+        let (routing, slice) = (self.routing, self.position().slice());
+        let owners = routing.rings.ring().preference_list(self.position()).primaries();
         // The deduplication of retries relies on a write never changing what it replaces.
         matches!(self.operation.request.operation, Operation::Write { request_key: None, context: None, .. })
             && self.context.start.config.optimistic_writes
@@ -56,7 +56,7 @@ impl<S: Storage> Coordinator<'_, S> {
             && (2..=3).contains(&owners.len())
             && owners.iter().all(|owner| !routing.down.contains(owner))
             && self.context.is_synced_under(slice, routing.rings.reads_under(slice))
-            && self.context.takes_proposals(slice)
+            && self.context.accepts_proposals(slice)
             && !self.operation.has_unchecked_expiry
             && !self.writes_scoped_tombstone()
     }
@@ -69,9 +69,9 @@ impl<S: Storage> Coordinator<'_, S> {
     /// Returns true if the response to the client may wait for this node's fsync, which should then not have to wait
     /// for that of an acceptor.
     pub(super) fn awaits_own_vote(&self) -> bool {
-        let owners = self.routing.rings.ring().preference_list(self.at()).primaries().len();
-        let needs = self.operation.needs(self.routing.config.replication);
-        !self.is_busy || usize::from(needs.votes.max(needs.primaries)) >= owners
+        let owners = self.routing.rings.ring().preference_list(self.position()).primaries().len();
+        let requirements = self.operation.requirements(self.routing.config.replication);
+        !self.is_busy || usize::from(requirements.votes.max(requirements.primaries)) >= owners
     }
 
     /// Handles a response to an undecided proposal.
@@ -84,7 +84,7 @@ impl<S: Storage> Coordinator<'_, S> {
                 if response == ReplicaResponse::Accepted {
                     took.into_iter().for_each(|took| self.shared.replica_latency.note(took));
                 }
-                let Some(proposal) = self.decide() else { return };
+                let Some(proposal) = self.end_proposal() else { return };
                 self.note_minted(proposal.fresh.dot(), proposal.replaces, None);
                 let mut missing = proposal.rejected_by;
                 missing.push(self.routing.me.clone());
@@ -108,40 +108,47 @@ impl<S: Storage> Coordinator<'_, S> {
     fn mint_proposal(&mut self) -> Option<Proposal> {
         let mut set = self.context.load(&self.operation.request.key).ok().filter(|set| !set.has_parts())?;
         self.context.notice_unstored();
-        self.context.forget_requests(&mut set);
+        self.context.prune_idempotency_keys(&mut set);
         let replaces = set.context().clone();
         let fresh = self.next_dot(&set, &replaces).ok()?;
-        let version = self.version(&set, &replaces);
+        let version = self.new_version(&set, &replaces);
         set.update(&replaces, fresh, version).ok()?;
         let (key, dot) = (&self.operation.request.key, fresh.dot());
         self.context.note_proposed(key, dot, set.context().clone());
         self.context.effects.event(|| EventKind::Proposed { key: key.clone(), dot, replaces: replaces.clone() });
-        let write = Box::new(Write { seen: set.context().clone(), set, fresh: dot, again: false });
-        let under = self.routing.rings.reads_under(self.at().slice());
-        Some(Proposal { fresh, write, replaces, under, at: self.context.effects.now, rejected_by: Vec::new() })
+        let write = Box::new(Write { seen: set.context().clone(), set, fresh: dot, is_retry: false });
+        let read_version = self.routing.rings.reads_under(self.position().slice());
+        Some(Proposal {
+            fresh,
+            write,
+            replaces,
+            read_version,
+            proposed_at: self.context.effects.now,
+            rejected_by: Vec::new(),
+        })
     }
 
     /// Decides a proposal that must not be widened, given the result of a read quorum. Returns `None` if it may be.
-    pub(super) fn keep_proposal(&mut self, read: &SiblingSet) -> Option<Result<Minted, MintError>> {
+    pub(super) fn decide_unwidened(&mut self, read: &SiblingSet) -> Option<Result<Minted, MintError>> {
         let proposal = self.operation.proposal.as_ref()?;
-        let (slice, dot) = (self.at().slice(), proposal.fresh.dot());
+        let (slice, dot) = (self.position().slice(), proposal.fresh.dot());
         // Below the GC watermark, a context covers dots that no owner has ever held.
         if dot.counter <= self.context.watermark(slice).get(dot.actor) && !read.contains(dot) {
             return Some(Err(self.unknown_outcome().into()));
         }
         let is_accepted = read.context().covers(dot);
         // The majorities of different layouts need not intersect.
-        let may_widen = proposal.under == self.routing.rings.reads_under(slice)
-            && self.context.effects.now <= proposal.at + limits::PROPOSAL_AGE_MAX;
+        let may_widen = proposal.read_version == self.routing.rings.reads_under(slice)
+            && self.context.effects.now <= proposal.proposed_at + limits::PROPOSAL_AGE_MAX;
         if !is_accepted && may_widen {
             return None;
         }
         if !is_accepted && read.live().any(|(dot, _)| !proposal.replaces.covers(dot)) {
             return Some(Err(self.unknown_outcome().into()));
         }
-        let proposal = self.decide()?;
+        let proposal = self.end_proposal()?;
         self.note_minted(proposal.fresh.dot(), proposal.replaces, None);
-        Some(Ok(Minted::Fresh(proposal.write)))
+        Some(Ok(Minted::Write(proposal.write)))
     }
 
     /// Replicates a widened write again, as superseded, if an owner rejected it without learning what it replaces. That
@@ -155,13 +162,13 @@ impl<S: Storage> Coordinator<'_, S> {
         }
         let (mut set, fresh, seen) = (write.set.clone(), write.fresh, write.seen.clone());
         if rows::merge(&mut set, held).is_ok() {
-            self.replicate(Box::new(Write { set, fresh, seen, again: true }));
+            self.replicate(Box::new(Write { set, fresh, seen, is_retry: true }));
         }
         true
     }
 
     /// Ends the proposal, if there is one. The caller stores the write next, or else its dot counts as forgotten.
-    pub(super) fn decide(&mut self) -> Option<Box<Proposal>> {
+    pub(super) fn end_proposal(&mut self) -> Option<Box<Proposal>> {
         let proposal = self.operation.proposal.take()?;
         self.context.note_decided(&self.operation.request.key, proposal.fresh.dot());
         Some(proposal)
