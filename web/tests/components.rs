@@ -224,6 +224,7 @@ async fn the_form_starts_a_run_or_changes_the_current_one() {
     let form = Mounted::new::<SettingForm>(|dispatch| SettingProps {
         setting: Setting::sandbox(),
         has_before: false,
+        is_lesson: false,
         tell: dispatch,
     });
     form.fill("Read quorum R", "9").await;

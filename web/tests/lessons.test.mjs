@@ -47,6 +47,31 @@ async function showMe(page, { hints }) {
   await lesson(page).getByRole("button", { name: "Show me" }).click();
 }
 
+/** Applies a tool to these nodes. */
+async function use(page, tool, nodes = "") {
+  for (const node of nodes) await page.locator(".picks button", { hasText: node }).click();
+  await page.locator(".tools").getByRole("button", { name: tool }).click();
+}
+
+/** Waits until this much simulated time has passed. */
+async function pass(page, seconds) {
+  const clock = await page.locator(".transport .now b").elementHandle();
+  const end = Number((await clock.getAttribute("title")).replace(/[^\d.]/g, "")) + seconds;
+  await page.waitForFunction(([now, until]) => Number(now.title.replace(/[^\d.]/g, "")) >= until, [clock, end]);
+}
+
+/** Reads the lesson's key, or writes a value to it, and waits for the response. */
+async function request(page, client, node, value) {
+  const responses = page.locator(".console .history li .outcome:not(.open)");
+  const before = await responses.count();
+  await page.getByLabel("Client", { exact: true }).selectOption(client);
+  await page.getByLabel("Target node").selectOption(node);
+  await page.getByRole("button", { name: value ? "put" : "get", exact: true }).click();
+  if (value) await page.getByLabel("Value", { exact: true }).fill(value);
+  await page.getByRole("button", { name: "Send", exact: true }).click();
+  await responses.nth(before).waitFor();
+}
+
 describe("every lesson", () => {
   test("is solved by its stored solution, at its address", () =>
     onPage(DESK, async (page) => {
@@ -125,7 +150,7 @@ describe("a learner", () => {
 
       const bet = lesson(page).locator(".bet");
       await bet.getByRole("button", { name: "R=2, W=1" }).click();
-      await bet.getByText("Bob gets no response.").waitFor();
+      await bet.getByText("In the replay, Bob’s read fails.").waitFor();
       await bet.getByRole("button", { name: "Side by side" }).click();
       await page.locator(".stages .stage + .stage").waitFor();
       await bet.getByRole("button", { name: "Side by side" }).click();
@@ -162,6 +187,44 @@ describe("a learner", () => {
       await page.goto(solution);
       await solved(page).waitFor();
       await lesson(page).locator("small", { hasText: "3 actions, replayed from the link" }).waitFor();
+    }));
+
+  test("follows a tip in another order than the stored solution", () =>
+    onPage(DESK, async (page) => {
+      await begin(page, { id: "two-hold-one-lock", task: "Give one lock" });
+      await speedUp(page, "10×");
+      await use(page, "Partition", "AB");
+      await pass(page, 8);
+      for (const [client, node] of [["alice", "A"], ["bob", "E"]]) {
+        await request(page, client, node);
+        await request(page, client, node, client);
+      }
+      await use(page, "Heal all");
+      await pass(page, 40);
+      await request(page, "carol", "D");
+      await solved(page).waitFor();
+    }));
+
+  test("is offered no action that the lesson forbids", () =>
+    onPage(DESK, async (page) => {
+      await begin(page, { id: "who-may-lead", task: "Make E the Raft leader" });
+      await page.locator(".active-faults .fault-sign.down").waitFor();
+      await page.keyboard.press("Control+k");
+      const search = page.getByRole("combobox", { name: "Find a command" });
+      await search.fill("restart");
+      assert.equal(await page.getByRole("option", { name: "Restart:" }).count(), 0);
+      await search.fill("Inspect node A");
+      await page.getByRole("option", { name: "Inspect node A" }).click();
+      await page.locator(".inspector").getByRole("button", { name: "Mark" }).waitFor();
+      assert.equal(await page.getByRole("button", { name: /^Restart/ }).count(), 0);
+      await page.keyboard.press("r");
+      await page.locator(".faults .remark", { hasText: "not available in this lesson" }).waitFor();
+      await page.keyboard.press("Escape");
+      await speedUp(page, "100×");
+      await page.locator(".active-faults").getByRole("button", { name: /^Heal/ }).first().click();
+      await pass(page, 4);
+      await use(page, "Elect", "E");
+      await solved(page).waitFor();
     }));
 
   test("solves one by keyboard alone", () =>

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use quorate_core::id::NodeId;
-use quorate_core::sim::lesson::LessonTool;
-use quorate_core::sim::{Action, CrashEffect, DiskFault, LayoutChange};
+use quorate_core::sim::lesson::{LessonTool, forbidden};
+use quorate_core::sim::{Action, CrashEffect, DiskFault, LayoutChange, node_name};
 
 use crate::model::faults::link;
 
@@ -141,24 +141,10 @@ impl Tool {
     /// Returns whether this tool is among those that a lesson allows.
     #[must_use]
     pub fn is_in(self, allowed: &[LessonTool]) -> bool {
-        let tool = match self {
-            Self::Crash => LessonTool::Crash,
-            Self::Restart => LessonTool::Restart,
-            Self::Pause => LessonTool::Pause,
-            Self::Resume => LessonTool::Resume,
-            Self::ClockAhead | Self::ClockBehind => LessonTool::Clock,
-            Self::LoseDisk => LessonTool::LoseDisk,
-            Self::Cut => LessonTool::Cut,
-            Self::SlowLink => LessonTool::SlowLink,
-            Self::Split => LessonTool::CutOff,
-            Self::Heal => LessonTool::Heal,
-            Self::Add => LessonTool::Add,
-            Self::Elect => LessonTool::Elect,
-            Self::Stop | Self::Slow | Self::CopyDisk | Self::OldDisk | Self::CutOneWay | Self::Lossy | Self::Leave => {
-                return false;
-            }
-        };
-        allowed.contains(&tool)
+        // These are variants of other tools, which a lesson leaves out to keep its panel small.
+        let is_variant = matches!(self, Self::Stop | Self::CutOneWay | Self::Lossy);
+        let sample = self.actions(&[node_name(0), node_name(1)], 3, |_| true);
+        !is_variant && sample.is_ok_and(|actions| actions.iter().all(|action| forbidden(allowed, action).is_none()))
     }
 
     /// Returns the actions for these targets, in a cluster of `nodes` nodes.

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use quorate_core::event::MessageKind;
 use quorate_core::id::NodeId;
-use quorate_core::sim::lesson::Traffic;
+use quorate_core::sim::Action;
+use quorate_core::sim::lesson::{self, LessonTool, Traffic};
 use quorate_core::time::Time;
 
 use super::traffic;
@@ -31,9 +32,17 @@ pub struct Focus {
     pub step_start: Option<Time>,
     /// The kinds of traffic that a lesson is about; `None` shows all.
     pub traffic: Option<Vec<Traffic>>,
+    /// The tools of a lesson; `None` allows every action.
+    pub tools: Option<Vec<LessonTool>>,
 }
 
 impl Focus {
+    /// Describes the first of these actions that the lesson does not allow. A control for them must not be offered.
+    #[must_use]
+    pub fn forbidden(&self, actions: &[Action]) -> Option<&'static str> {
+        actions.iter().find_map(|action| lesson::forbidden(self.tools.as_ref()?, action))
+    }
+
     /// Returns true if the layer is to be drawn.
     #[must_use]
     pub fn shows(&self, layer: &Layer) -> bool {

@@ -397,7 +397,9 @@ impl Model {
     /// Builds a client request with the chosen options. A written value expires after `ttl_s` seconds.
     #[must_use]
     pub fn request(&self, client: String, node: NodeId, operation: ClientOperation, ttl_s: Option<u64>) -> Action {
-        let consistency = self.asking.within(self.setting.replication);
+        // A lesson has no controls for these options, so the choices made in the sandbox do not apply.
+        let chosen = if self.focus.tools.is_some() { ConsistencyOptions::default() } else { self.asking };
+        let consistency = chosen.within(self.setting.replication);
         ConsistencyOptions { ttl_s, ..consistency }.request(client, node, operation)
     }
 

@@ -69,7 +69,7 @@ pub struct RequestPattern {
     pub answer: Option<ResponseKind>,
     /// Words that must all occur in the written or returned values.
     pub has: Vec<String>,
-    /// Words that must not occur in these values.
+    /// Words that must not occur in these values. The empty word occurs in every value.
     pub lacks: Vec<String>,
 }
 
@@ -107,6 +107,7 @@ pub struct Held {
     pub has: Vec<String>,
     /// Words that must not occur in the values.
     pub lacks: Vec<String>,
-    /// True if one of the values must be that of the learner's latest acknowledged write.
+    /// True if they must hold the learner's latest acknowledged write, and no other write has replaced it or won by its
+    /// timestamp.
     pub newest: bool,
 }

@@ -8,13 +8,15 @@ use super::Lesson;
 use super::condition::{Condition, Held, RequestPattern, ResponseKind};
 use super::forks::Forks;
 use super::rules;
+use crate::causality::{Dot, SiblingSet};
+use crate::config::Strategy;
 use crate::event::OperationKind;
-use crate::id::NodeId;
+use crate::id::{Key, NodeId};
 use crate::membership::State;
 use crate::sim::experiments::placement;
 use crate::sim::world::Host;
 use crate::sim::{Schedule, World};
-use crate::view::{OperationView, OutcomeView};
+use crate::view::{AbsenceView, OperationView, OutcomeView, VersionView};
 
 /// The evidence that a condition holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -141,7 +143,9 @@ impl Evaluator<'_> {
         };
         let writes = || self.world.clients.operations().filter(|write| is_write(write) && write.shares_key(operation));
         let newest = self.replaced_by(operation);
-        let is_newest = newest.is_none_or(|write| write.value.as_ref() == found);
+        let has_expired =
+            |write: &OperationView| write.deadline.is_some() && operation.absence == Some(AbsenceView::Ended);
+        let is_newest = newest.is_none_or(|write| write.value.as_ref() == found || has_expired(write));
         let began = |value| writes().filter(|write| write.value.as_ref() == value).map(|write| write.started_at).max();
         let is_newer = newest.is_some_and(|write| began(found) > Some(write.started_at));
         let is_open = |write: &OperationView| {
@@ -165,17 +169,35 @@ impl Evaluator<'_> {
         let Some(key) = held.key.as_ref().or(self.lesson.key.as_ref()) else { return false };
         let Some(view) = self.world.key_view(key) else { return false };
         let newest = || self.requests().find(|write| is_write(write) && is_acknowledged(write) && write.key == *key);
-        let newest = if held.newest { newest().and_then(|write| write.value.as_ref()) } else { None };
+        let newest = if held.newest { newest().map(|write| (write, self.current_versions(key))) } else { None };
+        let is_newest = |version: &VersionView| {
+            let dot = Dot { actor: version.actor, counter: version.counter };
+            newest.as_ref().is_some_and(|(write, current)| write.value == version.value && current.contains(&dot))
+        };
         let nodes = if held.by.is_empty() { &view.primaries } else { &held.by };
         let holds = |node: &NodeId| {
             let replica = view.replicas.iter().find(|replica| replica.node == *node);
             let versions = replica.map(|replica| replica.versions.as_slice()).unwrap_or_default();
             let values: Vec<&String> = versions.iter().filter_map(|version| version.value.as_ref()).collect();
             held.values.is_none_or(|count| usize::from(count) == values.len())
-                && (!held.newest || newest.is_some_and(|newest| values.contains(&newest)))
+                && (!held.newest || versions.iter().any(is_newest))
                 && are_found(&held.has, &held.lacks, values)
         };
         !nodes.is_empty() && nodes.iter().all(holds)
+    }
+
+    /// Returns the versions of a key that a read of all replicas would return.
+    fn current_versions(&self, key: &Key) -> Vec<Dot> {
+        let cluster = &self.world.cluster;
+        let sets: Vec<_> = cluster.held(key).into_iter().filter_map(|(_, set)| set.ok()).collect();
+        let merged = SiblingSet::merged(sets.iter());
+        let is_lww = cluster.setting.strategies.of(key) == Strategy::Lww;
+        let winner = merged.live().map(|(_, version)| version.stamp).max().filter(|_| is_lww);
+        merged
+            .live()
+            .filter(|(_, version)| winner.is_none_or(|stamp| stamp == version.stamp))
+            .map(|(dot, _)| dot)
+            .collect()
     }
 
     fn is_cut(&self, nodes: &[NodeId]) -> bool {

@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 pub use self::condition::{Condition, Held, RequestPattern, ResponseKind};
 pub use self::display::{LessonStage, Traffic};
 pub(super) use self::progress::LessonProgress;
+pub use self::rules::forbidden;
 pub use self::validate::ValidationError;
 #[doc(hidden)]
 pub use crate::aliases::sim_lesson::*;

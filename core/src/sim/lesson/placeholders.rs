@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::evaluate::{Evaluator, Evidence, values};
+use crate::event::OperationKind;
 use crate::sim::schedule::describe;
 use crate::view::OperationView;
 
@@ -46,7 +47,8 @@ pub(super) fn fill(text: &str, evaluator: &Evaluator<'_>, evidence: &Evidence) -
 /// Formats the values of an operation, each in backticks, which the playground renders as values.
 fn shown(operation: &OperationView) -> String {
     let values: Vec<String> = values(operation).into_iter().map(|value| format!("`{value}`")).collect();
-    if values.is_empty() { "nothing".into() } else { values.join(" and ") }
+    let absent = if operation.operation == OperationKind::Delete { "a tombstone" } else { "nothing" };
+    if values.is_empty() { absent.into() } else { values.join(" and ") }
 }
 
 /// Capitalises a client's name.

@@ -49,14 +49,19 @@ pub(super) fn done<'a>(lesson: &Lesson, schedule: &'a Schedule, now: Time) -> im
     schedule.steps.iter().filter(move |step| (begin..=now).contains(&step.at))
 }
 
-/// Counts the actions up to `now`. All link changes at one moment count as one action, and so does a changed setting.
+/// Counts the actions up to `now`. One tool applied to several nodes or links at one moment counts once, and so does a
+/// changed setting.
 pub(super) fn count(lesson: &Lesson, schedule: &Schedule, now: Time) -> u32 {
     let mut last = None;
     let steps = done(lesson, schedule, now).filter(|step| {
-        let link = matches!(step.action, Action::Link { .. }).then_some(step.at);
-        let is_same = link.is_some() && link == last;
-        last = link;
-        !is_same
+        let press = match tool_of(&step.action) {
+            Some(LessonTool::Read | LessonTool::Write | LessonTool::CutOff | LessonTool::Heal | LessonTool::Add) => {
+                None
+            }
+            Some(LessonTool::SlowLink | LessonTool::Mend) => Some((step.at, LessonTool::Cut)),
+            tool => tool.map(|tool| (step.at, tool)),
+        };
+        core::mem::replace(&mut last, press) != press || press.is_none()
     });
     let chosen = u32::from(!is_same_setting(&lesson.start.setting, &schedule.setting));
     u32::try_from(steps.count()).unwrap_or(u32::MAX).saturating_add(chosen)
@@ -86,9 +91,11 @@ pub(super) fn tool_of(action: &Action) -> Option<LessonTool> {
     })
 }
 
-/// Returns the reason why the run up to `now` cannot be a solution, whatever its outcome.
-pub(super) fn rule_violation(lesson: &Lesson, schedule: &Schedule, now: Time) -> Option<RuleViolation> {
-    let has = |tool| lesson.tools.contains(&tool);
+/// Describes an action that these tools do not allow, such as "crashing a node"; `None` if they allow it. This one rule
+/// decides both which controls a lesson offers and which solutions it accepts.
+#[must_use]
+pub fn forbidden(tools: &[LessonTool], action: &Action) -> Option<&'static str> {
+    let has = |tool| tools.contains(&tool);
     let may = |tool| match tool {
         // A learner who may break a link may also heal it.
         LessonTool::Mend => {
@@ -96,18 +103,19 @@ pub(super) fn rule_violation(lesson: &Lesson, schedule: &Schedule, now: Time) ->
         }
         _ => has(tool),
     };
-    let forbidden = |step: &Step| {
-        let tool = tool_of(&step.action);
-        let sets_quorum = matches!(&step.action, Action::Client { options, .. } if options.quorum.is_some());
-        match tool {
-            Some(tool) if !may(tool) => Some(tool.gerund()),
-            Some(_) if sets_quorum && !has(LessonTool::Quorums) => Some(LessonTool::Quorums.gerund()),
-            Some(_) => None,
-            None => Some("this action"),
-        }
-    };
-    let forbidden = done(lesson, schedule, now).find_map(forbidden).or_else(|| changed(lesson, &schedule.setting));
-    if let Some(what) = forbidden {
+    let sets_quorum = matches!(action, Action::Client { options, .. } if options.quorum.is_some());
+    match tool_of(action) {
+        Some(tool) if !may(tool) => Some(tool.gerund()),
+        Some(_) if sets_quorum && !has(LessonTool::Quorums) => Some(LessonTool::Quorums.gerund()),
+        Some(_) => None,
+        None => Some("this action"),
+    }
+}
+
+/// Returns the reason why the run up to `now` cannot be a solution, whatever its outcome.
+pub(super) fn rule_violation(lesson: &Lesson, schedule: &Schedule, now: Time) -> Option<RuleViolation> {
+    let action = done(lesson, schedule, now).find_map(|step| forbidden(&lesson.tools, &step.action));
+    if let Some(what) = action.or_else(|| changed(lesson, &schedule.setting)) {
         return Some(RuleViolation::Forbidden(what));
     }
     let (count, most) = (count(lesson, schedule, now), lesson.deeds_max?);

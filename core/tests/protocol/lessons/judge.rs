@@ -65,3 +65,21 @@ fn the_proof_names_the_operation_and_what_happened() {
     );
     assert_eq!(learner.view().deeds, 3);
 }
+
+#[test]
+fn progress_follows_the_branch_and_the_time_that_are_shown() {
+    let lesson = lesson("framed");
+    let mut learner = Learner::doing(&lesson, &lesson.solution[..1], Chosen::default(), Duration::from_secs(60));
+    let end = lesson.begin + learner.elapsed();
+    let retry = Command::Learn { lesson: Box::new(lesson.clone()), deeds: Vec::new(), moment: end };
+    for (command, stages) in [
+        (Command::Seek(lesson.begin), 0),
+        (Command::Seek(end), 1),
+        (retry, 0),
+        (Command::Branch(0), 1),
+        (Command::Branch(1), 0),
+    ] {
+        learner.send(command);
+        assert_eq!(learner.view().stages, stages);
+    }
+}

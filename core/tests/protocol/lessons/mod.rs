@@ -1,7 +1,9 @@
 //! Plays every lesson in `web/lessons` as the playground does, with its solution, common mistakes and quizzes.
 
 mod built_in;
+mod goals;
 mod judge;
 mod play;
 mod teaching;
 mod validation;
+mod variations;

@@ -6,6 +6,7 @@ use quorate_core::time::Time;
 use quorate_core::view::Endpoint;
 use yew::prelude::*;
 
+use super::action_button::action_button;
 use super::explanation as account;
 use crate::components::node_disc::disc;
 use crate::model::trace::{Arrow, End, MessageId};
@@ -83,10 +84,7 @@ fn faults(model: &Model, arrow: &Arrow, dispatch: &Dispatch) -> Html {
     if due_at <= model.playback.now {
         return html! {};
     }
-    let button = |fault: MessageFault, text: &'static str| {
-        let onclick = dispatch.reform(move |_: MouseEvent| ViewMsg::Do(vec![Action::Message { sending, fate: fault }]));
-        html! { <button class="button quiet" {onclick}>{text}</button> }
-    };
+    let button = |fate, label: &str| action_button(model, label, vec![Action::Message { sending, fate }], dispatch);
     html! {
         <div class="actions">
             {if held { button(MessageFault::Release, "Release it") } else { button(MessageFault::Hold, "Hold it back") }}

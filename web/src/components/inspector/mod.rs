@@ -1,5 +1,6 @@
 //! The inspector: details of the selection, or a cluster overview and the event list if nothing is selected.
 
+mod action_button;
 mod changes;
 mod event;
 mod explanation;
@@ -13,6 +14,7 @@ use quorate_core::sim::Action;
 use quorate_core::view::LinkView;
 use yew::prelude::*;
 
+use self::action_button::action_button;
 use super::story;
 use crate::components::node_disc::disc;
 use crate::model::faults::link;
@@ -21,7 +23,7 @@ use crate::model::ttl::TtlState;
 use crate::model::{Model, NodeStatus, Selection, Snapshot};
 use crate::text::format;
 use crate::views::common::guarantees;
-use crate::views::common::msg::{Dispatch, ViewMsg, select};
+use crate::views::common::msg::{Dispatch, select};
 
 /// The inspector's properties.
 #[derive(Clone, PartialEq, Properties)]
@@ -138,7 +140,7 @@ fn known_keys(model: &Model, dispatch: &Dispatch) -> Html {
 fn link_panel(model: &Model, a: &NodeId, b: &NodeId, dispatch: &Dispatch) -> Html {
     let found = |from: &NodeId, to: &NodeId| model.view.links.iter().find(|link| link.from == *from && link.to == *to);
     let (there, back) = (found(a, b), found(b, a));
-    let act = |actions: Vec<Action>| dispatch.reform(move |_: MouseEvent| ViewMsg::Do(actions.clone()));
+    let button = |label: &str, actions: Vec<Action>| action_button(model, label, actions, dispatch);
     let is_cut = |seen: Option<&LinkView>| seen.is_some_and(|seen| seen.cut);
     let broken = there.is_some() || back.is_some();
     html! {
@@ -150,12 +152,10 @@ fn link_panel(model: &Model, a: &NodeId, b: &NodeId, dispatch: &Dispatch) -> Htm
                 <dt>{format!("{b} → {a}")}</dt><dd>{link_words(model, back)}</dd>
             </dl>
             if !model.is_real { <div class="actions">
-                if !is_cut(there) { <button class="button quiet" onclick={act(vec![link(a, b, true, 0)])}>{format!("Cut {a} → {b}")}</button> }
-                if !is_cut(back) { <button class="button quiet" onclick={act(vec![link(b, a, true, 0)])}>{format!("Cut {b} → {a}")}</button> }
-                if !is_cut(there) && !is_cut(back) {
-                    <button class="button quiet" onclick={act(vec![link(a, b, true, 0), link(b, a, true, 0)])}>{"Cut both ways"}</button>
-                }
-                if broken { <button class="button" onclick={act(vec![link(a, b, false, 0), link(b, a, false, 0)])}>{"Heal"}</button> }
+                if !is_cut(there) { {button(&format!("Cut {a} → {b}"), vec![link(a, b, true, 0)])} }
+                if !is_cut(back) { {button(&format!("Cut {b} → {a}"), vec![link(b, a, true, 0)])} }
+                if !is_cut(there) && !is_cut(back) { {button("Cut both ways", vec![link(a, b, true, 0), link(b, a, true, 0)])} }
+                if broken { {button("Heal", vec![link(a, b, false, 0), link(b, a, false, 0)])} }
             </div> }
         </>
     }

@@ -6,6 +6,7 @@ use quorate_core::sim::{Action, CrashEffect};
 use quorate_core::view::{MemberView, NodeView, ProcessState};
 use yew::prelude::*;
 
+use super::action_button::action_button;
 use super::changes::last_change;
 use crate::components::node_disc::disc;
 use crate::model::faults::HostFault;
@@ -99,10 +100,7 @@ fn hints_for(model: &Model, name: &NodeId) -> Html {
 }
 
 fn actions(model: &Model, node: &NodeView, dispatch: &Dispatch) -> Html {
-    let button = |label: &'static str, action: Action| {
-        let onclick = dispatch.reform(move |_: MouseEvent| ViewMsg::Do(vec![action.clone()]));
-        html! { <button class="button quiet" {onclick}>{label}</button> }
-    };
+    let button = |label: &str, action: Action| action_button(model, label, vec![action], dispatch);
     let name = || node.node.clone();
     let mark = {
         let name = name();

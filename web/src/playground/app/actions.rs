@@ -64,6 +64,10 @@ impl App {
             self.remark = Some("A recording is read-only: it cannot be changed.".into());
             return;
         }
+        if let Some(what) = self.model.borrow().focus.forbidden(&actions) {
+            self.remark = Some(format!("This lesson does not allow {what}."));
+            return;
+        }
         if let Some(key) = last_key(actions.iter()) {
             self.recent_key = Some(key);
             self.watch_key();

@@ -165,7 +165,7 @@ impl Presenter {
         let (start, end) = progress.steps[index];
         (model.stage, model.topic) = (step.view, step.key.clone());
         model.focus =
-            Focus { layers: step.show.clone(), nodes: step.nodes.clone(), step_start: Some(start), traffic: None };
+            Focus { layers: step.show.clone(), nodes: step.nodes.clone(), step_start: Some(start), ..Focus::default() };
         let trees = merkle::wanted(model);
         if trees != self.trees {
             self.trees.clone_from(&trees);

@@ -259,7 +259,7 @@ fn response(operation: &OperationView) -> String {
         Some(OutcomeView::Found(values)) if values.is_empty() => format!("{client} reads nothing."),
         Some(OutcomeView::Found(values)) => format!("{client} reads `{}`.", values.join("` and `")),
         Some(OutcomeView::Failed { .. }) if operation.operation == OperationKind::Get => {
-            format!("{client} gets no response.")
+            format!("{client}’s read fails.")
         }
         Some(OutcomeView::Failed { .. }) => format!("{client}’s write is not acknowledged."),
     }
@@ -403,6 +403,6 @@ mod tests {
         visit.player.command(Command::Seek(until));
         let replayed = (0..100).map(|_| visit.turn()).find(|effect| matches!(effect, FrameEffect::Answered(_)));
         assert_eq!(replayed, Some(FrameEffect::Answered(home)));
-        assert_eq!(visit.course.answer().map(|answer| answer.response.as_str()), Some("Bob gets no response."));
+        assert_eq!(visit.course.answer().map(|answer| answer.response.as_str()), Some("Bob’s read fails."));
     }
 }

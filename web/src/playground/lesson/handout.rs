@@ -149,7 +149,7 @@ impl Handout {
     /// Returns the focus while `view` is on the stage. The layers and nodes apply only to the lesson's own view.
     #[must_use]
     pub fn focus(&self, view: StageView) -> Focus {
-        let focus = Focus { traffic: self.traffic.clone(), ..Focus::default() };
+        let focus = Focus { traffic: self.traffic.clone(), tools: Some(self.tools.clone()), ..Focus::default() };
         if view != self.view {
             return focus;
         }

@@ -109,7 +109,10 @@ mod tests {
             let fields = file.as_object_mut().expect("an object");
             fields.retain(|name, _| !["view", "show", "nodes", "traffic"].contains(&name.as_str()));
             let handout = Handout::of(&read(&file.to_string()).expect(id), None);
-            assert_eq!((handout.view, handout.focus(view)), (view, Focus::default()));
+            assert_eq!(
+                (handout.view, handout.focus(view)),
+                (view, Focus { tools: Some(handout.tools), ..Focus::default() })
+            );
         }
     }
 

@@ -35,8 +35,19 @@ pub fn find(typed: &str, model: &Model) -> Vec<Offer> {
     // The sort is stable, so ties keep their original order.
     found.sort_by_key(|(rank, _)| *rank);
     let mut offers: Vec<_> = line.into_iter().chain(found.into_iter().map(|(_, offer)| offer)).collect();
+    offers.retain(|offer| is_allowed(&offer.taken, model));
     offers.truncate(OFFERS_MAX);
     offers
+}
+
+/// Returns false for a command that the current lesson does not allow.
+fn is_allowed(taken: &Taken, model: &Model) -> bool {
+    model.focus.tools.as_ref().is_none_or(|tools| match taken {
+        Taken::Shortcut(Shortcut::Tool(tool)) => tool.is_in(tools),
+        Taken::Shortcut(Shortcut::Workload | Shortcut::Nemesis) => false,
+        Taken::Do(actions) => model.focus.forbidden(actions).is_none(),
+        Taken::Shortcut(_) | Taken::Select(_) | Taken::Demo(_) => true,
+    })
 }
 
 /// Returns the synonyms of a command.

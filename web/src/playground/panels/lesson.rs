@@ -200,7 +200,7 @@ fn question(course: &Course, quiz: &Question, dispatch: &Dispatch) -> Html {
     let answer = chosen.map(|chosen| match (course.answer(), chosen.is_played()) {
         (None, true) => html! { {"Replaying your actions …"} },
         (played, _) => html! {<>
-            if let Some(played) = played { {rich(&played.response)}{" "} }
+            if let Some(played) = played.filter(|played| !played.response.is_empty()) { {"In the replay, "}{rich(&played.response)}{" "} }
             {rich(&chosen.answer)}
             if played.is_some() { {" "}<button class="beside" onclick={on_click(dispatch, LessonMsg::Beside)}>{"Side by side"}</button> }
         </>},

@@ -351,6 +351,11 @@ impl Player {
         self.seek(end.unwrap_or_else(|| self.timeline.end()));
     }
 
+    /// Returns true during a lesson whose goal has not been reached.
+    fn has_open_goal(&self) -> bool {
+        self.learning.as_ref().is_some_and(|learning| learning.next_look().is_some())
+    }
+
     /// Evaluates the lesson if that is due. Pauses playback when its goal is reached.
     fn evaluate_lesson(&mut self) {
         let Some(learning) = &mut self.learning else { return };
@@ -427,8 +432,9 @@ impl Player {
 
     fn seek(&mut self, moment: Time) {
         let moment = moment.max(self.begin);
-        // A demo's drawings need every event, so it never skips ahead.
-        if self.timeline.is_faster_from_snapshot(moment) && (self.script.is_none() || moment < self.timeline.now()) {
+        // A demo's drawings need every event, and a lesson's goal every moment, so neither skips ahead.
+        let may_skip = self.script.is_none() && !self.has_open_goal();
+        if self.timeline.is_faster_from_snapshot(moment) && (may_skip || moment < self.timeline.now()) {
             self.timeline.restore_snapshot_before(moment);
             self.jump();
         }
@@ -466,7 +472,8 @@ impl Player {
         core::mem::swap(&mut other.view, &mut self.branch);
         self.beside = self.beside.filter(|beside| *beside != id);
         let moment = now.min(self.timeline.end());
-        self.timeline.restore_snapshot_before(moment);
+        // The progress towards a goal belongs to one branch, so it is evaluated again.
+        self.timeline.restore_snapshot_before(if self.has_open_goal() { self.begin } else { moment });
         self.jump();
         self.search = Some(Search::Moment(moment));
         self.record_changed = true;

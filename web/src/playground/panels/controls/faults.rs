@@ -121,7 +121,7 @@ fn picks(model: &Model, dispatch: &Dispatch) -> Html {
 fn active(model: &Model, dispatch: &Dispatch) -> Html {
     let faults = faults::active(&model.view);
     let several_links = faults.iter().filter(|fault| fault.is_of_network()).count() > 1;
-    let heal_all = several_links.then(|| {
+    let heal_all = (several_links && model.focus.forbidden(&[Action::Heal]).is_none()).then(|| {
         let onclick = dispatch.reform(|_: MouseEvent| Msg::View(ViewMsg::Do(vec![Action::Heal])));
         html! { <li key="all"><span></span><button {onclick}>{"Heal all links"}</button></li> }
     });
@@ -135,6 +135,7 @@ fn active(model: &Model, dispatch: &Dispatch) -> Html {
 
 fn row(model: &Model, dispatch: &Dispatch, fault: &Fault) -> Html {
     let remedies = fault.remedies();
+    let is_allowed = model.focus.forbidden(&remedies).is_none();
     let onclick = dispatch.reform(move |_: MouseEvent| Msg::View(ViewMsg::Do(remedies.clone())));
     let since = fault.since().or_else(|| down_since(model, fault));
     let age = since.map(|since| format::duration(model.playback.now.since(since)));
@@ -147,7 +148,9 @@ fn row(model: &Model, dispatch: &Dispatch, fault: &Fault) -> Html {
         <li key={fault.title()}>
             <i class={classes!("fault-sign", sign)}></i>
             <span>{fault.title()}</span><span class="time">{age}</span>
-            <button {onclick} aria-label={format!("{}: {}", fault.remedy(), fault.title())}>{fault.remedy()}</button>
+            if is_allowed {
+                <button {onclick} aria-label={format!("{}: {}", fault.remedy(), fault.title())}>{fault.remedy()}</button>
+            }
         </li>
     }
 }

@@ -61,7 +61,7 @@ pub fn OpenDialog(props: &Props) -> Html {
         Dialog::NewRun => {
             let model = props.snapshot.model.borrow();
             let (setting, has_before) = (model.setting.clone(), model.playback.has_before);
-            html! { <SettingForm {setting} {has_before} tell={dispatch.clone()} /> }
+            html! { <SettingForm {setting} {has_before} is_lesson={props.course.is_some()} tell={dispatch.clone()} /> }
         }
         Dialog::Share => {
             html! { <Share run={props.run.clone()} course={props.course.clone()} tell={dispatch.clone()} /> }

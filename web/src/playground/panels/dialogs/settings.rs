@@ -17,6 +17,9 @@ pub struct Props {
     pub setting: Setting,
     /// True if there is a previous run.
     pub has_before: bool,
+    /// True in a lesson, whose setting only its own tools may change.
+    #[prop_or_default]
+    pub is_lesson: bool,
     /// The callback for user actions.
     pub tell: Dispatch,
 }
@@ -124,8 +127,8 @@ pub fn SettingForm(props: &Props) -> Html {
     };
     let before = props.tell.reform(|_: MouseEvent| Msg::Shortcut(Shortcut::RunBefore));
     let valid = checked.clone().ok();
-    let again = valid.clone().filter(|setting| *setting != props.setting);
-    let is_unchanged = again.is_none();
+    let again = valid.clone().filter(|setting| *setting != props.setting && !props.is_lesson);
+    let is_disabled = again.is_none();
     let onsubmit = filter_map(&props.tell, move |event: SubmitEvent| {
         event.prevent_default();
         Some(Msg::NewRun(Box::new(valid.clone()?)))
@@ -159,7 +162,7 @@ pub fn SettingForm(props: &Props) -> Html {
             <p class="error" role="alert">{checked.as_ref().err()}</p>
             <div class="actions">
                 <button class="button" disabled={checked.is_err()}>{"Begin"}</button>
-                <button type="button" class="button quiet" onclick={onagain} disabled={is_unchanged}>{"Change this run"}</button>
+                <button type="button" class="button quiet" onclick={onagain} disabled={is_disabled}>{"Change this run"}</button>
                 if props.has_before {
                     <button type="button" class="button quiet" onclick={before}>{"Back to previous run"}</button>
                 }
