@@ -74,7 +74,7 @@ struct NetworkOptions {
 impl NewCluster {
     /// Validates the options and converts them to a simulator setting.
     pub(crate) fn setting(&self) -> Result<Setting, String> {
-        let default = Setting::sandbox();
+        let default = Setting::sandbox().with_optimistic_writes();
         let nodes = match self.nodes {
             None => default.nodes,
             Some(nodes) => (1..=NODES_MAX)
@@ -348,7 +348,7 @@ mod tests {
 
     #[test]
     fn options_default_to_the_sandbox_setting_and_can_be_overridden() {
-        assert_eq!(NewCluster::default().setting(), Ok(Setting::sandbox()));
+        assert_eq!(NewCluster::default().setting(), Ok(Setting::sandbox().with_optimistic_writes()));
         let chosen = NewCluster { nodes: Some(7.0), seed: Some(9), r: Some(1), ..NewCluster::default() };
         let setting = chosen.setting().expect("in range");
         assert_eq!((setting.nodes, setting.seed, setting.replication.r.get()), (7, 9, 1));

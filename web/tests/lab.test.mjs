@@ -126,7 +126,7 @@ async function answerOnItsWay(page) {
   // Time stands still before anything is asked: what is on its way is decided by what is pressed, not by how soon.
   await page.keyboard.press("Space");
   await page.getByRole("button", { name: "Play", exact: true }).waitFor();
-  await type(page, "put cart milk");
+  await type(page, "get cart");
   await page.locator("#command-line").blur();
   await page.getByRole("button", { name: "as text" }).click();
   await page.locator(".lanes-filter").fill("key:cart");

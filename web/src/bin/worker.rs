@@ -97,7 +97,7 @@ fn main() {
     let scope: DedicatedWorkerGlobalScope = js_sys::global().unchecked_into();
     let performance = scope.performance().expect("a worker has a clock");
     let runtime = Rc::new(RefCell::new(Runtime {
-        player: Player::new(&Setting::playground()),
+        player: Player::new(&Setting::playground().with_optimistic_writes()),
         scope: scope.clone(),
         last_turn_ms: performance.now(),
         performance,

@@ -41,7 +41,7 @@ pub struct Log {
     evicted: u64,
     limit: usize,
     numbers: HashMap<EventId, u64>,
-    /// The numbers of the `Minted` events, in ascending order.
+    /// The numbers of the `Minted` and `Proposed` events, in ascending order.
     writes: VecDeque<u64>,
     /// Effects that arrived before their cause.
     waiting: HashMap<EventId, Vec<u64>>,
@@ -87,7 +87,7 @@ impl Log {
         let number = self.evicted + to_number(self.entries.len());
         let latest = self.entries.back().map_or(event.at, |last| last.latest.max(event.at));
         self.numbers.insert(event.id, number);
-        if matches!(event.kind, EventKind::Minted { .. }) {
+        if matches!(event.kind, EventKind::Minted { .. } | EventKind::Proposed { .. }) {
             self.writes.push_back(number);
         }
         if matches!(event.kind, EventKind::MemberChanged { .. }) {
@@ -229,7 +229,7 @@ impl Log {
         found.filter(move |(_, event)| event.at >= from && event.at <= to)
     }
 
-    /// Returns the events that created a version of any key, in order of arrival.
+    /// Returns the events that created or proposed a version of any key, in order of arrival.
     pub fn writes(&self) -> impl DoubleEndedIterator<Item = &Event> {
         self.writes.iter().filter_map(|number| self.get(*number))
     }

@@ -25,9 +25,10 @@ struct Format {
 }
 
 const BEFORE_STRONG_KEYS: Format = Format { tag: '2', usual: Setting::sandbox, lacks_bytes: 3 };
-/// Most runs need nothing newer, and their links also open in older releases.
+/// Still written for runs without optimistic writes, so that their links also open in older releases.
 const BEFORE_OPTIMISTIC_WRITES: Format = Format { tag: '3', usual: Setting::playground, lacks_bytes: 1 };
-const NEWEST: Format = Format { tag: '4', usual: Setting::playground, lacks_bytes: 0 };
+const BEFORE_OPTIMISTIC_DEFAULT: Format = Format { tag: '4', usual: Setting::playground, lacks_bytes: 0 };
+const NEWEST: Format = Format { tag: '5', usual: || Setting::playground().with_optimistic_writes(), lacks_bytes: 0 };
 
 /// Maximum length of a fragment, in bytes. A longer run cannot be shared as a link.
 pub const TEXT_MAX: usize = 64 * 1_024;
@@ -161,7 +162,7 @@ pub fn decode(text: &str) -> Result<Shared, ShareError> {
     if text.len() > TEXT_MAX {
         return Err(ShareError::TooLong);
     }
-    let mut formats = [NEWEST, BEFORE_OPTIMISTIC_WRITES, BEFORE_STRONG_KEYS].into_iter();
+    let mut formats = [NEWEST, BEFORE_OPTIMISTIC_DEFAULT, BEFORE_OPTIMISTIC_WRITES, BEFORE_STRONG_KEYS].into_iter();
     let (text, format) =
         formats.find_map(|format| Some((text.strip_prefix(format.tag)?, format))).ok_or(ShareError::Form)?;
     let text = URL_SAFE_NO_PAD.decode(text).map_err(|_| ShareError::Damaged)?;
@@ -264,7 +265,7 @@ mod tests {
     #[test]
     fn a_run_without_actions_has_a_short_link() {
         let text = encode(&Shared {
-            schedule: Schedule { setting: Setting::playground(), steps: vec![] },
+            schedule: Schedule { setting: Setting::playground().with_optimistic_writes(), steps: vec![] },
             moment: Time::from_ms(2_428),
             hash: None,
             look: Look::default(),
@@ -302,12 +303,15 @@ mod tests {
     }
 
     #[test]
-    fn a_link_in_the_previous_format_keeps_its_run_without_strong_keys() {
+    fn a_link_in_any_format_keeps_its_setting() {
         let owners_only = "2TwEFAwICCHRva2Vuczo4AICJegCApOgDAAAAAACQTgCAiXoAgISvXwCAjI2eAgCAxoaPAQYGHgABAKCNBh4APADYBADYBAAAAAA\
                            AAAIBAQAAAQUQgK7hhQkBBwAA";
         for (text, setting) in [
             ("2AE8BBRCAruGFCQEHAAA", Setting::sandbox()),
             ("2AgkHTQEFEICu4YUJAQcAAA", Setting { seed: 9, nodes: 7, ..Setting::sandbox() }),
+            ("3AFEBBRCAruGFCQEHAAA", Setting::playground()),
+            ("4AFIBBRCAruGFCQEHAAA", Setting::playground()),
+            ("5AFIBBRCAruGFCQEHAAA", Setting::playground().with_optimistic_writes()),
             (owners_only, Setting { strict: true, ..Setting::default() }),
         ] {
             let shared = decode(text).expect("it can be opened");

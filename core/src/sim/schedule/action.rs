@@ -106,6 +106,12 @@ impl Setting {
     pub fn playground() -> Self {
         Self { strong: true, ..Self::sandbox() }
     }
+
+    /// Returns this setting with the write path of real nodes, which every new run should use.
+    #[must_use]
+    pub fn with_optimistic_writes(self) -> Self {
+        Self { optimistic_writes: true, ..self }
+    }
 }
 
 /// The default behaviour of all links. Each message gets its own latency, so messages can be reordered.

@@ -26,6 +26,7 @@ pub use expiry::{absent, late};
 pub use explanation::{Explanation, Sign, Step};
 pub use missed_write::{failed, missed};
 pub use missing_hint::explain_missing_hint;
+pub use no_response::declining_response;
 pub use suspicion::explain_suspicion;
 pub use values::{siblings, stale};
 

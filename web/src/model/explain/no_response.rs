@@ -135,7 +135,10 @@ pub(super) fn of_request<'a>(model: &'a Model, root: u64, node: &NodeId) -> Opti
         .collect();
     let last_kind = to_node.iter().map(|arrow| arrow.kind).find(|kind| *kind == MessageKind::Write);
     let mut requests = to_node.iter().filter(|arrow| last_kind.is_none_or(|kind| arrow.kind == kind));
-    let Some(first) = requests.clone().find(|arrow| was_delivered(trace, arrow)).or_else(|| requests.next()) else {
+    // After a declined proposal, it is the second round that counts.
+    let mut undeclined = requests.clone().filter(|arrow| declining_response(trace, arrow).is_none());
+    let delivered = undeclined.clone().find(|arrow| was_delivered(trace, arrow));
+    let Some(first) = delivered.or_else(|| undeclined.next()).or_else(|| requests.next()) else {
         let by = events.iter().find_map(|event| match &event.kind {
             EventKind::StandInAsked { target, .. } if target == node => Some((event.node.clone(), event.at)),
             _ => None,
@@ -143,6 +146,17 @@ pub(super) fn of_request<'a>(model: &'a Model, root: u64, node: &NodeId) -> Opti
         return Some(Silence { arrow: None, at: by.1, reason: Reason::Skipped { by: by.0 } });
     };
     of_message(model, first)
+}
+
+/// Returns the response of an owner that returned its replica instead of accepting this proposed write.
+#[must_use]
+pub fn declining_response<'a>(trace: &'a Trace, write: &Arrow) -> Option<&'a Arrow> {
+    if write.kind != MessageKind::Write {
+        return None;
+    }
+    let effects = trace.log().effects(delivery(trace, write)?);
+    let mut sent = effects.filter_map(|effect| trace.arrow_of(trace.log().get(effect)?));
+    sent.find(|response| response.kind == MessageKind::ReadAnswer && response.to == write.from)
 }
 
 fn was_delivered(trace: &Trace, arrow: &Arrow) -> bool {

@@ -72,7 +72,7 @@ fn put(value: &str) -> ClientOperation {
 
 #[test]
 fn a_read_that_overlaps_a_write_may_show_either_value_and_is_explained() {
-    let mut run = Run::new(&Setting::default());
+    let mut run = Run::new(&Setting::default().with_optimistic_writes());
     let owners = run.owners();
     run.send_request("alice", &owners[0], put("milk"));
     run.ended("alice");
@@ -99,7 +99,7 @@ fn a_read_that_overlaps_a_write_may_show_either_value_and_is_explained() {
 
 #[test]
 fn no_hint_is_kept_for_an_owner_that_is_not_yet_declared_dead() {
-    let mut run = Run::new(&Setting::default());
+    let mut run = Run::new(&Setting::default().with_optimistic_writes());
     let owners = run.owners();
     let (by, down) = (&owners[0], &owners[2]);
     run.player.command(Command::Act(Action::Crash { node: down.clone(), disk: CrashEffect::Kept }));

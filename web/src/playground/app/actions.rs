@@ -101,7 +101,7 @@ impl App {
     pub(super) fn new_run(&mut self, setting: Setting) {
         self.dialog = None;
         self.remark = None;
-        self.send(Command::New(setting));
+        self.send(Command::New(setting.with_optimistic_writes()));
         self.reset_focus(None);
     }
 

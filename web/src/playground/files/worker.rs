@@ -67,10 +67,35 @@ impl FileWorker {
 fn lesson(id: &str, source: Option<String>, solution: Option<(Schedule, Time)>) -> FileResponse {
     let lesson = source.as_deref().map_or_else(|| loader::find(id), loader::read);
     match lesson {
-        Ok(lesson) => {
+        Ok(mut lesson) => {
+            // A solution replays with the write path on which it was recorded.
+            if let Some((run, _)) = &solution {
+                lesson.start.setting.optimistic_writes = run.setting.optimistic_writes;
+            }
             let replay = solution.map(|(run, moment)| handout::replay(&lesson, &run, moment));
             FileResponse::Lesson(Box::new(Handout::of(&lesson, source)), replay)
         }
         Err(reason) => FileResponse::Refused(reason),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_core::sim::player::Command;
+
+    use super::*;
+    use crate::playground::lesson::catalog;
+
+    #[test]
+    fn a_lesson_has_the_write_path_of_the_server_and_a_solution_keeps_its_own() {
+        for entry in catalog::all() {
+            let mut run = loader::find(entry.id).expect("it is built in").opening();
+            assert!(run.setting.optimistic_writes, "{}", entry.id);
+            run.setting.optimistic_writes = false;
+            let response = lesson(entry.id, None, Some((run.clone(), Time::ZERO)));
+            let FileResponse::Lesson(_, Some(replay)) = response else { panic!("{} has no replay", entry.id) };
+            let command = postcard::from_bytes(&replay);
+            assert!(matches!(command, Ok(Command::Learn { lesson, .. }) if lesson.opening() == run), "{}", entry.id);
+        }
     }
 }

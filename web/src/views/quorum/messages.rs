@@ -6,6 +6,7 @@ use quorate_core::time::Time;
 use quorate_core::view::Endpoint;
 
 use crate::model::Model;
+use crate::model::explain::declining_response;
 use crate::model::trace::{Arrow, End, MessageId};
 
 /// The most requests that are kept, newest first.
@@ -74,6 +75,11 @@ impl Request<'_> {
         }
     }
 
+    /// Returns true for a proposed write to which the owner responds with its replica.
+    pub(super) fn is_declined(&self) -> bool {
+        self.purpose == Purpose::Write && self.response.is_some_and(|response| response.kind == MessageKind::ReadAnswer)
+    }
+
     pub(super) fn delivery(&self, now: Time) -> Delivery {
         let has_arrived = |arrow: &Arrow| matches!(arrow.end, End::Arrives(at) if at <= now);
         match self.arrow.end {
@@ -111,7 +117,9 @@ pub(super) fn recent<'a>(model: &'a Model, key: &Key, since: Time, now: Time) ->
                 && (&other.from, &other.to) == (&arrow.to, &arrow.from)
                 && arrow.end.at().is_none_or(|end| end <= other.sent_at)
         };
-        requests.push(Request { from, to, purpose, arrow, response: responses.iter().copied().rfind(is_response) });
+        let response = declining_response(&model.trace, arrow).filter(|response| response.sent_at <= now);
+        let response = response.or_else(|| responses.iter().copied().rfind(is_response));
+        requests.push(Request { from, to, purpose, arrow, response });
         if requests.len() == REQUESTS_MAX {
             break;
         }

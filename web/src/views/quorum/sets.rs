@@ -59,7 +59,7 @@ pub(super) const fn is_write(operation: &OperationView) -> bool {
     !matches!(operation.operation, OperationKind::Get)
 }
 
-/// Returns the votes since the count last began at one. A write without a context reads before it writes.
+/// Returns the votes since the count last began at one. A write without a context may read before it writes.
 fn last_round(votes: &[VoteView]) -> &[VoteView] {
     &votes[votes.iter().rposition(|vote| vote.count <= 1).unwrap_or(0)..]
 }

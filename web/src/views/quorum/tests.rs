@@ -13,7 +13,7 @@ use quorate_core::view::{NodeView, ProcessState};
 
 use super::scene::Scene;
 use super::sets::Progress;
-use super::{DRAWING, draw};
+use super::{DRAWING, draw, messages};
 use crate::fixture::{self, key, node};
 use crate::model::{Model, Selection};
 use crate::render::text_box::layout_problems;
@@ -38,7 +38,7 @@ struct Run {
 
 impl Run {
     fn of(instructions: Vec<Instruction>) -> Self {
-        let script = Script { setting: Setting::sandbox(), steps: vec![instructions] };
+        let script = Script { setting: Setting::sandbox().with_optimistic_writes(), steps: vec![instructions] };
         let mut run = Self { player: Player::new(&script.setting), model: Model::default(), span: Default::default() };
         run.model.topic = Some(key("cart"));
         run.send(Command::Script(Box::new(script)));
@@ -171,6 +171,27 @@ fn at_every_moment_the_sets_agree_with_the_events_and_the_labels_are_legible() {
         }
     });
     assert_eq!(met.len(), 3);
+}
+
+#[test]
+fn a_write_needs_no_read_and_is_declined_only_if_its_coordinator_is_stale() {
+    for (coordinator, is_stale) in [("A", false), ("E", true)] {
+        let (missed, heal) = (request("alice", "A", put("eggs", false), None), Instruction::Do(Action::Heal));
+        let write = request("bob", coordinator, put("tea", false), None);
+        // A node's first write in a slice has no lease of dots yet, so it reads first.
+        let first = request("bob", "E", put("jam", false), None);
+        let mut run = after_milk(vec![first, wait(500), isolate("E"), missed, wait(30), heal, write, wait(60)]);
+        let since = run.model.operations.values().next_back().expect("Bob's write").started_at;
+        run.span.0 = since;
+        let mut was_declined = false;
+        run.replay(|model| {
+            let requests = messages::recent(model, &key("cart"), since, model.playback.now);
+            assert!(requests.iter().all(|request| request.purpose != messages::Purpose::Read));
+            was_declined |= requests.iter().any(messages::Request::is_declined);
+        });
+        assert_eq!(was_declined, is_stale);
+        run.assert_facts(&[("write", "ok"), ("newest", "tea"), ("stale", "none")]);
+    }
 }
 
 /// Builds a real cluster with long names, whose first nodes own the key.

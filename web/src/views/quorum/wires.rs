@@ -125,6 +125,7 @@ impl<'a> Wire<'a> {
             (Delivery::Lost(LossReason::Down), _) => (": node is down", "lost", Token::Lost),
             (Delivery::Lost(LossReason::Cut), _) => (": link is cut", "lost", Token::Lost),
             (Delivery::Lost(_), _) => (", lost", "lost", Token::Lost),
+            _ if self.request.is_declined() => (", declined", "declined", Token::Ink2),
             (Delivery::Responded, Purpose::Write) => (", acknowledged", short_name, Token::Ink),
             (Delivery::Responded, Purpose::Read) => (", answered", short_name, Token::Ink),
             (Delivery::Delivered, Purpose::Read) if response.is_some() => {

@@ -106,7 +106,10 @@ pub fn example() -> (Schedule, Time) {
         .chain(at(10_000, [put("alice", 0, "Alice"), put("bob", 4, "Bob")].concat()))
         .chain(at(16_000, vec![Action::Heal]))
         .chain(at(24_000, both("carol", &node(3), OperationKind::Get, "").to_vec()));
-    (Schedule { setting: Setting::playground(), steps: steps.collect() }, Time::from_ms(24_200))
+    (
+        Schedule { setting: Setting::playground().with_optimistic_writes(), steps: steps.collect() },
+        Time::from_ms(24_200),
+    )
 }
 
 #[cfg(test)]

@@ -265,7 +265,15 @@ fn observed_writes(model: &Model, key: &KeyView) -> Vec<Version> {
     let requests = requests(model, &key.key);
     let mut versions = Vec::new();
     for event in model.trace.log().writes().rev().filter(|event| event.at <= model.playback.now) {
-        let EventKind::Minted { key: written, dot, replaces, request } = &event.kind else { continue };
+        let is_known = |dot: &Dot| versions.iter().any(|version: &Version| version.dot == *dot);
+        let (written, dot, replaces, request) = match &event.kind {
+            EventKind::Minted { key, dot, replaces, request } => (key, dot, replaces, request),
+            // An owner stores a proposal before its coordinator knows that it was accepted.
+            EventKind::Proposed { key, dot, replaces } if held.contains(dot) && !is_known(dot) => {
+                (key, dot, replaces, &None)
+            }
+            _ => continue,
+        };
         if *written != key.key || (versions.len() >= WRITES_MAX && !held.contains(dot)) {
             continue;
         }

@@ -124,7 +124,7 @@ fn check_pairs(history: &History<'_>) -> usize {
 fn the_comparison_agrees_with_what_simulated_replicas_keep_and_replace() {
     let (mut misordered, mut replaced) = (0, 0);
     for seed in 0..12_u64 {
-        let mut world = World::new(&Setting { seed, nodes: 3, trace: true, ..Setting::sandbox() });
+        let mut world = World::new(&Setting { seed, nodes: 3, optimistic_writes: seed % 2 == 0, ..Setting::sandbox() });
         world.run_until(Time::from_ms(3_000));
         let (mut model, mut state) = (Model::default(), seed);
         let mut below = |limit: u8| {
