@@ -79,5 +79,9 @@ fn build_page(root: &Path, out: &Path) -> io::Result<PathBuf> {
         let last = lines[lines.len().saturating_sub(OUTPUT_LINES)..].join("\n");
         return Err(io::Error::other(format!("their build failed. Fix this error, then install again:\n{last}")));
     }
+    for (_, warning) in String::from_utf8_lossy(&output.stdout).lines().filter_map(|line| line.split_once("warning: "))
+    {
+        println!("cargo::warning={warning}");
+    }
     Ok(page)
 }

@@ -47,7 +47,7 @@ async function sizes(browser, { address, served }) {
   for (const name of [...served].filter((name) => /\.(wasm|js|css)$/.test(name))) {
     total[name.endsWith(".wasm") ? "wasm" : "rest"] += (await compressed(join(process.env.QUORATE_PAGE, name))).length;
   }
-  hold("WebAssembly before the cluster runs, Brotli", total.wasm / KB, 1_100, "kB");
+  hold("WebAssembly before the cluster runs, with rust-src and wasm-opt, Brotli", total.wasm / KB, 1_100, "kB");
   hold("JavaScript and CSS, Brotli", total.rest / KB, 60, "kB");
 }
 

@@ -43,11 +43,11 @@ pub(crate) fn build(
         Quality::Release => wasm::for_release(workspace),
     })?;
     let wasm_opt = if quality == Quality::Release { tools::wasm_opt(workspace) } else { None };
-    if quality == Quality::Release && wasm_opt.is_none() {
-        progress.log(
-            "wasm-opt was not found: the web UI is built without it and is larger \
-             (`npm install --global binaryen@123` provides it)",
-        );
+    if quality == Quality::Release {
+        // The server's build script passes these lines on to Cargo.
+        for tool in missing_tools(wasm_opt.is_some())? {
+            progress.log(&format!("warning: the web UI is a larger download, because it is built without {tool}"));
+        }
     }
     progress.part("web UI: bindings", |_| {
         let bindgen = bindings::tool(workspace)?;
@@ -62,6 +62,16 @@ pub(crate) fn build(
         });
         Ok(made?.concat())
     })
+}
+
+/// Names the missing tools that would make a release smaller.
+fn missing_tools(has_wasm_opt: bool) -> Result<Vec<&'static str>> {
+    let all = [
+        (tools::has_pinned_compiler()?, concat!("Rust ", env!("CARGO_PKG_RUST_VERSION"))),
+        (tools::has_std_source()?, "rust-src (`rustup component add rust-src`)"),
+        (has_wasm_opt, "wasm-opt (`npm install --global binaryen@123`)"),
+    ];
+    Ok(all.into_iter().filter(|(is_present, _)| !is_present).map(|(_, tool)| tool).collect())
 }
 
 /// Generates one binary's files, unless they were already built from the same WebAssembly with the same settings.
