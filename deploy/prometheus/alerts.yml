@@ -72,9 +72,9 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of all keys are affected by dead owners: {{ $labels.state }}"
           description: >-
-            reads_only_newer: these keys cannot be read until they are written again. reads_refused, writes_refused:
-            all such requests fail. `quorate status` counts the keys, and `quorate members` lists the dead nodes.
-            Restart them.
+            reads_only_newer: these keys cannot be read until enough owners return, unless written during the outage.
+            reads_refused, writes_refused: all such requests fail. `quorate status` counts the keys, and
+            `quorate members` lists the dead or unreachable nodes. Restart or reconnect them.
           manual: docs/monitoring.md#keys-that-cannot-be-read-or-written
 
       - alert: QuorateRequestsFail

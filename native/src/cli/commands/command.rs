@@ -5,7 +5,9 @@ use std::io;
 use std::path::PathBuf;
 
 use clap::Subcommand;
-use quorate_client::api::{GossipMember, GossipMembersResponse, RingOwner, RingResponse};
+use quorate_client::api::{
+    ClusterHealthResponse, GossipMember, GossipMembersResponse, NodeState, RingOwner, RingResponse,
+};
 use quorate_client::transport::Call;
 use quorate_client::{Quorum, WriteOptions};
 use serde_json::json;
@@ -22,7 +24,7 @@ use super::{keys, list, status};
 use crate::cli::backup;
 use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
-use crate::cli::remote::output::{encoded, show};
+use crate::cli::remote::output::{encoded, parsed, show};
 use crate::cli::remote::table;
 use crate::server::config::DurationSetting;
 
@@ -208,9 +210,7 @@ pub async fn run(command: ClientCommand, out: &mut impl io::Write) -> Result<(),
         }
         ClientCommand::Health(arguments) => health::run(&arguments, out).await?,
         ClientCommand::Status { client } => status::run(&client, out).await?,
-        ClientCommand::Members { client } => {
-            show(client.send(Call::get("/gossip/members")).await?, &client, out, members_text)?;
-        }
+        ClientCommand::Members { client } => members(&client, out).await?,
         ClientCommand::Ring { key, client } => {
             let query = key.map(|key| format!("?key={}", encoded(&key))).unwrap_or_default();
             show(client.send(Call::get(format!("/api/v1/ring{query}"))).await?, &client, out, ring_text)?;
@@ -225,10 +225,24 @@ pub async fn run(command: ClientCommand, out: &mut impl io::Write) -> Result<(),
     Ok(())
 }
 
-fn members_text(members: &GossipMembersResponse) -> String {
+async fn members(client: &ClientArguments, out: &mut impl io::Write) -> Result<(), ClientError> {
+    let response = client.send(Call::get("/gossip/members")).await?;
+    let has_dead = |all: GossipMembersResponse| all.cluster_members.values().any(|member| member.status == "dead");
+    let needs_health = !client.json && parsed(&response).is_ok_and(has_dead);
+    let health = if needs_health { status::health(client).await.ok() } else { None };
+    show(response, client, out, |members| members_text(members, health.as_ref()))
+}
+
+fn members_text(members: &GossipMembersResponse, health: Option<&ClusterHealthResponse>) -> String {
     let row = |member: &GossipMember| {
         let GossipMember { node_id, address, status, stopped, incarnation, zone, last_seen, .. } = member.clone();
-        let status = if stopped { format!("{status} (stopped)") } else { status };
+        let state = health.and_then(|health| Some(health.state(health.nodes.get(&node_id)?)));
+        let status = match state.filter(|state| state.has_failed()) {
+            Some(state) => state.label().into(),
+            None if stopped => NodeState::Stopped.label().into(),
+            None if status == "dead" => NodeState::Unreachable.label().into(),
+            None => status,
+        };
         vec![node_id, address, status, incarnation.to_string(), zone, last_seen]
     };
     let rows: Vec<_> = members.cluster_members.values().map(row).collect();

@@ -346,7 +346,7 @@ pub(super) fn waiting_text(waits_for: &[String], remedy: Option<&str>, client: &
     let nodes = listed(waits_for)?;
     Some(match remedy {
         Some(remedy) => format!(
-            "waits for {nodes} (down): start them; if they are permanently lost, run `{}`",
+            "waits for {nodes} (down or unreachable): start them; if they are permanently lost, run `{}`",
             at_endpoint(remedy, client)
         ),
         None => format!("waits for {nodes}"),
@@ -377,7 +377,7 @@ fn plan_text(plan: &PlanResponse) -> String {
     let mut shown = table::render(&["NODE", "BEFORE", "AFTER", "TAKES", "GIVES"], &rows);
     shown += &format!("planned for layout {}, which would become {}\n", plan.base, plan.version);
     if let Some(nodes) = listed(&plan.waits_for) {
-        shown += &format!("it cannot complete without {nodes} (down)\n");
+        shown += &format!("it cannot complete without {nodes} (down or unreachable)\n");
     }
     shown
 }

@@ -1,11 +1,12 @@
 //! `quorate status`: the cluster's status as one node sees it. While owners are down, all members count the affected
 //! keys.
 
+use std::collections::BTreeMap;
 use std::io;
 
 use quorate_client::api::{
-    AffectedKeys, AffectedShare, ClusterHealthResponse, CollectionBlocker, NodeWarning, RebalancingStatus,
-    ReplicationStatus, StatusResponse, StrongKeysSummary, WithWarnings,
+    AffectedKeys, AffectedShare, ClusterHealthResponse, ClusterSummary, CollectionBlocker, NodeState, NodeWarning,
+    RebalancingStatus, ReplicationStatus, StatusResponse, StrongKeysSummary, WithWarnings,
 };
 use quorate_client::transport::Call;
 
@@ -22,17 +23,39 @@ pub(super) async fn run(client: &ClientArguments, out: &mut impl io::Write) -> R
         return print_json(&response.body, out);
     }
     let WithWarnings::<StatusResponse> { response: mut status, warnings, .. } = parsed(&response)?;
-    if status.affected.is_some() {
-        let health = accepted(client.send(Call::get("/api/v1/cluster/health")).await?)?;
-        status.affected = parsed::<ClusterHealthResponse>(&health)?.affected;
-    }
-    Ok(out.write_all(status_text(status, warnings, client).as_bytes())?)
+    let health = if status.affected.is_some() {
+        Some(health(client).await?)
+    } else if status.cluster.dead > 0 {
+        health(client).await.ok()
+    } else {
+        None
+    };
+    status.affected = health.as_ref().and_then(|health| health.affected.clone());
+    Ok(out.write_all(status_text(status, health.as_ref(), warnings, client).as_bytes())?)
 }
 
-fn status_text(status: StatusResponse, warnings: Vec<NodeWarning>, client: &ClientArguments) -> String {
+/// Fetches the cluster's health, as the dashboard shows it.
+pub(super) async fn health(client: &ClientArguments) -> Result<ClusterHealthResponse, ClientError> {
+    let response = accepted(client.send(Call::get("/api/v1/cluster/health")).await?)?;
+    let mut health: ClusterHealthResponse = parsed(&response)?;
+    health.take_removed();
+    Ok(health)
+}
+
+fn status_text(
+    status: StatusResponse,
+    health: Option<&ClusterHealthResponse>,
+    warnings: Vec<NodeWarning>,
+    client: &ClientArguments,
+) -> String {
     let StatusResponse { cluster, storage, .. } = status;
     let ReplicationStatus { n, r, w, quorum_available } = status.replication;
-    let quorum = if quorum_available { "available" } else { "not available" };
+    let quorum = match (quorum_available, &status.affected) {
+        (false, _) => "not available",
+        (true, Some(_)) => "of owners missing for some keys",
+        (true, None) => "available",
+    };
+    let members = members_text(&cluster, health);
     let commit = status.commit.map(|commit| format!(" ({commit})")).unwrap_or_default();
     let rows = [
         ("node", status.node_id),
@@ -40,7 +63,7 @@ fn status_text(status: StatusResponse, warnings: Vec<NodeWarning>, client: &Clie
         ("up", format!("{} s", status.uptime_s)),
         ("ready", status.not_ready_reason.unwrap_or_else(|| "yes".into())),
         ("cluster", format!("{} ({})", cluster.name, cluster.id.unwrap_or_default())),
-        ("members", format!("{} alive, {} suspected, {} dead", cluster.alive, cluster.suspected, cluster.dead)),
+        ("members", members),
         ("replication", format!("n={n} r={r} w={w}, quorum {quorum}")),
         ("layout", status.ring.layout_version.to_string()),
         ("level", cluster.level.map(|cluster_version| cluster_version.to_string()).unwrap_or_default()),
@@ -48,22 +71,51 @@ fn status_text(status: StatusResponse, warnings: Vec<NodeWarning>, client: &Clie
         ("storage", format!("{}, {} bytes", storage.engine, storage.bytes)),
         ("durability", storage.durability.unwrap_or_default()),
     ];
-    let strong = status.strong_keys.map(|strong| ("strong keys", strong_text(strong)));
+    let strong = status.strong_keys.map(|strong| ("strong keys", strong_text(strong, health)));
     let RebalancingStatus { waits_for, remedy } = status.rebalancing;
     let rebalancing = waiting_text(&waits_for, remedy.as_deref(), client).map(|waiting| ("rebalancing", waiting));
     let affected = status.affected.iter().flat_map(affected_texts).map(|text| ("affected", text));
+    let notes = health.into_iter().flat_map(notes).map(|text| ("note", text.to_owned()));
     let blocker = status.collection.and_then(|collection| collection.held_up);
     let blocked = blocker.and_then(blocked_text).map(|text| ("collection", text));
     let warnings = warnings.into_iter().map(|warning| ("warning", warning.message));
-    let rows = rows.into_iter().chain(strong).chain(rebalancing).chain(affected).chain(blocked).chain(warnings);
+    let rows =
+        rows.into_iter().chain(strong).chain(rebalancing).chain(affected).chain(notes).chain(blocked).chain(warnings);
     let rows: Vec<_> = rows.map(|(name, value)| vec![name.into(), value]).collect();
     table::render(&["WHAT", "VALUE"], &rows)
 }
 
-fn strong_text(strong: StrongKeysSummary) -> String {
+/// Counts the members by state. Only the cluster's health can confirm that one is dead.
+fn members_text(cluster: &ClusterSummary, health: Option<&ClusterHealthResponse>) -> String {
+    let Some(health) = health else {
+        let state = if cluster.dead == 0 { NodeState::Dead } else { NodeState::Unreachable };
+        return format!("{} alive, {} suspected, {} {}", cluster.alive, cluster.suspected, cluster.dead, state.label());
+    };
+    let mut counts = BTreeMap::from([(NodeState::Suspected, 0_usize)]);
+    for state in health.nodes.values().map(|member| health.state(member)) {
+        *counts.entry(if state.has_failed() { state } else { NodeState::Alive }).or_default() += 1;
+    }
+    counts.iter().rev().map(|(state, count)| format!("{count} {}", state.label())).collect::<Vec<_>>().join(", ")
+}
+
+/// Says what may still work during an outage.
+fn notes(health: &ClusterHealthResponse) -> impl Iterator<Item = &'static str> {
+    let fails_reads = |keys: &AffectedKeys| keys.reads_refused.ring_percent + keys.reads_only_newer.ring_percent > 0.0;
+    let one_replica = "where an owner remains, r=1 reads its replica, which may be stale";
+    let partition = "this node reaches no majority: the others may be serving requests beyond a partition";
+    let reads = health.affected.as_ref().is_some_and(fails_reads).then_some(one_replica);
+    reads.into_iter().chain(health.may_be_minority().then_some(partition))
+}
+
+fn strong_text(strong: StrongKeysSummary, health: Option<&ClusterHealthResponse>) -> String {
+    // A node may remember a leader that has since failed or stepped down.
+    let still_leads = |leader: &String| {
+        let own_view = |health: &ClusterHealthResponse| health.nodes.get(leader)?.strong_keys.as_ref()?.leader.clone();
+        health.is_none_or(|health| own_view(health).as_ref() == Some(leader))
+    };
     let revision = strong.revision.map_or_else(String::new, |revision| format!(", revision {revision}"));
     let vote = if strong.votes == Some(false) { ", this node has no vote yet" } else { "" };
-    match strong.leader {
+    match strong.leader.filter(still_leads) {
         _ if !strong.open => "none yet: `quorate strong status` shows why".into(),
         Some(leader) => format!("led by {leader}{revision}{vote}"),
         None => format!("no leader is known{revision}{vote}"),
@@ -73,7 +125,7 @@ fn strong_text(strong: StrongKeysSummary) -> String {
 /// Describes a node that blocks tombstone garbage collection, once it has done so for an hour.
 fn blocked_text(CollectionBlocker { by, for_s }: CollectionBlocker) -> Option<String> {
     let hours = for_s / 3_600;
-    (hours > 0).then(|| format!("blocked for {hours} h by {by}, which is down or whose clock is behind"))
+    (hours > 0).then(|| format!("blocked for {hours} h by {by}, which is unreachable or whose clock is behind"))
 }
 
 /// Describes the keys affected by owners that are down, one line per consequence.
@@ -81,7 +133,7 @@ pub(super) fn affected_texts(affected: &AffectedKeys) -> Vec<String> {
     let ways = [
         (affected.reads_refused, "cannot be read"),
         (affected.writes_refused, "cannot be written"),
-        (affected.reads_only_newer, "cannot be read until they are written again"),
+        (affected.reads_only_newer, "cannot be read until enough owners return, unless written during the outage"),
         (affected.writes_only_sloppy, "can be written only with a sloppy quorum"),
     ];
     let line = |(AffectedShare { ring_percent: percent, keys }, consequence)| {
@@ -112,7 +164,8 @@ mod tests {
             affected_texts(&affected),
             [
                 "keys on 9.0% of the ring cannot be written",
-                "33 of 100 keys (30.1% of the ring) cannot be read until they are written again",
+                "33 of 100 keys (30.1% of the ring) cannot be read until enough owners return, unless written \
+                 during the outage",
             ]
         );
         assert!(affected_texts(&AffectedKeys::default()).is_empty());

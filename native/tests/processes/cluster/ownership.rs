@@ -346,7 +346,7 @@ fn a_change_names_the_nodes_that_it_waits_for_and_force_ends_it() {
         seen["waits_for"] == json!(["node-4", "node-5"]) && seen["remedy"].is_string()
     });
     let [(_, status), (_, shown)] = ["status", "layout show"].map(|arguments| command(one, arguments));
-    assert!([&status, &shown].iter().all(|text| text.contains("waits for node-4, node-5 (down)")), "{status}{shown}");
+    assert!([&status, &shown].iter().all(|text| text.contains("waits for node-4, node-5 (down")), "{status}{shown}");
     // The newest layout no longer has node-5.
     run_suggested(&shown);
     cluster.nodes[..3].iter().for_each(|node| drop(wait_settled(node, &FIVE[..3])));

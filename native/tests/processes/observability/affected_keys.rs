@@ -47,4 +47,10 @@ fn the_cluster_reports_unreadable_keys_and_their_ring_ranges() {
 
     assert_eq!(cluster.nodes[0].write(rejected[0], &json!(2)).status, 200, "fallback nodes accept the write");
     assert_eq!(cluster.nodes[1].read(rejected[0]).status, 200, "the key was written after the failure");
+
+    let seeds = cluster.addresses();
+    cluster.nodes[3].start(&seeds);
+    wait_until("one more owner makes every key readable", || {
+        rejected.iter().all(|key| cluster.nodes[0].read(key).status == 200)
+    });
 }
