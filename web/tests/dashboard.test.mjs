@@ -198,7 +198,7 @@ describe("the dashboard", () => {
       await other.goto(`${nodes[0].address}/#/ring`);
       await shows(".inspector", /99\s*of 100 nodes alive/, other);
       await other.locator('.node[data-node="node-100"]').press("Enter");
-      await shows(".inspector", /unreachable and declared dead.*keys\s*unknown/, other);
+      await shows(".inspector", /unreachable.*keys\s*unknown/, other);
       assert.ok((await other.locator(".inspector .sub").first().textContent()).length < 200, "99 names are not listed");
       for (const path of ["ring/gossip", "ring/merkle", "trace", "trace/clocks"]) {
         await go(path, other);
@@ -235,12 +235,12 @@ describe("the dashboard", () => {
     await nodes[0].kill();
     await shows(".banner", "Lost contact with node-1, and switched to node-2.");
     await connected();
-    await shows(".inspector", /node-[23] and node-[23] are in sync\. node-1 is down\./);
+    await shows(".inspector", /node-[23] and node-[23] are in sync\. node-1 is dead\./);
     assert.doesNotMatch(await page.locator(".inspector").textContent(), /no longer holds "?eggs|holds nothing/);
     await shows(".health-verdict", "Degraded");
     await go("raft");
-    await sentence("node-1 is down: its log is not known").waitFor({ state: "attached" });
-    await shows(".raft-members tr", /node-1unknown \(node-1 has been declared dead\)/);
+    await sentence("node-1 is dead: its log is not known").waitFor({ state: "attached" });
+    await shows(".raft-members tr", /node-1unknown \(dead\)/);
   });
 
   test("fails over to a node whose release lacks the dashboard's routes", () =>

@@ -6,7 +6,7 @@ import { mkdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import { audit } from "./axe.mjs";
-import { ask, put, serveCluster, until } from "./cluster.mjs";
+import { ask, put, quorate, serveCluster, until } from "./cluster.mjs";
 import { launch, open, required } from "./harness.mjs";
 import { network } from "./proxy.mjs";
 
@@ -42,6 +42,59 @@ async function run(part) {
   return new Promise((resolve) => {
     execFile("sh", ["-c", command], { env }, (error, out, err) => resolve({ code: error?.code ?? 0, output: out + err }));
   });
+}
+
+/** Waits until a command's output, from the first node, matches. */
+const prints = (command, pattern) =>
+  until(`${command} prints ${pattern}`, async () => {
+    return pattern.test((await quorate(...command.split(" "), "--endpoint", `127.0.0.1:${first.port}`)).text);
+  });
+
+const readsOneReplica = (key) =>
+  until(`r=1 reads ${key}`, async () => !(await ask(first, `/api/v1/data/${encodeURIComponent(key)}?r=1`)).error);
+
+/** Asserts that every page and command gives node-3 this state, and that no drawing contradicts it. */
+async function assertStateEverywhere(state, contradiction) {
+  await prints("status", new RegExp(`0 suspected, \\d ${state}\n`));
+  await prints("members", new RegExp(`node-3 +\\S+ +${state}`));
+  await prints("members --json", /"status":"dead"/);
+  const agrees = new RegExp(`^(?!.*(${contradiction})).*${state}`, "i");
+  for (const [path, selector] of [
+    ["nodes", cell("node-3", "State")],
+    ["nodes/node-3", ".node-heading"],
+    ["keys/eventual/key-1", ".key-replicas"],
+    ["raft", ".raft-members"],
+    ["ring", ".inspector .sub"],
+  ]) {
+    await go(path);
+    await shows(selector, agrees);
+  }
+  await page.getByLabel("Locate an eventual key").fill("key-1");
+  await page.keyboard.press("Enter");
+  await shows(".inspector .replicas", new RegExp(`is ${state}`));
+  for (const path of ["ring/gossip", "ring/quorums", "raft", "ring"]) {
+    await go(path);
+    await until(`${path} draws ${agrees}`, async () => agrees.test(await page.evaluate(paintedText)));
+  }
+  await page.keyboard.press("Escape");
+  await go("");
+  await banner(/node-3/);
+}
+
+/** Runs in the page, and returns the text that its canvases paint in the next frames. */
+async function paintedText() {
+  const frame = () => new Promise((resolve) => window.requestAnimationFrame(resolve));
+  const { prototype } = window.CanvasRenderingContext2D;
+  const { fillText } = prototype;
+  const labels = [];
+  await frame();
+  prototype.fillText = function (label, ...place) {
+    labels.push(label);
+    fillText.call(this, label, ...place);
+  };
+  for (let frames = 0; frames < 60 && labels.length === 0; frames++) await frame();
+  prototype.fillText = fillText;
+  return labels.join(" ");
 }
 
 async function assertAccessible() {
@@ -129,6 +182,9 @@ test("the minority of a partition does not claim that the others are down", asyn
   assert.doesNotMatch(said, /dead/);
   assert.equal((await run("quorate status")).code, 0, "the other side responds");
   assert.equal((await put(second, "key-0", "majority")).error, undefined);
+  await assertStateEverywhere("unreachable", "dead|down|crashed");
+  await prints("status", /no leader is known[^]*reaches no majority/);
+  await readsOneReplica("key-1");
   proxies.block(() => false);
   await recovered();
 });
@@ -150,15 +206,15 @@ test("with one node dead, keys are under-replicated, and the alert's commands wo
   await shows("dialog[open]", /Remove node-3\?/);
   await page.keyboard.press("Escape");
   await assertAccessible();
-  await go("");
+  await assertStateEverywhere("dead", "unreachable|down|crashed");
 });
 
 test("with a majority dead, both kinds of keys are unavailable, and the survivor is alive", async () => {
   await second.kill();
-  await banner(/All eventual and strong keys are unavailable/, /no Raft leader/, /1 of 3 voters up, 2 needed/);
+  await banner(/All eventual and strong keys are unavailable/, /no Raft leader/, /1 of 3 voters reachable, 2 needed/);
   assert.match(await page.title(), /Unavailable/);
   assert.equal(await text(cell("node-1", "State")), "alive, no quorum");
-  assert.match((await run("quorate members")).output, /node-2.*dead/);
+  assert.match((await run("quorate members")).output, /node-2.*unreachable/);
   assert.match((await run("layout force")).output, /--yes/, "it shows the risk, and asks first");
   for (const node of [second, third]) node.start();
   await recovered();
@@ -202,12 +258,16 @@ test("with two of five nodes dead, the page counts the keys that clients cannot 
   });
   await go("");
   await Promise.all(newcomers.map((node) => node.kill()));
-  await banner(/node-4 and node-5 have been dead/, /\d+ % of eventual keys are unavailable/, /layout force node-4 node-5/);
+  await banner(/node-4 and node-5 have been dead for at least/, /\d+ % of eventual keys are unavailable/, /layout force node-4 node-5/);
   const keys = [SIBLINGS_KEY, ...Array.from({ length: 20 }, (_, number) => `key-${number}`)];
   const reads = await Promise.all(keys.map((key) => ask(first, `/api/v1/data/${encodeURIComponent(key)}`)));
   const failed = reads.filter((read) => read.error).length;
   assert.ok(failed > 0);
   await shows(".key-findings", new RegExp(`Unavailable eventual keys \\d+ % ${failed} keys?, no quorum`));
+  const advice = /cannot be read until enough owners return[^]*r=1 reads its replica/;
+  await banner(advice);
+  await prints("status", advice);
+  for (const key of keys) await readsOneReplica(key);
   await put(first, encodeURIComponent(keys[reads.findIndex((read) => read.error)]), "kept by fallback nodes");
   await banner(/they catch up from 2 hints/);
   await assertAccessible();

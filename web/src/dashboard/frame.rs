@@ -17,6 +17,7 @@ use super::session::Session;
 use super::sign_in::{Prompt, SignIn};
 use super::verdict::{Level, Verdict};
 use crate::components::shortcuts::Shortcut;
+use crate::model::node_status::Failures;
 
 /// The frame's properties.
 #[derive(PartialEq, Properties)]
@@ -46,6 +47,8 @@ pub struct Props {
 pub fn Frame(props: &Props) -> Html {
     let Props { route, session, live, .. } = props;
     let health = use_health(session, live);
+    // The drawings name the same states as the node table.
+    live.snapshot.model.borrow_mut().failures = health.failures();
     let verdict = verdict(props, &health);
     let is_signed_in = props.prompt.is_none();
     let page = if is_signed_in { page_name(route) } else { "Sign in" };
@@ -98,7 +101,11 @@ fn title(verdict: Option<&Verdict>, page: &str, cluster_name: Option<&str>) -> S
 fn content(props: &Props, health: Health) -> Html {
     let (session, live) = (props.session.clone(), props.live.clone());
     match props.route.clone() {
-        Route::Keys(route) => html! { <KeysPage {session} {route} /> },
+        Route::Keys(route) => html! {
+            <ContextProvider<Failures> context={health.failures()}>
+                <KeysPage {session} {route} />
+            </ContextProvider<Failures>>
+        },
         Route::Unknown => html! {
             <section class="panel message">
                 <h2>{"There is no page at this address"}</h2>

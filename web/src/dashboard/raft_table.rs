@@ -1,5 +1,6 @@
 //! The table of the Raft members, under the drawing of their logs.
 
+use quorate_client::api::NodeState;
 use quorate_core::id::NodeId;
 use quorate_core::view::RaftRole;
 use yew::platform::spawn_local;
@@ -57,14 +58,14 @@ pub fn RaftMembers(props: &Props) -> Html {
             }
         });
     });
-    group.as_ref().map(table).unwrap_or_default()
+    group.as_ref().map(|group| table(&props.live.snapshot.model.borrow(), group)).unwrap_or_default()
 }
 
 fn running_nodes(model: &Model) -> Vec<NodeId> {
     model.view.nodes.iter().filter(|node| model.runs(&node.node)).map(|node| node.node.clone()).collect()
 }
 
-fn table(group: &Group) -> Html {
+fn table(model: &Model, group: &Group) -> Html {
     let numbers = ["Term", "Last index", "Committed", "Applied", "Lag (entries)", "Revision"];
     html! {
         <div class="raft-members table-scroll" tabindex="0" role="region" aria-label="Raft members">
@@ -73,13 +74,13 @@ fn table(group: &Group) -> Html {
                     <th scope="col">{"Member"}</th><th scope="col">{"Role"}</th>
                     {for numbers.map(|name| html! { <th scope="col" class="number">{name}</th> })}
                 </tr></thead>
-                <tbody>{for group.members.iter().map(row)}</tbody>
+                <tbody>{for group.members.iter().map(|member| row(model, member))}</tbody>
             </table>
         </div>
     }
 }
 
-fn row(member: &Member) -> Html {
+fn row(model: &Model, member: &Member) -> Html {
     let state = member.state.as_ref().ok();
     let role = match &member.state {
         Ok(state) => match state.role {
@@ -89,6 +90,7 @@ fn row(member: &Member) -> Html {
             RaftRole::Learner => html! { "learner" },
         },
         Err(error) => {
+            let error = model.failure(&member.node).map(NodeState::label).unwrap_or(error);
             html! { <><span class="bad">{"unknown"}</span><span class="muted">{format!(" ({error})")}</span></> }
         }
     };

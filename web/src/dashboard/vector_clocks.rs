@@ -89,6 +89,7 @@ pub fn Clocks(props: &Props) -> Html {
         html! { <option key={name} value={name.to_owned()} selected={name == shown}>{name}</option> }
     };
     let (entries, error) = (log.entries.borrow(), log.error.borrow());
+    let failure = props.live.snapshot.model.borrow().failures.get(&shown).map(|state| state.label());
     html! {
         <section class="clocks" aria-label="Clock timeline: client operations on one node">
             <div class="clocks-head">
@@ -101,7 +102,7 @@ pub fn Clocks(props: &Props) -> Html {
                 </ul>
             </div>
             if let Some(error) = &*error {
-                <p class="error">{format!("Cannot read the operations of {shown}: {error}.")}</p>
+                <p class="error">{format!("Cannot read the operations of {shown}: {}.", failure.unwrap_or(error))}</p>
             } else if entries.as_ref().is_some_and(Vec::is_empty) {
                 <p class="quiet-text">
                     {format!("{shown} has logged no operations on eventual keys since it started.")}

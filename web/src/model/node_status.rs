@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use quorate_client::api::NodeState;
 use quorate_core::id::NodeId;
 use quorate_core::membership::State;
 use quorate_core::view::{ClusterView, NodeView, ProcessState};
@@ -34,6 +35,9 @@ const NO_REPORTS: &str = "it sends no reports";
 pub fn is_reporting(node: &NodeView) -> bool {
     node.process == ProcessState::Running && node.not_ready.as_deref() != Some(NO_REPORTS)
 }
+
+/// The failed nodes of a real cluster, by name, with the states that its health gives them.
+pub(crate) type Failures = BTreeMap<String, NodeState>;
 
 /// Each node's status, and the nodes that do not consider it alive.
 pub(super) type Standings = BTreeMap<NodeId, (NodeStatus, Vec<NodeId>)>;

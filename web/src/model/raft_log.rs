@@ -14,7 +14,7 @@ pub fn headline(group: &StrongView) -> String {
         let running = u64::try_from(group.seats.len()).unwrap_or(u64::MAX);
         let needed = format!("{} of {voters}", group.majority);
         return if running < group.majority {
-            format!("No leader: the quorum is {needed}, with {running} running.")
+            format!("No known leader: the quorum is {needed}, with {running} responding.")
         } else {
             format!("No leader: no candidate has {needed} votes.")
         };
@@ -183,7 +183,7 @@ mod tests {
     fn without_a_leader_the_headline_says_what_is_missing() {
         let follower = |name| member(name, RaftRole::Follower, 1, 3, 2);
         let few = group(vec![follower("B")], &["A", "C"]);
-        assert_eq!(headline(&few), "No leader: the quorum is 2 of 3, with 1 running.");
+        assert_eq!(headline(&few), "No known leader: the quorum is 2 of 3, with 1 responding.");
         assert_eq!(waits(&few), ["Entry 3 (put lock) waits for the next leader, which keeps it or replaces it."]);
         let two = headline(&group(
             vec![member("A", RaftRole::Leader, 1, 3, 3), member("B", RaftRole::Leader, 2, 3, 3)],

@@ -4,6 +4,7 @@
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use quorate_client::api::NodeState;
 use quorate_core::causality::Dot;
 use quorate_core::event::Event;
 use quorate_core::id::{Key, NodeId};
@@ -16,9 +17,9 @@ use quorate_core::view::{ClusterView, KeyView, NodeView, OPERATIONS_MAX, Operati
 use quorate_core::view::{TreePair, TreePairView};
 
 use super::camera::{Camera, Change};
-use super::membership::StateMatrix;
+use super::membership::{SeenState, StateMatrix};
 use super::node_status;
-use super::node_status::{NodeStatus, Standings, is_reporting};
+use super::node_status::{Failures, NodeStatus, Standings, is_reporting};
 use super::selection::Selection;
 use super::stage_view::StageView;
 use crate::model::clients::{ANONYMOUS_CLIENT, CLIENTS};
@@ -116,6 +117,8 @@ pub struct Model {
     pub frames: u64,
     /// The reason why a real cluster shows no strong keys.
     pub no_strong_keys: Option<String>,
+    /// The failed nodes in the health of a live cluster.
+    pub(crate) failures: Failures,
     /// True for a real cluster, live or recorded. Its clients are anonymous, and faults cannot be injected.
     pub is_real: bool,
     /// True for the branch in the side-by-side view, which has no events.
@@ -278,7 +281,11 @@ impl Model {
                     before.process != after.process || is_reporting(before) && is_reporting(after)
                 };
                 let both = found(&self.view).zip(found(&frame.view)).filter(is_comparable);
-                both.map(|(before, after)| diff::node(&before, &after))
+                both.map(|(before, after)| match (before.process, after.process) {
+                    (_, ProcessState::Crashed) if self.is_real => vec!["contact lost".into()],
+                    (ProcessState::Crashed, ProcessState::Running) if self.is_real => vec!["contact restored".into()],
+                    _ => diff::node(&before, &after),
+                })
             }
             Selection::Key(_) | Selection::Operation(_) => {
                 let both = self.key.as_ref().zip(frame.key.as_ref()).filter(|(before, after)| before.key == after.key);
@@ -456,6 +463,41 @@ impl Model {
     #[must_use]
     pub fn reports(&self, node: &NodeId) -> bool {
         reports(&self.view, node)
+    }
+
+    /// Returns the state of a real node that has failed. Only the cluster's health can confirm that it is dead.
+    pub(crate) fn failure(&self, node: &NodeId) -> Option<NodeState> {
+        if !self.is_real {
+            return None;
+        }
+        self.failures.get(node.as_str()).copied().or_else(|| match self.node(node)?.process {
+            ProcessState::Running => None,
+            ProcessState::Crashed => Some(NodeState::Unreachable),
+            ProcessState::Stopped => Some(NodeState::Stopped),
+        })
+    }
+
+    /// Counts the failed nodes of a real cluster by state, worst first.
+    pub(crate) fn failure_counts(&self) -> Vec<(&'static str, usize)> {
+        let mut counts = BTreeMap::new();
+        for state in self.view.nodes.iter().filter_map(|node| self.failure(&node.node)) {
+            *counts.entry(state).or_default() += 1;
+        }
+        counts.into_iter().map(|(state, count)| (state.label(), count)).collect()
+    }
+
+    /// Names the state of a node whose data is not shown.
+    pub(crate) fn absence(&self, node: &NodeId) -> &'static str {
+        self.failure(node).map_or_else(|| if self.runs(node) { "not reporting" } else { "down" }, NodeState::label)
+    }
+
+    /// Names the state in which gossip has a node. Gossip says “dead” on both sides of a partition.
+    pub(crate) fn seen_as(&self, node: &NodeId, state: SeenState) -> &'static str {
+        match state {
+            SeenState::Dead if self.is_real && self.failure(node) != Some(NodeState::Dead) => "unreachable",
+            SeenState::Gone if self.failure(node) == Some(NodeState::Stopped) => "stopped",
+            _ => state.name(),
+        }
     }
 
     /// Returns the host faults of a node that is not down.

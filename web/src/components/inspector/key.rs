@@ -64,12 +64,11 @@ pub(super) fn summary(model: &Model, key: &KeyView) -> String {
         _ if key.replicas.is_empty() && !silent.is_empty() => format!("It is not on {}.", format::list(&seen)),
         _ => agreement(&KeyView { primaries: seen, ..key.clone() }),
     };
-    let state = if silent.iter().any(|owner| model.runs(owner)) { "not reporting" } else { "down" };
-    let down = match silent.as_slice() {
-        [] => String::new(),
-        [one] => format!(" {one} is {state}."),
-        several => format!(" {} are {state}.", format::list(several)),
-    };
+    let groups = silent.chunk_by(|one, other| model.absence(one) == model.absence(other)).map(|nodes| {
+        let verb = if nodes.len() == 1 { "is" } else { "are" };
+        format!(" {} {verb} {}.", format::list(nodes), model.absence(&nodes[0]))
+    });
+    let down = groups.collect::<Vec<_>>().concat();
     let term = match TtlState::of_key(key, model.wall_ms(model.playback.now)) {
         None => String::new(),
         Some(term @ TtlState::Runs { .. }) => format!(" It has {}.", term.said()),
@@ -119,7 +118,7 @@ pub(super) fn replicas(model: &Model, key: &KeyView) -> Html {
                     if model.reports(node) {
                         {versions(model, holding(node))}
                     } else {
-                        <p class="quiet-text">{if model.runs(node) { "is not reporting" } else { "is down" }}</p>
+                        <p class="quiet-text">{format!("is {}", model.absence(node))}</p>
                     }
                 </div>
             </li>
@@ -128,7 +127,7 @@ pub(super) fn replicas(model: &Model, key: &KeyView) -> Html {
     html! {
         <>
             <ul class="replicas">{for owners.chain(fallbacks).chain(others).map(row)}</ul>
-            if let Some(first) = key.fallbacks.first() {
+            if let Some(first) = key.fallbacks.iter().find(|node| model.failure(node).is_none()) {
                 <p class="quiet-text">{format!("If an owner is unreachable, {first} is the fallback.")}</p>
             }
         </>

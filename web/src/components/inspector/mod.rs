@@ -58,22 +58,20 @@ pub fn Inspector(props: &Props) -> Html {
 }
 
 fn overview(model: &Model, dispatch: &Dispatch, with_requests: &UseStateHandle<bool>) -> Html {
-    let count =
-        |wanted: &[NodeStatus]| model.view.nodes.iter().filter(|node| wanted.contains(&model.standing(node).0)).count();
+    let rest = || model.view.nodes.iter().filter(|node| model.failure(&node.node).is_none());
+    let count = |wanted: &[NodeStatus]| rest().filter(|node| wanted.contains(&model.standing(node).0)).count();
     // As on the Overview, a real node without a quorum is alive.
     let alive = count(&[NodeStatus::Alive]) + if model.is_real { count(&[NodeStatus::NotReady]) } else { 0 };
     let (nodes, ring) = (model.view.nodes.len(), &model.view.ring);
     let rows = [
         ("suspected", count(&[NodeStatus::Suspected])),
         ("declared dead, but running", count(&[NodeStatus::Dead])),
-        (
-            if model.is_real { "down or unreachable" } else { "crashed or stopped" },
-            count(&[NodeStatus::Crashed, NodeStatus::Stopped]),
-        ),
+        ("crashed or stopped", count(&[NodeStatus::Crashed, NodeStatus::Stopped])),
         ("not ready", count(&[NodeStatus::NotReady])),
         ("leaving", count(&[NodeStatus::Leaving])),
     ];
-    let others = rows.iter().filter(|(_, count)| *count > 0).map(|(word, count)| format!("{count} {word}"));
+    let rows = model.failure_counts().into_iter().chain(rows);
+    let others = rows.filter(|(_, count)| *count > 0).map(|(word, count)| format!("{count} {word}"));
     let others: Vec<_> = others.collect();
     let tokens = ring.tokens.len();
     html! {

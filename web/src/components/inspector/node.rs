@@ -10,6 +10,7 @@ use super::action_button::action_button;
 use super::changes::last_change;
 use crate::components::node_disc::disc;
 use crate::model::faults::HostFault;
+use crate::model::membership::SeenState;
 use crate::model::node_status::is_reporting;
 use crate::model::{Model, NodeStatus, Selection, explain};
 use crate::text::format;
@@ -24,12 +25,12 @@ const NAMED_MAX: usize = 6;
 pub(super) fn panel(model: &Model, node: &NodeView, dispatch: &Dispatch) -> Html {
     let (standing, suspecters) = model.standing(node);
     let process = match (node.process, &node.not_ready) {
+        _ if model.failure(&node.node).is_some() => model.absence(&node.node).into(),
         (ProcessState::Running, None) => "running and ready".into(),
         (ProcessState::Running, _) if !is_reporting(node) => {
             "it sends no reports, and has not been declared dead".into()
         }
         (ProcessState::Running, Some(reason)) => format!("running, but not ready: {reason}"),
-        (ProcessState::Crashed, _) if model.is_real => "unreachable and declared dead".into(),
         (ProcessState::Crashed, _) => "crashed".into(),
         (ProcessState::Stopped, _) => "shut down gracefully".into(),
     };
@@ -38,6 +39,7 @@ pub(super) fn panel(model: &Model, node: &NodeView, dispatch: &Dispatch) -> Html
         NodeStatus::Leaving => "handing off its data to leave permanently".into(),
         _ if suspecters.is_empty() && model.is_real => "not suspected by any reporting node".into(),
         _ if suspecters.is_empty() => "not suspected by any node".into(),
+        _ if model.is_real => format!("no contact with {}", names(&suspecters)),
         _ => format!("considered down by {}", names(&suspecters)),
     };
     let ring = &model.view.ring;
@@ -153,7 +155,7 @@ fn row(model: &Model, observer: &NodeId, member: &MemberView, dispatch: &Dispatc
         (State::Alive, _) => ("alive", "alive"),
         (State::Suspect, _) => ("suspected", "suspected"),
         (State::Dead, true) => ("stopped", "dead"),
-        (State::Dead, false) => ("dead", "dead"),
+        (State::Dead, false) => (model.seen_as(&member.node, SeenState::Dead), "dead"),
         (State::Left, _) => ("left", "dead"),
     };
     let seen = match member.last_seen {

@@ -52,7 +52,7 @@ pub fn Charts(props: &Props) -> Html {
             aria-label="The last 15 minutes">
             for metric in Metric::ALL { {chart(metric, history, &marks, &cursor)} }
             if let Some(note) = note {
-                <p class="muted">{note}if !marks.is_empty() { {" A dashed line marks when a node went down."} }</p>
+                <p class="muted">{note}if !marks.is_empty() { {" A dashed line marks a loss of contact."} }</p>
             }
         </section>
     }

@@ -2,7 +2,7 @@
 
 use super::alert::{Alert, Cli, Severity};
 use super::availability::{RaftGroup, eventual_unavailable, is_out_of_space};
-use super::report::Report;
+use super::report::{NodeState, Report};
 use super::wording::percent;
 use super::{cluster_alerts, node_alerts};
 use crate::dashboard::verdict::Level;
@@ -46,11 +46,12 @@ impl Assessment {
 }
 
 fn nodes_sentence(report: &Report) -> String {
+    let others_may_run = !report.unconfirmed().is_empty() || !report.in_state(NodeState::Unreachable).is_empty();
     match (report.answered, report.members) {
         (1, 1) => "The only node is up".into(),
         (up, all) if up == all => format!("{up} of {all} nodes are up"),
         (1, _) if report.may_be_minority() => format!("{} reaches no other node", report.asked_through),
-        (up, all) if report.may_be_minority() || !report.unconfirmed().is_empty() => {
+        (up, all) if others_may_run => {
             format!("{} reaches {up} of {all} nodes, including itself", report.asked_through)
         }
         (1, all) => format!("1 of {all} nodes is up"),

@@ -52,7 +52,10 @@ pub fn eventual_failures(report: &Report) -> Vec<(AffectedShare, &'static str)> 
     } else {
         vec![(reads, "cannot be read"), (writes, "cannot be written")]
     };
-    ways.push((affected.reads_only_newer, "cannot be read until they are written again"));
+    ways.push((
+        affected.reads_only_newer,
+        "cannot be read until enough owners return, unless written during the outage",
+    ));
     ways.retain(|(share, _)| share.ring_percent > 0.0);
     ways
 }
@@ -214,7 +217,10 @@ impl<'a> RaftGroup<'a> {
         } else if self.voters.is_empty() {
             Finding::unknown("no responding node lists the voters")
         } else if self.live_voters.len() < self.voters_wanted() {
-            Finding::some("all", format!("{} of {} voters up", self.live_voters.len(), self.voters_wanted()))
+            Finding::some(
+                "all",
+                format!("{} of {} voters {}", self.live_voters.len(), self.voters_wanted(), self.report.up()),
+            )
         } else if silent.is_empty() {
             Finding::none(format!("{0} of {0} voters up", self.voters.len()))
         } else {
@@ -231,7 +237,8 @@ impl<'a> RaftGroup<'a> {
     /// Compares the live voters with a majority: `1 of 3 voters up, 2 needed`.
     #[must_use]
     pub fn voters_up(&self) -> String {
-        format!("{} of {} voters up, {} needed", self.live_voters.len(), self.voters.len(), self.majority())
+        let (live, voters) = (self.live_voters.len(), self.voters.len());
+        format!("{live} of {voters} voters {}, {} needed", self.report.up(), self.majority())
     }
 
     /// Describes a member's role; `None` if it is unknown.

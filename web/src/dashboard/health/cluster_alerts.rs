@@ -43,9 +43,13 @@ fn eventual_keys(report: &Report, cli: &Cli) -> Option<Alert> {
     let sentence = |(share, consequence): &(AffectedShare, &str)| {
         format!("Keys on {} of the ring {consequence}.", percent(share.ring_percent))
     };
-    let sloppy = (report.affected.as_ref()?.writes_only_sloppy, "can be written only with a sloppy quorum");
+    let affected = report.affected.as_ref()?;
+    let sloppy = (affected.writes_only_sloppy, "can be written only with a sloppy quorum");
     let ways = failures.iter().chain([&sloppy]).filter(|(share, _)| share.ring_percent > 0.0);
-    let detail = ways.map(sentence).collect::<Vec<_>>().join(" ");
+    let mut detail = ways.map(sentence).collect::<Vec<_>>().join(" ");
+    if affected.reads_refused.ring_percent + affected.reads_only_newer.ring_percent > 0.0 {
+        detail.push_str(" Where an owner remains, r=1 reads its replica, which may be stale.");
+    }
     let alert = if failures.is_empty() {
         Alert::new(Severity::Warning, "Writes depend on fallback nodes", detail)
     } else {
@@ -163,7 +167,7 @@ fn rebalancing(report: &Report, cli: &Cli) -> Option<Alert> {
 fn removed(report: &Report, cli: &Cli) -> Option<Alert> {
     let nodes = &report.removed;
     (!nodes.is_empty()).then(|| {
-        let title = format!("{} {} down, and no longer in the layout", names(nodes), agree(nodes, "is", "are"));
+        let title = format!("{} {} unreachable, and no longer in the layout", names(nodes), agree(nodes, "is", "are"));
         Alert::new(Severity::Notice, title, "A removed node joins as a new member if it is restarted.")
             .step("List the owners", cli.run("layout show"))
     })

@@ -26,6 +26,7 @@ use self::report::Report;
 use super::live::Live;
 use super::session::Session;
 use super::verdict::{Level, Verdict};
+use crate::model::node_status::Failures;
 
 /// The delays of the polls after a node's state has changed, in milliseconds. They keep the title of a hidden tab
 /// current: at once, after an election, and after the errors of the last minute have passed.
@@ -41,6 +42,14 @@ pub struct Health {
 }
 
 impl Health {
+    /// Returns the state of each node that has failed. A stale report confirms none.
+    pub(super) fn failures(&self) -> Failures {
+        let report = self.report.value.iter().filter(|_| self.report.error.is_none());
+        let states = report.flat_map(|report| report.nodes.iter().map(|(name, member)| (name, report.state(member))));
+        let failed = states.filter(|(_, state)| state.has_failed());
+        failed.map(|(name, state)| (name.clone(), state)).collect()
+    }
+
     /// Returns the verdict for the header and the tab's title.
     #[must_use]
     pub fn verdict(&self) -> Verdict {

@@ -93,7 +93,8 @@ impl Group<'_> {
 
     /// Returns the time that all of them have been in their state.
     fn duration(&self) -> Option<String> {
-        self.members().map(|(_, member)| member.status_for_s).min().flatten().map(duration)
+        let shortest = duration(self.members().map(|(_, member)| member.status_for_s).min()??);
+        Some(format!("{}{shortest}", self.agree("", "at least ")))
     }
 
     /// Returns a command that asks the first node itself.

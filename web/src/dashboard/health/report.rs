@@ -1,7 +1,8 @@
-//! A response from `/api/v1/cluster/health`, and the state of each node that follows from it. Pure.
+//! A response from `/api/v1/cluster/health`, and what follows from it. Pure.
 
 use std::ops::Deref;
 
+pub use quorate_client::api::NodeState;
 use quorate_client::api::{ClusterHealthResponse, MemberHealth, NodeWarning, StorageStatus, WithWarnings};
 use serde::Deserialize;
 
@@ -22,13 +23,7 @@ pub struct Report {
 
 impl From<WithWarnings<ClusterHealthResponse>> for Report {
     fn from(WithWarnings { mut response, warnings, .. }: WithWarnings<ClusterHealthResponse>) -> Self {
-        let layout = response.layout.as_ref();
-        let owns_nothing =
-            |name: &str| layout.is_some_and(|layout| layout.owners.iter().all(|owner| owner.node_id != name));
-        let dead = response.nodes.iter().filter(|(_, member)| member.status == "dead");
-        let removed: Vec<String> = dead.map(|(name, _)| name.clone()).filter(|name| owns_nothing(name)).collect();
-        response.nodes.retain(|name, _| !removed.contains(name));
-        response.members = response.members.saturating_sub(removed.len());
+        let removed = response.take_removed();
         Self { response, removed, warnings }
     }
 }
@@ -41,89 +36,16 @@ impl Deref for Report {
     }
 }
 
-/// The state of a node, as far as the serving node knows, worst first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum NodeState {
-    /// A majority has declared it dead.
-    Dead,
-    /// It was declared dead, but by what may be the minority of a partition, or others still see it.
-    Unreachable,
-    /// It shut down gracefully.
-    Stopped,
-    /// It has missed probes.
-    Suspected,
-    /// Gossip reports it as alive, but it did not return its status.
-    Unresponsive,
-    /// It rejects writes for lack of space.
-    DiskFull,
-    /// It runs, but too few owners are alive for it to be ready.
-    NoQuorum,
-    /// It runs, but is not ready for another reason.
-    NotReady,
-    /// It is being decommissioned.
-    Leaving,
-    /// It responds and is ready.
-    Alive,
-}
-
-impl NodeState {
-    /// Returns its name in the node table.
-    #[must_use]
-    pub const fn label(self) -> &'static str {
-        match self {
-            Self::Dead => "dead",
-            Self::Unreachable => "unreachable",
-            Self::Stopped => "stopped",
-            Self::Suspected => "suspected",
-            Self::Unresponsive => "not responding",
-            Self::DiskFull => "disk full",
-            Self::NoQuorum => "alive, no quorum",
-            Self::NotReady => "not ready",
-            Self::Leaving => "leaving",
-            Self::Alive => "alive",
-        }
-    }
-
-    /// Returns true if requests no longer wait for the node.
-    #[must_use]
-    pub const fn is_down(self) -> bool {
-        matches!(self, Self::Dead | Self::Unreachable | Self::Stopped)
-    }
-}
-
 impl Report {
-    /// Returns the state of a member.
-    #[must_use]
-    pub fn state(&self, member: &MemberHealth) -> NodeState {
-        match member.status.as_str() {
-            "dead" if member.stopped => NodeState::Stopped,
-            "dead" if self.may_be_minority() || !member.seen_alive_by.is_empty() => NodeState::Unreachable,
-            "dead" => NodeState::Dead,
-            "suspected" => NodeState::Suspected,
-            _ if member.error.is_some() => NodeState::Unresponsive,
-            _ if member.leaving == Some(true) => NodeState::Leaving,
-            _ if member.ready == Some(false) && self.lacks_owners() => NodeState::NoQuorum,
-            _ if member.ready == Some(false) => NodeState::NotReady,
-            _ if is_full(member) => NodeState::DiskFull,
-            _ => NodeState::Alive,
-        }
-    }
-
-    fn lacks_owners(&self) -> bool {
-        self.affected.is_some() && self.replication.as_ref().is_some_and(|quorums| !quorums.quorum_available)
-    }
-
-    /// Returns true if the members that responded are no majority of those that may be running.
-    #[must_use]
-    pub fn may_be_minority(&self) -> bool {
-        let stopped = self.nodes.values().filter(|member| member.status == "dead" && member.stopped).count();
-        2 * self.answered <= self.members.saturating_sub(stopped)
-    }
-
     /// Returns the words that limit a statement to the serving node's side, if there may be another.
     #[must_use]
     pub fn side(&self) -> String {
         if self.may_be_minority() { format!(" through {}", self.asked_through) } else { String::new() }
+    }
+
+    /// Returns the word for the nodes that are not down. Only a majority can say that no others are up.
+    pub(super) fn up(&self) -> &'static str {
+        if self.may_be_minority() { "reachable" } else { "up" }
     }
 
     /// Returns the names of the members that meet a condition.

@@ -137,12 +137,12 @@ fn failed_nodes_are_reported_as_far_as_the_serving_node_can_know() {
         (
             healthy().removed().set("under_replicated.ring_percent", json!(0.0)),
             Level::Healthy,
-            &["2 of 2 nodes are up", "c is down, and no longer in the layout", "!quorate remove"],
+            &["2 of 2 nodes are up", "c is unreachable, and no longer in the layout", "!quorate remove"],
         ),
         (
             healthy().dead("c").set("nodes.c.seen_alive_by", json!(["b"])),
             Level::Degraded,
-            &["a cannot reach c", "b still sees c as alive", "!dead", "!remove"],
+            &["a reaches 2 of 3", "a cannot reach c", "b still sees c as alive", "!dead", "!remove"],
         ),
         (healthy(), Level::Healthy, &["3 of 3 nodes are up. All keys are available.", "!\n"]),
         (
@@ -175,7 +175,8 @@ fn failed_nodes_are_reported_as_far_as_the_serving_node_can_know() {
                 "All eventual and strong keys are unavailable through a.\na cannot reach b and c",
                 "partition",
                 "no Raft leader through a",
-                "1 of 3 voters up, 2 needed",
+                "1 of 3 voters reachable, 2 needed",
+                "r=1 reads",
                 "layout force b c",
                 "!dead",
                 "!remove",

@@ -25,6 +25,7 @@ pub(super) fn view(session: &Session, health: &Health, report: &Report, name: &s
         };
     };
     let problem = match (&row.member.error, &row.member.not_ready_reason) {
+        _ if row.state.is_down() => Some(format!("{} has no status from {name}.", report.asked_through)),
         (Some(error), _) => Some(format!("{} has no status from {name} ({error}).", report.asked_through)),
         (None, Some(Some(reason))) => Some(format!("{name} is not ready: {reason}.")),
         _ => None,
@@ -94,7 +95,9 @@ fn cluster_facts(member: &MemberHealth) -> Vec<Fact> {
         ("Strong revision", strong.map(|strong| strong.revision.map_or_else(|| "no replica".into(), number))),
         (
             "Members",
-            cluster.map(|seen| format!("{} alive, {} suspected, {} dead", seen.alive, seen.suspected, seen.dead)),
+            cluster.map(|seen| {
+                format!("{} alive, {} suspected, {} down or unreachable", seen.alive, seen.suspected, seen.dead)
+            }),
         ),
         ("Layout version", member.layout_version.map(number)),
         ("In flight", member.load.as_ref().map(|load| count(load.requests.http as u64, "HTTP request"))),

@@ -241,7 +241,7 @@ fn progress(context: &Context<LayoutPanel>, layout: &LayoutResponse) -> Html {
     let waiting = match (layout.waits_for.as_slice(), &layout.remedy) {
         ([], _) => String::new(),
         (nodes, None) => format!(" Waiting for {}.", names(nodes)),
-        (nodes, Some(_)) => format!(" Blocked by {} (down).", names(nodes)),
+        (nodes, Some(_)) => format!(" Blocked by {} (down or unreachable).", names(nodes)),
     };
     let consequence = "This cancels all layout changes in progress, not only the latest, and removes any node that \
         joined during them.";

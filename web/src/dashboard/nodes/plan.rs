@@ -48,7 +48,7 @@ pub(super) fn view(plan: &PlanResponse, replicas: Option<usize>) -> Html {
             if !waits_for.is_empty() {
                 <p class="callout warning">
                     {format!(
-                        "This change cannot complete without {}, which {} down.",
+                        "This change cannot complete without {}, which {} down or unreachable.",
                         names(waits_for),
                         agree(waits_for, "is", "are"),
                     )}

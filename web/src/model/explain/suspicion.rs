@@ -51,8 +51,11 @@ pub(super) fn of_change(model: &Model, event: &Event, change: &Change) -> Option
     steps.push(Step { at: event.at, sign: Sign::Doubt, text: verdict, event: Some(event.id) });
     steps.sort_by_key(|step| step.at);
     steps.dedup_by(|after, before| after.text == before.text);
-    let question =
-        if word == "suspects" { format!("Why is {node} suspected?") } else { format!("Why is {node} declared dead?") };
+    let question = match model.failure(node) {
+        _ if word == "suspects" => format!("Why is {node} suspected?"),
+        Some(state) => format!("Why is {node} {}?", state.label()),
+        None => format!("Why is {node} declared dead?"),
+    };
     Some(Explanation { question, answer: format!("{waited}{fault}."), steps })
 }
 

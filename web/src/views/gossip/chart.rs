@@ -29,7 +29,7 @@ pub(super) fn draw(list: &mut DrawList, subject: &Subject<'_>, area: Area, font:
         return;
     };
     let name = fit(subject.name().as_str(), font, 700, area.width() * 0.45);
-    heading(0.0, &format!("“{name} {}”", rumour.update()), 700, Token::Ink);
+    heading(0.0, &format!("“{name} {}”", rumour.update(subject.model)), 700, Token::Ink);
     heading(
         1.0,
         &format!("known to {} of {}", rumour.informed(), format::count(rumour.population, "node")),

@@ -197,14 +197,14 @@ impl Circle {
     }
 
     fn belief_lines(&self, subject: &Subject<'_>, node: usize, has_incarnations: bool) -> Vec<Line> {
-        let belief = subject.belief(node);
+        let (model, belief) = (subject.model, subject.belief(node));
         let (weight, token) = match belief {
-            SeenState::Down => return vec![("down".into(), 400, Token::Ink3)],
+            SeenState::Down => return vec![(model.absence(&model.view.nodes[node].node).into(), 400, Token::Ink3)],
             SeenState::Suspect | SeenState::Dead => (600, Token::Ink),
             _ => (400, Token::Ink2),
         };
         let name = format::badge(subject.name().as_str());
-        let text = format!("{name} is {}", belief.name());
+        let text = format!("{name} is {}", model.seen_as(subject.name(), belief));
         let note = if has_incarnations { incarnation(subject, node) } else { suspicion_time(subject, node) };
         [(text, weight, token)].into_iter().chain(note).collect()
     }

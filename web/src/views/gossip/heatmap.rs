@@ -113,10 +113,10 @@ impl Block {
 
     fn description(&self) -> String {
         let parts = [
-            (self.dead, "dead"),
+            (self.dead, "declared dead"),
             (self.suspect, "suspected"),
             (self.other, "outdated or departed"),
-            (self.down, "down"),
+            (self.down, "without a view"),
         ];
         let counts: Vec<_> =
             parts.iter().filter(|(count, _)| *count > 0).map(|(count, word)| format!("{count} {word}")).collect();

@@ -13,6 +13,7 @@ use quorate_core::membership::{Change, ChangeCause, ChangeKind, State, Version};
 use quorate_core::time::Time;
 use quorate_core::view::{MemberView, ProcessState};
 
+use crate::model::membership::SeenState;
 use crate::model::{Model, member};
 
 /// How one node learned an update.
@@ -72,12 +73,13 @@ impl<'a> Rumour<'a> {
     }
 
     /// Returns what it says about the subject.
-    pub(super) const fn update(&self) -> &'static str {
+    pub(super) fn update(&self, model: &Model) -> &'static str {
         match self.first.kind {
             ChangeKind::Joined => "has joined",
             ChangeKind::Suspected => "is suspected",
             ChangeKind::Died if matches!(self.first.why, ChangeCause::Stopped) => "has shut down",
-            ChangeKind::Died => "is dead",
+            ChangeKind::Died if model.seen_as(&self.first.node, SeenState::Dead) == "dead" => "is dead",
+            ChangeKind::Died => "is unreachable",
             ChangeKind::Refuted | ChangeKind::Revived => "is alive",
             ChangeKind::Left => "has left",
             ChangeKind::Updated => "has a new record",

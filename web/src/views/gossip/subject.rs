@@ -37,9 +37,9 @@ impl<'a> Subject<'a> {
     pub(super) fn process(&self) -> &'static str {
         let is_paused = self.model.view.machines.iter().any(|machine| machine.paused && machine.node == *self.name());
         match self.model.view.nodes[self.index].process {
+            _ if self.model.failure(self.name()).is_some() => self.model.absence(self.name()),
             ProcessState::Running if is_paused => "paused",
             ProcessState::Running => "running",
-            _ if self.model.is_real => "not reporting",
             ProcessState::Crashed => "crashed",
             ProcessState::Stopped => "stopped",
         }

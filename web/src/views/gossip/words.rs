@@ -19,7 +19,7 @@ pub(super) fn lines(subject: &Subject<'_>, probe: Option<&Probe<'_>>) -> Vec<Str
         || format!("No membership update about {} has spread recently.", subject.name()),
         |rumour| {
             let (rounds, time) = (format::count(rumour.rounds(), "round"), format::duration(rumour.duration()));
-            let (update, informed, all) = (rumour.update(), rumour.informed(), rumour.population);
+            let (update, informed, all) = (rumour.update(subject.model), rumour.informed(), rumour.population);
             format!("{} {update}: known to {informed} of {all} after {rounds} ({time}).", subject.name())
         },
     );
@@ -36,11 +36,14 @@ pub(super) fn lines(subject: &Subject<'_>, probe: Option<&Probe<'_>>) -> Vec<Str
 pub(super) fn belief(model: &Model, observer: usize, subject: usize) -> String {
     let (viewer, seen) = (&model.view.nodes[observer], &model.view.nodes[subject].node);
     match (model.membership().belief(observer, subject), member(viewer, subject, seen)) {
+        (SeenState::Down, _) if model.is_real => {
+            format!("{} is {}: its view is not known.", viewer.node, model.absence(&viewer.node))
+        }
         (SeenState::Down, _) => format!("{} is down and has no view.", viewer.node),
         (SeenState::Own, _) => format!("{} itself: incarnation {}.", viewer.node, viewer.incarnation),
         (SeenState::Unknown, _) | (_, None) => format!("{} does not know {seen}.", viewer.node),
         (state, Some(known)) => {
-            format!("{} sees {seen} as {}, incarnation {}.", viewer.node, state.name(), known.incarnation)
+            format!("{} sees {seen} as {}, incarnation {}.", viewer.node, model.seen_as(seen, state), known.incarnation)
         }
     }
 }
@@ -77,8 +80,8 @@ fn disagreements(model: &Model) -> Vec<String> {
         let parts: Vec<_> = by_belief
             .iter()
             .map(|(belief, by)| match by.as_slice() {
-                few if few.len() <= 6 => format!("{} for {}", belief.name(), format::list(few)),
-                many => format!("{} for {} others", belief.name(), many.len()),
+                few if few.len() <= 6 => format!("{} for {}", model.seen_as(&node.node, *belief), format::list(few)),
+                many => format!("{} for {} others", model.seen_as(&node.node, *belief), many.len()),
             })
             .collect();
         if !parts.is_empty() && lines.len() < WORDS_MAX {
@@ -129,7 +132,7 @@ pub(super) fn facts(model: &Model) -> Facts {
         facts.set("nacks", probe.messages.iter().filter(|sent| sent.kind == Kind::Nack).count());
     }
     if let Some(rumour) = &subject.rumour {
-        facts.set("rumour", rumour.update());
+        facts.set("rumour", rumour.update(subject.model));
         facts.set("informed", rumour.informed());
         facts.set("others", rumour.population);
         facts.set("rounds", rumour.rounds());

@@ -55,7 +55,7 @@ pub(super) fn note(model: &Model, descent: &Descent<'_>) -> Option<String> {
     for (node, tree) in descent.nodes().iter().zip(&descent.view.trees) {
         let is_down = model.node(node).is_some_and(|seen| seen.process != ProcessState::Running);
         match tree {
-            None if is_down => return Some(format!("{node} is down.")),
+            None if is_down => return Some(format!("{node} is {}.", model.absence(node))),
             None => return Some(format!("No tree from {node} yet.")),
             Some(tree) if !tree.whole => return Some(format!("{node} is rebuilding its tree.")),
             Some(_) => {}

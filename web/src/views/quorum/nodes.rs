@@ -39,13 +39,13 @@ pub(super) fn draw_columns(sheet: &mut Sheet, model: &Model, scene: &Scene<'_>, 
         let text = best_fit(&wordings, layout.font, weight, layout.pitch - 2.0);
         sheet.list.label(layout.roles.at(x, 0.5), text, layout.font, weight, Align::Middle, ink);
         if let Some(holding) = scene.holdings.at(node).next() {
-            draw_card(&mut sheet.list, scene, layout, holding, x);
+            draw_card(&mut sheet.list, model, scene, layout, holding, x);
         }
         let half = layout.card_width / 2.0;
         sheet.spots.push(Spot {
             from: Point::new(x - half, layout.discs.top - 0.3 * layout.unit),
             to: Point::new(x + half, layout.cards.bottom),
-            says: words::node(scene, view),
+            says: words::node(model, scene, view),
             selects: Selection::Node(node.clone()),
         });
     }
@@ -58,7 +58,7 @@ fn trouble(model: &Model, view: &NodeView, faults: &[Fault]) -> Option<Vec<&'sta
         groups.iter().rev().max_by_key(|group| group.len()).is_some_and(|largest| !largest.contains(&view.node))
     };
     match view.process {
-        ProcessState::Crashed if model.is_real => Some(vec!["down"]),
+        _ if model.failure(&view.node).is_some() => Some(vec![model.absence(&view.node)]),
         ProcessState::Crashed if has_lost_disk(model, &view.node) => Some(vec!["crashed, disk lost", "disk lost"]),
         ProcessState::Crashed => Some(vec!["crashed"]),
         ProcessState::Stopped => Some(vec!["stopped"]),
@@ -100,7 +100,14 @@ fn draw_selection(list: &mut DrawList, model: &Model, node: &NodeId, at: Point, 
     }
 }
 
-fn draw_card(list: &mut DrawList, scene: &Scene<'_>, layout: &Layout<'_>, holding: &Holding<'_>, x: f64) {
+fn draw_card(
+    list: &mut DrawList,
+    model: &Model,
+    scene: &Scene<'_>,
+    layout: &Layout<'_>,
+    holding: &Holding<'_>,
+    x: f64,
+) {
     let (from, to) = layout.cards.corners(x, layout.card_width);
     let card = Shape::Rounded(from, to, 0.45 * layout.unit);
     let freshness = holding.freshness;
@@ -116,10 +123,12 @@ fn draw_card(list: &mut DrawList, scene: &Scene<'_>, layout: &Layout<'_>, holdin
     }
     list.push(card, outline);
     let owners: Vec<_> = scene.holdings.at(holding.node).filter_map(|other| other.hint_for).collect();
+    let lacks_replicas = scene.holdings.replicas.iter().any(|held| model.failure(held.node).is_some());
     let wordings = match freshness {
         _ if holding.hint_for.is_some() => ["hint for", "for"].map(|text| format!("{text} {}", format::list(&owners))),
         _ if !scene.holdings.is_replica(holding.node) => ["left over", "extra"].map(String::from),
         Freshness::Newest if scene.repaired.contains(&holding.node) => ["just repaired", "repaired"].map(String::from),
+        Freshness::Newest if lacks_replicas => ["newest seen", "seen"].map(String::from),
         Freshness::LacksSibling | Freshness::LacksPart => [freshness.label(), "partial"].map(String::from),
         _ => [freshness.label(); 2].map(String::from),
     };
@@ -163,7 +172,7 @@ pub(super) fn draw_strip(sheet: &mut Sheet, model: &Model, scene: &Scene<'_>, la
         sheet.spots.push(Spot {
             from,
             to,
-            says: words::node(scene, view),
+            says: words::node(model, scene, view),
             selects: Selection::Node(view.node.clone()),
         });
     }

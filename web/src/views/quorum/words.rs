@@ -21,7 +21,7 @@ pub(super) fn all(model: &Model, scene: &Scene<'_>) -> Vec<String> {
     let ([freshness, _], [rule, ..]) = (freshness(model, scene), rule(model, scene));
     let mut lines = vec![format!("Key “{key}”: {freshness}."), format!("{rule}.")];
     let holders = model.view.nodes.iter().filter(|view| scene.holdings.at(&view.node).next().is_some());
-    lines.extend(holders.map(|view| node(scene, view)));
+    lines.extend(holders.map(|view| node(model, scene, view)));
     lines.extend(scene.operations.iter().rev().map(|last| operation(model, last)));
     lines.extend(scene.sets().map(set));
     lines.extend(scene.requests.iter().rev().map(|request| message(request, scene.now)));
@@ -33,13 +33,17 @@ pub(super) fn freshness(model: &Model, scene: &Scene<'_>) -> [String; 2] {
     let holdings = &scene.holdings;
     let replicas = format::count(holdings.replicas.len(), "replica");
     if holdings.newest.is_empty() {
-        return [format!("no value found on its {replicas}"), "no value found".into()];
+        let known = holdings.replicas.iter().filter(|held| !model.is_real || model.reports(held.node)).count();
+        let part = if known < holdings.replicas.len() { format!("{known} of ") } else { String::new() };
+        return [format!("no value found on {part}its {replicas}"), "no value found".into()];
     }
     let fresh = holdings.replicas_that(|freshness| matches!(freshness, Freshness::Newest | Freshness::Empty)).len();
-    let short = format!("{fresh} of {replicas} up to date");
+    let lacks_replicas = holdings.replicas.iter().any(|held| model.failure(held.node).is_some());
+    let short = format!("{fresh} of {replicas} {}", if lacks_replicas { "with the newest seen" } else { "up to date" });
     let (down, hints) =
         (holdings.replicas.iter().filter(|held| !model.runs(held.node)).count(), holdings.hints().count());
-    let down = if down > 0 { format!(", {down} of the {} down", holdings.replicas.len()) } else { String::new() };
+    let state = if model.is_real { "unknown" } else { "down" };
+    let down = if down > 0 { format!(", {down} of the {} {state}", holdings.replicas.len()) } else { String::new() };
     let hints = if hints > 0 { format!(", {}", format::count(hints, "hint")) } else { String::new() };
     [format!("{short}{down}{hints}"), short]
 }
@@ -59,9 +63,10 @@ pub(super) fn rule(model: &Model, scene: &Scene<'_>) -> [String; 3] {
     [format!("{numbers}: {outcome}"), format!("{numbers}: {short}"), format!("R + W {sign} N: {short}")]
 }
 
-pub(super) fn node(scene: &Scene<'_>, view: &NodeView) -> String {
+pub(super) fn node(model: &Model, scene: &Scene<'_>, view: &NodeView) -> String {
     let name = &view.node;
-    let state = if view.process == ProcessState::Running { "" } else { " (down)" };
+    let state =
+        if view.process == ProcessState::Running { String::new() } else { format!(" ({})", model.absence(name)) };
     let describe = |holding: &Holding<'_>| match (holding.hint_for, holding.versions) {
         (Some(owner), _) => format!("hint for {owner}: {}", holding.value()),
         (None, []) => format!("replica, {}", holding.freshness.label()),

@@ -1,5 +1,6 @@
 //! `Group`: the Raft members, running or not, joined with what the simulator has observed of them.
 
+use quorate_client::api::NodeState;
 use quorate_core::id::NodeId;
 use quorate_core::sim::player::Speed;
 use quorate_core::view::{
@@ -79,8 +80,8 @@ impl<'a> Group<'a> {
         });
         let down = view.down.iter().map(|node| {
             let role = match model.node(node).map(|seen| seen.process) {
-                Some(ProcessState::Crashed) if !model.is_real => "crashed",
-                Some(ProcessState::Running) if model.is_real => "not responding",
+                _ if model.is_real => model.failure(node).unwrap_or(NodeState::Unresponsive).label(),
+                Some(ProcessState::Crashed) => "crashed",
                 _ => "down",
             };
             let state = activity.down.iter().find(|state| state.node == *node);

@@ -98,8 +98,8 @@ pub(super) fn describe(member: &Member<'_>) -> String {
     match member.live() {
         Some(state) => format!("{}: {}, {}", member.node, member.title(), raft_log::progress(state)),
         None if member.state.is_some() => format!("{} is down: its log is on its disk", member.node),
-        None if member.role == "not responding" => format!("{} is not responding: its log is not known", member.node),
-        None => format!("{} is down: its log is not known", member.node),
+        None if member.role == "crashed" => format!("{} is down: its log is not known", member.node),
+        None => format!("{} is {}: its log is not known", member.node, member.role),
     }
 }
 

@@ -108,9 +108,13 @@ pub(super) fn of_committed<'a>(group: &Group<'a>) -> Option<Tally<'a>> {
     let is_write = |entry: &&EntryView| matches!(entry.content, ContentView::Transaction { .. });
     let entry = state.log.iter().filter(is_write).rfind(|entry| entry.index <= state.committed)?;
     let supporters = holders(group, entry);
-    let verb = if group.model.is_real { "report" } else { "have" };
-    let detail =
-        format!("{} of {} {verb} it; {} needed", supporters.len(), group.voters().count(), group.view.majority);
+    let (count, voters, majority) = (supporters.len(), group.voters().count(), group.view.majority);
+    let detail = if group.model.is_real {
+        // The members that stored it may have failed since.
+        format!("a majority stored it; seen on {count} of {voters}")
+    } else {
+        format!("{count} of {voters} have it; {majority} needed")
+    };
     let title = format!("{} is committed", label(entry));
     Some(Tally { supporters, refused: 0, title, detail, colour: Token::Quorum })
 }

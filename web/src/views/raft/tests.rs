@@ -206,7 +206,7 @@ fn a_real_cluster_shows_only_what_its_members_report() {
         let sheet = sheet(&model, SIZES[5]);
         assert!(sheet.list.words().any(|word| word == "log not known"));
         assert!(!sheet.list.words().any(|word| word.starts_with("timer")));
-        assert!(sheet.words.contains(&"node-eu-west-1a-09 is down: its log is not known".into()));
+        assert!(sheet.words.contains(&"node-eu-west-1a-09 is not responding: its log is not known".into()));
     }
 }
 

@@ -128,7 +128,7 @@ pub(super) fn draw(list: &mut DrawList, labels: &mut Labels, model: &Model, layo
     let most = shares.iter().copied().fold(0.0, f64::max);
     bars(list, layout, &bars_of(layout, &order, &shares, &states), most.max(1e-9));
     if model.watched_key().is_none() {
-        summary(labels, layout, &states, most);
+        summary(labels, model, layout, &states, most);
     }
     zones(list, labels, model, layout, &order);
     cut_off(list, model, layout, &order);
@@ -228,11 +228,15 @@ fn cut_off(list: &mut DrawList, model: &Model, layout: &Layout, order: &[usize])
 }
 
 /// Draws a summary in three lines: size, health and largest share.
-fn summary(labels: &mut Labels, layout: &Layout, states: &[State], most: f64) {
+fn summary(labels: &mut Labels, model: &Model, layout: &Layout, states: &[State], most: f64) {
     let of = |wanted: State| states.iter().filter(|state| **state == wanted).count();
-    let parts = [(of(State::Down), "down"), (of(State::Suspected), "suspected"), (of(State::Stopped), "stopped")];
+    let parts = if model.is_real {
+        model.failure_counts()
+    } else {
+        vec![("down", of(State::Down)), ("suspected", of(State::Suspected)), ("stopped", of(State::Stopped))]
+    };
     let unhealthy: Vec<_> =
-        parts.iter().filter(|(count, _)| *count > 0).map(|(count, word)| format!("{count} {word}")).collect();
+        parts.iter().filter(|(_, count)| *count > 0).map(|(word, count)| format!("{count} {word}")).collect();
     let (state, token) =
         if unhealthy.is_empty() { ("all healthy".into(), Token::Ink2) } else { (unhealthy.join(", "), Token::Lost) };
     let lines = [

@@ -1,6 +1,7 @@
 //! The appearance of a node: its status, its role in the selection, and a caption. It is computed from the model,
 //! drawn by `nodes`, and read out by the pane's buttons.
 
+use quorate_client::api::NodeState;
 use quorate_core::hash::SLICES;
 use quorate_core::id::NodeId;
 use quorate_core::view::{KeyView, NodeView, OperationView, ReplicaView, StrongView, VersionView};
@@ -19,8 +20,8 @@ const LEADER: &str = "Raft leader";
 /// The appearance of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Face {
-    /// True in a real cluster, where a crash and a partition look the same.
-    is_real: bool,
+    /// Its state, if it is a real node that has failed.
+    failure: Option<NodeState>,
     /// The node.
     pub node: NodeId,
     /// Its status, as the other nodes see it.
@@ -53,11 +54,10 @@ impl Face {
             NodeStatus::Suspected => "suspected by most",
             NodeStatus::Dead => "declared dead by most, but running",
             NodeStatus::Leaving => "leaving the cluster",
-            NodeStatus::Crashed if self.is_real => "dead",
             NodeStatus::Crashed => "crashed",
             NodeStatus::Stopped => "stopped",
         };
-        let mut text = format!("Node {}, {standing}", self.node);
+        let mut text = format!("Node {}, {}", self.node, self.failure.map_or(standing, NodeState::label));
         if !self.title.is_empty() {
             text.push_str(&format!(". {}", self.title));
         }
@@ -92,13 +92,13 @@ pub fn face_of(model: &Model, node: &NodeView) -> Face {
 fn face(model: &Model, node: &NodeView, key: Option<&KeyView>, operation: Option<&OperationView>) -> Face {
     let (standing, suspecting) = model.standing(node);
     let name = &node.node;
+    let failure = model.failure(name);
     let ailment = model.host_faults(name).next();
     let place = key.and_then(|key| key.primaries.iter().position(|owner| owner == name));
     let holding = key.and_then(|key| key.replicas.iter().find(|replica| replica.node == *name));
     let is_replica = place.is_some();
     let (title, detail) = match standing {
-        NodeStatus::Crashed if model.is_real && suspecting.is_empty() => ("Dead".into(), String::new()),
-        NodeStatus::Crashed if model.is_real => ("Dead".into(), format!("declared by {}", some_of(&suspecting))),
+        _ if failure.is_some() => (format::sentence(model.absence(name)), place_words(place)),
         NodeStatus::Crashed => ("Crashed".into(), place_words(place)),
         NodeStatus::Stopped => ("Stopped".into(), "gracefully".into()),
         NodeStatus::NotReady if !is_reporting(node) => ("Not reporting".into(), String::new()),
@@ -126,7 +126,7 @@ fn face(model: &Model, node: &NodeView, key: Option<&KeyView>, operation: Option
         (false, false) => format!("{name}: {title}"),
     };
     Face {
-        is_real: model.is_real,
+        failure,
         node: name.clone(),
         standing,
         is_paused: ailment == Some(HostFault::Paused),

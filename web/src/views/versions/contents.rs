@@ -64,7 +64,7 @@ fn draw_row(sheet: &mut Sheet, model: &Model, history: &History<'_>, node: &Node
     let at = |left: f64| Point::new(left, row.center().y);
     let mut left = row.left + MARGIN * font;
     if held.is_empty() {
-        let text = if model.reports(node) { "holds nothing" } else { "is down" };
+        let text = if model.reports(node) { "holds nothing".into() } else { format!("is {}", model.absence(node)) };
         sheet.list.label(at(left), text, font, 400, Align::Start, Token::Ink3);
     }
     for (index, version) in held.iter().enumerate() {

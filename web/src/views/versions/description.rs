@@ -37,7 +37,7 @@ fn summary(history: &History<'_>) -> String {
         live[..index].iter().all(|other| Verdict::of(one, other) == Verdict::Concurrent)
     };
     match live[..] {
-        [] if history.key.replicas.is_empty() => format!("No replica holds {name}."),
+        [] if history.key.replicas.is_empty() => format!("No replica is known to hold {name}."),
         [] => format!("{name}: only replaced versions are held."),
         [only] if only.ttl.is_some_and(TtlState::has_expired) => {
             format!("{name}: its value has expired, but is still stored.")

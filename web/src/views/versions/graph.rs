@@ -54,7 +54,7 @@ pub(super) fn draw(
     (area, font): (Area, f64),
 ) {
     if history.versions.is_empty() {
-        let text = fit(&format!("No replica holds {}", history.key.key), font, 400, area.width);
+        let text = fit(&format!("No replica is known to hold {}", history.key.key), font, 400, area.width);
         return sheet.list.label(area.center(), text, font, 400, Align::Middle, Token::Ink3);
     }
     let width_max = CARD_WIDTH_MAX.min(area.width / font) - 2.0 * PADDING;

@@ -10,6 +10,7 @@ use crate::dashboard::keys::requests::task::Task;
 use crate::dashboard::poll::use_poll;
 use crate::dashboard::route::Route;
 use crate::dashboard::session::Session;
+use crate::model::node_status::Failures;
 use crate::text::format;
 
 /// The polling interval. It exceeds the time for which the node waits for the replicas.
@@ -31,6 +32,7 @@ pub(crate) struct Props {
 /// Renders the table.
 #[component]
 pub(crate) fn Replicas(props: &Props) -> Html {
+    let failures = use_context::<Failures>().unwrap_or_default();
     let report = use_state(|| None::<Result<(Rc<ReplicasResponse>, f64), String>>);
     let (request, setter) = (use_mut_ref(|| None::<Task>), report.setter());
     let (session, on_report) = (props.session.clone(), props.on_report.clone());
@@ -53,7 +55,7 @@ pub(crate) fn Replicas(props: &Props) -> Html {
             <div class="table-scroll" tabindex="0" role="region" aria-label="Replicas">
                 <table class="grid">
                     <thead><tr><th>{"Node"}</th><th>{"State"}</th><th>{"Version vector"}</th></tr></thead>
-                    <tbody>{for report.replicas.iter().map(|replica| row(replica, report))}</tbody>
+                    <tbody>{for report.replicas.iter().map(|replica| row(replica, report, &failures))}</tbody>
                 </table>
             </div>
             <p class="key-note">{format!("Compared among the replicas that responded at {}.", time_text(*at_ms))}</p>
@@ -62,7 +64,9 @@ pub(crate) fn Replicas(props: &Props) -> Html {
     html! { <section class="key-replicas"><h3>{"Replicas"}</h3>{content}</section> }
 }
 
-fn row(replica: &Replica, report: &ReplicasResponse) -> Html {
+fn row(replica: &Replica, report: &ReplicasResponse, failures: &Failures) -> Html {
+    let failure = failures.get(&replica.node_id).map(|state| state.label());
+    let error = replica.error.as_deref().map(|error| failure.unwrap_or(error));
     let vector = replica.vector_clock.as_ref().map_or_else(
         || "unknown".into(),
         |vector| {
@@ -91,7 +95,7 @@ fn row(replica: &Replica, report: &ReplicasResponse) -> Html {
                 if let (Some(kind), Some(value)) = (replica.crdt_type, &replica.value) {
                     <span class="key-facts">{format!("{} {}", kind.name(), format::short(value.0.get(), 80))}</span>
                 }
-                if let Some(error) = &replica.error { <span class="key-facts">{error}</span> }
+                if let Some(error) = error { <span class="key-facts">{error}</span> }
                 {for replica.hints.iter().filter(|_| is_behind).map(hint)}
             </td>
             <td class="mono">{vector}</td>
