@@ -52,9 +52,11 @@ pub(crate) mod broadcast {
 }
 
 pub(crate) mod causality {
+    #[cfg(feature = "sim")]
+    pub use crate::causality::decode_unverified as unproven;
     pub use crate::causality::{
         DotRange as DotSpan, GcWatermark as Floor, IdempotencyKey as RequestName, Timestamp as Stamp,
-        TimestampAhead as StampAhead, decode_unverified as unproven,
+        TimestampAhead as StampAhead,
     };
 }
 
