@@ -26,7 +26,7 @@ enum StoredContent<V, P, S, C> {
     Deleted,
     Value(V),
     Until(V, WallTime),
-    Expired(WallTime),
+    Ended(WallTime),
     Part(P),
     /// A part, or else a tombstone.
     Scoped(S, Option<P>),
@@ -38,7 +38,7 @@ impl<'a> StoredVersion<&'a Value, &'a Part, &'a Scope, &'a Counter> {
         let value = match (&version.value, scope) {
             (Content::Value(value), _) => StoredContent::Value(value),
             (Content::Until(value, at), _) => StoredContent::Until(value, *at),
-            (Content::Ended(at), _) => StoredContent::Expired(*at),
+            (Content::Ended(at), _) => StoredContent::Ended(*at),
             (Content::Part(Part::Counter(counter)), _) if counter.latest().any(|latest| latest.is_some()) => {
                 StoredContent::Runs(counter, counter.latest().collect())
             }
@@ -56,7 +56,7 @@ impl StoredVersion {
             StoredContent::Deleted => (Content::Deleted, None),
             StoredContent::Value(value) => (Content::Value(value), None),
             StoredContent::Until(value, at) => (Content::Until(value, at), None),
-            StoredContent::Expired(at) => (Content::Ended(at), None),
+            StoredContent::Ended(at) => (Content::Ended(at), None),
             StoredContent::Part(part) => (Content::Part(part), None),
             StoredContent::Scoped(scope, part) => (part.map_or(Content::Deleted, Content::Part), Some(scope)),
             StoredContent::Runs(counter, latest) => (Content::Part(Part::Counter(counter.with_latest(latest))), None),
