@@ -34,5 +34,6 @@ fn subject(model: &Model) -> String {
         Selection::Link(..) => "the link".into(),
         Selection::Message(_) => "the message".into(),
         Selection::Event(_) => "the event".into(),
+        Selection::Client(name) => format!("client {}", format::short(name, 16)),
     }
 }

@@ -24,4 +24,6 @@ pub enum Selection {
     Message(MessageId),
     /// An event.
     Event(EventId),
+    /// A client, by its name.
+    Client(String),
 }

@@ -358,7 +358,11 @@ impl Model {
                 let arrow = self.trace.arrow(*id).filter(|arrow| !arrow.kind.is_for_strong_keys())?;
                 arrow.key.clone()
             }
-            Selection::Nothing | Selection::Node(_) | Selection::Link(..) | Selection::Event(_) => self.topic.clone(),
+            Selection::Nothing
+            | Selection::Node(_)
+            | Selection::Link(..)
+            | Selection::Event(_)
+            | Selection::Client(_) => self.topic.clone(),
         }
     }
 
@@ -423,7 +427,8 @@ impl Model {
             | Selection::Key(_)
             | Selection::Operation(_)
             | Selection::Message(_)
-            | Selection::Event(_) => Vec::new(),
+            | Selection::Event(_)
+            | Selection::Client(_) => Vec::new(),
         }
     }
 

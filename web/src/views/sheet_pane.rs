@@ -68,7 +68,7 @@ impl Component for SheetPane {
             Msg::Sized(size) => self.size = size,
             Msg::Moved(event) => {
                 let at = Point::new(f64::from(event.offset_x()), f64::from(event.offset_y()));
-                let hovered = self.sheet(context).spot_at(at);
+                let hovered = self.sheet(context).spot_at(at, Spot::MOUSE);
                 return core::mem::replace(&mut self.hovered, hovered) != hovered;
             }
             Msg::Gone => self.hovered = None,
@@ -76,7 +76,7 @@ impl Component for SheetPane {
                 let at = Point::new(f64::from(event.offset_x()), f64::from(event.offset_y()));
                 let sheet = self.sheet(context);
                 // A finger does not hover, so a tap also shows the tooltip.
-                (self.hovered, self.has_keyboard) = (sheet.spot_at(at), false);
+                (self.hovered, self.has_keyboard) = (sheet.spot_at(at, Spot::MOUSE), false);
                 if let Some(index) = self.hovered {
                     self.choose(context, &sheet, index, event.shift_key() || event.ctrl_key() || event.meta_key());
                 }

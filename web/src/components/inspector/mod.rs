@@ -47,6 +47,10 @@ pub fn Inspector(props: &Props) -> Html {
         Selection::Node(name) => model.node(name).map(|seen| node::panel(&model, seen, dispatch)),
         Selection::Key(name) => Some(key::panel(&model, name, dispatch)),
         Selection::Operation(id) => model.operations.get(id).map(|seen| operation::panel(&model, seen, dispatch)),
+        Selection::Client(name) => {
+            let latest = model.operations.values().rfind(|seen| seen.client == *name);
+            latest.map(|seen| operation::panel(&model, seen, dispatch))
+        }
         Selection::Link(a, b) => Some(link_panel(&model, a, b, dispatch)),
     };
     let content = panel.unwrap_or_else(|| overview(&model, dispatch, &with_requests));

@@ -4,13 +4,26 @@
 use crate::model::Selection;
 use crate::render::draw_list::{DrawList, Point};
 
-/// An inspectable rectangle.
+/// The shape of a spot within its bounding box.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Outline {
+    /// The whole box.
+    Rect,
+    /// The disc that fills the box.
+    Disc,
+    /// A line of this width through at least one point.
+    Path(Vec<Point>, f64),
+}
+
+/// A part of a drawing that can be touched.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Spot {
-    /// The top left corner.
+    /// The top left corner of the bounding box.
     pub from: Point,
     /// The bottom right corner.
     pub to: Point,
+    /// The shape.
+    pub outline: Outline,
     /// The description.
     pub says: String,
     /// The selection that choosing it makes.
@@ -18,12 +31,55 @@ pub struct Spot {
 }
 
 impl Spot {
-    fn middle(&self) -> Point {
-        self.from.towards(self.to, 0.5)
+    /// The smallest target for a mouse, in screen pixels.
+    pub const MOUSE: f64 = 14.0;
+    /// The smallest target for a finger, in screen pixels.
+    pub const FINGER: f64 = 44.0;
+
+    /// Creates a rectangular spot.
+    #[must_use]
+    pub const fn rect(from: Point, to: Point, says: String, selects: Selection) -> Self {
+        Self { from, to, outline: Outline::Rect, says, selects }
     }
 
-    fn holds(&self, at: Point) -> bool {
-        (self.from.x..=self.to.x).contains(&at.x) && (self.from.y..=self.to.y).contains(&at.y)
+    /// Creates a round spot.
+    #[must_use]
+    pub fn disc(at: Point, radius: f64, says: String, selects: Selection) -> Self {
+        let [from, to] = [-radius, radius].map(|by| Point::new(at.x + by, at.y + by));
+        Self { from, to, outline: Outline::Disc, says, selects }
+    }
+
+    /// Creates a spot along a line through at least one point.
+    #[must_use]
+    pub fn path(points: Vec<Point>, width: f64, says: String, selects: Selection) -> Self {
+        let [from, to] = [f64::min, f64::max]
+            .map(|pick| points.iter().fold(points[0], |a, b| Point::new(pick(a.x, b.x), pick(a.y, b.y))));
+        Self { from, to, outline: Outline::Path(points, width), says, selects }
+    }
+
+    /// Returns the middle, which lies on the spot.
+    #[must_use]
+    pub fn middle(&self) -> Point {
+        match &self.outline {
+            Outline::Path(points, _) => points[(points.len() - 1) / 2].towards(points[points.len() / 2], 0.5),
+            Outline::Rect | Outline::Disc => self.from.towards(self.to, 0.5),
+        }
+    }
+
+    /// Returns the distance to a point, if the point is on the spot once that is enlarged to `target` pixels.
+    fn distance(&self, at: Point, target: f64) -> Option<f64> {
+        let (width, height, middle) = (self.to.x - self.from.x, self.to.y - self.from.y, self.middle());
+        let beyond =
+            |offset: f64, size: f64| (offset <= size.max(target) / 2.0).then(|| (offset - size / 2.0).max(0.0));
+        match &self.outline {
+            Outline::Rect => {
+                Some(beyond((at.x - middle.x).abs(), width)?.hypot(beyond((at.y - middle.y).abs(), height)?))
+            }
+            Outline::Disc => beyond(at.distance(middle), width),
+            Outline::Path(points, width) => {
+                beyond(points.windows(2).map(|ends| at.distance_to_line(ends[0], ends[1])).reduce(f64::min)?, *width)
+            }
+        }
     }
 }
 
@@ -45,10 +101,19 @@ impl Sheet {
         Self { words: vec![words.into()], ..Self::default() }
     }
 
-    /// Returns the topmost spot at a point.
+    /// Returns the spot nearest to a point, or the topmost of several. Each counts as at least `target` pixels wide and
+    /// high. Nodes, clients and messages win over the links that lead to them.
     #[must_use]
-    pub fn spot_at(&self, at: Point) -> Option<usize> {
-        self.spots.iter().rposition(|spot| spot.holds(at))
+    pub fn spot_at(&self, at: Point, target: f64) -> Option<usize> {
+        let spots = self.spots.iter().enumerate().rev();
+        let mut near: Vec<_> =
+            spots.filter_map(|(index, spot)| Some((index, spot, spot.distance(at, target)?))).collect();
+        let wins =
+            |spot: &Spot| matches!(spot.selects, Selection::Node(_) | Selection::Client(_) | Selection::Message(_));
+        if near.iter().any(|(_, spot, _)| wins(spot)) {
+            near.retain(|(_, spot, _)| !matches!(spot.selects, Selection::Link(..)));
+        }
+        near.into_iter().min_by(|a, b| a.2.total_cmp(&b.2)).map(|(index, ..)| index)
     }
 
     /// Returns the spot that an arrow key, Home or End moves to.
@@ -84,7 +149,7 @@ mod tests {
         let spot = |index: usize| {
             let from = Point::new((index % columns) as f64 * 10.0, (index / columns) as f64 * 10.0);
             let to = Point::new(from.x + 10.0, from.y + 10.0);
-            Spot { from, to, says: index.to_string(), selects: Selection::Nothing }
+            Spot::rect(from, to, index.to_string(), Selection::Nothing)
         };
         Sheet { spots: (0..columns * rows).map(spot).collect(), ..Sheet::default() }
     }
@@ -110,8 +175,22 @@ mod tests {
     }
 
     #[test]
-    fn a_spot_is_hit_within_its_rectangle() {
-        assert_eq!(grid(3, 2).spot_at(Point::new(15.0, 14.0)), Some(4));
-        assert_eq!(grid(3, 2).spot_at(Point::new(31.0, 5.0)), None);
+    fn the_nearest_spot_within_reach_is_hit_and_links_yield() {
+        let [a, b] = ["A", "B"].map(crate::fixture::node);
+        let (left, right) = (Point::new(100.0, 0.0), Point::new(300.0, 0.0));
+        let mut sheet = grid(3, 2);
+        sheet.spots.push(Spot::disc(left, 10.0, String::new(), Selection::Node(a.clone())));
+        sheet.spots.push(Spot::path(vec![left, right], 2.0, String::new(), Selection::Link(a, b)));
+        for (x, y, mouse, finger) in [
+            (15.0, 14.0, Some(4), Some(4)),
+            (35.0, 5.0, None, Some(2)),
+            (105.0, 0.0, Some(6), Some(6)),
+            (120.0, 0.0, Some(7), Some(6)),
+            (200.0, 20.0, None, Some(7)),
+            (200.0, 23.0, None, None),
+        ] {
+            let hits = [Spot::MOUSE, Spot::FINGER].map(|target| sheet.spot_at(Point::new(x, y), target));
+            assert_eq!(hits, [mouse, finger], "{x}, {y}");
+        }
     }
 }

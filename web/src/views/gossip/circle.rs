@@ -141,7 +141,7 @@ impl Circle {
             }
             let Area { from, to } = Area::around(*at, self.radius * 2.0, self.radius * 2.0);
             let selects = Selection::Node(node.node.clone());
-            sheet.spots.push(Spot { from, to, says: words::node(subject, index), selects });
+            sheet.spots.push(Spot::rect(from, to, words::node(subject, index), selects));
         }
         let ring = Shape::Disc(self.places[subject.index], self.radius * 1.1 + 2.0);
         list.push(ring, Style::stroke(Token::Ink, (self.radius * 0.07).max(1.5)));

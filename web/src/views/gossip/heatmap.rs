@@ -40,12 +40,12 @@ pub(super) fn draw(sheet: &mut Sheet, model: &Model, area: Area, font: f64) {
         for (column, block) in blocks.iter().enumerate() {
             let at = Point::new(corner.x + column as f64 * side, corner.y + row as f64 * side);
             block.draw(&mut sheet.list, at, side);
-            sheet.spots.push(Spot {
-                from: at,
-                to: Point::new(at.x + side, at.y + side),
-                says: format!("{} about {}: {}.", names[row], names[column], block.description()),
-                selects: block.worst.map_or(Selection::Nothing, |(_, at)| Selection::Node(nodes[at].node.clone())),
-            });
+            sheet.spots.push(Spot::rect(
+                at,
+                Point::new(at.x + side, at.y + side),
+                format!("{} about {}: {}.", names[row], names[column], block.description()),
+                block.worst.map_or(Selection::Nothing, |(_, at)| Selection::Node(nodes[at].node.clone())),
+            ));
         }
     }
     let below = Area::new(Point::new(corner.x, corner.y + space), Point::new(corner.x + space, area.to.y));

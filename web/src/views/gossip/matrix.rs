@@ -54,7 +54,7 @@ pub(super) fn draw(sheet: &mut Sheet, subject: &Subject<'_>, area: Area, font: f
                 _ => sign::draw(&mut sheet.list, belief, area.center(), (cell * 0.3).max(CELL_MIN * 0.45)),
             }
             let selects = Selection::Node(seen.node.clone());
-            sheet.spots.push(Spot { from, to, says: words::belief(model, observer, index), selects });
+            sheet.spots.push(Spot::rect(from, to, words::belief(model, observer, index), selects));
         }
     }
     sheet.list.push(Shape::Rounded(column.from, column.to, cell * 0.15), Style::stroke(Token::Ink, 1.7));

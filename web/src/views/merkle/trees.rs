@@ -49,7 +49,7 @@ pub(super) fn draw_names(sheet: &mut Sheet, model: &Model, descent: &Descent<'_>
         }
         let (from, to) = (Point::new(left, y - radius), Point::new(left + width, y + radius));
         let says = format!("{node}, slice {}", descent.view.pair.slice);
-        sheet.spots.push(Spot { from, to, says, selects: Selection::Node(node.clone()) });
+        sheet.spots.push(Spot::rect(from, to, says, Selection::Node(node.clone())));
     }
 }
 
@@ -208,7 +208,7 @@ impl TreeRow<'_> {
             let token = if word == "newer" { Token::Ink } else { Token::Lost };
             list.label(Point::new(x, to.y + 0.9 * font), word, font, 700, Align::Middle, token);
         }
-        sheet.spots.push(Spot { from, to, says: self.description(slot, keys), selects: self.selection(slot) });
+        sheet.spots.push(Spot::rect(from, to, self.description(slot, keys), self.selection(slot)));
     }
 
     /// Returns the two lines of a box.

@@ -40,7 +40,7 @@ fn draw_set(sheet: &mut Sheet, layout: &Layout<'_>, set: &QuorumSet<'_>, row: Ro
         let ink = if set.progress == Progress::Failed { Token::Lost } else { Token::OnSegment };
         let text = best_fit(&wordings(set), layout.font, 600, right - left - 4.0);
         sheet.list.label(from.towards(to, 0.5), text, layout.font, 600, Align::Middle, ink);
-        sheet.spots.push(Spot { from, to, says: words::set(set), selects: Selection::Operation(set.operation.id) });
+        sheet.spots.push(Spot::rect(from, to, words::set(set), Selection::Operation(set.operation.id)));
     }
 }
 

@@ -41,7 +41,7 @@ pub(super) fn draw(sheet: &mut Sheet, model: &Model, scene: &Scene<'_>, layout: 
         let response = best_fit(&response.labels(), layout.font, 700, inner);
         sheet.list.label(layout.clients.at(x, 0.71), response, layout.font, 700, Align::Middle, ink);
         let says = words::operation(model, operation);
-        sheet.spots.push(Spot { from, to, says, selects: Selection::Operation(operation.id) });
+        sheet.spots.push(Spot::rect(from, to, says, Selection::Operation(operation.id)));
     }
 }
 

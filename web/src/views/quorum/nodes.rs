@@ -42,12 +42,12 @@ pub(super) fn draw_columns(sheet: &mut Sheet, model: &Model, scene: &Scene<'_>, 
             draw_card(&mut sheet.list, model, scene, layout, holding, x);
         }
         let half = layout.card_width / 2.0;
-        sheet.spots.push(Spot {
-            from: Point::new(x - half, layout.discs.top - 0.3 * layout.unit),
-            to: Point::new(x + half, layout.cards.bottom),
-            says: words::node(model, scene, view),
-            selects: Selection::Node(node.clone()),
-        });
+        sheet.spots.push(Spot::rect(
+            Point::new(x - half, layout.discs.top - 0.3 * layout.unit),
+            Point::new(x + half, layout.cards.bottom),
+            words::node(model, scene, view),
+            Selection::Node(node.clone()),
+        ));
     }
 }
 
@@ -169,11 +169,6 @@ pub(super) fn draw_strip(sheet: &mut Sheet, model: &Model, scene: &Scene<'_>, la
             sheet.list.push(Shape::Cross(at, 1.6 * radius), Style::stroke(Token::Lost, 1.5));
         }
         draw_selection(&mut sheet.list, model, &view.node, at, radius + 2.5);
-        sheet.spots.push(Spot {
-            from,
-            to,
-            says: words::node(model, scene, view),
-            selects: Selection::Node(view.node.clone()),
-        });
+        sheet.spots.push(Spot::rect(from, to, words::node(model, scene, view), Selection::Node(view.node.clone())));
     }
 }

@@ -222,7 +222,7 @@ fn every_node_is_selectable_and_every_label_legible_in_clusters_of_any_size() {
             let mut selectable = BTreeSet::new();
             for spot in &sheet.spots {
                 assert!(spot.from.x >= 0.0 && spot.to.x <= size.width && spot.to.y <= size.height, "{case}, {size:?}");
-                let hit = sheet.spot_at(spot.from.towards(spot.to, 0.5)).expect("it holds its own centre");
+                let hit = sheet.spot_at(spot.middle(), 0.0).expect("it holds its own centre");
                 if let Selection::Node(name) = &sheet.spots[hit].selects {
                     selectable.insert(name.clone());
                 }

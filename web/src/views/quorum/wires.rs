@@ -136,12 +136,12 @@ impl<'a> Wire<'a> {
         let wordings = [format!("{name}{state}"), format!("{short_name}{state}"), short.into(), short_name.into()];
         let at = Point::new(self.label_x, self.path[1].y - label_height(layout) + 0.5 * layout.font);
         sheet.list.label(at, best_fit(&wordings, layout.font, 400, width), layout.font, 400, Align::Middle, ink);
-        sheet.spots.push(Spot {
-            from: Point::new(at.x - width / 2.0, at.y - 0.6 * layout.font),
-            to: Point::new(at.x + width / 2.0, at.y + 1.2 * layout.font),
-            says: words::message(self.request, now),
-            selects: Selection::Message(self.request.arrow.id),
-        });
+        sheet.spots.push(Spot::rect(
+            Point::new(at.x - width / 2.0, at.y - 0.6 * layout.font),
+            Point::new(at.x + width / 2.0, at.y + 1.2 * layout.font),
+            words::message(self.request, now),
+            Selection::Message(self.request.arrow.id),
+        ));
     }
 }
 

@@ -82,7 +82,7 @@ fn draw_header(sheet: &mut Sheet, group: &Group<'_>, layout: &Layout, has_summar
     sheet.list.label(response_at, response, font, 700, Align::Start, colour);
     let half = font * LINE / 2.0;
     let (from, to) = (Point::new(area.left, at.y - half), Point::new(area.right(), at.y + half));
-    sheet.spots.push(Spot { from, to, says, selects: Selection::Operation(operation.id) });
+    sheet.spots.push(Spot::rect(from, to, says, Selection::Operation(operation.id)));
 }
 
 fn describe_request(operation: &OperationView) -> String {

@@ -136,7 +136,7 @@ fn draw_row(
     sheet.list.push(Shape::Rounded(from, to, font * 0.3), Style::fill(Token::Fainter));
     sheet.list.label(from.towards(to, 0.5), "…", font, 400, Align::Middle, Token::OnSegment);
     let says = format!("{}: the entries before {} are not shown", member.node, columns.indices.start());
-    sheet.spots.push(Spot { from, to, says, selects: selects() });
+    sheet.spots.push(Spot::rect(from, to, says, selects()));
     for index in columns.indices.clone().filter(|index| *index <= state.last) {
         let (from, to) = cell(columns.left_of(index), columns.pitch - font * 0.3);
         let says = if let Some(entry) = member.entry(index) {
@@ -146,7 +146,7 @@ fn draw_row(
             sheet.list.push(Shape::Rounded(from, to, font * 0.4), Style::fill(Token::Fainter));
             format!("{}: entry {index} is part of a snapshot", member.node)
         };
-        sheet.spots.push(Spot { from, to, says, selects: selects() });
+        sheet.spots.push(Spot::rect(from, to, says, selects()));
     }
     let left = columns.left_of(state.last + 1);
     if let Some(entry) = overwritten(group, member).filter(|entry| columns.indices.contains(&entry.index)) {

@@ -90,7 +90,7 @@ pub(super) fn draw(
 /// Returns the spot that selects a member.
 pub(super) fn spot(member: &Member<'_>, at: Point, radius: f64) -> Spot {
     let (from, to) = (Point::new(at.x - radius, at.y - radius), Point::new(at.x + radius, at.y + radius));
-    Spot { from, to, says: describe(member), selects: Selection::Node(member.node.clone()) }
+    Spot::rect(from, to, describe(member), Selection::Node(member.node.clone()))
 }
 
 /// Describes a member in full.

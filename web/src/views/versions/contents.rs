@@ -77,7 +77,7 @@ fn draw_row(sheet: &mut Sheet, model: &Model, history: &History<'_>, node: &Node
         let area = Area::around(at(left + card.width() * font / 2.0), card.width() * font, CARD_HEIGHT * font);
         card.draw(&mut sheet.list, area, font);
         let ((from, to), selects) = (area.corners(), Selection::Key(history.key.key.clone()));
-        sheet.spots.push(Spot { from, to, says: description::version(history, version), selects });
+        sheet.spots.push(Spot::rect(from, to, description::version(history, version), selects));
         left += area.width + GAP * font;
     }
 }

@@ -95,7 +95,7 @@ pub(super) fn draw(
             sheet.list.label(center, text, VALUE_SIZE * layout.font, 600, Align::Middle, ink);
         }
         let ((from, to), selects) = (card.corners(), Selection::Key(history.key.key.clone()));
-        sheet.spots.push(Spot { from, to, says: description::version(history, version), selects });
+        sheet.spots.push(Spot::rect(from, to, description::version(history, version), selects));
     }
     let hidden = layout.cards.iter().filter(|card| card.is_none()).count();
     if hidden > 0 {

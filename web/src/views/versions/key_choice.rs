@@ -40,7 +40,7 @@ pub(super) fn draw(model: &Model, area: Area, font: f64) -> Sheet {
             Token::Ink,
         );
         let ((from, to), says) = (button.corners(), format!("The key {}.", format::short(key.as_str(), 40)));
-        sheet.spots.push(Spot { from, to, says, selects: Selection::Key(key.clone()) });
+        sheet.spots.push(Spot::rect(from, to, says, Selection::Key(key.clone())));
     }
     sheet
 }
