@@ -5,6 +5,7 @@ use gloo::utils::document;
 use wasm_bindgen::JsCast;
 use web_sys::{Element, KeyboardEvent};
 
+use crate::components::menu;
 use crate::components::shortcuts::{self, Focus, Held, Shortcut};
 use crate::platform::browser::is_present;
 
@@ -16,7 +17,9 @@ pub fn on_shortcut(then: impl Fn(Shortcut) + 'static) -> EventListener {
     EventListener::new_with_options(&document(), "keydown", options, move |event| {
         if let Some(shortcut) = event.dyn_ref::<KeyboardEvent>().and_then(shortcut_of) {
             event.prevent_default();
-            then(shortcut);
+            if shortcut != Shortcut::Escape || !menu::close(true) {
+                then(shortcut);
+            }
         }
     })
 }

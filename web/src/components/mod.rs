@@ -5,6 +5,7 @@ pub mod icon;
 pub mod inspector;
 pub mod key_listener;
 pub mod layer_menu;
+pub(crate) mod menu;
 pub mod node_disc;
 pub mod pane_buttons;
 pub mod panes;

@@ -6,6 +6,7 @@ pub mod command;
 pub mod demo;
 pub mod export;
 pub mod files;
+mod frame;
 pub mod lesson;
 pub mod msg;
 pub mod palette;
