@@ -173,7 +173,7 @@ impl World {
     }
 
     /// Returns the in-flight messages, oldest first.
-    pub(super) fn in_flight(&self) -> Vec<MessageView> {
+    pub(crate) fn in_flight(&self) -> Vec<MessageView> {
         let mut views: Vec<MessageView> =
             self.queue.iter().filter_map(|((at, _), item)| self.message_view(*at, item)).collect();
         views.sort_by_key(|view| (view.sent_at, view.id));

@@ -16,7 +16,7 @@ pub enum LessonStage {
     Merkle,
     /// Gossip and failure detection.
     Gossip,
-    /// Raft's elections and logs. Elections are played in slow motion.
+    /// Raft's elections and logs.
     Raft,
 }
 

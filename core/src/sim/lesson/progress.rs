@@ -8,7 +8,7 @@ use core::time::Duration;
 
 use super::evaluate::{Evaluator, Evidence};
 use super::forks::Forks;
-use super::{Lesson, LessonStage, LessonView, ReachedView, placeholders, rules};
+use super::{Lesson, LessonView, ReachedView, placeholders, rules};
 use crate::sim::{Schedule, World};
 use crate::time::Time;
 
@@ -49,9 +49,14 @@ impl LessonProgress {
         *self.lesson == *lesson
     }
 
-    /// Returns true if Raft elections are played in slow motion.
-    pub(crate) fn slows_elections(&self) -> bool {
-        self.lesson.stage() == LessonStage::Raft
+    /// Returns the lesson, and the number of stages that have been reached.
+    pub(crate) fn status(&self) -> (&Lesson, usize) {
+        (&self.lesson, self.passed.len())
+    }
+
+    /// Reopens the goal if it was reached after `moment`, because the actions from then on have been undone.
+    pub(crate) fn reopen_after(&mut self, moment: Time) {
+        self.reached.take_if(|reached| reached.at > moment);
     }
 
     /// Returns the time of the next evaluation; `None` once the goal is reached.

@@ -140,6 +140,27 @@ impl Timeline {
         branch
     }
 
+    /// Returns the steps that have been applied.
+    pub(super) fn applied(&self) -> &[Step] {
+        &self.schedule.steps[..self.done]
+    }
+
+    /// Keeps only the first `steps` actions, ends the run at `end`, and restores a snapshot from before that.
+    pub(super) fn truncate(&mut self, steps: usize, end: Time) {
+        self.schedule.steps.truncate(steps);
+        let earlier = self.snapshots.partition_point(|snapshot| snapshot.world.now() < end);
+        self.snapshots.truncate(earlier.max(1));
+        self.restore_snapshot_before(end);
+        self.archive.truncate(self.happened);
+        self.outages = if self.done == 0 { Vec::new() } else { self.outages_at(self.now()) };
+        (self.outages_upto, self.end) = (self.done, end);
+    }
+
+    /// Returns the events since the last call without archiving them. The run cannot be rewound afterwards.
+    pub(super) fn take_unarchived_events(&mut self) -> Vec<Event> {
+        self.fresh.drain(..).chain(self.world.take_events()).collect()
+    }
+
     /// Applies an action now. The timeline must not be in the past.
     pub(crate) fn act(&mut self, action: Action) {
         // Run all events of this instant first, so that the time alone determines the action's position in a replay.

@@ -3,7 +3,7 @@
 //! for the cluster.
 
 mod command;
-mod slow_motion;
+mod preview;
 mod update;
 
 use alloc::boxed::Box;
@@ -16,11 +16,12 @@ use crate::sim::lesson::{Lesson, LessonProgress};
 use crate::sim::playback::nemesis::Nemesis;
 use crate::sim::playback::script::{Script, ScriptRun};
 use crate::sim::playback::timeline::Timeline;
-use crate::sim::{Action, GuaranteeStatus, Schedule, Setting, Step};
+use crate::sim::{Action, GuaranteeStatus, Schedule, Setting, Step, World};
 use crate::time::Time;
 use crate::view::TreePair;
 
 pub use command::{Command, Condition, Speed};
+pub use preview::Preview;
 pub use update::{Beside, BranchView, Frame, Playback, Record, Run, Update};
 
 /// The maximum real time that one turn catches up on, so that a hidden tab resumes where it was instead of jumping.
@@ -85,8 +86,6 @@ pub struct Player {
     jumps: u32,
     playing: bool,
     speed: Speed,
-    /// The time until which a lesson plays a Raft election in slow motion.
-    slow_until: Time,
     behind: bool,
     /// The time of the next readiness check; `None` once the cluster is ready.
     settling: Option<Time>,
@@ -110,6 +109,8 @@ pub struct Player {
     learning: Option<LessonProgress>,
     /// The script of the demo in progress.
     script: Option<ScriptRun>,
+    /// The script's own run, while a fork of it is shown.
+    scripted: Option<Box<Timeline>>,
     /// The previous run.
     before: Option<Box<Self>>,
 }
@@ -129,7 +130,6 @@ impl Player {
             jumps: 0,
             playing: true,
             speed: Speed::default(),
-            slow_until: Time::ZERO,
             behind: false,
             settling: Some(Time::ZERO + SETTLING_STRIDE),
             search: None,
@@ -146,6 +146,7 @@ impl Player {
             missed: None,
             learning: None,
             script: None,
+            scripted: None,
             before: None,
         }
     }
@@ -155,7 +156,10 @@ impl Player {
         self.missed = None;
         match command {
             Command::New(setting) => self.start_new_run(&setting),
-            Command::Play => self.playing = true,
+            Command::Play => {
+                self.fork_script();
+                self.playing = true;
+            }
             Command::Pause => (self.playing, self.search) = (false, None),
             Command::Speed(speed) => self.speed = speed,
             Command::Step => self.step(),
@@ -192,17 +196,22 @@ impl Player {
 
     /// Runs the simulation for `elapsed` of real time. `out_of_time` is polled periodically. Once it returns true the
     /// turn ends and the remainder is dropped, so a slow simulation lags instead of building up a backlog.
-    pub fn turn(&mut self, elapsed: Duration, mut out_of_time: impl FnMut() -> bool) {
+    pub fn turn(&mut self, elapsed: Duration, out_of_time: impl FnMut() -> bool) {
+        let stride = match self.speed {
+            Speed::Fastest => TURN_DURATION_MAX,
+            speed => speed.cluster_time(elapsed.min(ELAPSED_MAX)),
+        };
+        self.turn_by(stride, elapsed, out_of_time);
+    }
+
+    /// Like [`Self::turn`], but plays `stride` of simulated time, whatever the speed.
+    pub fn turn_by(&mut self, stride: Duration, elapsed: Duration, mut out_of_time: impl FnMut() -> bool) {
         if self.settling.is_some() {
             self.settle(&mut out_of_time);
         } else if let Some(search) = self.search {
             self.look_for(search, &mut out_of_time);
         } else if self.playing {
-            let stride = match self.current_speed() {
-                Speed::Fastest => TURN_DURATION_MAX,
-                speed => speed.cluster_time(elapsed.min(ELAPSED_MAX)),
-            };
-            self.behind = !self.play_until((self.timeline.now() + stride).min(END), &mut out_of_time);
+            self.behind = !self.run_until((self.timeline.now() + stride).min(END), &mut out_of_time);
             self.playing &= self.timeline.now() < END;
             self.clock_changed = true;
         }
@@ -261,7 +270,7 @@ impl Player {
             run: self.run,
             now: self.timeline.now(),
             playing: self.playing,
-            speed: self.current_speed(),
+            speed: self.speed,
             settling: self.settling.is_some(),
             behind: self.behind,
             jumps: self.jumps,
@@ -281,6 +290,66 @@ impl Player {
         let is_still =
             !self.playing && self.settling.is_none() && self.search.is_none() && self.sent.backfill_in.is_none();
         is_still && !self.view_changed && !self.clock_changed && !self.share_is_due
+    }
+
+    /// Returns the simulation at the current time.
+    #[must_use]
+    pub const fn world(&self) -> &World {
+        self.timeline.world()
+    }
+
+    /// Returns the setting and the steps, past and future, of the displayed branch.
+    #[must_use]
+    pub const fn schedule(&self) -> &Schedule {
+        self.timeline.schedule()
+    }
+
+    /// Returns the steps that have been applied so far.
+    #[must_use]
+    pub fn applied(&self) -> &[Step] {
+        self.timeline.applied()
+    }
+
+    /// Returns the lesson in progress, and the number of stages of its goal that have been reached.
+    #[must_use]
+    pub fn lesson(&self) -> Option<(&Lesson, usize)> {
+        self.learning.as_ref().map(LessonProgress::status)
+    }
+
+    /// Returns true if the run is a demo's script, or a fork of one.
+    #[must_use]
+    pub const fn has_script(&self) -> bool {
+        self.script.is_some()
+    }
+
+    /// Removes the step at `index` and all later ones, and returns to its time. Does nothing if there is no such step,
+    /// or if it precedes [`Playback::begin`].
+    pub fn undo_from(&mut self, index: usize) {
+        self.fork_script();
+        let step = self.schedule().steps.get(index);
+        let Some(moment) = step.map(|step| step.at).filter(|at| *at >= self.begin) else { return };
+        self.timeline.truncate(index, moment);
+        if let Some(learning) = &mut self.learning {
+            learning.reopen_after(moment);
+        }
+        let seed = self.schedule().setting.seed;
+        self.nemesis = self.nemesis.take().map(|_| Nemesis::new(seed, moment));
+        self.jump();
+        (self.sent.events, self.record_changed, self.search) = (None, true, Some(Search::Moment(moment)));
+        self.events.clear();
+        self.arrive();
+        self.collect_events();
+    }
+
+    /// Sets a script's run aside before anything changes it, so that the next cue can return to it.
+    fn fork_script(&mut self) {
+        if self.script.is_some() && self.scripted.is_none() {
+            self.arrive();
+            self.collect_events();
+            let fork = self.timeline.branch();
+            self.scripted = Some(Box::new(core::mem::replace(&mut self.timeline, fork)));
+            self.record_changed = true;
+        }
     }
 
     fn start_new_run(&mut self, setting: &Setting) {
@@ -343,6 +412,9 @@ impl Player {
 
     fn cue(&mut self, step: usize, number: u32) {
         let Some(script) = &mut self.script else { return };
+        if let Some(scripted) = self.scripted.take() {
+            (self.timeline, self.playing, self.record_changed) = (*scripted, false, true);
+        }
         script.progress.cue = number;
         let steps_before = script.progress.steps.len();
         let end = script.run_through(step, &mut self.timeline);
@@ -379,6 +451,7 @@ impl Player {
     /// separate branch.
     fn act(&mut self, action: Action) {
         self.arrive();
+        self.fork_script();
         if self.timeline.is_in_the_past() {
             self.begin_branch(self.timeline.branch(), self.timeline.now());
         }
@@ -449,7 +522,6 @@ impl Player {
         // All events of a demo are sent again, so that a step looks the same however it was reached.
         self.sent.events.take_if(|_| self.script.is_some());
         self.jumps += 1;
-        self.slow_until = Time::ZERO;
         (self.sent.next, self.sent.backfill_in) = (NextEvents::Newest, None);
     }
 
@@ -677,7 +749,6 @@ impl Player {
     fn collect_events(&mut self) -> usize {
         let (mut fresh, skipped) = self.timeline.take_events();
         let count = fresh.len();
-        self.notice_elections(&fresh);
         self.events.append(&mut fresh);
         self.events_skipped += u64::try_from(skipped).expect("a length fits 64 bits");
         let excess = self.events.len().saturating_sub(EVENTS_MAX);
