@@ -48,11 +48,11 @@ const PACES = ["1/1000", "1/100", "1/10", "1×", "10×", "100×", "max"];
 
 /** Presses the key for the next faster speed until time passes at least so fast. */
 export async function speedUp(page, wanted) {
-  const pace = page.locator(".pace b");
+  const pace = page.locator(".speed");
   for (;;) {
-    const before = await pace.textContent();
+    const before = await pace.inputValue();
     if (PACES.indexOf(before) >= PACES.indexOf(wanted)) return;
     await page.keyboard.press("]");
-    await page.waitForFunction((old) => document.querySelector(".pace b").textContent !== old, before);
+    await page.waitForFunction((old) => document.querySelector(".speed").value !== old, before);
   }
 }

@@ -1,5 +1,5 @@
 //! The playground's Web Worker. It runs the simulation off the main thread, so that the UI never blocks on it. Commands
-//! and updates are exchanged as transferred byte buffers. All logic is in `quorate_core::sim::player`.
+//! and updates are exchanged as transferred byte buffers. All logic is in `model::pacing`.
 
 #[path = "../../../wasm/src/allocator.rs"]
 mod allocator;
@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use js_sys::{Array, Uint8Array};
 use quorate_core::sim::Setting;
-use quorate_core::sim::player::Player;
+use quorate_web::model::pacing::Pacer;
 use wasm_bindgen::prelude::*;
 use web_sys::{DedicatedWorkerGlobalScope, MessageEvent, Performance};
 
@@ -24,7 +24,7 @@ const LARGE_UPDATE_BYTES: usize = 32 * 1_024;
 const LARGE_UPDATE_INTERVAL_MS: f64 = 50.0;
 
 struct Runtime {
-    player: Player,
+    pacer: Pacer,
     scope: DedicatedWorkerGlobalScope,
     performance: Performance,
     last_turn_ms: f64,
@@ -41,11 +41,11 @@ impl Runtime {
         let elapsed_ms = (began_ms - self.last_turn_ms).max(0.0);
         self.last_turn_ms = began_ms;
         let performance = &self.performance;
-        let was_seeking = self.player.is_fast_forwarding();
-        self.player
+        let was_seeking = self.pacer.player().is_fast_forwarding();
+        self.pacer
             .turn(Duration::from_secs_f64(elapsed_ms / 1_000.0), || performance.now() - began_ms > TURN_BUDGET_MS);
         // When a seek finishes, the user is waiting for the result.
-        let has_arrived = was_seeking && !self.player.is_fast_forwarding();
+        let has_arrived = was_seeking && !self.pacer.player().is_fast_forwarding();
         if has_arrived || began_ms >= self.next_update_ms {
             self.publish();
         }
@@ -53,9 +53,9 @@ impl Runtime {
     }
 
     fn publish(&mut self) {
-        let Some(update) = self.player.update() else { return };
+        let Some(update) = self.pacer.response() else { return };
         let bytes = postcard::to_allocvec(&update).expect("messages are serializable");
-        let pause_ms = match (bytes.len() > LARGE_UPDATE_BYTES, self.player.is_fast_forwarding()) {
+        let pause_ms = match (bytes.len() > LARGE_UPDATE_BYTES, self.pacer.player().is_fast_forwarding()) {
             (true, _) => LARGE_UPDATE_INTERVAL_MS,
             (false, true) => f64::from(TURN_INTERVAL_MS),
             (false, false) => 0.0,
@@ -75,9 +75,9 @@ impl Runtime {
     }
 
     fn set_timer(&mut self) {
-        self.timer_is_set = !self.player.is_idle();
+        self.timer_is_set = !self.pacer.player().is_idle();
         if let (true, Some(wake)) = (self.timer_is_set, &self.wake) {
-            let interval_ms = if self.player.is_fast_forwarding() { 0 } else { TURN_INTERVAL_MS };
+            let interval_ms = if self.pacer.player().is_fast_forwarding() { 0 } else { TURN_INTERVAL_MS };
             self.scope
                 .set_timeout_with_callback_and_timeout_and_arguments_0(wake.as_ref().unchecked_ref(), interval_ms)
                 .expect("a worker has timers");
@@ -88,7 +88,7 @@ impl Runtime {
 fn receive(runtime: &Rc<RefCell<Runtime>>, message: &MessageEvent) {
     let bytes = Uint8Array::new(&message.data()).to_vec();
     let mut runtime = runtime.borrow_mut();
-    runtime.player.command(postcard::from_bytes(&bytes).expect("the UI and the Worker come from the same build"));
+    runtime.pacer.request(postcard::from_bytes(&bytes).expect("the UI and the Worker come from the same build"));
     runtime.publish();
     runtime.wake_up();
 }
@@ -97,7 +97,7 @@ fn main() {
     let scope: DedicatedWorkerGlobalScope = js_sys::global().unchecked_into();
     let performance = scope.performance().expect("a worker has a clock");
     let runtime = Rc::new(RefCell::new(Runtime {
-        player: Player::new(&Setting::playground().with_optimistic_writes()),
+        pacer: Pacer::new(&Setting::playground().with_optimistic_writes()),
         scope: scope.clone(),
         last_turn_ms: performance.now(),
         performance,

@@ -40,6 +40,10 @@ pub enum Shortcut {
     Step,
     /// Steps back to the previous event.
     StepBack,
+    /// Undoes the latest action.
+    Undo,
+    /// Returns to automatic speed.
+    AutoSpeed,
     /// Runs until the condition holds.
     Until(Condition),
     /// Seeks to the start of the run.
@@ -114,7 +118,7 @@ const fn bind(shortcut: Shortcut, keys: &'static str, says: &'static str) -> Bin
 }
 
 /// Every shortcut.
-pub const BINDINGS: [Binding; 67] = [
+pub const BINDINGS: [Binding; 69] = [
     bind(Shortcut::PlayOrPause, "Space  .", "Play or pause"),
     bind(Shortcut::Step, "→", "Step to the next event"),
     bind(Shortcut::StepBack, "←", "Step back to the previous event"),
@@ -139,6 +143,8 @@ pub const BINDINGS: [Binding; 67] = [
     bind(Shortcut::Picture(Format::Png), "G", "Save this moment as an image (PNG)"),
     bind(Shortcut::Workload, "K", "Start or stop the client workload"),
     bind(Shortcut::Nemesis, "C", "Start or stop chaos: random faults"),
+    bind(Shortcut::Undo, "Ctrl-Z", "Undo the last action"),
+    bind(Shortcut::AutoSpeed, "=", "Automatic speed"),
     bind(Shortcut::Slower, "[", "Slower"),
     bind(Shortcut::Faster, "]", "Faster"),
     bind(Shortcut::Palette, "Ctrl-K", "Find any command"),

@@ -1,6 +1,8 @@
 //! Renders the story, the run's notable events as sentences: the inspector's list, the newest line for the status
 //! line, and the announcement for screen readers.
 
+use std::time::Duration;
+
 use quorate_core::event::EventKind;
 use quorate_core::membership::ChangeKind;
 use quorate_core::time::Time;
@@ -14,10 +16,32 @@ use crate::text::story::{Line, PAUSE, Tone};
 use crate::views::common::msg::{Dispatch, ViewMsg, select};
 
 /// Returns the announcement for screen readers. In order of preference: the remark, the explanation of the
-/// selected operation while paused, or the newest line of the story.
+/// selected operation while paused, the narration, or the newest line of the story.
 #[must_use]
 pub fn spoken(model: &Model, remark: Option<&str>) -> String {
-    remark.map(Into::into).or_else(|| explanation(model)).or_else(|| newest_line(model)).unwrap_or_default()
+    remark
+        .map(Into::into)
+        .or_else(|| explanation(model))
+        .or_else(|| model.pacing.sentence.clone())
+        .or_else(|| newest_line(model))
+        .unwrap_or_default()
+}
+
+/// Renders the sentence under the stage: the narration, or else the newest line, or `fallback` before any action.
+pub fn narration(model: &Model, fallback: &str) -> Html {
+    let pacing = &model.pacing;
+    let newest = || (pacing.can_undo || model.is_real).then(|| newest_line(model)).flatten();
+    let sentence = pacing.sentence.clone().or_else(|| newest().map(|line| format::sentence(&line) + "."));
+    html! {
+        <p class="narration" data-resting={pacing.is_resting.to_string()}>
+            {skipped(pacing.skipped)}<span class="narrated">{sentence.as_deref().unwrap_or(fallback)}</span>
+        </p>
+    }
+}
+
+/// Renders the label for skipped time.
+pub fn skipped(time: Option<Duration>) -> Html {
+    html! { if let Some(time) = time { <span class="skipped">{format::duration(time)}{" later"}</span>{" "} } }
 }
 
 fn explanation(model: &Model) -> Option<String> {

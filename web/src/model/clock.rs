@@ -13,6 +13,8 @@ const LEAD_MAX_MS: f64 = 100.0;
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Clock {
     playback: Playback,
+    /// The simulated time per second and the time not to pass, if these override the playback speed.
+    rate: Option<(Duration, Time)>,
     synced_at_ms: f64,
     shown_at_least: Time,
 }
@@ -20,11 +22,15 @@ pub struct Clock {
 impl Clock {
     /// Records an update from the simulator, received at browser time `wall_ms`.
     pub fn sync(&mut self, playback: Playback, wall_ms: f64) {
-        let shown = self.at(wall_ms);
+        self.sync_at_rate(playback, None, wall_ms);
+    }
+
+    pub(super) fn sync_at_rate(&mut self, playback: Playback, rate: Option<(Duration, Time)>, wall_ms: f64) {
+        let shown = self.at(wall_ms).min(rate.map_or(Time(u64::MAX), |(_, limit)| limit));
         let same = playback.run == self.playback.run && playback.jumps == self.playback.jumps;
         let goes_on = same && playback.playing && !playback.settling;
         self.shown_at_least = if goes_on { shown } else { Time::ZERO };
-        self.playback = playback;
+        (self.playback, self.rate) = (playback, rate);
         self.synced_at_ms = wall_ms;
     }
 
@@ -35,8 +41,11 @@ impl Clock {
             return self.playback.now;
         }
         let lead_ms = (wall_ms - self.synced_at_ms).clamp(0.0, LEAD_MAX_MS);
-        let lead = self.playback.speed.cluster_time(Duration::from_secs_f64(lead_ms / 1_000.0));
-        (self.playback.now + lead).max(self.shown_at_least)
+        let (now, lead) = (self.playback.now, Duration::from_secs_f64(lead_ms / 1_000.0));
+        self.shown_at_least.max(match self.rate {
+            Some((per_second, limit)) => (now + per_second.mul_f64(lead.as_secs_f64())).min(limit).max(now),
+            None => now + self.playback.speed.cluster_time(lead),
+        })
     }
 
     /// Returns whether simulated time is advancing.

@@ -16,6 +16,7 @@ pub mod membership;
 pub mod metrics;
 pub mod node_status;
 pub mod outcome;
+pub mod pacing;
 pub mod parts;
 pub mod raft_log;
 mod selection;

@@ -20,6 +20,7 @@ use super::camera::{Camera, Change};
 use super::membership::{SeenState, StateMatrix};
 use super::node_status;
 use super::node_status::{Failures, NodeStatus, Standings, is_reporting};
+use super::pacing::Pacing;
 use super::selection::Selection;
 use super::stage_view::StageView;
 use crate::model::clients::{ANONYMOUS_CLIENT, CLIENTS};
@@ -53,6 +54,8 @@ pub struct Model {
     pub setting: Setting,
     /// The playback state.
     pub playback: Playback,
+    /// The state of automatic speed, narration and undo.
+    pub pacing: Pacing,
     /// The display clock.
     pub clock: Clock,
     /// The target of a seek in progress.
@@ -137,7 +140,7 @@ impl Model {
         match update {
             Update::Clock(playback) if playback.run == self.playback.run => {
                 self.playback = playback;
-                self.clock.sync(playback, wall_ms);
+                self.clock.sync_at_rate(playback, self.pacing.rate, wall_ms);
             }
             Update::Frame(frame) if frame.playback.run >= self.playback.run => self.absorb_frame(*frame, wall_ms),
             // A shared run is handled by the requester.
@@ -174,7 +177,7 @@ impl Model {
         }
         self.compare(&frame);
         self.playback = frame.playback;
-        self.clock.sync(frame.playback, wall_ms);
+        self.clock.sync_at_rate(frame.playback, self.pacing.rate, wall_ms);
         self.key = frame.key;
         self.key_on_disk = frame.key_on_disk;
         self.trees = frame.trees;

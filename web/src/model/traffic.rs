@@ -3,6 +3,7 @@
 use quorate_core::event::{EventKind, MessageKind};
 use quorate_core::sim::lesson::Traffic;
 
+use super::StageView;
 use super::filter::Family;
 
 /// Returns the kind of traffic of a message.
@@ -21,6 +22,17 @@ pub fn of_event(kind: &EventKind) -> Option<Traffic> {
         EventKind::LayoutChanged { .. } => Some(Traffic::Layout),
         EventKind::Synced { .. } => Some(Traffic::Repair),
         _ => kind.message().map(of_message).or_else(|| Family::of_event(kind).map(of_family)),
+    }
+}
+
+/// Returns true if automatic speed slows down for a message in this view.
+pub(super) fn is_followed(kind: MessageKind, view: StageView) -> bool {
+    match (view, of_message(kind)) {
+        (StageView::Gossip, traffic) => traffic == Traffic::Gossip,
+        (StageView::Merkle, Traffic::Repair) | (StageView::Raft | StageView::Ring, Traffic::Raft) => true,
+        (_, traffic) => {
+            matches!(traffic, Traffic::Client | Traffic::Replica | Traffic::Hint) || kind == MessageKind::Repair
+        }
     }
 }
 

@@ -1,12 +1,13 @@
 //! `Msg`, by which panels report user actions to the app, and the parts of the UI that it refers to.
 
-use quorate_core::sim::player::{Speed, Update};
+use quorate_core::sim::player::Speed;
 use quorate_core::sim::{ConsistencyOptions, Setting, Workload};
 use quorate_core::time::Time;
 use yew::Callback;
 
 use crate::components::shortcuts::Shortcut;
 use crate::model::fault_tools::Tool;
+use crate::model::pacing::Response;
 use crate::playground::files::protocol::FileResponse;
 use crate::playground::palette::Taken;
 use crate::views::common::msg::ViewMsg;
@@ -14,7 +15,7 @@ use crate::views::common::msg::ViewMsg;
 /// A message to the app: a user action or a Worker's response.
 pub enum Msg {
     /// An update from the simulated cluster; `None` once its Worker has failed.
-    Heard(Option<Update>),
+    Heard(Option<Response>),
     /// A response from the file Worker; `None` once it has failed.
     Files(Option<FileResponse>),
     /// The end of the pause between two redraws of the panels.

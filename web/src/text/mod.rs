@@ -4,4 +4,5 @@
 pub mod describe;
 pub mod diff;
 pub mod format;
+pub(crate) mod narration;
 pub mod story;

@@ -10,9 +10,11 @@ use super::{App, Export};
 use crate::components::panes::Pane;
 use crate::components::shortcuts::Shortcut;
 use crate::model::fault_tools::Tool;
+use crate::model::pacing::Request;
 use crate::model::{Selection, StageView};
 use crate::platform::browser::{blur_field, focus_on, follow_fragment, toggle_theme};
 use crate::playground::export;
+use crate::playground::lesson::course::Course;
 use crate::playground::msg::Dialog;
 use crate::playground::palette::Taken;
 
@@ -72,11 +74,11 @@ impl App {
             self.recent_key = Some(key);
             self.watch_key();
         }
-        for action in actions {
-            self.pending_actions.push(action.clone());
-            self.send(Command::Act(action));
+        self.pending_actions.extend(actions.iter().cloned());
+        self.send(Request::Act(actions));
+        if self.course.as_ref().is_some_and(Course::resumes_on_action) {
+            self.send(Command::Play);
         }
-        self.resume_after_action();
     }
 
     pub(super) fn use_tool(&mut self, tool: Tool) {
@@ -119,6 +121,8 @@ impl App {
                 self.seek(before);
             }
             Shortcut::Until(condition) => self.send(Command::Until(condition)),
+            Shortcut::Undo => self.send(Request::Undo),
+            Shortcut::AutoSpeed => self.send(Request::Auto),
             Shortcut::Begin => self.seek(playback.begin),
             Shortcut::End => self.seek(playback.end),
             Shortcut::Bookmark => self.model.borrow_mut().toggle_bookmark(),
@@ -226,7 +230,7 @@ impl App {
     fn change_speed(&mut self, from: Speed, by: isize) {
         let at = Speed::ALL.iter().position(|speed| *speed == from).and_then(|index| index.checked_add_signed(by));
         if let Some(speed) = at.and_then(|index| Speed::ALL.get(index)) {
-            self.set_pace(*speed);
+            self.send(Command::Speed(*speed));
         }
     }
 

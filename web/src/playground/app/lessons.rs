@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_core::id::Key;
 use quorate_core::sim::lesson::choose;
-use quorate_core::sim::player::{Command, Frame, Speed};
+use quorate_core::sim::player::{Command, Frame};
 use quorate_core::sim::{Schedule, Setting};
 use quorate_core::time::Time;
 use yew::prelude::*;
@@ -12,7 +12,8 @@ use yew::prelude::*;
 use super::App;
 use crate::model::Selection;
 use crate::model::focus::Focus;
-use crate::platform::browser::{now_ms, show_address};
+use crate::model::pacing::Request;
+use crate::platform::browser::show_address;
 use crate::playground::files::protocol::FileRequest;
 use crate::playground::lesson::course::{ActionSource, Course, FrameEffect};
 use crate::playground::lesson::handout::Handout;
@@ -122,7 +123,7 @@ impl App {
                 self.send(Command::Seek(moment));
             }
         }
-        self.send(Command::Speed(course.handout.pace));
+        self.send(Request::Auto);
         let is_same = self.course.as_ref().is_some_and(|before| before.is_shown() && before.handout == course.handout);
         self.course = Some(course);
         if is_same {
@@ -156,15 +157,9 @@ impl App {
         if source == ActionSource::Shown {
             self.forward(&handout.demonstration);
             handout.chosen.iter().for_each(|setting| self.send(Command::Change(setting.clone())));
+            self.send(Command::Play);
         } else {
             self.forward(&handout.opening);
-        }
-        if self.course.as_ref().is_some_and(|course| !course.is_paced) {
-            self.send(Command::Speed(handout.pace));
-        }
-        if source == ActionSource::Shown {
-            self.on_course(|course| course.reset_idle(now_ms()));
-            self.send(Command::Play);
         }
         self.show(selection(&handout));
     }
@@ -208,47 +203,10 @@ impl App {
         true
     }
 
-    /// Speeds up playback, or pauses it in a calm lesson, while no request is in flight.
-    pub(super) fn keep_pace(&mut self, now_ms: f64) {
-        let (speed, is_busy) = {
-            let model = self.model.borrow();
-            let playback = model.playback;
-            if !playback.playing || self.pending_speed.is_some() {
-                return;
-            }
-            (playback.speed, model.operations.values().any(|operation| operation.outcome.is_none()))
-        };
-        let Some(course) = self.course.as_mut().filter(|course| course.is_shown()) else { return };
-        if is_busy {
-            course.reset_idle(now_ms);
-        } else if course.should_pause(now_ms) {
-            self.send(Command::Pause);
-        } else if let Some(faster) = course.speed_up(speed, now_ms) {
-            self.send(Command::Speed(faster));
-        }
-    }
-
     /// Pauses or resumes playback. After the learner has paused, actions do not resume it.
     pub(super) fn hold(&mut self, is_held: bool, command: Command) {
         self.on_course(|course| course.is_held = is_held);
         self.send(command);
-    }
-
-    /// Resumes playback after an action, at the lesson's speed.
-    pub(super) fn resume_after_action(&mut self) {
-        let Some(course) = self.course.as_mut().filter(|course| course.resumes_on_action()) else { return };
-        course.reset_idle(now_ms());
-        let pace = course.handout.pace;
-        if !course.is_paced {
-            self.send(Command::Speed(pace));
-        }
-        self.send(Command::Play);
-    }
-
-    /// Keeps the speed that the learner chose.
-    pub(super) fn set_pace(&mut self, speed: Speed) {
-        self.on_course(|course| course.is_paced = true);
-        self.send(Command::Speed(speed));
     }
 
     /// Returns the operation that proves the goal was reached.

@@ -29,7 +29,8 @@ use crate::components::shortcuts::Shortcut;
 use crate::components::stage::{StageBeside, StagePane};
 use crate::components::status_line::status_line;
 use crate::components::story::spoken;
-use crate::model::{Model, Selection, Snapshot};
+use crate::model::pacing::{Request, Response};
+use crate::model::{Model, Selection, Snapshot, StageView};
 use crate::platform::browser::{
     after, is_embedded, media_matches, now_ms, on_mouse_choice, on_mouse_press, post_to_parent,
 };
@@ -118,6 +119,8 @@ pub struct App {
     panes: Panes,
     /// A run number, and the Merkle trees requested for that run.
     trees: (u32, Option<TreePair>),
+    /// The view that the simulator narrates for.
+    narrated_view: Option<StageView>,
     theme: u32,
     reduced_motion: bool,
     _listeners: [EventListener; 5],
@@ -165,6 +168,7 @@ impl Component for App {
             embedded: is_embedded(),
             panes: Panes::load("quorate.panes"),
             trees: (0, None),
+            narrated_view: None,
             theme: 0,
             reduced_motion: media_matches("(prefers-reduced-motion: reduce)"),
             _listeners: [keys, on_mouse_press(), on_mouse_choice(), addresses, parent],
@@ -183,7 +187,11 @@ impl Component for App {
             self.simulate(context);
         }
         match msg {
-            Msg::Heard(Some(update)) | Msg::Files(Some(FileResponse::Seen(update))) => {
+            Msg::Heard(Some(Response { update, pacing })) => {
+                self.model.borrow_mut().pacing = pacing;
+                return self.handle_update(context, update);
+            }
+            Msg::Files(Some(FileResponse::Seen(update))) => {
                 return self.handle_update(context, update);
             }
             Msg::Heard(None) => {
@@ -196,7 +204,7 @@ impl Component for App {
             Msg::Shortcut(shortcut) => self.shortcut(shortcut),
             Msg::View(msg) => return self.handle_view_message(msg),
             Msg::Use(tool) => self.use_tool(tool),
-            Msg::Speed(speed) => self.set_pace(speed),
+            Msg::Speed(speed) => self.send(Command::Speed(speed)),
             Msg::NewRun(setting) => self.new_run(*setting),
             Msg::Change(setting) => {
                 self.dialog = None;
@@ -288,7 +296,7 @@ impl App {
         let link = context.link().clone();
         self.model = Rc::default();
         self.trees = (0, None);
-        (self.files, self.failure) = (None, None);
+        (self.files, self.failure, self.narrated_view) = (None, None, None);
         self.simulator = match Link::open(worker::CLUSTER, move |update| link.send_message(Msg::Heard(update))) {
             Ok(simulator) => Some(simulator),
             Err(reason) => {
@@ -329,25 +337,26 @@ impl App {
         self.redraw()
     }
 
-    /// Sends a command to the simulator, or to the worker that plays the recording.
-    fn send(&mut self, command: Command) {
-        if let Command::Speed(speed) = command {
+    /// Sends a request to the simulator, or a command to the worker that plays the recording.
+    fn send(&mut self, request: impl Into<Request>) {
+        let request = request.into();
+        self.simulator.iter().for_each(|simulator| simulator.say(&request));
+        let Request::Command(command) = request else { return };
+        if let Command::Speed(speed) = *command {
             self.pending_speed = Some(speed);
         }
         // Any other playback command cancels a pending seek.
-        if matches!(command, Command::Play | Command::Pause | Command::Step | Command::Until(_) | Command::Branch(_)) {
+        if matches!(*command, Command::Play | Command::Pause | Command::Step | Command::Until(_) | Command::Branch(_)) {
             self.model.borrow_mut().sought = None;
         }
-        match (&self.simulator, &self.files) {
-            (Some(simulator), _) => simulator.say(&command),
-            (None, Some(files)) => files.say(&FileRequest::Play(Box::new(command))),
-            (None, None) => {}
+        if let (None, Some(files)) = (&self.simulator, &self.files) {
+            files.say(&FileRequest::Play(command));
         }
     }
 
     /// Forwards an already encoded command to the simulator.
     fn forward(&self, command: &[u8]) {
-        self.simulator.iter().for_each(|simulator| simulator.pass_on(command));
+        self.simulator.iter().for_each(|simulator| simulator.pass_on(&Request::wrap_encoded(command)));
     }
 
     /// Handles an update from the simulator. Returns true to redraw the panels now; otherwise a redraw follows shortly.
@@ -374,7 +383,6 @@ impl App {
         self.model.borrow_mut().absorb(update, now_ms);
         let Playback { run, now, playing, speed, missed: misses, .. } = self.model.borrow().playback;
         self.pending_speed.take_if(|pending| *pending == speed);
-        self.keep_pace(now_ms);
         if self.embedded {
             post_to_parent(&format!("quorate at {} {}", now.as_ms(), if playing { "playing" } else { "paused" }));
         }
@@ -412,6 +420,10 @@ impl App {
 
     fn redraw(&mut self) -> bool {
         self.watch_trees();
+        let view = self.model.borrow().stage;
+        if self.narrated_view.replace(view) != Some(view) {
+            self.send(Request::View(view));
+        }
         self.revision += 1;
         self.drawn_at_ms = now_ms();
         let model = self.model.borrow();

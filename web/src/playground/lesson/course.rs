@@ -4,16 +4,13 @@ use std::rc::Rc;
 
 use quorate_core::event::OperationKind;
 use quorate_core::sim::lesson::{LessonView, ReachedView};
-use quorate_core::sim::player::{Frame, Speed};
+use quorate_core::sim::player::Frame;
 use quorate_core::time::Time;
 use quorate_core::view::{OperationView, OutcomeView};
 
 use super::handout::Handout;
 use super::url::LessonLink;
 use crate::text::format;
-
-/// Real time without an action or a request in flight after which playback speeds up, in milliseconds.
-const IDLE_MS: f64 = 3_000.0;
 
 /// The source of the actions in the current run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -69,10 +66,6 @@ pub struct Course {
     pub choice: Option<usize>,
     /// True if the learner has paused playback. Actions then do not resume it.
     pub is_held: bool,
-    /// True if the learner has chosen a speed. It is then not changed automatically.
-    pub is_paced: bool,
-    /// The real time since which the cluster has been idle, in milliseconds.
-    idle_since_ms: Option<f64>,
     replay: Option<Replay>,
     /// True until the first frame of this attempt arrives.
     is_loading: bool,
@@ -106,8 +99,6 @@ impl Course {
             answers: Vec::new(),
             choice: None,
             is_held: false,
-            is_paced: false,
-            idle_since_ms: None,
             replay: None,
             is_loading: true,
             after,
@@ -136,35 +127,6 @@ impl Course {
     #[must_use]
     pub fn resumes_on_action(&self) -> bool {
         !self.is_held && self.is_shown() && self.reached().is_none()
-    }
-
-    /// Resets the idle timer, after an action or while a request is in flight.
-    pub fn reset_idle(&mut self, now_ms: f64) {
-        self.idle_since_ms = Some(now_ms);
-    }
-
-    /// Returns the next faster speed once the cluster has been idle for a while. The learner may be waiting for
-    /// something that takes half a minute of simulated time.
-    pub fn speed_up(&mut self, speed: Speed, now_ms: f64) -> Option<Speed> {
-        let most = if self.source == ActionSource::Own { Speed::Real } else { Speed::Ten };
-        let since_ms = *self.idle_since_ms.get_or_insert(now_ms);
-        if self.is_paced
-            || self.handout.is_calm && self.source == ActionSource::Own
-            || self.reached().is_some()
-            || speed >= most
-            || now_ms - since_ms < IDLE_MS
-        {
-            return None;
-        }
-        self.idle_since_ms = Some(now_ms);
-        Speed::ALL.into_iter().find(|faster| *faster > speed)
-    }
-
-    /// Returns true if playback may pause until the next action: the cluster has been idle for a while, and the lesson
-    /// does not depend on time passing.
-    pub fn should_pause(&mut self, now_ms: f64) -> bool {
-        let since_ms = *self.idle_since_ms.get_or_insert(now_ms);
-        self.handout.is_calm && self.source == ActionSource::Own && !self.is_paced && now_ms - since_ms >= IDLE_MS
     }
 
     /// Returns true until the cluster for this attempt is ready.
@@ -272,10 +234,11 @@ mod tests {
     use quorate_core::config::Replication;
     use quorate_core::event::MessageKind;
     use quorate_core::sim::Setting;
-    use quorate_core::sim::player::{Command, Player, Update};
+    use quorate_core::sim::player::{Command, Update};
 
     use super::*;
     use crate::model::Model;
+    use crate::model::pacing::{Pacer, Request};
     use crate::model::trace::Arrow;
     use crate::playground::lesson::{catalog, loader};
 
@@ -286,7 +249,7 @@ mod tests {
 
     /// A learner's session with a simulated cluster.
     struct Visit {
-        player: Player,
+        pacer: Pacer,
         course: Course,
         frame: Option<Box<Frame>>,
         shown: Duration,
@@ -298,26 +261,30 @@ mod tests {
     impl Visit {
         fn begin(id: &str) -> Self {
             let handout = Handout::of(&loader::find(id).expect("it is built in"), None);
-            let mut player = Player::new(&Setting::sandbox());
-            player.turn(TURN, || false);
-            let playback = player.playback();
+            let mut pacer = Pacer::new(&Setting::sandbox());
+            pacer.turn(TURN, || false);
+            let playback = pacer.player().playback();
             let course = Course::new(handout, LessonLink::to(id), (playback.run, playback.jumps));
             let mut visit =
-                Self { player, course, frame: None, shown: Duration::ZERO, election_turns: 0, model: Model::default() };
+                Self { pacer, course, frame: None, shown: Duration::ZERO, election_turns: 0, model: Model::default() };
             visit.pass_on(&visit.course.handout.opening.clone());
             visit
         }
 
+        fn send(&mut self, command: Command) {
+            self.pacer.request(command.into());
+        }
+
         fn pass_on(&mut self, command: &[u8]) {
-            self.player.command(postcard::from_bytes(command).expect("a command"));
+            self.pacer.request(postcard::from_bytes(&Request::wrap_encoded(command)).expect("a command"));
             self.turn();
         }
 
         /// Advances playback by one tick and passes the frame to the lesson.
         fn turn(&mut self) -> FrameEffect {
-            self.player.turn(TURN, || false);
+            self.pacer.turn(TURN, || false);
             self.shown += TURN;
-            let update = self.player.update();
+            let update = self.pacer.response().map(|response| response.update);
             update.iter().for_each(|update| self.model.absorb(update.clone(), 0.0));
             let now = self.model.playback.now;
             let is_vote = |arrow: &Arrow| matches!(arrow.kind, MessageKind::RequestVote | MessageKind::Vote);
@@ -334,21 +301,16 @@ mod tests {
 
         /// Plays the stored solution as the playground does.
         fn show(&mut self) {
-            let playback = self.player.playback();
+            let playback = self.pacer.player().playback();
             self.course.try_again(ActionSource::Shown, (playback.run, playback.jumps));
             let handout = Rc::clone(&self.course.handout);
             self.pass_on(&handout.demonstration);
-            handout.chosen.iter().for_each(|setting| self.player.command(Command::Change(setting.clone())));
-            self.player.command(Command::Speed(handout.pace));
-            self.player.command(Command::Play);
+            handout.chosen.iter().for_each(|setting| self.send(Command::Change(setting.clone())));
+            self.send(Command::Play);
             self.shown = Duration::ZERO;
             while self.course.reached().is_none() {
                 assert!(self.shown < SHOWN_MAX, "{}: it takes too long to watch", handout.id);
                 self.turn();
-                let speed = self.player.playback().speed;
-                if let Some(faster) = self.course.speed_up(speed, self.shown.as_secs_f64() * 1_000.0) {
-                    self.player.command(Command::Speed(faster));
-                }
             }
         }
     }
@@ -376,13 +338,13 @@ mod tests {
     #[test]
     fn a_retry_is_a_branch_and_switching_lessons_keeps_the_previous_run() {
         let mut visit = Visit::begin("old-news");
-        let run = visit.player.playback().run;
+        let run = visit.pacer.player().playback().run;
         visit.show();
-        assert_eq!(visit.player.playback().run, run);
+        assert_eq!(visit.pacer.player().playback().run, run);
         let next = Handout::of(&loader::find("merge-the-carts").expect("it is built in"), None);
         visit.pass_on(&next.opening);
-        visit.player.command(Command::Before);
-        while visit.player.playback().seeking || visit.player.playback().settling {
+        visit.send(Command::Before);
+        while visit.pacer.player().playback().seeking || visit.pacer.player().playback().settling {
             visit.turn();
         }
         visit.turn();
@@ -394,13 +356,13 @@ mod tests {
         let mut visit = Visit::begin("old-news");
         visit.show();
         let home = visit.frame.as_ref().and_then(|frame| frame.record.as_ref()).map_or(1, |record| record.branch);
-        let until = visit.player.playback().now + Duration::from_secs(12);
+        let until = visit.pacer.player().playback().now + Duration::from_secs(12);
         visit.course.choice = Some(1);
         visit.course.await_replay(1, home, until);
         let replication = Replication::new(3, 2, 1).expect("in range");
         let setting = Setting { replication, ..visit.course.handout.setting.clone() };
-        visit.player.command(Command::Change(setting));
-        visit.player.command(Command::Seek(until));
+        visit.send(Command::Change(setting));
+        visit.send(Command::Seek(until));
         let replayed = (0..100).map(|_| visit.turn()).find(|effect| matches!(effect, FrameEffect::Answered(_)));
         assert_eq!(replayed, Some(FrameEffect::Answered(home)));
         assert_eq!(visit.course.answer().map(|answer| answer.response.as_str()), Some("Bob’s read fails."));

@@ -3,7 +3,7 @@
 
 use quorate_core::id::{Key, NodeId};
 use quorate_core::sim::lesson::{Lesson, LessonStage, LessonTool, Traffic};
-use quorate_core::sim::player::{Command, Speed};
+use quorate_core::sim::player::Command;
 use quorate_core::sim::{Schedule, Setting, Step};
 use quorate_core::time::Time;
 use serde::{Deserialize, Serialize};
@@ -44,10 +44,6 @@ pub struct Handout {
     pub setting: Setting,
     /// The moment at which the learner takes over.
     pub begin: Time,
-    /// The playback speed at which a solution is easy to follow.
-    pub pace: Speed,
-    /// True if playback pauses while the cluster is idle.
-    pub is_calm: bool,
     /// The title once the goal is reached.
     pub solved: String,
     /// The takeaway, shown once the goal is reached.
@@ -116,8 +112,6 @@ impl Handout {
             traffic: lesson.traffic.clone(),
             setting: lesson.start.setting.clone(),
             begin: lesson.begin,
-            pace: pace(lesson),
-            is_calm: lesson.calm,
             solved: lesson.solved.clone(),
             insight: lesson.insight.clone(),
             bet: lesson.bet.as_ref().map(|quiz| Question {
@@ -184,16 +178,4 @@ fn learn(lesson: &Lesson, timed_actions: Vec<Step>, moment: Time) -> Vec<u8> {
 #[must_use]
 pub fn replay(lesson: &Lesson, run: &Schedule, moment: Time) -> Vec<u8> {
     learn(lesson, steps_of(lesson, run), moment)
-}
-
-/// Returns a speed at which the stored solution is easy to follow but does not take long.
-fn pace(lesson: &Lesson) -> Speed {
-    match lesson.solution.last().map_or(0, |step| step.after_ms) {
-        0..=300 => Speed::Hundredth,
-        // The learner needs time to start an election before a node's timer does.
-        _ if lesson.tools.contains(&LessonTool::Elect) => Speed::Tenth,
-        301..=3_000 => Speed::Tenth,
-        3_001..=20_000 => Speed::Real,
-        _ => Speed::Ten,
-    }
 }

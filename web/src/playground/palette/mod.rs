@@ -220,7 +220,7 @@ mod tests {
             ("url", "Share"),
             ("chaos", "Start or stop chaos"),
             ("benchmark", "Start or stop the client workload"),
-            ("undo", "Step back"),
+            ("undo", "Undo the last action"),
             ("backup", "Copy disk"),
             ("scale out", "Add node"),
             ("decommission", "Leave"),

@@ -12,7 +12,9 @@ pub(super) const fn of(shortcut: Shortcut) -> &'static str {
     match shortcut {
         Shortcut::PlayOrPause => "start continue resume go stop freeze halt time",
         Shortcut::Step => "forward single advance",
-        Shortcut::StepBack => "undo previous rewind reverse",
+        Shortcut::StepBack => "previous rewind reverse",
+        Shortcut::Undo => "revert take back",
+        Shortcut::AutoSpeed => "pace skip narration",
         Shortcut::Until(condition) => of_condition(condition),
         Shortcut::Begin => "start first rewind reset beginning",
         Shortcut::End => "last newest present live now",

@@ -7,6 +7,7 @@ use quorate_core::sim::Workload;
 use quorate_core::sim::player::{Command, Update};
 use yew::prelude::*;
 
+use crate::model::pacing::{Request, Response};
 use crate::model::{Model, Snapshot};
 use crate::platform::browser::{media_matches, now_ms};
 use crate::platform::worker::{self, Link};
@@ -46,7 +47,10 @@ impl Component for LiveCluster {
 
     fn create(context: &Context<Self>) -> Self {
         let link = context.link().clone();
-        let simulator = Link::open(worker::CLUSTER, move |update| link.send_message(Msg::Update(update))).ok();
+        let simulator = Link::open(worker::CLUSTER, move |response: Option<Response>| {
+            link.send_message(Msg::Update(response.map(|response| response.update)))
+        })
+        .ok();
         let mut presenter = Presenter::new(Rc::new(Demo::read(OPENING).expect("a valid demo")));
         let commands = presenter.go(0, &Positions::new(), false).expect("a valid demo");
         let is_playing = !media_matches("(prefers-reduced-motion: reduce)");
@@ -98,7 +102,7 @@ impl Component for LiveCluster {
 impl LiveCluster {
     fn send(&self, commands: impl IntoIterator<Item = Command>) {
         if let Some(simulator) = &self.simulator {
-            commands.into_iter().for_each(|command| simulator.say(&command));
+            commands.into_iter().for_each(|command| simulator.say(&Request::from(command)));
         }
     }
 }

@@ -23,6 +23,7 @@ use super::file::Demo;
 use super::presenter::Presenter;
 use super::source;
 use super::url::DemoLink;
+use crate::model::pacing::{Request, Response};
 use crate::model::{Model, Selection, Snapshot};
 use crate::platform::browser::{is_embedded, media_matches, now_ms, post_to_parent, show_address, toggle_theme};
 use crate::platform::worker::{self, Link};
@@ -83,7 +84,9 @@ impl Component for DemoPage {
     fn create(context: &Context<Self>) -> Self {
         let (link, source) = (context.link().clone(), context.props().link.source.clone());
         link.send_future(async move { Msg::Loaded(source::load(&source).await) });
-        let simulator = Link::open(worker::CLUSTER, move |update| link.send_message(Msg::Update(update)));
+        let simulator = Link::open(worker::CLUSTER, move |response: Option<Response>| {
+            link.send_message(Msg::Update(response.map(|response| response.update)))
+        });
         Self {
             demo: None,
             failure: simulator.as_ref().err().map(|cause| format!("The simulator could not start: {cause}")),
@@ -289,7 +292,7 @@ impl DemoPage {
 
     fn send(&self, commands: impl IntoIterator<Item = Command>) {
         if let Some(simulator) = &self.simulator {
-            commands.into_iter().for_each(|command| simulator.say(&command));
+            commands.into_iter().for_each(|command| simulator.say(&Request::from(command)));
         }
     }
 

@@ -1,4 +1,4 @@
-//! Tabs for the branches of a run, which result from changing its past. Two branches can be shown side by side.
+//! The menu items for the branches of a run, which result from changing its past. Two branches can be shown side by side.
 
 use quorate_core::sim::player::BranchView;
 use yew::prelude::*;
@@ -8,7 +8,7 @@ use crate::playground::msg::Msg;
 use crate::playground::panels::props::PanelProps;
 use crate::text::format;
 
-/// Renders the tabs, or nothing if there is only one branch.
+/// Renders the items, or nothing if there is only one branch.
 #[component]
 pub fn Branches(props: &PanelProps) -> Html {
     let model = props.snapshot.model.borrow();
@@ -20,13 +20,13 @@ pub fn Branches(props: &PanelProps) -> Html {
         let (id, is_shown) = (branch.id, branch.id == record.branch);
         let onclick = props.tell.reform(move |_: MouseEvent| Msg::Branch(id));
         let title = format!("Forked from branch {} at {}", branch.parent, format::moment(branch.since));
-        html! { <button {onclick} aria-pressed={is_shown.to_string()} title={(id != 0).then_some(title)}>{format::branch(branch)}</button> }
+        html! { <button class="menu-item" {onclick} aria-pressed={is_shown.to_string()} title={(id != 0).then_some(title)}>{format::branch(branch)}</button> }
     };
     let beside = props.tell.reform(|_: MouseEvent| Msg::Shortcut(Shortcut::Beside));
     html! {
         <div class="branches" role="group" aria-label="Branches of the run">
             {for record.branches.iter().map(tab)}
-            <button onclick={beside} aria-pressed={model.beside.is_some().to_string()}
+            <button class="menu-item" onclick={beside} aria-pressed={model.beside.is_some().to_string()}
                 title={format!("Show another branch beside this one ({})", keys_of(Shortcut::Beside))}>{"side by side"}</button>
         </div>
     }

@@ -1,4 +1,4 @@
-//! The playback controls: play, pause, step, seek and speed.
+//! The playback controls: play, undo, seek and speed, and a menu with the rest.
 
 use quorate_core::sim::player::{Condition, Speed};
 use web_sys::HtmlSelectElement;
@@ -6,13 +6,11 @@ use yew::prelude::*;
 
 use super::branches::Branches;
 use super::scrubber::Scrubber;
-use crate::components::icon;
-use crate::components::shortcuts::Shortcut;
-use crate::platform::browser::value_of;
+use crate::components::shortcuts::{Shortcut, keys_of};
+use crate::components::{icon, menu};
 use crate::playground::msg::Msg;
 use crate::playground::panels::props::PanelProps;
 use crate::text::format;
-use crate::views::common::msg::filter_map;
 
 /// Renders the playback controls.
 #[component]
@@ -20,50 +18,63 @@ pub fn Transport(props: &PanelProps) -> Html {
     let model = props.snapshot.model.borrow();
     let playback = model.playback;
     let does = |shortcut| props.tell.reform(move |_: MouseEvent| Msg::Shortcut(shortcut));
-    let stop = Speed::ALL.iter().position(|speed| *speed == playback.speed).unwrap_or(0);
-    let oninput = props.tell.reform(|event: InputEvent| {
-        let chosen = value_of(&event).parse::<usize>().ok();
-        Msg::Speed(chosen.and_then(|index| Speed::ALL.get(index).copied()).unwrap_or_default())
-    });
-    let until = filter_map(&props.tell, |event: Event| {
-        let select = event.target_dyn_into::<HtmlSelectElement>()?;
-        let chosen = select.value().parse::<usize>().ok().and_then(|index| Condition::ALL.get(index));
-        select.set_value("");
-        Some(Msg::Shortcut(Shortcut::Until(*chosen?)))
-    });
-    let pace = match (playback.settling, playback.seeking, playback.behind) {
-        (true, ..) => "bootstrapping",
-        (false, true, _) => "seeking at full speed",
-        (false, false, true) => "limited by this device",
-        (false, false, false) => format::pace(playback.speed),
+    // Stepping is repeated, so it leaves the menu open.
+    let step = |label: &str, shortcut| {
+        html! { <button class="menu-item" onclick={does(shortcut)}>{label}<small aria-hidden="true">{keys_of(shortcut)}</small></button> }
     };
+    let until = |condition| {
+        menu::item(format::condition(condition), keys_of(Shortcut::Until(condition)), does(Shortcut::Until(condition)))
+    };
+    let more = html! {<>
+        {step("Step", Shortcut::Step)}{step("Step back", Shortcut::StepBack)}
+        <div role="group" aria-label="Run until">{for Condition::ALL.map(until)}</div>
+        <Branches ..props.clone() />
+    </>};
     html! {
-        <section class="transport" aria-label="Time">
-            <button class="icon-button" onclick={does(Shortcut::StepBack)}
-                title="Step back to the previous event (←)" aria-label="Step back">
-                {icon::button(Shortcut::StepBack, false)}
-            </button>
+        <section class="transport" aria-label="Time" aria-busy={playback.seeking.to_string()}>
             <button class="play" onclick={does(Shortcut::PlayOrPause)} title="Play or pause (Space)"
                 aria-label={if playback.playing { "Pause" } else { "Play" }}>
                 {icon::button(Shortcut::PlayOrPause, playback.playing)}
             </button>
-            <button class="icon-button" onclick={does(Shortcut::Step)} title="Step to the next event (→)" aria-label="Step">
-                {icon::button(Shortcut::Step, false)}
-            </button>
+            if !model.is_real {
+                <button class="undo" onclick={does(Shortcut::Undo)} aria-disabled={(!model.pacing.can_undo).to_string()}
+                    title="Undo the last action (Ctrl-Z)">{"Undo"}</button>
+            }
             <Scrubber ..props.clone() />
-            <p class="now" title="Simulated time"><b title={format::exact_moment(playback.now)}>{format::fine_moment(playback.now)}</b></p>
-            <div class="speed" title={format!("Speed ([ and ]): {pace}")}>
-                <input type="range" min="0" max={(Speed::ALL.len() - 1).to_string()} step="1" value={stop.to_string()} {oninput}
-                    aria-label="Speed" aria-valuetext={format!("{}, {}", format::ratio(playback.speed), format::pace(playback.speed))} />
-                <p class="pace"><span>{"Speed "}<b>{format::ratio(playback.speed)}</b></span><small>{pace}</small></p>
-            </div>
-            <select class="until" aria-label="Run until" title="Run until something happens" onchange={until}>
-                <option value="" selected={true}>{"Run until …"}</option>
-                {for Condition::ALL.iter().enumerate().map(|(index, condition)| html! {
-                    <option value={index.to_string()}>{format::condition(*condition)}</option>
-                })}
-            </select>
-            <Branches ..props.clone() />
+            <p class="now" title="Simulated time"><b title={format::exact_moment(playback.now)}>{format::moment(playback.now)}</b></p>
+            <SpeedChoice ..props.clone() />
+            {menu::menu("more", html! { <span class="unseen">{"More playback controls"}</span> }, more)}
         </section>
+    }
+}
+
+#[component]
+fn SpeedChoice(props: &PanelProps) -> Html {
+    let (model, select) = (props.snapshot.model.borrow(), use_node_ref());
+    let speed = Some(model.playback.speed).filter(|_| !model.pacing.is_auto);
+    // Once the user has chosen an option, the `selected` attribute no longer follows the shortcuts.
+    use_effect_with((select.clone(), speed), |(select, speed)| {
+        select
+            .cast::<HtmlSelectElement>()
+            .iter()
+            .for_each(|select| select.set_value(speed.map_or("Auto", format::ratio)));
+    });
+    let onchange = props.tell.reform(|event: Event| {
+        let value = event.target_unchecked_into::<HtmlSelectElement>().value();
+        Speed::ALL
+            .into_iter()
+            .find(|speed| format::ratio(*speed) == value)
+            .map_or(Msg::Shortcut(Shortcut::AutoSpeed), Msg::Speed)
+    });
+    let pace = if model.playback.behind {
+        "limited by this device"
+    } else {
+        speed.map_or("slow for messages, skips idle time", format::pace)
+    };
+    html! {
+        <select class="speed" ref={select} aria-label="Speed" title={format!("Speed ([, ] and =): {pace}")} {onchange}>
+            <option disabled={model.is_real}>{"Auto"}</option>
+            {for Speed::ALL.map(|speed| html! { <option>{format::ratio(speed)}</option> })}
+        </select>
     }
 }

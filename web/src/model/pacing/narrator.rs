@@ -1,0 +1,202 @@
+//! Chooses the instants of a run that deserve a sentence. Each kind of consequence is narrated once per action, so
+//! that retries and large clusters do not repeat themselves, and every action's story ends.
+
+use std::mem::{Discriminant, discriminant};
+use std::time::Duration;
+
+use quorate_core::event::{Event, EventKind, MessageKind};
+use quorate_core::id::Key;
+use quorate_core::membership::{ChangeCause, ChangeKind};
+use quorate_core::sim::Action;
+use quorate_core::sim::player::Player;
+use quorate_core::time::Time;
+use quorate_core::view::{OperationView, OutcomeView};
+
+use crate::model::freshness::Sight;
+use crate::model::{StageView, traffic};
+use crate::text::{format, narration};
+
+/// The simulated time for which nothing is skipped after part of a goal is reached: half a minute on screen.
+const LEARNERS_TURN: Duration = Duration::from_secs(1);
+/// The delay from a membership change to the check whether all nodes agree, which is too costly for every change.
+const AGREEMENT_DELAY: Duration = Duration::from_millis(100);
+
+/// A reason to show an instant.
+pub(super) enum Notable {
+    /// An action or a consequence.
+    Sentence(String),
+    /// Progress in a lesson.
+    Goal(&'static str),
+}
+
+/// A kind of consequence.
+#[derive(Clone, PartialEq)]
+enum Topic {
+    /// One that each request can have anew.
+    Request(Discriminant<EventKind>, Option<MessageKind>),
+    Cluster(Discriminant<EventKind>, Option<MessageKind>),
+    Member(ChangeKind),
+    Leader(u64),
+    Sentence(String),
+}
+
+/// What has been narrated, and what is still awaited.
+#[derive(Clone, Default)]
+pub(super) struct Narrator {
+    pub(super) view: StageView,
+    /// The number of the schedule's steps that have been narrated.
+    pub(super) steps: usize,
+    pub(super) learners_turn_until: Time,
+    stages: usize,
+    narrated: Vec<Topic>,
+    /// The user's requests whose responses have not been narrated.
+    requests: Vec<u64>,
+    expiries: Vec<(Time, Key)>,
+    check_agreement_at: Option<Time>,
+}
+
+impl Narrator {
+    pub(super) fn new(player: &Player) -> Self {
+        let mut narrator = Self { stages: player.lesson().map_or(0, |(_, stages)| stages), ..Self::default() };
+        narrator.await_requests(player);
+        player.operations().filter(|done| is_users(player, done)).for_each(|done| narrator.note_expiry(done));
+        narrator.expiries.retain(|(at, _)| *at > player.world().now());
+        narrator
+    }
+
+    pub(super) const fn awaits_response(&self) -> bool {
+        !self.requests.is_empty()
+    }
+
+    /// Examines the instant that the player has just run, which had these events.
+    pub(super) fn observe(&mut self, player: &Player, events: &[Event]) -> Option<Notable> {
+        let now = player.world().now();
+        if events.iter().any(|event| matches!(member_change(event), Some(ChangeKind::Died | ChangeKind::Revived))) {
+            self.check_agreement_at.get_or_insert(now + AGREEMENT_DELAY);
+        }
+        let sentence = (self.actions(player, events))
+            .or_else(|| events.iter().find_map(|event| self.event(player, event, events)))
+            .or_else(|| self.responses(player))
+            .or_else(|| self.expiry(now))
+            .or_else(|| self.agreement(player));
+        let progress = self.progress(player);
+        sentence.map(|sentence| Notable::Sentence(format!("{}.", format::sentence(&sentence)))).or(progress)
+    }
+
+    fn actions(&mut self, player: &Player, events: &[Event]) -> Option<String> {
+        let steps = player.applied().get(self.steps..).filter(|steps| !steps.is_empty())?;
+        (self.steps, self.learners_turn_until) = (player.applied().len(), Time::ZERO);
+        let is_fault = steps.iter().any(|step| !matches!(step.action, Action::Client { .. } | Action::Strong { .. }));
+        self.narrated.retain(|topic| !is_fault && !matches!(topic, Topic::Request(..)));
+        self.await_requests(player);
+        let sent: Vec<_> = player.operations().filter(|request| request.started_at == steps[0].at).collect();
+        if is_fault { narration::actions(steps, events) } else { narration::requests(&sent) }
+    }
+
+    fn await_requests(&mut self, player: &Player) {
+        let is_open = |request: &OperationView| {
+            request.ended_at.is_none_or(|at| at == request.started_at && at == player.world().now())
+        };
+        let open = player.operations().filter(|request| is_open(request) && is_users(player, request));
+        self.requests.extend(open.map(|request| request.id));
+    }
+
+    fn event(&mut self, player: &Player, event: &Event, instant: &[Event]) -> Option<String> {
+        let shown = player.lesson().and_then(|(lesson, _)| lesson.traffic.as_ref());
+        if shown.zip(traffic::of_event(&event.kind)).is_some_and(|(shown, kind)| !shown.contains(&kind)) {
+            return None;
+        }
+        let topic = self.topic(player, event, instant).filter(|topic| !self.narrated.contains(topic))?;
+        let sentence = narration::event(event, instant, player.world())?;
+        self.narrated.push(topic);
+        Some(sentence)
+    }
+
+    /// Returns the topic of an event; `None` if it is routine, or a detail that the view does not show.
+    fn topic(&self, player: &Player, event: &Event, instant: &[Event]) -> Option<Topic> {
+        use MessageKind::{AppendEntries, Probe, Read, RequestVote, Write};
+        let (kind, message) = (discriminant(&event.kind), event.kind.message());
+        let (request, cluster) = (Topic::Request(kind, message), Topic::Cluster(kind, message));
+        let is_quiet = player.world().workload().is_none();
+        match &event.kind {
+            // A candidate whose own timer did not start this round has won its pre-vote.
+            EventKind::Sent { message: RequestVote, .. } if instant[0].kind.message() == Some(MessageKind::Vote) => {
+                (self.view == StageView::Raft).then_some(request)
+            }
+            EventKind::Sent { message: RequestVote, .. } => Some(cluster),
+            EventKind::Sent { message: Write | Read | AppendEntries, key: Some(_), .. } => {
+                (is_quiet && self.awaits_response()).then_some(request)
+            }
+            EventKind::Lost { message: Write | Read, .. } => is_quiet.then_some(request),
+            EventKind::Lost { message: Probe, .. } => (self.view == StageView::Gossip).then_some(cluster),
+            EventKind::HintStored { .. } => Some(request),
+            EventKind::Conflict { .. } | EventKind::Repaired { .. } | EventKind::Compared { differing: 1.., .. } => {
+                is_quiet.then_some(request)
+            }
+            EventKind::MemberChanged { change } => {
+                let is_hearsay = matches!(change.why, ChangeCause::Told { .. })
+                    && matches!(change.kind, ChangeKind::Suspected | ChangeKind::Died);
+                (!is_hearsay).then_some(Topic::Member(change.kind))
+            }
+            EventKind::Led { term } => Some(Topic::Leader(*term)),
+            EventKind::HintDelivered { .. } | EventKind::Damaged { .. } | EventKind::Healed { .. } => Some(cluster),
+            EventKind::Synced { objects: 1.. } => Some(cluster),
+            other => other.is_turning_point().then_some(cluster),
+        }
+    }
+
+    /// Narrates one response, or a whole batch once its last has arrived.
+    fn responses(&mut self, player: &Player) -> Option<String> {
+        self.requests.first()?;
+        let awaited: Vec<_> = player.operations().filter(|request| self.requests.contains(&request.id)).collect();
+        self.requests = awaited.iter().map(|request| request.id).collect();
+        let done = awaited.iter().position(|request| request.outcome.is_some())?;
+        let batch = if awaited.len() > 3 { &awaited[..] } else { &awaited[done..=done] };
+        if batch.iter().any(|request| request.outcome.is_none()) {
+            return None;
+        }
+        self.requests.retain(|id| batch.iter().all(|request| request.id != *id));
+        batch.iter().for_each(|request| self.note_expiry(request));
+        let all = player.operations().map(|request| (request.id, request.clone())).collect();
+        Some(narration::responses(batch, Sight::is_old(batch[0], &all)))
+    }
+
+    fn note_expiry(&mut self, write: &OperationView) {
+        let (Some(OutcomeView::Written), Some(at)) = (&write.outcome, write.ended_at) else { return };
+        self.expiries.retain(|(_, key)| *key != write.key);
+        self.expiries.extend(write.deadline.map(|expiry| {
+            let left_ms =
+                expiry.deadline_ms.saturating_add_signed(expiry.clock_ahead_ms).saturating_sub(expiry.clock_ms);
+            (at + Duration::from_millis(left_ms), write.key.clone())
+        }));
+    }
+
+    fn expiry(&mut self, now: Time) -> Option<String> {
+        let (_, key) = self.expiries.remove(self.expiries.iter().position(|(at, _)| *at <= now)?);
+        Some(format!("the TTL of {key} has expired"))
+    }
+
+    fn agreement(&mut self, player: &Player) -> Option<String> {
+        self.check_agreement_at.take_if(|at| *at <= player.world().now())?;
+        let sentence = narration::agreement(&player.world().view())?;
+        let topic = Some(Topic::Sentence(sentence.clone())).filter(|topic| !self.narrated.contains(topic))?;
+        self.narrated.push(topic);
+        Some(sentence)
+    }
+
+    fn progress(&mut self, player: &Player) -> Option<Notable> {
+        let (lesson, stages) = player.lesson().filter(|(_, stages)| *stages > self.stages)?;
+        (self.stages, self.learners_turn_until) = (stages, player.world().now() + LEARNERS_TURN);
+        let is_last = stages == lesson.goal.stages.len();
+        Some(Notable::Goal(if is_last { "The cluster now matches the goal." } else { "Part of the goal is reached." }))
+    }
+}
+
+/// Returns true unless a request is the background workload's, which are not in the schedule.
+fn is_users(player: &Player, request: &OperationView) -> bool {
+    player.applied().binary_search_by_key(&request.started_at, |step| step.at).is_ok()
+}
+
+const fn member_change(event: &Event) -> Option<ChangeKind> {
+    if let EventKind::MemberChanged { change } = &event.kind { Some(change.kind) } else { None }
+}

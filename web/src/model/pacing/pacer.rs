@@ -1,0 +1,213 @@
+//! Plays a run from one sentence to the next: in slow motion if that is near, and otherwise by skipping the wait once
+//! the current sentence has been read.
+
+use std::time::Duration;
+
+use quorate_core::sim::player::{Command, Player, Speed, Update};
+use quorate_core::sim::{Action, Setting, Step};
+use quorate_core::time::Time;
+use quorate_core::view::MessageView;
+
+use super::animation::SLOW_MOTION;
+use super::lookahead::{Lookahead, NEAR, is_calm};
+use super::narrator::{Narrator, Notable};
+use super::protocol::{Pacing, Request, Response};
+use super::undo::{History, Press};
+use crate::model::{StageView, traffic};
+
+const SECOND: Duration = Duration::from_secs(1);
+/// The most screen time that one turn catches up on, so that a hidden tab resumes where it was.
+const ELAPSED_MAX: Duration = Duration::from_millis(100);
+/// The screen time for reading a sentence: per character, at least, and at most.
+const READING: [Duration; 3] = [Duration::from_millis(45), Duration::from_millis(1_500), Duration::from_secs(3)];
+/// The longest screen time before the next sentence. It leaves a second to compute a skip.
+const SHOWN_MAX: Duration = Duration::from_secs(4);
+
+/// A player with automatic speed, narration and undo.
+pub struct Pacer {
+    player: Player,
+    pacing: Pacing,
+    history: History,
+    view: StageView,
+    is_held: bool,
+    /// The narrator as of the current sentence; the lookahead's is further on.
+    narrator: Option<Narrator>,
+    lookahead: Option<Lookahead>,
+    /// The simulated time of the current sentence, and the screen time since.
+    shown_at: Time,
+    shown_for: Duration,
+}
+
+impl Pacer {
+    /// Starts a simulation at automatic speed.
+    #[must_use]
+    pub fn new(setting: &Setting) -> Self {
+        Self {
+            player: Player::new(setting),
+            pacing: Pacing { is_auto: true, ..Pacing::default() },
+            history: History::default(),
+            view: StageView::default(),
+            is_held: false,
+            narrator: None,
+            lookahead: None,
+            shown_at: Time::ZERO,
+            shown_for: Duration::ZERO,
+        }
+    }
+
+    /// Returns the player.
+    #[must_use]
+    pub const fn player(&self) -> &Player {
+        &self.player
+    }
+
+    /// Executes a request.
+    pub fn request(&mut self, request: Request) {
+        match request {
+            Request::Command(command) => self.command(*command),
+            Request::Act(actions) => self.act(actions),
+            Request::Undo if self.history.can_undo(&self.player) => {
+                self.history.undo(&mut self.player);
+                self.reset(self.pacing.is_auto);
+                self.pacing.sentence = self.pacing.is_auto.then(|| "The last action was undone.".into());
+            }
+            Request::Undo => {}
+            Request::Auto => {
+                // The drawings choose their level of detail by the player's speed.
+                self.player.command(Command::Speed(Speed::default()));
+                self.reset(true);
+            }
+            Request::Hold(is_held) => self.is_held = is_held,
+            Request::View(view) => (self.view, self.lookahead) = (view, None),
+        }
+    }
+
+    /// Plays for `elapsed` of screen time, or until `out_of_time` returns true.
+    pub fn turn(&mut self, elapsed: Duration, mut out_of_time: impl FnMut() -> bool) {
+        let (now, is_playing) = (self.player.world().now(), self.player.playback().playing);
+        self.pacing.rate = (self.is_held || self.pacing.is_auto).then_some((Duration::ZERO, now));
+        if self.is_held || !is_playing || self.player.is_fast_forwarding() {
+            return self.player.turn_by(Duration::ZERO, elapsed, out_of_time);
+        }
+        if !self.pacing.is_auto {
+            return self.player.turn(elapsed, out_of_time);
+        }
+        let mut lookahead = self.lookahead.take().unwrap_or_else(|| self.look_ahead(0));
+        self.pacing.is_resting = lookahead.search(&mut out_of_time);
+        let (elapsed, left) = (elapsed.min(ELAPSED_MAX), lookahead.now().since(now));
+        let rate = self.rate(&lookahead);
+        let stride = rate.map_or(left, |rate| rate.mul_f64(elapsed.as_secs_f64()).min(left));
+        self.player.turn_by(stride, elapsed, out_of_time);
+        self.pacing.rate = Some((rate.unwrap_or_default(), lookahead.now()));
+        self.shown_for += elapsed;
+        let is_due = rate.is_none() || !left.is_zero() && lookahead.found.is_some();
+        if self.player.world().now() >= lookahead.now() && (is_due || self.pacing.is_resting && !is_calm(&self.player))
+        {
+            self.arrive(&mut lookahead);
+        }
+        self.lookahead = Some(lookahead);
+    }
+
+    /// Returns the changes since the last call.
+    pub fn response(&mut self) -> Option<Response> {
+        let mut update = self.player.update()?;
+        if let Update::Frame(frame) = &mut update {
+            // A skip may take several turns, which is no sign of a slow device.
+            frame.playback.behind &= !self.pacing.is_auto;
+        }
+        Some(Response {
+            update,
+            pacing: Pacing { can_undo: self.history.can_undo(&self.player), ..self.pacing.clone() },
+        })
+    }
+
+    fn command(&mut self, command: Command) {
+        match &command {
+            Command::Play | Command::Pause | Command::Share => {}
+            Command::Watch(_) | Command::WatchTrees(_) | Command::Beside(_) => {}
+            Command::Workload(workload) if !self.player.has_script() => {
+                let step = Step { at: self.player.world().now(), action: Action::Clients { workload: *workload } };
+                self.history.push(&self.player, Press::Steps(self.player.applied().len(), step));
+                self.reset(self.pacing.is_auto);
+            }
+            Command::Change(setting) => {
+                let settings = [self.player.schedule().setting.clone(), setting.clone()];
+                self.history.push(&self.player, Press::Setting(Box::new(settings)));
+                self.reset(self.pacing.is_auto);
+            }
+            Command::Speed(_) => self.reset(false),
+            _ => self.reset(self.pacing.is_auto),
+        }
+        self.player.command(command);
+    }
+
+    fn act(&mut self, actions: Vec<Action>) {
+        let count = actions.len();
+        actions.into_iter().for_each(|action| self.player.command(Command::Act(action)));
+        let first = self.player.applied().len() - count;
+        let Some(step) = self.player.applied().get(first) else { return };
+        self.history.push(&self.player, Press::Steps(first, step.clone()));
+        if self.pacing.is_auto {
+            let mut lookahead = self.look_ahead(count);
+            (self.shown_at, self.pacing.is_resting) = (lookahead.now(), false);
+            self.arrive(&mut lookahead);
+            self.lookahead = Some(lookahead);
+        }
+    }
+
+    /// Drops the narration, which no longer leads up to the displayed time.
+    fn reset(&mut self, is_auto: bool) {
+        (self.narrator, self.lookahead, self.pacing) = (None, None, Pacing { is_auto, ..Pacing::default() });
+    }
+
+    /// Starts a search. The last `new_steps` steps have not been narrated yet.
+    fn look_ahead(&mut self, new_steps: usize) -> Lookahead {
+        let narrator = self.narrator.get_or_insert_with(|| {
+            (self.shown_at, self.shown_for) = (self.player.world().now(), Duration::ZERO);
+            Narrator::new(&self.player)
+        });
+        (narrator.view, narrator.steps) = (self.view, self.player.applied().len() - new_steps);
+        Lookahead::new(&self.player, narrator.clone())
+    }
+
+    /// Returns the simulated time to play per second; `None` to go to the next sentence at once.
+    fn rate(&self, lookahead: &Lookahead) -> Option<Duration> {
+        let (now, in_flight) = (self.player.world().now(), self.player.in_flight());
+        let is_moving = |message: &MessageView| message.due_at < now + NEAR;
+        if self.pacing.is_resting {
+            // Routine traffic is slow enough to see, and the gaps in it pass faster. Raft's heartbeats leave none.
+            let is_busy = self.view == StageView::Raft || in_flight.iter().any(is_moving);
+            return Some(SECOND / if is_busy { 100 } else { 20 });
+        }
+        let letters = self.pacing.sentence.as_ref().map_or(0, |sentence| sentence.chars().count());
+        let reading = (READING[0] * u32::try_from(letters).unwrap_or(u32::MAX)).clamp(READING[1], READING[2]);
+        let gap = lookahead.now().since(self.shown_at);
+        let duration = match lookahead.found {
+            None => return Some(SECOND / SLOW_MOTION),
+            Some(_) if gap > NEAR => {
+                let is_followed =
+                    |message: &MessageView| is_moving(message) && traffic::is_followed(message.kind, self.view);
+                let dwell = if in_flight.iter().any(is_followed) { SHOWN_MAX } else { reading };
+                return (self.shown_for < dwell).then_some(SECOND / SLOW_MOTION);
+            }
+            Some(Notable::Goal(_)) => READING[1],
+            Some(Notable::Sentence(_)) => (gap * SLOW_MOTION).clamp(reading, SHOWN_MAX),
+        };
+        let left = duration.checked_sub(self.shown_for).filter(|left| !left.is_zero())?;
+        Some(lookahead.now().since(now).div_f64(left.as_secs_f64()))
+    }
+
+    /// Shows what the lookahead has found, now that playback has reached it.
+    fn arrive(&mut self, lookahead: &mut Lookahead) {
+        self.narrator = Some(lookahead.narrator.clone());
+        let skipped = Some(lookahead.now().since(self.shown_at)).filter(|gap| *gap > NEAR);
+        let sentence = match lookahead.resume() {
+            Some(Notable::Sentence(sentence)) => sentence,
+            // Otherwise the current sentence says how the goal was reached.
+            Some(Notable::Goal(sentence)) if skipped.is_some() => sentence.into(),
+            _ => return,
+        };
+        (self.pacing.sentence, self.pacing.skipped) = (Some(sentence), skipped);
+        (self.shown_at, self.shown_for) = (lookahead.now(), Duration::ZERO);
+    }
+}

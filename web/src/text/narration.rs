@@ -1,0 +1,134 @@
+//! The sentences under the stage, without their full stops. Where a line of the story reads well alone, it is reused.
+
+use quorate_core::event::{Event, EventKind, MessageKind, OperationKind};
+use quorate_core::id::NodeId;
+use quorate_core::membership::{ChangeKind, State};
+use quorate_core::sim::{Action, CrashEffect, Step, World};
+use quorate_core::view::{ClusterView, NodeView, OperationView, OutcomeView, ProcessState};
+
+use crate::text::{describe, format, story};
+
+/// Lists nodes, or counts them if they are many.
+fn nodes(names: &[&NodeId]) -> String {
+    if names.len() > 5 { format::count(names.len(), "node") } else { format::list(names) }
+}
+
+/// Describes the faults or remedies of one press, given the events of that instant.
+pub(crate) fn actions(steps: &[Step], events: &[Event]) -> Option<String> {
+    let action = &steps.last()?.action;
+    let own = events.iter().rfind(|event| event.id.origin == 0 || matches!(event.kind, EventKind::Started { .. }));
+    match (action, own.map(|event| &event.kind)) {
+        // A press changes both directions of each link.
+        (Action::Link { .. }, _) if steps.len() > 1 => {
+            let first = story::describe_action(&steps[0].action)?.replace(" → ", "–");
+            Some(if steps.len() > 3 { format!("{first}, and {} more", steps.len() / 2 - 1) } else { first })
+        }
+        (Action::Partition { groups }, _) if groups.len() == 1 => {
+            Some(format!("a partition separates {} from the other nodes", nodes(&Vec::from_iter(&groups[0]))))
+        }
+        (Action::Message { .. }, Some(EventKind::Lost { to, message, .. })) => {
+            Some(format!("you dropped {} from {} to {to}", describe::message(*message), own?.node))
+        }
+        (Action::Crash { disk, .. }, Some(EventKind::Crashed)) if *disk != CrashEffect::RolledBack => {
+            let crashed = events.iter().filter(|event| event.kind == EventKind::Crashed).map(|event| &event.node);
+            let loss = if *disk == CrashEffect::Lost { " and lost all data on disk" } else { "" };
+            Some(format!("{} crashed{loss}", nodes(&Vec::from_iter(crashed))))
+        }
+        (Action::Restart { node }, Some(EventKind::Started { .. })) => Some(format!("{node} restarted")),
+        (Action::Stop { node }, None) => Some(format!("{node} was asked to shut down")),
+        (_, Some(EventKind::ChangeSpared { .. })) => own.map(describe::event),
+        _ => story::describe_action(action).or_else(|| own.map(describe::event)),
+    }
+}
+
+/// Describes an event. `instant` has all events of its time, and `world` is the state after them.
+pub(crate) fn event(event: &Event, instant: &[Event], world: &World) -> Option<String> {
+    let node = &event.node;
+    Some(match &event.kind {
+        EventKind::Sent { message: MessageKind::RequestVote, .. } => {
+            let campaign = world.view().raft_activity?.campaigns.into_iter().rfind(|own| own.candidate == *node)?;
+            if campaign.is_pre_vote {
+                format!("{node} hears from no leader, and starts an election with a pre-vote")
+            } else {
+                format!("{node} is a candidate in term {}, and requests votes", campaign.term)
+            }
+        }
+        EventKind::Sent { message: kind, key: Some(key), .. } => {
+            let receivers = instant.iter().filter_map(|other| match &other.kind {
+                EventKind::Sent { to, message, .. } if message == kind && other.node == *node && to != node => Some(to),
+                _ => None,
+            });
+            let receivers = nodes(&Some(Vec::from_iter(receivers)).filter(|all| !all.is_empty())?);
+            match kind {
+                MessageKind::Read => format!("{node} asks {receivers} for the stored versions of {key}"),
+                MessageKind::Write => format!("{node} sends the write of {key} to {receivers}"),
+                _ => format!("{node} sends the log entry for {key} to {receivers}"),
+            }
+        }
+        EventKind::MemberChanged { change } if change.kind == ChangeKind::Revived => {
+            format!("{node} sees {} as alive again", change.node)
+        }
+        EventKind::Conflict { key, siblings } => format!("{node} holds {siblings} concurrent versions of {key}"),
+        EventKind::HintStored { key, target } => format!("{node} stores the write of {key} as a hint for {target}"),
+        EventKind::HintDelivered { key, to } => format!("{node} has handed off its hint of {key} to {to}"),
+        EventKind::Lost { .. } | EventKind::Compared { .. } => describe::event(event),
+        _ => return story::alone(event),
+    })
+}
+
+/// Describes the membership once every node's view of it matches the faults.
+pub(crate) fn agreement(view: &ClusterView) -> Option<String> {
+    let is_paused = |node: &NodeId| view.machines.iter().any(|host| host.paused && host.node == *node);
+    let is_up = |node: &&NodeView| node.process == ProcessState::Running && !is_paused(&node.node);
+    let down: Vec<_> = view.nodes.iter().filter(|node| !is_up(node)).map(|node| &node.node).collect();
+    let mut is_split = false;
+    for observer in view.nodes.iter().filter(is_up) {
+        let cut: Vec<_> = view.links.iter().filter(|link| link.cut && link.from == observer.node).collect();
+        for member in &observer.members {
+            let (is_down, is_cut) = (down.contains(&&member.node), cut.iter().any(|link| link.to == member.node));
+            is_split |= is_cut && !is_down;
+            (member.state == if is_down || is_cut { State::Dead } else { State::Alive }).then_some(())?;
+        }
+    }
+    Some(match (is_split, down.is_empty()) {
+        (true, _) => "each side of the partition now sees the rest as dead".into(),
+        (false, true) => "all nodes see each other as alive again".into(),
+        (false, false) => format!("all other nodes now see {} as dead", nodes(&down)),
+    })
+}
+
+const fn verb(request: &OperationView) -> &'static str {
+    match request.operation {
+        _ if request.is_change => "change",
+        OperationKind::Get => "read",
+        OperationKind::Put => "write",
+        OperationKind::Delete => "delete",
+    }
+}
+
+/// Describes requests that were sent together.
+pub(crate) fn requests(sent: &[&OperationView]) -> Option<String> {
+    let [request] = sent else { return sent.first().map(|_| format!("{} requests are on their way", sent.len())) };
+    let value = request.value.as_ref().filter(|_| !request.is_change);
+    let value = value.map(|value| format!(" = “{}”", format::short(value, 24))).unwrap_or_default();
+    Some(format!("{} asks {} to {} {}{value}", request.client, request.node, verb(request), request.key))
+}
+
+/// Describes the response to one request, or counts those to many.
+pub(crate) fn responses(done: &[&OperationView], is_stale: bool) -> String {
+    let [request @ OperationView { client, key, .. }] = done else {
+        let succeeded = done.iter().filter(|request| !matches!(request.outcome, Some(OutcomeView::Failed { .. })));
+        return format!("{} of {} requests succeeded", succeeded.count(), done.len());
+    };
+    let stale = if is_stale { ", which is stale" } else { "" };
+    let result = match &request.outcome {
+        Some(OutcomeView::Failed { code, .. }) => format!("failed: {}", code.replace('_', " ")),
+        Some(OutcomeView::Found(values)) => match &values[..] {
+            [] => format!("returned nothing{stale}"),
+            [value] => format!("returned “{}”{stale}", format::short(value, 32)),
+            siblings => format!("returned {} siblings", siblings.len()),
+        },
+        _ => "is acknowledged".into(),
+    };
+    format!("{client}’s {} of {key} {result}", verb(request))
+}
