@@ -11,9 +11,7 @@ use crate::views::common::msg::{Dispatch, ViewMsg};
 use crate::views::common::props::StageProps;
 use crate::views::history::pane::HistoryPane;
 use crate::views::metrics::pane::MetricsPane;
-use crate::views::raft::pane::RaftPane;
-use crate::views::ring::pane::RingPane;
-use crate::views::sheet_pane::SheetPane;
+use crate::views::with_controls::StageWithControls;
 
 /// Renders the stage.
 #[component]
@@ -103,14 +101,8 @@ fn tab(props: &StageProps, view: StageView, shown: StageView) -> Html {
 /// Renders one view, without the tabs.
 pub fn view(props: StageProps, shown: StageView) -> Html {
     match shown {
-        StageView::Ring => html! { <RingPane ..props /> },
-        StageView::Quorum | StageView::Gossip | StageView::Versions | StageView::Merkle => {
-            html! { <SheetPane key={shown.label()} stage={props} view={shown} /> }
-        }
         StageView::History => html! { <HistoryPane ..props /> },
         StageView::Metrics => html! { <MetricsPane ..props /> },
-        StageView::Raft => {
-            html! { <RaftPane stage={props.clone()}><SheetPane stage={props} view={shown} /></RaftPane> }
-        }
+        _ => html! { <StageWithControls key={shown.label()} ..props /> },
     }
 }

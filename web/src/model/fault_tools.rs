@@ -64,7 +64,7 @@ pub enum Tool {
 }
 
 impl Tool {
-    /// The most used tools, in the order of the panel.
+    /// The most used tools.
     pub const COMMON: [Self; 8] =
         [Self::Crash, Self::Restart, Self::Pause, Self::Resume, Self::Cut, Self::Split, Self::Heal, Self::Add];
 
@@ -84,7 +84,7 @@ impl Tool {
         Self::Elect,
     ];
 
-    /// Returns the label on the panel.
+    /// Returns the label in a menu.
     #[must_use]
     pub const fn label(self) -> &'static str {
         match self {
@@ -141,7 +141,7 @@ impl Tool {
     /// Returns whether this tool is among those that a lesson allows.
     #[must_use]
     pub fn is_in(self, allowed: &[LessonTool]) -> bool {
-        // These are variants of other tools, which a lesson leaves out to keep its panel small.
+        // These are variants of other tools, which a lesson leaves out to keep its menus small.
         let is_variant = matches!(self, Self::Stop | Self::CutOneWay | Self::Lossy);
         let sample = self.actions(&[node_name(0), node_name(1)], 3, |_| true);
         !is_variant && sample.is_ok_and(|actions| actions.iter().all(|action| forbidden(allowed, action).is_none()))
@@ -157,7 +157,7 @@ impl Tool {
         nodes: usize,
         has_disk_copy: impl Fn(&NodeId) -> bool,
     ) -> Result<Vec<Action>, &'static str> {
-        const PICK_ONE: &str = "Pick a node first: click it in the drawing or above the tools";
+        const PICK_ONE: &str = "Pick a node first: click it in the drawing";
         const PICK_TWO: &str = "A link has two ends: pick a node, then mark another with Shift-click or Space";
         let each = |action: &dyn Fn(NodeId) -> Action| match targets {
             [] => Err(PICK_ONE),
@@ -191,9 +191,7 @@ impl Tool {
             Self::CutOneWay => link_of(&|a, b| vec![link(a, b, true, 0)]),
             Self::Lossy => both(false, LOSSY_PER_MILLION),
             Self::SlowLink => link_of(&|a, b| vec![slow_link(a, b), slow_link(b, a)]),
-            Self::Split if targets.is_empty() => {
-                Err("Mark the nodes to cut off first: pick them above the tools, or Shift-click each")
-            }
+            Self::Split if targets.is_empty() => Err("Mark the nodes to cut off first: Shift-click each"),
             Self::Split if targets.len() == nodes => Err("A partition needs two sides: leave at least one node out"),
             Self::Split => Ok(vec![Action::Partition { groups: vec![targets.to_vec()] }]),
             Self::Heal => Ok(vec![Action::Heal]),

@@ -1,18 +1,20 @@
 //! The visualisations of a cluster. Each reads the `Model`, and none depends on the playground or the dashboard.
 //!
 //! A view has a pure part, which computes a draw list or a table and is tested natively, and a `pane`, the component
-//! that shows it and reports user actions as a `ViewMsg`. The gossip, versions and Merkle views share `sheet_pane`. To
+//! that shows it and reports user actions as a `ViewMsg`. All drawings share `stage`, whose spots open a `menu`. To
 //! add a view, add a `StageView` variant; compiler errors point to the remaining places.
 
 pub mod catalog;
 pub mod common;
 pub mod gossip;
 pub mod history;
+pub(crate) mod menu;
 pub mod merkle;
 pub mod metrics;
 pub mod quorum;
 pub mod raft;
 pub mod ring;
-pub mod sheet_pane;
 pub mod spacetime;
+pub(crate) mod stage;
 pub mod versions;
+pub(crate) mod with_controls;

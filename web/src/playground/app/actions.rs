@@ -157,7 +157,7 @@ impl App {
             Shortcut::View(view) => self.show_view(view),
             Shortcut::Ring => {
                 self.show_view(StageView::Ring);
-                focus_on(".node[tabindex='0']");
+                focus_on(".spot[tabindex='0']");
             }
             Shortcut::NewRun => self.open_dialog(Dialog::NewRun),
             Shortcut::RunBefore => self.return_to_previous_run(playback.has_before),

@@ -332,6 +332,7 @@ impl App {
                     return false;
                 }
             }
+            ViewMsg::Hold(is_held) => self.send(Request::Hold(is_held)),
             ViewMsg::Settings => self.shortcut(Shortcut::NewRun),
         }
         self.redraw()

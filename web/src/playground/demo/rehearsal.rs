@@ -10,13 +10,13 @@ use quorate_core::sim::player::{Command, Player};
 
 use super::control::Positions;
 use super::file::Demo;
-use super::page::stage::{NARROW_MIN, WIDE_MIN};
 use super::presenter::{ANIMATION_MS, Presenter};
 use crate::model::Model;
 use crate::render::text_box::layout_problems;
 use crate::views::catalog;
 use crate::views::common::drawing::Size;
 use crate::views::common::sheet::Sheet;
+use crate::views::stage::scale::{NARROW_MIN, WIDE_MIN};
 
 /// The canvas of a demo on each screen that it must fit, and the smallest font there.
 pub const SCREENS: [(&str, Size, f64); 4] = [

@@ -12,9 +12,10 @@ use web_sys::{HtmlCanvasElement, ResizeObserver};
 use yew::prelude::*;
 
 use super::drawing::{Drawing, Size};
+use super::sheet::Sheet;
 #[doc(hidden)]
 pub use crate::aliases::views_common_canvas::*;
-use crate::model::{Model, Snapshot};
+use crate::model::{Model, Selection, Snapshot};
 use crate::render::draw_list::DrawList;
 use crate::render::painter::Painter;
 
@@ -64,9 +65,9 @@ pub struct Props {
     pub reduced_motion: bool,
     /// Called with the size in pixels.
     pub on_size: Callback<(f64, f64)>,
-    /// Called when messages become too fast or too many to draw individually, and when that ends.
+    /// Called with each sheet that is painted.
     #[prop_or_default]
-    pub on_flow: Callback<bool>,
+    pub on_sheet: Callback<Sheet>,
 }
 
 /// An event of a canvas.
@@ -90,6 +91,8 @@ pub struct Canvas {
     theme: u32,
     /// True while messages are aggregated, because they are too fast or too many to draw individually.
     flow: bool,
+    /// True if the last paint showed nothing that moves, so that only a new revision needs another.
+    is_static: bool,
     _frame: AnimationFrame,
     _scheme: Option<EventListener>,
     observer: Option<(ResizeObserver, Closure<dyn FnMut()>)>,
@@ -108,6 +111,7 @@ impl Component for Canvas {
             shown_at_ms: 0.0,
             theme: context.props().theme,
             flow: false,
+            is_static: false,
             _frame: next_frame(context),
             _scheme: on_scheme(context),
             observer: None,
@@ -182,9 +186,7 @@ impl Canvas {
         let props = context.props();
         let model = props.snapshot.model.borrow();
         let now = if props.reduced_motion { model.playback.now } else { model.now(now_ms) };
-        // A static view is drawn once per revision, regardless of the clock.
-        let at =
-            if matches!(props.subject, Subject::Sheet(drawing) if !drawing.is_animated) { Time::ZERO } else { now };
+        let at = if self.is_static { Time::ZERO } else { now };
         let moment = Some((at, props.snapshot.revision, self.size, model.camera.changes));
         let step_ms = match (props.reduced_motion && model.playback.playing, self.flow) {
             (true, _) => REDUCED_MOTION_STEP_MS,
@@ -199,20 +201,21 @@ impl Canvas {
             return;
         }
         let Some(painter) = &self.painter else { return };
-        let CanvasContent { list, flow } = match props.subject {
-            Subject::Animated(draw) => draw(&model, self.size, now),
-            Subject::Sheet(drawing) => CanvasContent {
-                list: (drawing.draw)(&model, Size::new(self.size.0, self.size.1), now).list,
-                flow: false,
-            },
-        };
-        painter.paint(&list, self.size.0, self.size.1);
-        self.shown = moment;
-        self.shown_at_ms = now_ms;
-        if flow != self.flow {
-            self.flow = flow;
-            props.on_flow.emit(flow);
+        match props.subject {
+            Subject::Animated(draw) => {
+                let content = draw(&model, self.size, now);
+                painter.paint(&content.list, self.size.0, self.size.1);
+                self.flow = content.flow;
+            }
+            Subject::Sheet(drawing) => {
+                let sheet = (drawing.draw)(&model, Size::new(self.size.0, self.size.1), now);
+                painter.paint(&sheet.list, self.size.0, self.size.1);
+                let has_message = sheet.spots.iter().any(|spot| matches!(spot.selects, Selection::Message(_)));
+                (self.flow, self.is_static) = (false, !drawing.is_animated && !has_message);
+                props.on_sheet.emit(sheet);
+            }
         }
+        (self.shown, self.shown_at_ms) = (moment, now_ms);
     }
 }
 

@@ -42,10 +42,28 @@ pub enum ViewMsg {
     Diagram(Change),
     /// Opens the form for the cluster's settings.
     Settings,
+    /// Stops simulated time (true) or releases it, without changing whether the run is playing.
+    Hold(bool),
 }
 
 /// The callback by which views report user actions.
 pub type Dispatch = Callback<ViewMsg>;
+
+/// Holds simulated time until it is dropped.
+pub(crate) struct Hold(Dispatch);
+
+impl Hold {
+    pub(crate) fn new(dispatch: &Dispatch) -> Self {
+        dispatch.emit(ViewMsg::Hold(true));
+        Self(dispatch.clone())
+    }
+}
+
+impl Drop for Hold {
+    fn drop(&mut self) {
+        self.0.emit(ViewMsg::Hold(false));
+    }
+}
 
 /// Returns a click handler that selects `selection`.
 pub fn select(dispatch: &Dispatch, selection: Selection) -> Callback<MouseEvent> {

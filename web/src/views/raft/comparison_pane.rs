@@ -8,7 +8,7 @@ use crate::views::common::msg::{Dispatch, ViewMsg};
 use crate::views::raft::comparison::{self, Pair, Response};
 
 /// Renders the comparison, and a button that loads an example run.
-pub(super) fn panel(model: &Model, dispatch: &Dispatch) -> Html {
+pub(crate) fn panel(model: &Model, dispatch: &Dispatch) -> Html {
     let pairs = comparison::pairs(model);
     let onclick = dispatch.reform(|_: MouseEvent| ViewMsg::Compare);
     html! {

@@ -1,7 +1,7 @@
 //! The Raft view: the members with their timers and votes, their logs, and a comparison of strong and eventual keys.
 
 pub mod comparison;
-mod comparison_pane;
+pub(crate) mod comparison_pane;
 mod draw;
 mod facts;
 mod group;
@@ -10,7 +10,6 @@ mod layout;
 mod logs;
 mod members;
 mod messages;
-pub mod pane;
 mod tally;
 #[cfg(test)]
 mod tests;

@@ -14,12 +14,10 @@ pub mod layout;
 mod links;
 mod messages;
 mod modulo;
-mod navigation;
 pub mod node_style;
 mod nodes;
 mod owner_style;
 pub mod ownership;
-pub mod pane;
 pub mod positions;
 pub mod rebalancing;
 #[cfg(test)]

@@ -15,7 +15,10 @@ use crate::text::{describe, format};
 use crate::views::common::canvas::{Canvas, CanvasContent, Subject};
 use crate::views::common::msg::{Dispatch, ViewMsg};
 use crate::views::common::props::StageProps;
+use crate::views::common::sheet::Spot;
+use crate::views::menu::{self, Menu};
 use crate::views::spacetime::navigation::{self, Direction};
+use crate::views::spacetime::positions::LaneMap;
 use crate::views::spacetime::{self, Lanes, highlight};
 
 /// The maximum number of events in the text view.
@@ -47,6 +50,8 @@ pub enum PaneMsg {
     AsText(bool),
     /// Apply a change to the camera.
     Change(Change),
+    /// The menu was closed.
+    Close,
 }
 
 /// The space-time diagram's pane.
@@ -57,6 +62,8 @@ pub struct LanesPane {
     drag: Option<(Point, Point)>,
     dragged: bool,
     as_text: bool,
+    /// The subject of the open menu.
+    menu: Option<Spot>,
 }
 
 impl Component for LanesPane {
@@ -75,7 +82,8 @@ impl Component for LanesPane {
                 (self.drag, self.dragged) = (Some((at, at)), false);
             }
             PaneMsg::Moved(event) => self.moved(context, &event),
-            PaneMsg::Released(event) => self.released(context, &event),
+            PaneMsg::Released(event) => return self.released(context, &event),
+            PaneMsg::Close => return self.menu.take().is_some(),
             PaneMsg::Left => {
                 self.drag = None;
                 change(context, Change::Focus(None));
@@ -115,6 +123,9 @@ impl Component for LanesPane {
                             reduced_motion={props.reduced_motion} on_size={link.callback(PaneMsg::Sized)} />
                     </div>
                 }
+                if let Some(subject) = self.menu.clone() {
+                    <Menu stage={props.clone()} {subject} on_close={link.callback(|()| PaneMsg::Close)} />
+                }
                 <p class="unseen" id="focused-event" aria-live="polite">{focused(&model)}</p>
             </section>
         }
@@ -149,20 +160,26 @@ impl LanesPane {
         }
     }
 
-    fn released(&mut self, context: &Context<Self>, event: &PointerEvent) {
-        self.drag = None;
-        if self.dragged {
-            return;
+    /// Opens the menu of a lane's head or a message in flight, and selects anything else.
+    fn released(&mut self, context: &Context<Self>, event: &PointerEvent) -> bool {
+        if self.drag.take().is_none() || self.dragged {
+            return false;
         }
-        let wanted = {
-            let model = context.props().snapshot.model.borrow();
-            let (lanes, at) = (self.lanes(&model), place(event));
-            let found = spacetime::under(&model, &lanes, at).map(ViewMsg::Select);
-            found.or_else(|| spacetime::unfolded(&lanes, at).map(ViewMsg::Diagram))
-        };
-        if let Some(wanted) = wanted {
-            context.props().tell.emit(wanted);
+        let model = context.props().snapshot.model.borrow();
+        let (lanes, at, map) = (self.lanes(&model), place(event), LaneMap::new(&model));
+        let nodes = model.view.nodes.iter().map(|it| (map.own(&it.node), Selection::Node(it.node.clone())));
+        let clients = model.clients().iter().map(|name| (map.client(name), Selection::Client((*name).into())));
+        let heads = nodes.chain(clients).filter_map(|(lane, head)| Some((lanes.head(lane?).distance(at), head)));
+        let head = heads.filter(|(distance, _)| *distance < Spot::FINGER / 2.0).min_by(|a, b| a.0.total_cmp(&b.0));
+        let pointer = Point::new(event.client_x().into(), event.client_y().into());
+        match head.map(|(_, head)| head).or_else(|| spacetime::under(&model, &lanes, at)) {
+            Some(found) if menu::actions(&model, &found).is_empty() => {
+                context.props().tell.emit(ViewMsg::Select(found))
+            }
+            Some(found) => self.menu = Some(Spot::disc(pointer, 12.0, String::new(), found)),
+            None => spacetime::unfolded(&lanes, at).into_iter().for_each(|wanted| change(context, wanted)),
         }
+        self.menu.is_some()
     }
 
     fn wheel(&self, context: &Context<Self>, event: &WheelEvent) {

@@ -3,7 +3,6 @@
 
 mod input;
 mod parts;
-pub(super) mod stage;
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -17,7 +16,6 @@ use yew::prelude::*;
 
 use self::input::Input;
 use self::parts::Exits;
-use self::stage::Stage;
 use super::control::Positions;
 use super::file::Demo;
 use super::presenter::Presenter;
@@ -29,6 +27,7 @@ use crate::platform::browser::{is_embedded, media_matches, now_ms, post_to_paren
 use crate::platform::worker::{self, Link};
 use crate::playground::share::{self, Look, Shared};
 use crate::views::catalog;
+use crate::views::stage::Stage;
 
 /// The properties of the page. A link to another demo needs a new component.
 #[derive(PartialEq, Properties)]
@@ -167,7 +166,7 @@ impl DemoPage {
                 {parts::summary(demo, &context.props().link.source, exits)}
             } else {
                 <div class="demo-stage">
-                    <Stage snapshot={self.shown.clone()} theme={self.theme} />
+                    <Stage snapshot={self.shown.clone()} theme={self.theme} tell={Callback::noop()} reduced_motion=false />
                     if presenter.is_preparing() { <p class="demo-busy">{"Simulating …"}</p> }
                     if let Some(problem) = &presenter.caption().problem {
                         <p class="demo-problem" role="alert">{format!("This step is not true of the cluster: {problem}.")}</p>

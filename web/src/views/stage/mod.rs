@@ -1,0 +1,301 @@
+//! `Stage` shows a drawing on every page, and makes its spots respond to mouse, finger and keyboard.
+
+pub(crate) mod scale;
+mod spots;
+
+use std::cell::Cell;
+
+use wasm_bindgen::JsCast;
+use web_sys::{Element, HtmlElement};
+use yew::prelude::*;
+
+use self::spots::SpotId;
+use super::catalog;
+use super::common::canvas::{Canvas, Subject};
+use super::common::drawing::Size;
+use super::common::msg::{Hold, ViewMsg};
+use super::common::props::StageProps;
+use super::common::sheet::{Sheet, Spot};
+use super::menu::{self, Menu};
+use crate::model::clients::CLIENTS;
+use crate::model::{Model, Selection};
+use crate::render::draw_list::Point;
+
+/// The distance in pixels from which a press of the mouse becomes a drag, which marks nodes.
+const DRAG_MIN: f64 = 12.0;
+
+pub(crate) enum Msg {
+    Sized((f64, f64)),
+    Painted(Sheet),
+    Pointer(PointerEvent),
+    Click(MouseEvent),
+    /// The spot gained the focus; `None` if the stage lost it.
+    Focus(Option<SpotId>),
+    Key(String),
+    Activate(SpotId),
+    Close,
+}
+
+/// A pointer that is down.
+struct Press {
+    at: Point,
+    spot: Option<Spot>,
+    /// Keeps a message from arriving before the click is complete.
+    _hold: Option<Hold>,
+}
+
+#[derive(Default)]
+pub(crate) struct Stage {
+    drawing: NodeRef,
+    size: Size,
+    /// The result of `scale::fit`, once the stage has been measured.
+    fit: Option<(f64, f64)>,
+    /// What is on the screen, so that a moving message is hit where it is seen.
+    sheet: Sheet,
+    mouse: Option<Point>,
+    hovered: Option<SpotId>,
+    cursor: Option<SpotId>,
+    /// True if a spot had the focus when rendering began. The tab stop gets it back, even if that spot has gone.
+    has_focus: Cell<bool>,
+    press: Option<Press>,
+    /// The subject of the open menu.
+    menu: Option<Spot>,
+}
+
+impl Component for Stage {
+    type Message = Msg;
+    type Properties = StageProps;
+
+    fn create(_: &Context<Self>) -> Self {
+        Self::default()
+    }
+
+    fn changed(&mut self, context: &Context<Self>, _: &StageProps) -> bool {
+        let model = context.props().snapshot.model.borrow();
+        if let Some(drawing) = catalog::drawing(model.stage).filter(|_| self.size.width > 0.0) {
+            self.sheet = (drawing.draw)(&model, self.size, model.playback.now);
+        }
+        true
+    }
+
+    fn update(&mut self, context: &Context<Self>, msg: Msg) -> bool {
+        let props = context.props();
+        match msg {
+            Msg::Sized((width, height)) => {
+                let ground = self.drawing.get().and_then(|drawing| drawing.parent_element()).filter(|_| width > 0.0);
+                self.fit = ground.map(|it| scale::fit(Size::new(it.client_width().into(), it.client_height().into())));
+                self.size = Size::new(width, height);
+                Component::changed(self, context, props);
+            }
+            Msg::Painted(sheet) => {
+                self.sheet = sheet;
+                return self.mouse.is_some() && self.hover();
+            }
+            Msg::Pointer(event) => return self.point(props, &event),
+            Msg::Click(event) => self.click(props, &event),
+            Msg::Focus(id) => self.cursor = id.or(self.cursor.take()),
+            Msg::Key(key) => {
+                let listed = spots::listed(&self.sheet, &props.snapshot.model.borrow());
+                let goal = self.tab_stop(&listed).and_then(|from| spots::after_key(&self.sheet, &listed, from, &key));
+                (self.cursor, self.hovered, self.mouse) = (goal.map(|goal| spots::id(&self.sheet, goal)), None, None);
+            }
+            Msg::Activate(id) => self.activate(props, self.spot(&id).cloned()),
+            Msg::Close => (self.menu, self.hovered) = (None, None),
+        }
+        true
+    }
+
+    fn view(&self, context: &Context<Self>) -> Html {
+        let (props, on) = (context.props(), context.link());
+        let model = props.snapshot.model.borrow();
+        let Some(drawing) = catalog::drawing(model.stage) else { return Html::default() };
+        let (scale, share) = self.fit.unwrap_or((1.0, 1.0));
+        let style = format!("width:{}%;height:{}%;scale:{scale}", 100.0 * share / scale, 100.0 / scale);
+        self.has_focus.set(self.element(".spot:focus").is_some());
+        let hovered = self.hovered.as_ref().and_then(|id| self.spot(id));
+        let active = hovered.or_else(|| self.spot(self.cursor.as_ref().filter(|_| self.has_focus.get())?));
+        let pointer = on.callback(Msg::Pointer);
+        html! {
+            <div class="sheet-area">
+                <div class={classes!("stage-ground", hovered.map(|_| "pointing"))} onclick={on.callback(Msg::Click)}
+                    onpointerdown={&pointer} onpointermove={&pointer} onpointerleave={&pointer} onpointercancel={&pointer}>
+                    <div class="stage-drawing" ref={&self.drawing} {style}>
+                        <Canvas subject={Subject::Sheet(drawing)} snapshot={props.snapshot.clone()} theme={props.theme}
+                            reduced_motion={props.reduced_motion} on_size={on.callback(Msg::Sized)} on_sheet={on.callback(Msg::Painted)} />
+                        {self.buttons(context, &model)}
+                        {self.menu.as_ref().or(active).map(spots::highlight)}
+                        if let Some(lasso) = self.lasso() { <div class="lasso" style={spots::position(&lasso)} /> }
+                    </div>
+                </div>
+                <p class={classes!("sheet-about", (!self.sheet.list.marks.is_empty()).then_some("unseen"))}
+                    id={(!model.is_beside).then_some("sheet-about")}>{self.sheet.words.first().cloned()}</p>
+                <ul class="spoken sheet-words" aria-label={format!("{} in words", model.stage.label())}>
+                    for line in self.sheet.words.iter().skip(1) { <li>{line}</li> }
+                </ul>
+                if let Some(spot) = &self.menu {
+                    <Menu key={format!("{:?}", spot.selects)} stage={props.clone()} subject={self.in_window(spot)} on_close={on.callback(|()| Msg::Close)} />
+                } else {
+                    {active.map(|spot| self.tooltip(spot))}
+                }
+                if let Some(reason) = &props.failure { <p class="notice bad" role="alert">{reason}</p> }
+            </div>
+        }
+    }
+
+    fn rendered(&mut self, _: &Context<Self>, _: bool) {
+        if self.has_focus.get() && self.menu.is_none() {
+            drop(self.element(".spot[tabindex='0']").map(|stop| stop.focus()));
+        }
+    }
+}
+
+impl Stage {
+    fn element(&self, selector: &str) -> Option<HtmlElement> {
+        self.drawing.cast::<Element>()?.query_selector(selector).ok()?.map(JsCast::unchecked_into)
+    }
+
+    fn spot(&self, id: &SpotId) -> Option<&Spot> {
+        self.sheet.spots.get(spots::find(&self.sheet, id)?)
+    }
+
+    fn tab_stop(&self, listed: &[usize]) -> Option<usize> {
+        let cursor = self.cursor.as_ref().and_then(|id| spots::find(&self.sheet, id));
+        cursor.or(listed.first().copied()).or((!self.sheet.spots.is_empty()).then_some(0))
+    }
+
+    /// Renders the transparent buttons that serve the keyboard and screen readers.
+    fn buttons(&self, context: &Context<Self>, model: &Model) -> Html {
+        let (on, listed) = (context.link(), spots::listed(&self.sheet, model));
+        let stop = self.tab_stop(&listed);
+        let button = |index: usize| {
+            let (spot, id) = (&self.sheet.spots[index], spots::id(&self.sheet, index));
+            let (key, focused) = (format!("{id:?}"), id.clone());
+            let node = if let (Selection::Node(node), 0) = &id { Some(node.clone()) } else { None };
+            let (marks, dispatch) = (node.clone(), context.props().tell.clone());
+            let onkeydown = on.batch_callback(move |event: KeyboardEvent| {
+                let key = event.key();
+                if let Some(node) = marks.clone().filter(|_| key == " ") {
+                    event.prevent_default();
+                    dispatch.emit(ViewMsg::ToggleMark(node));
+                }
+                let moves = key.starts_with("Arrow") || key == "Home" || key == "End";
+                moves.then(|| event.prevent_default()).map(|()| Msg::Key(key))
+            });
+            let class = classes!("spot", node.as_ref().and_then(|_| spots::node_classes(model, &spot.selects)));
+            let title = menu::title(model, &spot.selects);
+            html! {
+                <button {key} {class} style={spots::position(spot)} tabindex={if stop == Some(index) { "0" } else { "-1" }}
+                    aria-label={spot.says.clone()} aria-haspopup={title.as_ref().map(|_| "menu")} data-spot={title.clone()}
+                    aria-pressed={node.as_ref().map(|node| model.marked.contains(node).to_string())} data-node={node.as_ref().map(ToString::to_string)}
+                    onfocus={on.callback(move |_| Msg::Focus(Some(focused.clone())))} onblur={on.callback(|_| Msg::Focus(None))}
+                    onclick={on.callback(move |_| Msg::Activate(id.clone()))} {onkeydown} />
+            }
+        };
+        html! {
+            <div role="toolbar" aria-label="The drawing: arrow keys move, Enter opens a menu, Space marks a node">
+                {for listed.iter().copied().chain(stop.filter(|stop| !listed.contains(stop))).map(button)}
+            </div>
+        }
+    }
+
+    /// Places a tooltip above or below a spot. Shifting it by the same share of its width as the spot is of the stage
+    /// keeps it inside.
+    fn tooltip(&self, spot: &Spot) -> Html {
+        let (Spot { from, to, says, .. }, Size { width, height }) = (spots::handle(spot), self.size);
+        let (scale, share) = self.fit.unwrap_or((1.0, 1.0));
+        let left = (50.0 + 100.0 * share * (spot.middle().x / width - 0.5)).clamp(2.0, 98.0);
+        let (edge, distance) = if from.y > height - to.y { ("bottom", height - from.y) } else { ("top", to.y) };
+        let style = format!("left:{left:.1}%;translate:-{left:.1}% 0;{edge}:min(80%,{:.0}px)", distance * scale + 10.0);
+        html! { <p class="sheet-said" aria-hidden="true" {style}>{says}</p> }
+    }
+
+    /// Returns the drawing's top left corner in the window, and its scale.
+    fn transform(&self) -> (Point, f64) {
+        let frame = self.drawing.cast::<Element>().map(|drawing| drawing.get_bounding_client_rect());
+        (frame.map_or(Point::new(0.0, 0.0), |it| Point::new(it.left(), it.top())), self.fit.map_or(1.0, |fit| fit.0))
+    }
+
+    fn in_window(&self, spot: &Spot) -> Spot {
+        let (spot, (corner, scale)) = (spots::handle(spot), self.transform());
+        let [from, to] = [spot.from, spot.to].map(|at| Point::new(corner.x + at.x * scale, corner.y + at.y * scale));
+        Spot { from, to, ..spot }
+    }
+
+    fn spot_at(&self, at: Point, target: f64) -> Option<usize> {
+        self.sheet.spot_at(at, target / self.fit?.0)
+    }
+
+    /// Finds the spot under the mouse, and returns true if it has changed.
+    fn hover(&mut self) -> bool {
+        let hovered =
+            self.mouse.and_then(|at| self.spot_at(at, Spot::MOUSE)).map(|index| spots::id(&self.sheet, index));
+        std::mem::replace(&mut self.hovered, hovered) != self.hovered
+    }
+
+    fn point(&mut self, props: &StageProps, event: &PointerEvent) -> bool {
+        let ((corner, scale), is_mouse) = (self.transform(), event.pointer_type() == "mouse");
+        let (x, y) = (f64::from(event.client_x()) - corner.x, f64::from(event.client_y()) - corner.y);
+        let at = Point::new(x / scale, y / scale);
+        self.mouse = is_mouse.then_some(at);
+        match event.type_().as_str() {
+            "pointerdown" if event.button() == 0 => {
+                let index = self.spot_at(at, if is_mouse { Spot::MOUSE } else { Spot::FINGER });
+                let spot = index.map(|index| self.sheet.spots[index].clone());
+                let selects = spot.as_ref().map(|spot| &spot.selects);
+                // Links are almost everywhere, so a press that dismisses a menu opens only that of a node or client.
+                let counts = self.menu.is_none() || matches!(selects, Some(Selection::Node(_) | Selection::Client(_)));
+                self.press = None;
+                let _hold = matches!(selects, Some(Selection::Message(_))).then(|| Hold::new(&props.tell));
+                self.press = counts.then_some(Press { at, spot, _hold });
+                // A finger does not hover, so a tap shows the tooltip.
+                self.hovered = index.map(|index| spots::id(&self.sheet, index));
+            }
+            "pointermove" => return is_mouse && (self.hover() || self.press.is_some()),
+            // A finger leaves before its click, which a long press never delivers.
+            "pointerleave" if !is_mouse => self.press.iter_mut().for_each(|press| press._hold = None),
+            _ => (self.press, self.mouse, self.hovered) = (None, None, None),
+        }
+        true
+    }
+
+    fn lasso(&self) -> Option<Spot> {
+        let (start, end) = (self.press.as_ref()?.at, self.mouse?);
+        let [from, to] = [f64::min, f64::max].map(|pick| Point::new(pick(start.x, end.x), pick(start.y, end.y)));
+        (start.distance(end) >= DRAG_MIN).then(|| Spot::rect(from, to, String::new(), Selection::Nothing))
+    }
+
+    fn click(&mut self, props: &StageProps, event: &MouseEvent) {
+        let (lasso, Some(press)) = (self.lasso(), self.press.take()) else { return };
+        let is_marking = event.shift_key() || event.ctrl_key() || event.meta_key();
+        match (lasso, press.spot) {
+            (Some(Spot { from, to, .. }), _) => {
+                let holds = |at: Point| (from.x..=to.x).contains(&at.x) && (from.y..=to.y).contains(&at.y);
+                let mut nodes: Vec<_> =
+                    props.snapshot.model.borrow().view.nodes.iter().map(|it| it.node.clone()).collect();
+                nodes
+                    .retain(|node| self.spot(&(Selection::Node(node.clone()), 0)).is_some_and(|it| holds(it.middle())));
+                props.tell.emit(ViewMsg::Mark(nodes));
+            }
+            (_, Some(Spot { selects: Selection::Node(node), .. })) if is_marking => {
+                props.tell.emit(ViewMsg::ToggleMark(node))
+            }
+            (_, spot) => self.activate(props, spot),
+        }
+    }
+
+    /// Selects a spot or the background, and opens its menu if it has one.
+    fn activate(&mut self, props: &StageProps, spot: Option<Spot>) {
+        let selection = spot.as_ref().map(|spot| spot.selects.clone()).unwrap_or_default();
+        if !matches!(selection, Selection::Node(_)) {
+            props.tell.emit(ViewMsg::Mark(Vec::new()));
+        }
+        self.menu = spot.filter(|_| menu::title(&props.snapshot.model.borrow(), &selection).is_some());
+        let msg = match selection {
+            Selection::Client(name) => CLIENTS.into_iter().find(|client| *client == name).map(ViewMsg::Asker),
+            // Selecting a message would turn the drawing to its key.
+            Selection::Message(_) => None,
+            other => Some(ViewMsg::Select(other)),
+        };
+        msg.into_iter().for_each(|msg| props.tell.emit(msg));
+    }
+}
