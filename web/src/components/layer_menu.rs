@@ -1,52 +1,60 @@
-//! The “Show” menu, which switches the optional layers of the drawing on the stage.
+//! The menus that choose the view on the stage, and the optional layers of its drawing.
 
 use std::collections::BTreeSet;
 
-use web_sys::Element;
 use yew::prelude::*;
 
-use crate::model::Model;
+use super::menu::{item, menu as dropdown};
 use crate::model::focus::{Focus, Layer};
-use crate::platform::browser::focus_on;
+use crate::model::{Model, StageView};
 use crate::views::catalog;
 use crate::views::common::msg::{Dispatch, ViewMsg};
 
-/// Renders the menu, or nothing if the view has no layer with a label.
+/// Renders the “Show” menu, or nothing if the view has no layer with a label.
 pub fn menu(model: &Model, dispatch: &Dispatch) -> Html {
+    layers(model, dispatch).map(|layers| dropdown("layer-menu", html! { "Show" }, layers)).unwrap_or_default()
+}
+
+/// Renders the “View” menu: all views, and the layers of the current one.
+pub(crate) fn with_views(model: &Model, dispatch: &Dispatch) -> Html {
+    let view = |view: StageView| {
+        let item = item(view.label(), subject(view), dispatch.reform(move |_| ViewMsg::Show(view)));
+        html! { <li aria-current={(view == model.stage).then_some("true")}>{item}</li> }
+    };
+    let content = html! { <><ul>{for StageView::of(model.is_real).map(view)}</ul>{layers(model, dispatch)}</> };
+    dropdown("view-menu", html! { <><span>{"View: "}</span><b>{model.stage.label()}</b></> }, content)
+}
+
+const fn subject(view: StageView) -> &'static str {
+    match view {
+        StageView::Ring => "consistent hashing",
+        StageView::Quorum => "replicas of a key",
+        StageView::Gossip => "failure detection",
+        StageView::Versions => "versions of a key",
+        StageView::Merkle => "anti-entropy",
+        StageView::History => "requests by client",
+        StageView::Metrics => "latency and traffic",
+        StageView::Raft => "elections and logs",
+    }
+}
+
+fn layers(model: &Model, dispatch: &Dispatch) -> Option<Html> {
     let layers = catalog::drawing(model.stage).map_or(&[][..], |drawing| drawing.layers);
     let item = |layer: &Layer| {
         let (label, names) = (layer.label?, toggled(&model.focus, layers, layer));
         let onchange = dispatch.reform(move |_: Event| ViewMsg::Layers(names.clone()));
         Some(html! {
-            <label key={layer.name}><input type="checkbox" checked={model.focus.shows(layer)} {onchange} />{label}</label>
+            <label class="menu-item" key={layer.name}><input type="checkbox" checked={model.focus.shows(layer)} {onchange} />{label}</label>
         })
     };
     let items: Vec<_> = layers.iter().filter_map(item).collect();
-    if items.is_empty() {
-        return html! {};
-    }
-    html! {
-        <details class="layer-menu" onkeydown={|event: KeyboardEvent| close_on_escape(&event)}>
-            <summary>{"Show"}</summary>
-            <div role="group" aria-label="Layers of the drawing">{for items}</div>
-        </details>
-    }
+    (!items.is_empty()).then(|| html! { <div role="group" aria-label="Layers of the drawing">{for items}</div> })
 }
 
 /// Returns the names of the layers that are shown once `changed` has been switched.
 fn toggled(focus: &Focus, layers: &[Layer], changed: &Layer) -> BTreeSet<String> {
     let is_shown = |layer: &&Layer| focus.shows(layer) != (*layer == changed);
     layers.iter().filter(is_shown).map(|layer| layer.name.to_owned()).collect()
-}
-
-fn close_on_escape(event: &KeyboardEvent) {
-    let menu = event.target_dyn_into::<Element>().and_then(|target| target.closest("details[open]").ok()?);
-    if let Some(menu) = menu.filter(|_| event.key() == "Escape") {
-        // Otherwise Escape would also clear the selection.
-        event.prevent_default();
-        drop(menu.remove_attribute("open"));
-        focus_on(".layer-menu summary");
-    }
 }
 
 #[cfg(test)]

@@ -25,7 +25,7 @@ pub(crate) fn item(label: &str, hint: &str, onclick: Callback<MouseEvent>) -> Ht
 }
 
 /// Closes the open menu. Returns false if there is none.
-pub(super) fn close(restore_focus: bool) -> bool {
+pub(crate) fn close(restore_focus: bool) -> bool {
     let Ok(Some(menu)) = document().query_selector("details.menu[open]") else { return false };
     let summary = menu.first_element_child().and_then(|summary| summary.dyn_into::<HtmlElement>().ok());
     if let Some(summary) = summary.filter(|_| restore_focus) {

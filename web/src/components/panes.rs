@@ -7,6 +7,7 @@ use crate::platform::browser::{is_present, keep, kept, media_matches};
 
 /// The windows that show one pane at a time; `narrow.css` has the same query.
 const PHONE: &str = "(max-width: 699px)";
+const LARGE: &str = "(min-width: 1700px) and (min-height: 850px)";
 
 /// A part of the page.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -14,7 +15,7 @@ pub enum Pane {
     /// The drawing, which cannot be closed.
     #[default]
     Stage,
-    /// The left column: faults and client requests.
+    /// The left column: client requests.
     Controls,
     /// The space-time diagram.
     Diagram,
@@ -31,7 +32,7 @@ impl Pane {
     pub const fn label(self) -> &'static str {
         match self {
             Self::Stage => "Stage",
-            Self::Controls => "Controls",
+            Self::Controls => "Requests",
             Self::Diagram => "Diagram",
             Self::Inspector => "Inspector",
         }
@@ -45,15 +46,6 @@ impl Pane {
             Self::Controls => "controls",
             Self::Diagram => "diagram",
             Self::Inspector => "inspector",
-        }
-    }
-
-    /// Returns true if it is open on a first visit: only where that leaves the stage large.
-    fn starts_open(self) -> bool {
-        match self {
-            Self::Stage | Self::Controls => true,
-            Self::Diagram => media_matches("(min-width: 1700px) and (min-height: 1200px)"),
-            Self::Inspector => media_matches("(min-width: 1700px) and (min-height: 850px)"),
         }
     }
 }
@@ -72,13 +64,17 @@ pub struct Panes {
 }
 
 impl Panes {
-    /// Loads the user's preference from local storage, or chooses by the size of the window.
+    /// Loads the user's preference from local storage, or opens the inspector in a large window.
     #[must_use]
     pub fn load(storage_key: &'static str) -> Self {
+        Self::load_or(storage_key, |pane| pane == Pane::Inspector && media_matches(LARGE))
+    }
+
+    pub(crate) fn load_or(storage_key: &'static str, starts_open: fn(Pane) -> bool) -> Self {
         let stored = kept(storage_key);
         let is_preferred = |pane: &Pane| match &stored {
             Some(names) => names.split(' ').any(|name| name == pane.name()),
-            None => pane.starts_open(),
+            None => starts_open(*pane),
         };
         let preferred: BTreeSet<_> = Pane::CLOSABLE.into_iter().filter(is_preferred).collect();
         Self { current: Pane::Stage, storage_key, open: preferred.clone(), preferred }
@@ -90,16 +86,27 @@ impl Panes {
         self.open.contains(&pane)
     }
 
+    /// Returns true if the pane is on the screen, which on a phone only one is.
+    pub(crate) fn is_shown(&self, pane: Pane) -> bool {
+        if media_matches(PHONE) { self.current == pane } else { self.is_open(pane) }
+    }
+
+    /// Closes all panes without changing the preference, or returns to the preference.
+    pub(crate) fn set_aside(&mut self, is_aside: bool) {
+        self.current = Pane::Stage;
+        self.open = if is_aside { BTreeSet::new() } else { self.preferred.clone() };
+    }
+
     /// Returns the names of the open panes, for the style sheet.
     #[must_use]
     pub fn open_names(&self) -> String {
         names(&self.open)
     }
 
-    /// Opens or closes a pane, and remembers that. A phone switches to the pane instead.
+    /// Opens or closes a pane, and remembers that. A phone switches between it and the stage instead.
     pub fn toggle(&mut self, pane: Pane) {
         if media_matches(PHONE) {
-            self.current = pane;
+            self.current = if self.current == pane { Pane::Stage } else { pane };
         } else {
             self.flip(pane);
         }
@@ -134,10 +141,12 @@ impl Panes {
         }
     }
 
-    /// Reveals the inspector for a new selection, unless the pointer is on a drawing: the drawing would shrink, and
-    /// its nodes would move under the pointer. The status line offers the inspector then.
+    /// Reveals the inspector for a new selection, unless it was made in a drawing: the drawing would shrink, and
+    /// its nodes would move under the pointer.
     pub fn reveal_selection(&mut self, selection: &Selection) {
-        if *selection != Selection::Nothing && !is_present(".stage-view:hover, .lanes:hover") {
+        if *selection != Selection::Nothing
+            && !is_present(".stage-view:hover, .stage-ground:focus-within, .spot-menu, .lanes:hover")
+        {
             self.reveal(Pane::Inspector);
         }
     }

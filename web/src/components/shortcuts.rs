@@ -181,7 +181,7 @@ pub const BINDINGS: [Binding; 69] = [
     bind(Shortcut::Tool(Tool::Elect), "e", Tool::Elect.hint()),
     bind(Shortcut::NewRun, "n", "New run"),
     bind(Shortcut::RunBefore, "N", "Switch to the previous run and back"),
-    bind(Shortcut::Pane(Pane::Controls), "A", "Show or hide the controls"),
+    bind(Shortcut::Pane(Pane::Controls), "A", "Show or hide the requests"),
     bind(Shortcut::Pane(Pane::Diagram), "T", "Show or hide the space-time diagram"),
     bind(Shortcut::Pane(Pane::Inspector), "I", "Show or hide the inspector"),
     bind(Shortcut::Demos, "i", "Go to the guided demos"),

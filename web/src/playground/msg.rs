@@ -3,10 +3,10 @@
 use quorate_core::sim::player::Speed;
 use quorate_core::sim::{ConsistencyOptions, Setting, Workload};
 use quorate_core::time::Time;
-use yew::Callback;
+use yew::{Callback, Html};
 
-use crate::components::shortcuts::Shortcut;
-use crate::model::fault_tools::Tool;
+use crate::components::menu;
+use crate::components::shortcuts::{Shortcut, keys_of};
 use crate::model::pacing::Response;
 use crate::playground::files::protocol::FileResponse;
 use crate::playground::palette::Taken;
@@ -22,8 +22,6 @@ pub enum Msg {
     Refresh,
     /// A shortcut, or the button with the same effect.
     Shortcut(Shortcut),
-    /// A tool, used on the targets.
-    Use(Tool),
     /// The speed of simulated time.
     Speed(Speed),
     /// The setting of a new simulated cluster.
@@ -59,13 +57,16 @@ pub enum Msg {
 /// The callback by which panels send messages to the app.
 pub type Dispatch = Callback<Msg>;
 
+/// Renders a menu item that sends a shortcut, and shows its keys.
+pub(crate) fn shortcut_item(label: &str, shortcut: Shortcut, dispatch: &Dispatch) -> Html {
+    menu::item(label, keys_of(shortcut), dispatch.reform(move |_| Msg::Shortcut(shortcut)))
+}
+
 /// An action in a lesson.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LessonMsg {
     /// Starts the built-in lesson with this id.
     Begin(&'static str),
-    /// Opens the lesson sheet on a phone.
-    Open,
     /// Shows the next tip.
     Tip,
     /// Plays the stored solution.
@@ -93,8 +94,6 @@ pub enum Dialog {
     Palette,
     /// The list of lessons.
     Lessons,
-    /// The current lesson, on screens without space for its panel.
-    Lesson,
     /// Keys and commands.
     Help,
 }
@@ -108,7 +107,6 @@ impl Dialog {
             Self::Share => "Share",
             Self::Palette => "Commands",
             Self::Lessons => "Lessons",
-            Self::Lesson => "Lesson",
             Self::Help => "Help",
         }
     }

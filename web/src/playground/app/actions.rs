@@ -7,6 +7,7 @@ use quorate_core::sim::{Action, ConsistencyOptions, Setting, Workload};
 use quorate_core::time::Time;
 
 use super::{App, Export};
+use crate::components::menu;
 use crate::components::panes::Pane;
 use crate::components::shortcuts::Shortcut;
 use crate::model::fault_tools::Tool;
@@ -81,7 +82,7 @@ impl App {
         }
     }
 
-    pub(super) fn use_tool(&mut self, tool: Tool) {
+    fn use_tool(&mut self, tool: Tool) {
         let lesson = self.course.as_ref().filter(|course| course.is_shown()).map(|course| &course.handout);
         if lesson.is_some_and(|lesson| !tool.is_in(&lesson.tools)) {
             self.remark = Some(format!("“{}” is not available in this lesson.", tool.label()));
@@ -191,10 +192,7 @@ impl App {
     /// Opens a dialog and clears the remark, which does not apply to it.
     pub(super) fn open_dialog(&mut self, dialog: Dialog) {
         self.remark = None;
-        self.show_dialog(dialog);
-    }
-
-    pub(super) fn show_dialog(&mut self, dialog: Dialog) {
+        menu::close(false);
         self.dialog = Some(dialog);
         self.openings += 1;
     }

@@ -18,9 +18,7 @@ use crate::playground::files::protocol::FileRequest;
 use crate::playground::lesson::course::{ActionSource, Course, FrameEffect};
 use crate::playground::lesson::handout::Handout;
 use crate::playground::lesson::url::LessonLink;
-use crate::playground::msg::{Dialog, LessonMsg};
-use crate::playground::panels::lesson::LessonStrip;
-use crate::playground::panels::props::PanelProps;
+use crate::playground::msg::LessonMsg;
 use crate::playground::share;
 
 /// The longest a request can take after the goal is reached, even if it never gets a quorum.
@@ -37,7 +35,6 @@ impl App {
     pub(super) fn learn(&mut self, context: &Context<Self>, msg: LessonMsg) {
         match msg {
             LessonMsg::Begin(id) => self.accept(context, LessonLink::to(id)),
-            LessonMsg::Open => self.show_dialog(Dialog::Lesson),
             LessonMsg::Forget => self.progress.forget(),
             LessonMsg::Leave => self.leave_lesson(),
             LessonMsg::Tip => self.on_course(Course::reveal_tip),
@@ -57,17 +54,6 @@ impl App {
     pub(super) fn key_of_lesson(&self) -> Option<Key> {
         let course = self.course.as_ref().filter(|course| course.is_shown() && !course.handout.is_strong)?;
         course.handout.key.clone()
-    }
-
-    /// Renders the task as a single line, for layouts that hide the lesson panel.
-    pub(super) fn goal(&self, panel: &PanelProps, course: Option<&Course>) -> Html {
-        match course {
-            Some(course) => {
-                let (course, progress) = (course.clone(), self.progress.clone());
-                html! { <LessonStrip {course} {progress} tell={panel.tell.clone()} /> }
-            }
-            None => html! {},
-        }
     }
 
     fn on_course(&mut self, change: impl FnOnce(&mut Course)) {
@@ -110,6 +96,7 @@ impl App {
         invitation.id.clone_from(&handout.id);
         self.dialog = None;
         self.remark = None;
+        self.panes.set_aside(true);
         self.open_view_of(&handout);
         show_address(&invitation.to_string());
         let key = selection(&handout);
@@ -168,6 +155,7 @@ impl App {
     fn leave_lesson(&mut self) {
         (self.course, self.dialog) = (None, None);
         show_address("sandbox");
+        self.panes.set_aside(self.embedded);
         self.model.borrow_mut().focus = Focus::default();
         self.send(Command::Before);
         self.watch_key();
@@ -238,7 +226,6 @@ impl App {
     fn show_replay_beside(&mut self) {
         let branch = self.course.as_ref().and_then(|course| Some(course.answer()?.branch));
         let beside = self.model.borrow().beside.as_ref().map(|beside| beside.branch);
-        self.dialog = self.dialog.filter(|open| *open != Dialog::Lesson);
         self.send(Command::Beside(branch.filter(|branch| Some(*branch) != beside)));
     }
 }

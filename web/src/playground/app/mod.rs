@@ -2,6 +2,7 @@
 //! action arrives here as a message, and changes are published as a new model revision at most ten times a second.
 
 mod actions;
+mod layout;
 mod lessons;
 mod runs;
 
@@ -21,13 +22,9 @@ use wasm_bindgen::JsCast;
 use web_sys::MessageEvent;
 use yew::prelude::*;
 
-use crate::components::inspector::Inspector;
 use crate::components::key_listener::on_shortcut;
-use crate::components::pane_buttons;
 use crate::components::panes::Panes;
 use crate::components::shortcuts::Shortcut;
-use crate::components::stage::{StageBeside, StagePane};
-use crate::components::status_line::status_line;
 use crate::components::story::spoken;
 use crate::model::pacing::{Request, Response};
 use crate::model::{Model, Selection, Snapshot, StageView};
@@ -39,20 +36,14 @@ use crate::playground::demo::file::is_demo;
 use crate::playground::files::protocol::{FileRequest, FileResponse};
 use crate::playground::lesson::course::Course;
 use crate::playground::lesson::progress::Progress;
-use crate::playground::msg::{Dialog, Msg};
-use crate::playground::panels::controls::console::Console;
-use crate::playground::panels::controls::faults::Faults;
+use crate::playground::msg::{Dialog, LessonMsg, Msg};
 use crate::playground::panels::dialogs::modal::OpenDialog;
-use crate::playground::panels::header::Header;
-use crate::playground::panels::lesson::LessonPanel;
-use crate::playground::panels::playback::buttons::Transport;
 use crate::playground::panels::props::PanelProps;
 use crate::playground::recovery;
 use crate::text::{describe, format};
 use crate::views::common::msg::ViewMsg;
 use crate::views::merkle;
 use crate::views::raft::comparison;
-use crate::views::spacetime::pane::LanesPane;
 
 /// Minimum interval between screen reader announcements during playback, in milliseconds.
 const ANNOUNCE_MS: f64 = 1_000.0;
@@ -166,13 +157,14 @@ impl Component for App {
             pending_marks: None,
             address: AttrValue::default(),
             embedded: is_embedded(),
-            panes: Panes::load("quorate.panes"),
+            panes: Panes::load_or("quorate.panes", |_| false),
             trees: (0, None),
             narrated_view: None,
             theme: 0,
             reduced_motion: media_matches("(prefers-reduced-motion: reduce)"),
             _listeners: [keys, on_mouse_press(), on_mouse_choice(), addresses, parent],
         };
+        app.panes.set_aside(app.embedded);
         app.simulate(context);
         if app.reduced_motion {
             app.send(Command::Pause);
@@ -183,7 +175,9 @@ impl Component for App {
 
     fn update(&mut self, context: &Context<Self>, msg: Msg) -> bool {
         let has_no_simulator = self.model.borrow().is_real || self.failure.is_some();
-        if has_no_simulator && matches!(msg, Msg::NewRun(_) | Msg::OpenText(_) | Msg::Address) {
+        if has_no_simulator
+            && matches!(msg, Msg::NewRun(_) | Msg::OpenText(_) | Msg::Address | Msg::Lesson(LessonMsg::Begin(_)))
+        {
             self.simulate(context);
         }
         match msg {
@@ -203,7 +197,6 @@ impl Component for App {
             Msg::Shortcut(Shortcut::Save) if self.failure.is_some() => self.save_failed_run(context),
             Msg::Shortcut(shortcut) => self.shortcut(shortcut),
             Msg::View(msg) => return self.handle_view_message(msg),
-            Msg::Use(tool) => self.use_tool(tool),
             Msg::Speed(speed) => self.send(Command::Speed(speed)),
             Msg::NewRun(setting) => self.new_run(*setting),
             Msg::Change(setting) => {
@@ -229,15 +222,13 @@ impl Component for App {
     fn view(&self, context: &Context<Self>) -> Html {
         let snapshot = Snapshot { model: Rc::clone(&self.model), revision: self.revision };
         let dispatch = context.link().callback(|msg: Msg| msg);
-        let on_view = context.link().callback(Msg::View);
-        let on_shortcut = context.link().callback(Msg::Shortcut);
         let panel = PanelProps { snapshot: snapshot.clone(), tell: dispatch.clone() };
         let model = self.model.borrow();
         let state = if model.frames == 0 || model.playback.settling { "starting" } else { "ready" };
         let course = self.course.as_ref().filter(|course| course.is_shown() && !model.is_real);
-        let lesson = course.map(|course| Rc::clone(&course.handout));
         let is_solved = course.is_some_and(|course| course.reached().is_some());
         let classes = classes!(
+            "frame",
             "app",
             self.embedded.then_some("embed"),
             course.map(|_| "learning"),
@@ -246,39 +237,7 @@ impl Component for App {
         html! {
             <div class={classes} data-pane={self.panes.current.name()} data-open={self.panes.open_names()} data-state={state}
                 ondragover={|event: DragEvent| event.prevent_default()} ondrop={runs::dropped(&dispatch)}>
-                <Header snapshot={snapshot.clone()} tell={dispatch.clone()}>{pane_buttons::toggles(&self.panes, &on_shortcut)}</Header>
-                {self.goal(&panel, course)}
-                <aside class="left" aria-label="Faults and client requests">
-                    if model.is_real {
-                        <p class="remark" role="status">{self.remark.clone()}</p>
-                    } else {
-                        if let Some(course) = course {
-                            <LessonPanel course={course.clone()} progress={self.progress.clone()} tell={dispatch.clone()} />
-                        }
-                        <Faults snapshot={snapshot.clone()} tell={dispatch.clone()} remark={self.remark.clone()} lesson={lesson.clone()} />
-                        <Console {panel} {lesson} asker={self.selected_client} />
-                    }
-                </aside>
-                <main>
-                    <div class="stages">
-                        {self.wait()}
-                        <StagePane snapshot={snapshot.clone()} tell={on_view.clone()} theme={self.theme}
-                            reduced_motion={self.reduced_motion} failure={self.failure.clone()} />
-                        if let Some(beside) = self.beside() {
-                            <StageBeside snapshot={beside} tell={on_view.clone()} theme={self.theme}
-                                reduced_motion={self.reduced_motion} />
-                        }
-                    </div>
-                    {status_line(&model, self.remark.as_deref(), &on_view)}
-                    <LanesPane snapshot={snapshot.clone()} tell={on_view.clone()} theme={self.theme}
-                        reduced_motion={self.reduced_motion} />
-                    <Transport snapshot={snapshot.clone()} tell={dispatch.clone()} />
-                </main>
-                <aside class="right" aria-label="Inspector">
-                    {pane_buttons::close_inspector(&on_shortcut)}
-                    <Inspector snapshot={snapshot.clone()} tell={on_view.clone()} />
-                </aside>
-                {pane_buttons::tab_bar(&self.panes, &on_shortcut)}
+                {self.frame(&panel, course)}
                 <p class="spoken" aria-live="polite">{self.announcement.0.clone()}</p>
                 <p class="unseen" role="status">{course.map(Course::spoken)}</p>
                 if let Some(dialog) = self.dialog {
@@ -399,7 +358,7 @@ impl App {
             return self.redraw();
         }
         if let Some(operation) = self.proof().filter(|_| !was_solved) {
-            self.select(Selection::Operation(operation));
+            self.show(Selection::Operation(operation));
             return self.redraw();
         }
         let is_there = self.model.borrow_mut().sought.take_if(|sought| *sought == now).is_some();
@@ -444,11 +403,5 @@ impl App {
             self.send(Command::WatchTrees(wanted.1.clone()));
             self.trees = wanted;
         }
-    }
-
-    /// Returns the side-by-side branch as a separate model.
-    fn beside(&self) -> Option<Snapshot> {
-        let other = self.model.borrow().of_branch_beside()?;
-        Some(Snapshot { model: Rc::new(RefCell::new(other)), revision: self.revision })
     }
 }

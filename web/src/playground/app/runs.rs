@@ -11,7 +11,6 @@ use yew::prelude::*;
 
 use super::actions::last_key;
 use super::{App, Export};
-use crate::components::panes::Pane;
 use crate::components::shortcuts::Shortcut;
 use crate::model::Model;
 use crate::model::focus::Focus;
@@ -49,12 +48,7 @@ impl App {
             Some(FileResponse::Ready | FileResponse::Seen(_)) => return,
             Some(FileResponse::Recording(replication, missing)) => return self.replay(replication, missing),
             Some(FileResponse::Run(schedule, moment)) => self.open(*schedule, moment),
-            Some(FileResponse::Lesson(handout, replay)) => {
-                // The task is among the controls.
-                self.panes.reveal(Pane::Controls);
-                self.panes.dismiss(Pane::Inspector);
-                self.begin_lesson(*handout, replay.as_deref());
-            }
+            Some(FileResponse::Lesson(handout, replay)) => self.begin_lesson(*handout, replay.as_deref()),
             Some(FileResponse::Text(text)) => {
                 save(&format!("quorate-run-{}.json", self.model.borrow().setting.seed), &text);
             }

@@ -1,9 +1,9 @@
-//! The header: the site's navigation, the current run, the status of its guarantees, and the buttons for the whole page.
+//! The sandbox's part of the header: the current run, the status of its guarantees, sharing and help.
 
 use yew::prelude::*;
 
 use crate::components::icon;
-use crate::components::shortcuts::{Shortcut, keys_of};
+use crate::components::shortcuts::Shortcut;
 use crate::model::{Model, Selection, Snapshot};
 use crate::playground::msg::{Dispatch, Msg};
 use crate::text::format;
@@ -17,7 +17,7 @@ pub struct Props {
     pub snapshot: Snapshot,
     /// The callback for user actions.
     pub tell: Dispatch,
-    /// The toggles of the panes.
+    /// Further buttons.
     #[prop_or_default]
     pub children: Html,
 }
@@ -28,32 +28,17 @@ pub fn Header(props: &Props) -> Html {
     let model = props.snapshot.model.borrow();
     let does = |shortcut| props.tell.reform(move |_: MouseEvent| Msg::Shortcut(shortcut));
     html! {
-        <header>
-            <a class="logo" href="#" title="Start page">{icon::logo()}<h1>{"Quorate"}</h1></a>
-            <nav class="site-nav" aria-label="Site">
-                <a href="#demos">{"Demos"}</a>
-                if !model.is_real {
-                    <button onclick={does(Shortcut::Lessons)}
-                        title={format!("Exercises on this cluster ({})", keys_of(Shortcut::Lessons))}>{"Lessons"}</button>
-                }
-                <a href="./manual/index.html">{"Docs"}</a>
-            </nav>
+        <>
             {run(&model)}
             <span class="space">{verdict(&model, &props.tell)}</span>
             {props.children.clone()}
             <button class="button quiet" onclick={does(Shortcut::Share)} title="Share this moment as a link (s)">
                 {"Share"}
             </button>
-            <button class="button quiet wide" onclick={does(Shortcut::NewRun)} title="Choose seed, nodes and quorums (n)">
-                {"New run"}
-            </button>
-            <button class="icon-button theme" onclick={does(Shortcut::Theme)} aria-label="Light or dark" title="Light or dark (t)">
-                {icon::button(Shortcut::Theme, false)}
-            </button>
             <button class="icon-button" onclick={does(Shortcut::Help)} aria-label="Help: keys and commands" title="Help (?)">
                 {icon::button(Shortcut::Help, false)}
             </button>
-        </header>
+        </>
     }
 }
 

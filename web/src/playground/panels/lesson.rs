@@ -1,106 +1,100 @@
-//! The lesson panel. It shows the task, the goal and the tips, and once solved the takeaway and the quiz. Where the panel
-//! is hidden, as on a phone, a strip above the stage shows the task and opens a sheet with the rest.
+//! A lesson's parts of the frame: the scenario, the goal and the tips, and once it is solved the takeaway and the quiz.
 
-use quorate_core::sim::lesson::ReachedView;
-use web_sys::Element;
+use quorate_core::sim::lesson::{LessonTool, ReachedView};
 use yew::prelude::*;
 
+use super::controls::cluster;
+use super::controls::sliders::Choosing;
+use crate::components::menu;
+use crate::components::panes::Pane;
 use crate::components::shortcuts::Shortcut;
+use crate::model::{Model, Selection};
 use crate::playground::lesson::catalog;
 use crate::playground::lesson::course::{ActionSource, Course};
-use crate::playground::lesson::handout::{Handout, Question};
-use crate::playground::lesson::progress::Progress;
-use crate::playground::msg::{Dialog, Dispatch, LessonMsg, Msg};
+use crate::playground::lesson::handout::{Choice, Handout, Question};
+use crate::playground::msg::{Dispatch, LessonMsg, Msg, shortcut_item};
+use crate::views::common::msg::ViewMsg;
 
-/// The lesson panel's properties.
-#[derive(Clone, PartialEq, Properties)]
-pub struct Props {
-    /// The lesson.
-    pub course: Course,
-    /// The solved lessons.
-    pub progress: Progress,
-    /// True if it is rendered in the sheet on a phone.
-    #[prop_or_default]
-    pub in_sheet: bool,
-    /// The callback for user actions.
-    pub tell: Dispatch,
+/// Renders the link to the lesson's demo, and the menu of everything that solving it does not need.
+pub(crate) fn header(course: &Course, dispatch: &Dispatch) -> Html {
+    let is_in_catalog = !course.invitation.alone && course.handout.source.is_none();
+    let items = html! {<>
+        {shortcut_item("Share", Shortcut::Share, dispatch)}
+        {for Pane::CLOSABLE.map(|pane| shortcut_item(pane.label(), Shortcut::Pane(pane), dispatch))}
+        {shortcut_item("Help", Shortcut::Help, dispatch)}
+        if !course.invitation.alone { {shortcut_item("All lessons", Shortcut::Lessons, dispatch)} }
+        {menu::item("Leave the lesson", "", on_click(dispatch, LessonMsg::Leave))}
+    </>};
+    html! {<>
+        if let Some(group) = catalog::group_of(&course.handout.id).filter(|_| is_in_catalog) {
+            <a class="button quiet" href={group.demo_address()} title={format!("Guided demo: {}", group.title)}>{"Demo"}</a>
+        }
+        {menu::menu("lesson-menu", html! { "More" }, items)}
+    </>}
 }
 
-/// Renders the lesson panel.
-#[component]
-pub fn LessonPanel(props: &Props) -> Html {
-    let Props { course, progress, in_sheet, tell: dispatch } = props;
-    let close = if *in_sheet {
-        let onclick = dispatch.reform(|_: MouseEvent| Msg::Close(Dialog::Lesson));
-        html! { <button class="guide-close" {onclick} aria-label="Back to the cluster" title="Close (Esc)">{"×"}</button> }
-    } else {
-        let onclick = on_click(dispatch, LessonMsg::Leave);
-        html! { <button class="guide-close" {onclick} aria-label="Leave the lesson" title="Leave the lesson">{"×"}</button> }
-    };
-    let (heading, content) = match course.reached() {
-        Some(reached) => (&course.handout.solved, solved(course, reached, dispatch)),
-        None => (&course.handout.task, task(course, dispatch)),
-    };
-    let section = use_node_ref();
-    // A new task or its result is read from the top, wherever the learner had scrolled to.
-    use_effect_with((heading.clone(), section.clone()), |(_, section)| {
-        if let Some(column) = section.cast::<Element>().and_then(|section| section.parent_element()) {
-            column.set_scroll_top(0);
+/// Says what to touch, until the learner has acted.
+pub(crate) fn invitation(handout: &Handout) -> &'static str {
+    use LessonTool::{Add, Heal, Mend, Quorums, Read, Tokens, Write};
+    let has_faults = handout.tools.iter().any(|tool| ![Read, Write, Mend, Add, Heal, Quorums, Tokens].contains(tool));
+    match (has_faults, handout.allows(Read) || handout.allows(Write)) {
+        (true, true) => "Click or tap a node or a client to act.",
+        (true, false) => "Click or tap a node to act.",
+        (false, true) => "Click or tap a client to send a request.",
+        (false, false) if handout.allows(Mend) => "Click or tap a cut link to heal it.",
+        (false, false) => "",
+    }
+}
+
+/// Renders the lesson's tools that have nothing on the stage to touch.
+pub(crate) fn tools(course: &Course, model: &Model, dispatch: &Dispatch) -> Html {
+    let allowed = &course.handout.tools;
+    html! {<>
+        <Choosing setting={model.setting.clone()} tools={allowed.clone()} tell={dispatch} />
+        for tool in cluster::TOOLS.into_iter().filter(|tool| tool.is_in(allowed)) {
+            <button class="button quiet" title={tool.hint()} onclick={dispatch.reform(move |_| Msg::Shortcut(Shortcut::Tool(tool)))}>
+                {tool.label()}
+            </button>
         }
-    });
-    let leave = in_sheet.then(|| {
-        html! { <button class="beside" onclick={on_click(dispatch, LessonMsg::Leave)}>{"Leave the lesson"}</button> }
-    });
+    </>}
+}
+
+/// Renders the text under the stage.
+pub(crate) fn text(course: &Course, dispatch: &Dispatch) -> Html {
     html! {
-        <section class="guide lesson" ref={section} aria-label="Lesson" aria-busy={course.is_loading().to_string()}>
-            <div class="lesson-head">
-                <p class="eyebrow"><span>{&course.handout.title}</span>{close}</p>
-                {bars(course, progress)}
-                <h2>{rich(heading)}</h2>
-                {feedback(course)}
-            </div>
-            <div class="lesson-body">{content}{leave}</div>
+        <section class="lesson" aria-label="Lesson" aria-busy={course.is_loading().to_string()} tabindex="0">
+            {course.reached().map_or_else(|| task(course), |reached| solved(course, reached, dispatch))}
         </section>
     }
 }
 
-/// Renders the task or its completion on one line, with the feedback on a mistake.
-#[component]
-pub fn LessonStrip(props: &Props) -> Html {
-    let Props { course, tell: dispatch, .. } = props;
-    let (state, above, text, word) = match course.reached() {
-        Some(_) => ("done", course.cost(), &course.handout.solved, "Takeaway"),
-        None => ("now", course.handout.title.clone(), &course.handout.task, "Tip"),
+/// Renders the buttons that lead on: to a tip, the solution, another attempt or the next lesson.
+pub(crate) fn navigation(course: &Course, dispatch: &Dispatch) -> Html {
+    let (link, tips) = (&course.invitation, course.handout.tips.len());
+    let next = catalog::place(&course.handout.id).and_then(|place| catalog::all().nth(place + 1));
+    let onwards = match (course.reached(), next) {
+        (None, _) if link.without_tips => None,
+        (None, _) if course.tips < tips => {
+            Some((format!("Tip {} of {tips}", course.tips + 1), on_click(dispatch, LessonMsg::Tip)))
+        }
+        (None, _) => Some(("Show me".into(), on_click(dispatch, LessonMsg::ShowMe))),
+        (Some(_), _) if link.alone => None,
+        (Some(_), Some(next)) => Some(("Next lesson".into(), on_click(dispatch, LessonMsg::Begin(next.id)))),
+        (Some(_), None) => Some(("All lessons".into(), dispatch.reform(|_| Msg::Shortcut(Shortcut::Lessons)))),
     };
-    let first_tip = course.reached().is_none() && course.tips == 0 && !course.invitation.without_tips;
-    let more = {
-        let dispatch = dispatch.clone();
-        Callback::from(move |_: MouseEvent| {
-            if first_tip {
-                dispatch.emit(Msg::Lesson(LessonMsg::Tip));
-            }
-            dispatch.emit(Msg::Lesson(LessonMsg::Open));
-        })
-    };
-    let word = if course.invitation.without_tips && course.reached().is_none() { "Task" } else { word };
-    let quiet = course.reached().is_none().then_some("quiet");
+    let again = if course.source == ActionSource::Own { "Start again" } else { "Your turn" };
     html! {
-        <section class="lesson-strip" aria-label="Lesson">
-            <button class="goals lesson-line" onclick={on_click(dispatch, LessonMsg::Open)}>
-                <span class={state}><i></i></span><span><small>{above}</small><b>{rich(text)}</b></span>
-            </button>
-            {feedback(course)}
-            <button class={classes!("button", quiet)} onclick={more}>{word}</button>
-        </section>
+        <div class="lesson-actions">
+            <button class="button quiet" onclick={on_click(dispatch, LessonMsg::Again)}>{again}</button>
+            if let Some((label, onclick)) = onwards {
+                <button class={classes!("button", course.reached().is_none().then_some("quiet"))} {onclick}>{label}</button>
+            }
+        </div>
     }
 }
 
 fn on_click(dispatch: &Dispatch, msg: LessonMsg) -> Callback<MouseEvent> {
     dispatch.reform(move |_| Msg::Lesson(msg.clone()))
-}
-
-fn button(dispatch: &Dispatch, class: &'static str, text: impl Into<AttrValue>, msg: LessonMsg) -> Html {
-    html! { <button class={classes!("button", class)} onclick={on_click(dispatch, msg)}>{text.into()}</button> }
 }
 
 /// Renders text, with backquoted parts as code and `**terms**` in bold.
@@ -120,79 +114,42 @@ fn keep_formulas_together(text: &str) -> String {
 }
 
 /// Renders the feedback on the learner's latest mistake.
-fn feedback(course: &Course) -> Html {
+pub(crate) fn feedback(course: &Course) -> Html {
     let near = course.view.as_ref().and_then(|view| view.near.as_deref());
     html! { if let Some(near) = near { <p class="near"><b>{"Not yet: "}</b>{rich(near)}</p> } }
 }
 
-/// Returns true if the lesson is shown as one of the built-in lessons, with links to the others and to its demo.
-fn is_in_catalog(course: &Course) -> bool {
-    !course.invitation.alone && course.handout.source.is_none()
-}
-
-fn demo_link(course: &Course) -> Html {
-    let Some(group) = catalog::group_of(&course.handout.id).filter(|_| is_in_catalog(course)) else { return html! {} };
-    html! { <a class="beside" href={group.demo_address()} title={format!("Guided demo: {}", group.title)}>{"Demo"}</a> }
-}
-
-/// Renders a progress bar segment for each lesson.
-fn bars(course: &Course, progress: &Progress) -> Html {
-    if !is_in_catalog(course) {
-        return html! {};
-    }
-    let bar = |entry: &catalog::Entry| {
-        let is_this = entry.id == course.handout.id;
-        html! { <i class={classes!(is_this.then_some("this"), progress.actions(entry.id).map(|_| "solved"))}></i> }
-    };
-    html! { <div class="bars" aria-hidden="true">{for catalog::all().map(bar)}</div> }
-}
-
-fn task(course: &Course, dispatch: &Dispatch) -> Html {
-    let Handout { told: description, goal, tips, .. } = &*course.handout;
-    let help = if course.invitation.without_tips {
-        html! {}
-    } else if course.tips < tips.len() {
-        button(dispatch, "quiet", format!("Tip {} of {}", course.tips + 1, tips.len()), LessonMsg::Tip)
-    } else {
-        button(dispatch, "quiet", "Show me", LessonMsg::ShowMe)
-    };
-    let again = if course.source == ActionSource::Own { "Start again" } else { "Try it yourself" };
+fn task(course: &Course) -> Html {
+    let Handout { task, told: scenario, goal, tips, .. } = &*course.handout;
     html! {<>
-        <p class="told">{rich(description)}</p>
+        <h2>{rich(task)}</h2>
+        <p class="told">{rich(scenario)}</p>
         <p class="goals lesson-line"><span class="now"><i></i></span><span><b>{"Goal:"}</b>{" "}{rich(goal)}</span></p>
-        <ul class="tips">{for tips.iter().take(course.tips).map(|tip| html! { <li>{rich(tip)}</li> })}</ul>
-        <div class="actions">{help}{button(dispatch, "quiet", again, LessonMsg::Again)}{demo_link(course)}</div>
+        if course.tips > 0 {
+            <div class="tips" tabindex="0" role="log" aria-label="Tips">
+                <ul>{for tips.iter().take(course.tips).map(|tip| html! { <li>{rich(tip)}</li> })}</ul>
+            </div>
+        }
     </>}
 }
 
 fn solved(course: &Course, reached: &ReachedView, dispatch: &Dispatch) -> Html {
-    let Handout { id, insight, bet: quiz, .. } = &*course.handout;
-    let again = if course.source == ActionSource::Own { "Start again" } else { "Try it yourself" };
-    let next = catalog::place(id).and_then(|place| catalog::all().nth(place + 1)).filter(|_| !course.invitation.alone);
-    let next_button = match next {
-        Some(next) => {
-            let onclick = on_click(dispatch, LessonMsg::Begin(next.id));
-            html! { <button class="button" title={next.title} {onclick}>{"Next lesson"}</button> }
-        }
-        None if course.invitation.alone => html! {},
-        None => {
-            let onclick = dispatch.reform(|_: MouseEvent| Msg::Shortcut(Shortcut::Lessons));
-            html! { <button class="button" {onclick}>{"Choose another lesson"}</button> }
-        }
-    };
+    let Handout { solved, insight, bet: quiz, .. } = &*course.handout;
+    let why = reached.operation.map(|id| {
+        let onclick = dispatch.reform(move |_| Msg::View(ViewMsg::Inspect(Selection::Operation(id))));
+        html! { <button class="beside" {onclick}>{"Why?"}</button> }
+    });
     html! {<>
-        <p class="goals lesson-line">
-            <span class="done"><i></i></span><span>{rich(&reached.said)}<small>{course.cost()}</small></span>
-        </p>
+        <h2>{rich(solved)}{" "}<small>{course.cost()}</small></h2>
+        <p class="goals lesson-line"><span class="done"><i></i></span><span>{rich(&reached.said)}{" "}{why}</span></p>
         <p class="told">{rich(insight)}</p>
         {for quiz.iter().map(|quiz| question(course, quiz, dispatch))}
-        <div class="actions">{next_button}{button(dispatch, "quiet", again, LessonMsg::Again)}{demo_link(course)}</div>
     </>}
 }
 
 /// Renders the quiz, with the answer for the selected choice.
 fn question(course: &Course, quiz: &Question, dispatch: &Dispatch) -> Html {
-    let choice = |(at, choice): (usize, &crate::playground::lesson::handout::Choice)| {
+    let choice = |(at, choice): (usize, &Choice)| {
         let pressed = (course.choice == Some(at)).to_string();
         html! { <button onclick={on_click(dispatch, LessonMsg::Bet(at))} aria-pressed={pressed}>{&choice.label}</button> }
     };

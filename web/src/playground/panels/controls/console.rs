@@ -5,15 +5,14 @@ use std::rc::Rc;
 use quorate_core::id::NodeId;
 use quorate_core::sim::Action;
 use quorate_core::sim::lesson::LessonTool;
-use quorate_core::view::{NodeView, OperationView};
+use quorate_core::view::OperationView;
 use web_sys::HtmlInputElement;
 use yew::prelude::*;
 
 use super::request_options::ConsistencyPanel;
-use super::scroll::ToEnd;
 use super::workload::WorkloadPanel;
 use crate::model::clients::CLIENTS;
-use crate::model::{Model, Selection, StageView, outcome, ttl};
+use crate::model::{Model, Selection, outcome, ttl};
 use crate::platform::browser::value_of;
 use crate::playground::command::{self, CommandError, strong};
 use crate::playground::lesson::handout::Handout;
@@ -27,9 +26,6 @@ use crate::views::common::msg::ViewMsg;
 const HISTORY: usize = 30;
 /// The maximum number of lines in the command history.
 const TYPED_MAX: usize = 100;
-/// The sample keys with their values. The last one becomes the subject of the drawings.
-const SAMPLES: [&str; 8] =
-    ["user ada", "theme dark", "session 7f3a", "score 42", "city Oslo", "order 1001", "stock 12", "cart milk"];
 
 /// A message to the console.
 pub enum Msg {
@@ -53,8 +49,6 @@ pub enum Msg {
     Strong(bool),
     /// The user toggled compare-and-swap for a strong key.
     Unchanged(bool),
-    /// Show (true) or hide the command line and the further options.
-    Expand(bool),
     /// Submit the command line.
     SendLine,
     /// Submit the form.
@@ -86,7 +80,6 @@ pub struct Console {
     ttl: String,
     is_strong: bool,
     unchanged: bool,
-    is_expanded: bool,
     error: Option<String>,
 }
 
@@ -127,7 +120,6 @@ impl Component for Console {
             Msg::Ttl(ttl) => self.ttl = ttl,
             Msg::Strong(is_strong) => self.is_strong = is_strong,
             Msg::Unchanged(unchanged) => self.unchanged = unchanged,
-            Msg::Expand(is_expanded) => self.is_expanded = is_expanded,
             Msg::SendLine => self.send_line(context),
             Msg::SendForm => self.send_form(context),
         }
@@ -137,31 +129,17 @@ impl Component for Console {
     fn view(&self, context: &Context<Self>) -> Html {
         let Props { panel, lesson, .. } = context.props();
         let model = panel.snapshot.model.borrow();
-        let may_submit = !verbs(lesson.as_deref()).is_empty();
-        if !may_submit && model.operations.is_empty() {
-            return html! {};
-        }
-        // A lesson's task fills the column, so its responses stay in sight together with the form.
-        let is_docked = may_submit && lesson.is_some();
-        let is_expanded = self.is_expanded;
-        let expand = context.link().callback(move |_: MouseEvent| Msg::Expand(!is_expanded));
         html! {
-            <section class={classes!("console", (!self.is_expanded).then_some("basic"))}>
+            <section class="console">
                 <h2>{"Requests"}</h2>
-                if !is_docked { {history(&model, panel, lesson.is_some())} }
-                if may_submit {
-                    <div class="dock">
-                        if is_docked { {history(&model, panel, true)} }
-                        {self.choices(context, &model)}
-                        {self.command_line(context)}
-                        <p class="error" role="alert" id="console-error">{self.error.as_deref()}</p>
-                        {self.form(context)}
-                    </div>
+                if !verbs(lesson.as_deref()).is_empty() {
+                    {self.choices(context, &model)}
+                    {self.form(context)}
+                    {self.command_line(context)}
+                    <p class="error" role="alert" id="console-error">{self.error.as_deref()}</p>
                 }
+                {history(&model, panel)}
                 if lesson.is_none() {
-                    <button class="more-options" onclick={expand} aria-expanded={is_expanded.to_string()}>
-                        {if is_expanded { "Fewer options" } else { "More options" }}
-                    </button>
                     <ConsistencyPanel ..panel.clone() />
                     <WorkloadPanel ..panel.clone() />
                 }
@@ -226,7 +204,6 @@ impl Console {
     fn command_line(&self, context: &Context<Self>) -> Html {
         let on = context.link();
         let oninput = on.callback(|event: InputEvent| Msg::Typed(value_of(&event)));
-        let onfocus = on.callback(|_: FocusEvent| Msg::Expand(true));
         let onkeydown = on.batch_callback(|event: KeyboardEvent| match event.key().as_str() {
             "ArrowUp" => Some(Msg::Recall(-1)),
             "ArrowDown" => Some(Msg::Recall(1)),
@@ -239,7 +216,7 @@ impl Console {
         html! {
             <form class="command" {onsubmit}>
                 <label for="command-line" class="who">{&self.client}</label>
-                <input id="command-line" value={self.line.clone()} {oninput} {onkeydown} {onfocus} placeholder="put cart milk"
+                <input id="command-line" value={self.line.clone()} {oninput} {onkeydown} placeholder="put cart milk"
                     autocomplete="off" autocapitalize="off" spellcheck="false" aria-describedby="console-error"
                     aria-invalid={self.error.is_some().to_string()} />
                 <button class="send" aria-label="Send the command" title="Send (Enter)">{"↵"}</button>
@@ -274,7 +251,7 @@ impl Console {
                 <input aria-label="Value" placeholder="value" value={if is_put { self.value.clone() } else { String::new() }}
                     oninput={onvalue} onfocus={select_all} autocomplete="off" disabled={!is_put} />
                 <button class="button">{"Send"}</button>
-                <div class="options"><label class="ttl" hidden={!self.is_expanded && self.ttl.is_empty()}>{"TTL"}
+                <div class="options"><label class="ttl" hidden={context.props().lesson.is_some() && self.ttl.is_empty()}>{"TTL"}
                     <input value={self.ttl.clone()} oninput={onttl} inputmode="numeric" placeholder="never" autocomplete="off"
                         disabled={!is_put} aria-describedby="console-error" />{"s"}
                 </label>
@@ -290,8 +267,7 @@ impl Console {
             checkbox(label, checked, move |checked| link.send_message(msg(checked)))
         };
         let model = context.props().panel.snapshot.model.borrow();
-        let is_relevant = self.is_expanded || self.is_strong || model.stage == StageView::Raft;
-        let is_open = is_relevant && model.view.strong.is_some() && context.props().lesson.is_none();
+        let is_open = model.view.strong.is_some() && context.props().lesson.is_none();
         html! {
             <>
                 if is_open { {check("Strong key", self.is_strong, Msg::Strong)} }
@@ -363,28 +339,10 @@ impl Console {
     }
 }
 
-/// Renders the offer to fill an empty cluster.
-fn samples(model: &Model, props: &PanelProps) -> Html {
-    let put = |(sample, node): (&str, &NodeView)| {
-        let client = (*CLIENTS.first()?).into();
-        Some(model.request(client, node.node.clone(), command::operation("put", sample).ok()?, None))
-    };
-    let nodes = model.view.nodes.iter().filter(|node| model.runs(&node.node)).cycle();
-    let actions: Vec<_> = SAMPLES.into_iter().zip(nodes).filter_map(put).collect();
-    let disabled = actions.is_empty() || model.playback.settling;
-    let onclick = props.tell.reform(move |_: MouseEvent| AppMsg::View(ViewMsg::Do(actions.clone())));
-    html! {
-        <div class="samples">
-            <p class="quiet-text">{"No requests yet."}</p>
-            <button class="button" {onclick} {disabled}>{"Write sample keys"}</button>
-        </div>
-    }
-}
-
-fn history(model: &Model, props: &PanelProps, is_lesson: bool) -> Html {
+fn history(model: &Model, props: &PanelProps) -> Html {
     let row = |operation: &OperationView| {
         let id = operation.id;
-        let onclick = props.tell.reform(move |_: MouseEvent| AppMsg::View(ViewMsg::Select(Selection::Operation(id))));
+        let onclick = props.tell.reform(move |_: MouseEvent| AppMsg::View(ViewMsg::Inspect(Selection::Operation(id))));
         let value = operation.value.as_deref().map(|value| format!(" {}", format::short(value, 24)));
         let (outcome, class) = outcome::summary(operation, &model.operations);
         let current = (model.selection == Selection::Operation(id)).then_some("true");
@@ -400,20 +358,14 @@ fn history(model: &Model, props: &PanelProps, is_lesson: bool) -> Html {
     };
     let newest: Vec<_> = model.operations.values().rev().take(HISTORY).collect();
     let waits = !model.playback.playing && newest.iter().any(|operation| operation.outcome.is_none());
-    if newest.is_empty() {
-        return if is_lesson {
-            html! { <p class="quiet-text">{"No requests yet."}</p> }
-        } else {
-            samples(model, props)
-        };
-    }
-    let last = newest.first().map_or(0, |operation| operation.id);
-    // Do not scroll the column under a workload, which would pin it, or in a lesson, whose task must stay visible.
-    let is_shown = !is_lesson && model.playback.workload.is_none();
     html! {
-        <ToEnd class="history-scroll" label="Client requests" newest={last} {is_shown}>
-            <ol class="history">{for newest.into_iter().rev().map(row)}</ol>
+        <div class="history-scroll" tabindex="0" role="region" aria-label="Client requests">
             if waits { <p class="quiet-text">{"Paused: press play to get the response."}</p> }
-        </ToEnd>
+            if newest.is_empty() {
+                <p class="quiet-text">{"No requests yet."}</p>
+            } else {
+                <ol class="history">{for newest.into_iter().rev().map(row)}</ol>
+            }
+        </div>
     }
 }

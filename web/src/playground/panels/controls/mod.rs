@@ -1,8 +1,7 @@
-//! The panels that act on the cluster: client requests, the workload and fault injection.
+//! The panels that act on the cluster: client requests, the workload and cluster-wide actions.
 
+pub(crate) mod cluster;
 pub mod console;
-pub mod faults;
 pub mod request_options;
-pub mod scroll;
 pub mod sliders;
 pub mod workload;

@@ -43,14 +43,14 @@ pub fn ConsistencyPanel(props: &PanelProps) -> Html {
         checkbox(text, checked, move |checked| set.emit(to(consistency, checked)))
     };
     html! {
-        <details class="further asking">
-            <summary>{"Consistency level"}</summary>
+        <section class="further asking">
+            <h3>{"Consistency level"}</h3>
             {quorum("read quorum R", replication.r.get(), consistency.r, |old, r| ConsistencyOptions { r, ..old })}
             {quorum("write quorum W", replication.w.get(), consistency.w, |old, w| ConsistencyOptions { w, ..old })}
             {check("strict quorum: owners only", consistency.strict, |old, strict| ConsistencyOptions { strict, ..old })}
             {check("a write replaces what its client has read", consistency.informed, |old, informed| ConsistencyOptions { informed, ..old })}
             <p class="quiet-text" role="status">{consequence(replication, ConsistencyOptions { strict: consistency.strict || is_strict, ..consistency })}</p>
-        </details>
+        </section>
     }
 }
 

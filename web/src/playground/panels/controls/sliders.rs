@@ -75,7 +75,7 @@ pub fn Choosing(props: &Props) -> Html {
             }
         });
         html! {
-            <label>{label}<input type="range" min="1" max={most.to_string()} value={value.to_string()} {oninput} /><b>{value}</b></label>
+            <label><span>{label}</span><input type="range" min="1" max={most.to_string()} value={value.to_string()} {oninput} /><b>{value}</b></label>
         }
     };
     let next = chosen.within(setting, tools).filter(|next| next != setting);
@@ -86,7 +86,7 @@ pub fn Choosing(props: &Props) -> Html {
         return html! {};
     }
     html! {
-        <div class="workload choosing">
+        <div class="frame-control choosing">
             if quorums {
                 {slider("replicas N", setting.nodes.into(), chosen.n,
                     |at, n| Numbers { n, r: at.r.min(n), w: at.w.min(n), ..at })}

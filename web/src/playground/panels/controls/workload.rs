@@ -45,8 +45,8 @@ pub fn WorkloadPanel(props: &PanelProps) -> Html {
     });
     let toggle = props.tell.reform(move |_: MouseEvent| Msg::Workload(running.is_none().then_some(workload)));
     html! {
-        <details class="further workload">
-            <summary>{"Workload"}</summary>
+        <section class="further workload">
+            <h3>{"Workload"}</h3>
             {slider("operations", workload.per_second, (1, 200), "/s",
                 |workload, per_second| Workload { per_second, ..workload })}
             {slider("reads", workload.reads_percent.into(), (0, 100), " %", |workload, reads| {
@@ -62,6 +62,6 @@ pub fn WorkloadPanel(props: &PanelProps) -> Html {
             <button class="button quiet" onclick={toggle} aria-pressed={running.is_some().to_string()}>
                 {if running.is_some() { "Stop workload" } else { "Start workload" }}
             </button>
-        </details>
+        </section>
     }
 }

@@ -13,7 +13,6 @@ use crate::playground::command;
 use crate::playground::lesson::course::Course;
 use crate::playground::lesson::progress::Progress;
 use crate::playground::msg::{Dialog, Dispatch, Msg};
-use crate::playground::panels::lesson::LessonPanel;
 
 /// A dialog's properties.
 #[derive(Clone, PartialEq, Properties)]
@@ -56,7 +55,6 @@ pub fn OpenDialog(props: &Props) -> Html {
     let (dialog, opening, dispatch) = (props.dialog, props.opening, &props.tell);
     let onclose = dispatch.reform(move |_: Event| Msg::Closed(opening));
     let close = dispatch.reform(move |_: MouseEvent| Msg::Close(dialog));
-    let remark = html! { <p class="remark" role="status">{props.remark.clone()}</p> };
     let content = match dialog {
         Dialog::NewRun => {
             let model = props.snapshot.model.borrow();
@@ -68,15 +66,6 @@ pub fn OpenDialog(props: &Props) -> Html {
         }
         Dialog::Palette => html! { <Palette snapshot={props.snapshot.clone()} tell={dispatch.clone()} /> },
         Dialog::Lessons => html! { <LessonList progress={props.progress.clone()} tell={dispatch.clone()} /> },
-        Dialog::Lesson => {
-            let (course, progress) = (props.course.clone(), props.progress.clone());
-            return html! {
-                <dialog ref={node} {onclose} class="sheet" aria-label={dialog.label()}>
-                    {remark}
-                    if let Some(course) = course { <LessonPanel {course} {progress} in_sheet={true} tell={dispatch.clone()} /> }
-                </dialog>
-            };
-        }
         Dialog::Help => help(dispatch),
     };
     html! {
@@ -85,7 +74,7 @@ pub fn OpenDialog(props: &Props) -> Html {
                 <h2>{dialog.label()}</h2>
                 <button class="icon-button" onclick={close} aria-label="Close" title="Close (Esc)">{"×"}</button>
             </div>
-            {remark}
+            <p class="remark" role="status">{props.remark.clone()}</p>
             {content}
         </dialog>
     }
