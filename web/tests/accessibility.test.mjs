@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { audit } from "./axe.mjs";
-import { pages } from "./pages.mjs";
+import { cluster, faulty, pages, showView } from "./pages.mjs";
+import { press } from "./stage.mjs";
 
 const DESK = { viewport: { width: 1280, height: 800 } };
 const PHONE = { viewport: { width: 360, height: 780 }, hasTouch: true, isMobile: true };
@@ -15,8 +16,8 @@ const pane = (name) => (page) => page.getByRole("button", { name, exact: true })
 const SCREENS = [
   ["the first visit", { ...DESK, defaultPanes: true }, async () => {}],
   ["all panes open", DESK, async () => {}],
-  ["the menu of layers", DESK, (page) => page.locator(".layer-menu summary").click()],
-  ["the quorums of a key", DESK, (page) => page.getByRole("tab", { name: "Quorums" }).click()],
+  ["the menu of views and layers", DESK, (page) => page.locator(".view-menu summary").click()],
+  ["the quorums of a key", DESK, (page) => showView(page, "Quorums")],
   ["the help", DESK, (page) => page.keyboard.press("?")],
   ["the palette", DESK, (page) => page.keyboard.press("Control+k")],
   ["a new run", DESK, (page) => page.keyboard.press("n")],
@@ -24,9 +25,10 @@ const SCREENS = [
     "a node that crashed",
     DESK,
     async (page) => {
-      await page.locator('.node[data-node="B"]').click();
+      await press(page, "Node B");
       await page.keyboard.press("c");
-      await page.locator(".active-faults li").first().waitFor();
+      await faulty(page, "B crashed");
+      await page.locator(".cluster-menu summary").click();
     },
   ],
   [
@@ -44,7 +46,7 @@ const SCREENS = [
     "a cluster of 30 nodes",
     DESK,
     async (page) => {
-      await page.locator(".quorums button").click();
+      await cluster(page, "New run");
       await page.getByLabel("Nodes", { exact: true }).fill("30");
       await page.getByRole("button", { name: "Begin", exact: true }).click();
       await page.locator(".chip.nodes", { hasText: "30 nodes" }).waitFor();
@@ -57,26 +59,34 @@ const SCREENS = [
     async (page) => {
       await page.keyboard.press("Space");
       await page.keyboard.press("Home");
-      await page.locator('.node[data-node="B"]').click();
+      await press(page, "Node B");
       await page.keyboard.press("c");
-      await page.locator(".branches").waitFor();
+      await page.locator(".branches").waitFor({ state: "attached" });
       await page.keyboard.press("b");
       await page.locator(".stages .stage").nth(1).waitFor();
     },
   ],
   ["the run that is shared", DESK, (page) => page.keyboard.press("s")],
-  ["who believes what of whom", DESK, (page) => page.getByRole("tab", { name: "Gossip" }).click()],
-  ["the versions of a key", DESK, (page) => page.getByRole("tab", { name: "Vector clocks" }).click()],
-  ["the hash trees", DESK, (page) => page.getByRole("tab", { name: "Merkle" }).click()],
-  ["the figures over time", DESK, (page) => page.getByRole("tab", { name: "Metrics" }).click()],
-  ["the history of operations", DESK, (page) => page.getByRole("tab", { name: "History" }).click()],
-  ["the logs of strong keys", DESK, (page) => page.getByRole("tab", { name: "Raft" }).click()],
+  ["who believes what of whom", DESK, (page) => showView(page, "Gossip")],
+  ["the versions of a key", DESK, (page) => showView(page, "Vector clocks")],
+  ["the hash trees", DESK, (page) => showView(page, "Merkle")],
+  ["the figures over time", DESK, (page) => showView(page, "Metrics")],
+  ["the history of operations", DESK, (page) => showView(page, "History")],
+  ["the logs of strong keys", DESK, (page) => showView(page, "Raft")],
   ["the events as text", DESK, (page) => page.getByRole("button", { name: "as text" }).click()],
+  [
+    "a phone’s lesson",
+    PHONE,
+    async (page) => {
+      await page.evaluate(() => (location.hash = "lesson=any-two-may-die"));
+      await page.getByRole("button", { name: "Tip 1" }).tap();
+    },
+  ],
   ["a phone’s stage", PHONE, async () => {}],
-  ["a phone’s logs of strong keys", PHONE, (page) => page.getByRole("tab", { name: "Raft" }).click()],
+  ["a phone’s logs of strong keys", PHONE, (page) => showView(page, "Raft")],
   ["a phone’s time", PHONE, pane("Diagram")],
   ["a phone’s inspector", PHONE, pane("Inspector")],
-  ["a phone’s faults and console", PHONE, pane("Controls")],
+  ["a phone’s console", PHONE, pane("Requests")],
 ];
 
 describe("nothing is wrong, in the light and in the dark, with", () => {

@@ -1,7 +1,7 @@
 // Counters, sets, maps and changed TTLs in the sandbox.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { pages, shared, speedUp } from "./pages.mjs";
+import { pages, shared, showView, speedUp } from "./pages.mjs";
 
 const DESK = { viewport: { width: 1440, height: 900 } };
 
@@ -19,7 +19,7 @@ async function command(page, line, request, outcome) {
 test("the console changes CRDTs, and their parts are not called siblings or stale", () =>
   onPage(DESK, async (page) => {
     await speedUp(page, "1×");
-    await page.getByRole("tab", { name: "Vector clocks" }).click();
+    await showView(page, "Vector clocks");
     for (const [key, lines, merged, part] of [
       ["visits", [["incr visits 5", "add 5"], ["decr visits", "add -1"]], "4", "counter +4"],
       ["user", [["field user name Ada", "set name"], ["expire user 600", "set the TTL"]], '{"name":"Ada"}', "TTL"],

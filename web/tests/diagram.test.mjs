@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { until } from "./cluster.mjs";
-import { pages } from "./pages.mjs";
+import { pages, showView } from "./pages.mjs";
 
 const DESK = { viewport: { width: 1440, height: 900 } };
 const PHONE = { viewport: { width: 360, height: 780 }, hasTouch: true, isMobile: true };
@@ -185,7 +185,7 @@ describe("the views", () => {
       await page.locator(".console .history li", { hasText: "get cart" }).last().locator(".outcome", { hasText: "milk" }).waitFor({ state: "attached" });
       await page.locator("#command-line").blur();
       await page.keyboard.press("Space");
-      await page.getByRole("tab", { name: "History" }).click();
+      await showView(page, "History");
       const intervals = page.locator(".intervals .interval");
       await intervals.nth(1).waitFor();
       for (const label of await intervals.evaluateAll((all) => all.map((one) => one.getAttribute("aria-label")))) {
@@ -201,7 +201,7 @@ describe("the views", () => {
   test("Metrics show small multiples with their values in words, and what was done", async () => {
     await onPage(DESK, async (page) => {
       await missedWrite(page);
-      await page.getByRole("tab", { name: "Metrics" }).click();
+      await showView(page, "Metrics");
       const charts = page.locator(".chart svg");
       await charts.first().waitFor();
       assert.equal(await charts.count(), 9);

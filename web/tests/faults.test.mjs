@@ -1,8 +1,9 @@
-// Every fault that the panel offers, by mouse and by keyboard alone: it does what its name says, the page says so, and one
+// Every fault that the stage offers, by mouse and by keyboard alone: it does what its name says, the page says so, and one
 // press mends it. Every wait is for something to be seen.
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { pages } from "./pages.mjs";
+import { cluster, faulty, pages } from "./pages.mjs";
+import { press, touch } from "./stage.mjs";
 
 const DESK = { viewport: { width: 1440, height: 900 } };
 
@@ -18,7 +19,7 @@ const onBusyPage = pages({
     }),
 });
 
-/** A tool, its key, the nodes it is for, and how the page says what is wrong then. */
+/** A menu entry, its key, the nodes it is for, and how the page says what is wrong then. */
 const FAULTS = [
   ["Crash", "c", ["B"], "B crashed"],
   ["Stop", "o", ["B"], "B stopped"],
@@ -26,25 +27,15 @@ const FAULTS = [
   ["Slow", "w", ["B"], "B slow by 50.0 ms"],
   ["Clock +", "+", ["B"], "B clock ahead by 300 ms"],
   ["Clock −", "-", ["B"], "B clock behind by 300 ms"],
-  ["Cut link", "x", ["B", "D"], "B ↔ D cut"],
-  ["One way", "X", ["B", "D"], "B → D cut"],
+  ["Cut", "x", ["B", "D"], "B ↔ D cut"],
+  ["Cut B→D", "X", ["B", "D"], "B → D cut"],
   ["Lossy", "y", ["B", "D"], "B ↔ D loses 30 %"],
   ["Slow link", "Y", ["B", "D"], "B ↔ D slow"],
-  ["Partition", "p", ["B", "D"], "split A C E | B D"],
+  ["Partition with D", "p", ["B", "D"], "split A C E | B D"],
   ["Lose disk", "d", ["B"], "B crashed"],
 ];
 
-const node = (page, name) => page.locator(`.node[data-node="${name}"]`);
-const faults = (page) => page.locator(".active-faults li > span:not(.time)");
 const happened = (page, text) => page.locator(".story", { hasText: text }).first().waitFor();
-const tool = (page, name) => page.locator(".tools").getByRole("button", { name, exact: true }).click();
-
-/** Waits until this, and nothing else, is broken. */
-const onlyBroken = (page, title) =>
-  page.waitForFunction((wanted) => {
-    const said = [...document.querySelectorAll(".active-faults li > span:not(.time)")].map((row) => row.textContent);
-    return said.filter(Boolean).join() === wanted;
-  }, title);
 
 /** Goes round the ring with the arrow keys and marks these nodes. */
 async function markByKeyboard(page, names) {
@@ -62,14 +53,13 @@ async function markByKeyboard(page, names) {
 describe("each fault is done, said and mended", () => {
   test("by mouse", () =>
     onPage(DESK, async (page) => {
-      await page.getByText("More faults").click();
+      // Without moving messages, none can cover a link.
+      await page.keyboard.press("Space");
       for (const [name, , nodes, said] of FAULTS) {
-        await node(page, nodes[0]).click();
-        for (const other of nodes.slice(1)) await node(page, other).click({ modifiers: ["Shift"] });
-        await tool(page, name);
-        await onlyBroken(page, said);
-        await page.locator(".active-faults li button").first().click();
-        await onlyBroken(page, "");
+        await touch(page, /[↔→]/u.test(said) ? `Link ${nodes.join("–")}` : `Node ${nodes[0]}`, name);
+        await faulty(page, said);
+        await cluster(page, said);
+        await faulty(page);
       }
     }));
 
@@ -78,9 +68,10 @@ describe("each fault is done, said and mended", () => {
       for (const [, key, nodes, said] of FAULTS) {
         await markByKeyboard(page, nodes);
         await page.keyboard.press(key);
-        await onlyBroken(page, said);
+        await faulty(page, said);
+        await page.locator(".cluster-menu summary").press("Enter");
         await page.locator(".active-faults li button").first().press("Enter");
-        await onlyBroken(page, "");
+        await faulty(page);
       }
     }));
 });
@@ -89,15 +80,13 @@ test("a key that means something on the ring means nothing else, however busy th
   onBusyPage(DESK, async (page) => {
     await markByKeyboard(page, ["B", "D"]);
     await page.keyboard.press("x");
-    await onlyBroken(page, "B ↔ D cut");
+    await faulty(page, "B ↔ D cut");
     assert.equal(await page.locator("button.play").getAttribute("aria-label"), "Pause", "time still passes");
   }));
 
 test("a node that stands still says so on the ring and in the inspector, where it can be told to go on", () =>
   onPage(DESK, async (page) => {
-    await page.getByText("More faults").click();
-    await node(page, "C").click();
-    await tool(page, "Pause");
+    await touch(page, "Node C", "Pause");
     await page.locator('.node.paused[data-node="C"]').waitFor();
     const inspector = page.locator(".inspector");
     await inspector.locator(".ailment", { hasText: "Paused" }).waitFor();
@@ -107,29 +96,25 @@ test("a node that stands still says so on the ring and in the inspector, where i
 
 test("an old copy of a disk takes its place, once one was put aside", () =>
   onPage(DESK, async (page) => {
-    await page.getByText("More faults").click();
-    await node(page, "B").click();
-    await tool(page, "Old disk");
+    await press(page, "Node B");
+    await page.keyboard.press("O");
     await page.locator(".remark", { hasText: "There is no copy of its disk" }).waitFor();
-    await tool(page, "Copy disk");
+    await touch(page, "Node B", "Copy disk");
     await page.keyboard.press("Escape");
     await happened(page, "you copied B’s disk");
-    await node(page, "B").click();
-    await tool(page, "Old disk");
+    await touch(page, "Node B", "Old disk");
     await page.keyboard.press("Escape");
     await happened(page, "restored from an old backup");
-    assert.deepEqual(await faults(page).allTextContents(), ["B crashed"]);
+    await faulty(page, "B crashed");
   }));
 
 test("a newcomer is seen to take its part of the ring, and a node that leaves hands over its own", () =>
   onPage(DESK, async (page) => {
-    await page.getByText("More faults").click();
-    await tool(page, "Add node");
-    await page.getByRole("button", { name: /Syncing, \d+ of 64 slices/u }).first().waitFor();
+    await cluster(page, "Add node");
+    await page.getByLabel(/Syncing, \d+ of 64 slices/u).first().waitFor();
     await page.locator(".inspector .facts", { hasText: "of 64 slices" }).waitFor();
     await page.locator(".inspector .facts", { hasText: "of 64 slices" }).waitFor({ state: "detached" });
-    await node(page, "E").click();
-    await tool(page, "Leave");
+    await touch(page, "Node E", "Leave");
     await page.locator('.node.leaving[data-node="E"]').waitFor();
     await page.keyboard.press("Escape");
     await happened(page, "E left");

@@ -1,29 +1,43 @@
 // The playground's frame as a newcomer finds it: a large stage, panes that close, and ways to the rest of the site.
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { pages, ready, shared, speedUp } from "./pages.mjs";
+import { cluster, faulty, pages, ready, shared, showView, speedUp } from "./pages.mjs";
+import { choose, entries, press } from "./stage.mjs";
 
 const LAPTOP = { viewport: { width: 1366, height: 650 }, defaultPanes: true };
 const PROJECTOR = { viewport: { width: 1280, height: 720 }, defaultPanes: true };
-const PHONE = { viewport: { width: 390, height: 844 }, hasTouch: true, isMobile: true };
+const PHONE = { viewport: { width: 390, height: 664 }, hasTouch: true, isMobile: true };
 const DRAWINGS = ["Ring", "Quorums", "Gossip", "Vector clocks", "Merkle", "Raft"];
-/** The most controls on the first screen, around the drawing, counting each tab and each node. */
-const CONTROLS_MAX = 50;
+const CONTROLS_MAX = 20;
+/** Everything that the sandbox offers, by the control whose click reveals it. */
+const OFFERS = {
+  "": ["Demos", "Lessons", "Docs", "Share", "Light or dark", "Help", "Write sample keys", "Play", "Undo", "Moment of the run", "Speed"],
+  "View:": [...DRAWINGS, "History", "Metrics", "Layers of the drawing"],
+  Cluster: ["Add node", "Heal all", "Start chaos", "New run", "replicas N"],
+  "More playback controls": ["Step back", "Step", "a node is suspected"],
+  Requests: [
+    ...["Client", "Target node", "put", "get", "delete", "Key", "Value", "TTL", "Strong key", "Send", "Send the command"],
+    ...["read quorum R", "write quorum W", "strict quorum", "a write replaces", "operations", "reads", "keys", "skew", "Start workload"],
+  ],
+  Diagram: ["by order", "as text", "Zoom in"],
+  Inspector: ["What happened, newest first"],
+  Help: ["Search commands"],
+};
+const SPOT_OFFERS = {
+  "Node A": ["Crash", "Stop", "Pause", "Slow", "Clock +", "Clock −", "Lose disk", "Copy disk", "Leave", "Isolate", "Partition with B", "Inspect"],
+  "Node B": ["Elect", "Cut link to A"],
+  "Link A–D": ["Cut", "Cut A→D", "Lossy", "Slow link"],
+  "Client bob": ["Read", "Write"],
+};
 
 const onPage = pages();
-const tab = (page, name) => page.getByRole("tab", { name, exact: true });
 const toggle = (page, name) => page.locator(".pane-toggles").getByRole("button", { name });
 const canvas = (page) => page.locator(".stage canvas").boundingBox();
-
-async function show(page, name) {
-  await tab(page, name).click();
-  await page.getByRole("tab", { name, exact: true, selected: true }).waitFor();
-}
 
 async function writeSamples(page) {
   await speedUp(page, "1/10");
   await page.getByRole("button", { name: "Write sample keys" }).click();
-  await page.locator(".console .history li", { hasText: "put cart milk" }).locator(".outcome.ok").waitFor();
+  await page.locator(".console .history li", { hasText: "put cart milk" }).locator(".outcome.ok").waitFor({ state: "attached" });
 }
 
 async function assertLargeStage(page, what) {
@@ -32,7 +46,7 @@ async function assertLargeStage(page, what) {
   assert.ok(width * height >= (size.width * size.height) / 2, `${what}: the canvas is ${width} by ${height}`);
   for (const part of await page.locator(".stage-head, .sheet-choice").all()) {
     const box = await part.boundingBox();
-    assert.ok(box.y + box.height <= y + 0.5, `${what}: the tabs and the controls are above the canvas`);
+    assert.ok(box.y + box.height <= y + 0.5, `${what}: the controls are above the canvas`);
   }
 }
 
@@ -42,19 +56,15 @@ describe("the drawing has half of the window", () => {
       onPage(options, async (page) => {
         await writeSamples(page);
         for (const name of DRAWINGS) {
-          await show(page, name);
+          await showView(page, name);
           await assertLargeStage(page, name);
         }
         for (const id of ["old-news", "one-in-five-hundred", "who-may-lead"]) {
-          const before = await page.locator(".left .lesson h2").allTextContents();
+          const before = await page.locator(".lesson h2").allTextContents();
           await page.evaluate((hash) => (location.hash = hash), `lesson=${id}`);
-          await page.locator('.left .lesson[aria-busy="false"] h2').filter(before[0] ? { hasNotText: before[0] } : {}).waitFor();
+          await page.locator('.lesson[aria-busy="false"] h2').filter(before[0] ? { hasNotText: before[0] } : {}).waitFor();
           await assertLargeStage(page, id);
-          const overflowing = await page.locator(".history .who").evaluateAll((all) => all.filter((who) => who.scrollWidth > who.clientWidth && getComputedStyle(who).overflow === "visible").length);
-          assert.equal(overflowing, 0, "no client's name runs into its request");
         }
-        const [heading, tools] = [await page.locator(".faults h2").boundingBox(), await page.locator(".tools").boundingBox()];
-        assert.ok(heading.y < tools.y, "the heading is above the tools, also after a lesson without tools");
       }));
   }
 });
@@ -62,11 +72,7 @@ describe("the drawing has half of the window", () => {
 describe("a pane", () => {
   test("is closed and opened by keyboard, and stays as it was left", () =>
     onPage(LAPTOP, async (page) => {
-      const controls = await page.locator("button, a, input, select, summary").evaluateAll((all) => all.filter((one) => one.checkVisibility() && !one.closest(".stage-view")).length);
-      assert.ok(controls <= CONTROLS_MAX, `${controls} controls`);
-      await page.getByRole("button", { name: "More options" }).press("Enter");
-      await page.getByLabel("Strong key").waitFor();
-      const panes = [["Controls", ".left", "hidden"], ["Diagram", ".space-time", "visible"], ["Inspector", ".right", "visible"]];
+      const panes = [["Requests", ".left", "visible"], ["Diagram", ".space-time", "visible"], ["Inspector", ".right", "visible"]];
       for (const [name, part, state] of panes) {
         assert.equal(await page.locator(part).isVisible(), state === "hidden", `${name} at first`);
         await toggle(page, name).press("Enter");
@@ -76,26 +82,25 @@ describe("a pane", () => {
       await page.reload();
       await ready(page);
       for (const [, part, state] of panes) await page.locator(part).waitFor({ state });
-      for (const key of ["T", "I"]) await page.keyboard.press(key);
+      for (const key of ["A", "T", "I"]) await page.keyboard.press(key);
       await page.locator(".right").waitFor({ state: "hidden" });
-      assert.equal((await canvas(page)).width, LAPTOP.viewport.width);
+      assert.equal((await page.locator(".stage").boundingBox()).width, LAPTOP.viewport.width);
       await page.keyboard.press("c");
-      await page.locator(".status-line").getByText("Pick a node first").waitFor();
+      await page.locator(".sentence").getByText("Pick a node first").waitFor();
     }));
 
   test("does not open under the pointer, but for a request that is selected", () =>
     onPage(LAPTOP, async (page) => {
       const before = await canvas(page);
-      await page.locator('.node[data-node="B"]').click();
-      const inspect = page.getByRole("button", { name: "Inspect node B" });
-      await inspect.waitFor();
+      await press(page, "Node B");
       assert.deepEqual(await canvas(page), before);
-      await inspect.click();
+      await choose(page, "Inspect");
       await page.locator(".inspector", { hasText: "Node B" }).waitFor();
       await page.keyboard.press("Escape");
       await page.locator(".right").waitFor({ state: "hidden" });
 
       await writeSamples(page);
+      await toggle(page, "Requests").click();
       await page.locator(".console .history button").last().click();
       await page.locator(".inspector", { hasText: "W = 2 met" }).waitFor();
       await page.locator(".pane-close").click();
@@ -103,36 +108,59 @@ describe("a pane", () => {
     }));
 });
 
-test("a node is picked for a fault in every view", () =>
+test("the sandbox says what to touch, and has few controls at any size", () =>
+  onPage({ viewport: { width: 2560, height: 1440 }, defaultPanes: true }, async (page) => {
+    await page.locator(".sentence", { hasText: "a node to crash it" }).waitFor();
+    for (const prepare of [ready, writeSamples]) {
+      await prepare(page);
+      for (const viewport of [page.viewportSize(), PHONE.viewport, PROJECTOR.viewport]) {
+        await page.setViewportSize(viewport);
+        const controls = await page.locator(":is(a, button, input, select, summary, [role=button], [role=tab], [role=listbox]):visible").count();
+        assert.ok(controls <= CONTROLS_MAX, `${controls} controls at ${viewport.width} pixels`);
+      }
+    }
+  }));
+
+test("everything that the sandbox offers is within two clicks", () =>
+  onPage({ ...PROJECTOR, reducedMotion: "reduce" }, async (page) => {
+    const control = (name) =>
+      page.locator(":is(a, button, summary, select)", { hasText: new RegExp(name) }).or(page.getByLabel(new RegExp(`^${name}`))).and(page.locator(".app :visible:not(.spot)")).first();
+    for (const [name, wanted] of Object.entries(SPOT_OFFERS)) {
+      const offered = await entries(page, name);
+      assert.deepEqual(wanted.filter((entry) => !offered.includes(entry)), [], name);
+    }
+    for (const [opener, names] of Object.entries(OFFERS)) {
+      if (opener) await control(opener).click();
+      for (const name of names) await control(name).waitFor();
+      await page.keyboard.press("Escape");
+    }
+  }));
+
+test("nodes are marked for a fault in every drawing", () =>
   onPage(PROJECTOR, async (page) => {
     await writeSamples(page);
-    await show(page, "History");
-    await page.locator(".picks").getByRole("button", { name: "C" }).click();
-    await page.locator(".tools").getByRole("button", { name: "Crash" }).click();
-    await page.locator(".active-faults li", { hasText: "C crashed" }).waitFor();
-    await page.getByRole("button", { name: "Restart: C crashed" }).click();
     await page.keyboard.press("Space");
-    for (const name of ["Quorums", "Gossip", "Raft"]) {
-      await show(page, name);
-      await page.locator(".picks").getByRole("button", { name: "A" }).click();
-      await page.locator(".picks").getByRole("button", { name: "E" }).click();
-      await page.locator(".sheet-target.marked").first().click({ force: true, modifiers: ["Shift"] });
-      await page.locator(".targets", { hasText: /^Applies to [AE]$/ }).waitFor();
-      await page.keyboard.press("Escape");
+    for (const name of DRAWINGS) {
+      await showView(page, name);
+      for (const node of "AEA") await press(page, `Node ${node}`, { shift: true });
+      await page.keyboard.press("z");
+      await faulty(page, "E paused");
+      await cluster(page, "Resume: E paused");
+      await faulty(page);
     }
   }));
 
 test("the layers of a drawing are chosen from a menu, until another view is shown", () =>
   onPage(PROJECTOR, async (page) => {
-    const [menu, layer] = [page.locator(".layer-menu summary"), page.locator(".layer-menu input").first()];
+    const [menu, layer] = [page.locator(".view-menu summary"), page.locator(".view-menu input").first()];
     await menu.press("Enter");
     const isDefault = await layer.isChecked();
     await layer.press("Space");
     await page.keyboard.press("Escape");
     await layer.waitFor({ state: "hidden" });
     assert.equal(await layer.isChecked(), !isDefault);
-    await show(page, "History");
-    await show(page, "Ring");
+    await showView(page, "History");
+    await showView(page, "Ring");
     assert.equal(await layer.isChecked(), isDefault);
   }));
 
@@ -144,7 +172,7 @@ test("the header and the palette lead to the rest of the site", () =>
       await page.keyboard.press("Escape");
       await page.locator("dialog[open]").waitFor({ state: "detached" });
       const links = await page.locator(".app header a").evaluateAll((all) => all.map((link) => link.getAttribute("href")));
-      assert.deepEqual(links, ["#", "#demos", "./manual/index.html"]);
+      assert.deepEqual(links, ["#", "#demos", "#lessons", "./manual/index.html"]);
       await page.keyboard.press("Control+k");
       await page.locator(".palette input").fill("demo merkle");
       await page.keyboard.press("Enter");
@@ -153,12 +181,15 @@ test("the header and the palette lead to the rest of the site", () =>
     `${shared.files.address}#lessons`,
   ));
 
-test("a phone shows every tab and the site's navigation at once", () =>
+test("every menu fits a phone", () =>
   onPage(PHONE, async (page) => {
-    const parts = await page.locator('[role="tab"], .site-nav > *').all();
-    assert.equal(parts.length, 11);
-    for (const part of parts) {
-      const { x, width } = await part.boundingBox();
-      assert.ok(x >= 0 && x + width <= PHONE.viewport.width, await part.textContent());
+    const menus = await page.locator("details.menu").all();
+    assert.equal(menus.length, 3);
+    for (const menu of menus) {
+      await menu.locator("summary").tap();
+      const { x, y, width, height } = await menu.locator(".menu-items").boundingBox();
+      assert.ok(x >= 0 && y >= 0 && x + width <= PHONE.viewport.width && y + height <= PHONE.viewport.height, await menu.textContent());
+      await page.touchscreen.tap(200, 20);
+      await menu.locator(".menu-items").waitFor({ state: "hidden" });
     }
   }));

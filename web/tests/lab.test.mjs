@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
-import { pages, ready, shared } from "./pages.mjs";
+import { cluster, pages, ready, shared } from "./pages.mjs";
 
 const onPage = pages({ pace: "1/10" });
 /** Most messages that arrive before the first question of a write does: gossip goes on beside it. */
@@ -39,7 +39,7 @@ async function untilDelivered(page) {
 test("what broke a guarantee is one press away", () =>
   onPage(DESK, async (page) => {
     await change(page, [["Read quorum R", "1"], ["Write quorum W", "1"]], "Begin");
-    await page.locator(".quorums", { hasText: "write W 1" }).waitFor();
+    await page.locator(".quorums", { hasText: "write W 1" }).waitFor({ state: "attached" });
     await ready(page);
     await page.locator(".chip.verdict.unknown").waitFor();
     await type(page, "put cart milk @A");
@@ -58,11 +58,12 @@ test("another setting is another branch of the same run", () =>
     await type(page, "put cart milk");
     await ended(page, "put cart milk");
     await change(page, [["Write quorum W", "3"]], "Change this run");
-    await page.locator(".branches [aria-pressed=true]", { hasText: "what if N 3, R 2, W 3" }).waitFor();
-    await page.locator(".quorums", { hasText: "write W 3" }).waitFor();
+    await page.locator(".branches [aria-pressed=true]", { hasText: "what if N 3, R 2, W 3" }).waitFor({ state: "attached" });
+    await page.locator(".quorums", { hasText: "write W 3" }).waitFor({ state: "attached" });
     await page.locator(".console .history li", { hasText: "put cart milk" }).waitFor();
+    await page.getByLabel("More playback controls").click();
     await page.getByRole("button", { name: "main" }).click();
-    await page.locator(".quorums", { hasText: "write W 2" }).waitFor();
+    await page.locator(".quorums", { hasText: "write W 2" }).waitFor({ state: "attached" });
   }));
 
 test("whatever a cluster is set to can be changed while it runs", () =>
@@ -74,7 +75,7 @@ test("whatever a cluster is set to can be changed while it runs", () =>
     await page.getByLabel("Conflicts").selectOption("newest");
     await page.getByLabel("Strict quorum: owners only", { exact: true }).check();
     await page.getByRole("button", { name: "Change this run" }).click();
-    await page.locator(".quorums", { hasText: "replicas N 4" }).waitFor();
+    await page.locator(".quorums", { hasText: "replicas N 4" }).waitFor({ state: "attached" });
     await page.keyboard.press("n");
     for (const [label, value] of values) assert.equal(await page.getByLabel(label, { exact: true }).inputValue(), value);
     assert.equal(await page.getByLabel("Placement").inputValue(), "partitions");
@@ -87,10 +88,8 @@ test("clients work and things break by themselves, until they are stopped", () =
     for (const key of ["K", "C", "]", "]"]) await page.keyboard.press(key);
     await page.locator(".console .history li").nth(5).waitFor();
     await page.locator(".scrubber .marks .fault").first().waitFor({ state: "attached" });
-    await page.getByRole("button", { name: "Stop chaos" }).click();
-    await page.getByRole("button", { name: "Start chaos" }).waitFor();
-    await page.getByRole("button", { name: "More options" }).click();
-    await page.getByText("Workload", { exact: true }).click();
+    await cluster(page, "Stop chaos");
+    await page.getByText("Start chaos").waitFor({ state: "attached" });
     await page.getByLabel("skew").selectOption("zipfian");
     await page.getByLabel("reads").fill("100");
     await page.waitForFunction((newest) => {
@@ -105,12 +104,10 @@ test("how clients ask is changed while they work, from one moment to the next", 
   onPage(DESK, async (page) => {
     await page.keyboard.press("K");
     await page.locator(".console .history li").nth(2).waitFor();
-    await page.getByRole("button", { name: "More options" }).click();
-    await page.getByText("Consistency level").click();
     await page.locator(".asking [role=status]", { hasText: "sees the newest write" }).waitFor();
     await page.getByLabel("read quorum R").selectOption("1 response");
     await page.getByLabel("write quorum W").selectOption("3 responses");
-    await page.locator(".quorums", { hasText: "read R 1write W 3" }).waitFor();
+    await page.locator(".quorums", { hasText: "read R 1write W 3" }).waitFor({ state: "attached" });
     await page.getByLabel("write quorum W").selectOption("1 response");
     await page.locator(".asking [role=status]", { hasText: "may miss the newest write" }).waitFor();
     // What was asked before the change waits for two.

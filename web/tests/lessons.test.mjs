@@ -4,13 +4,14 @@ import assert from "node:assert/strict";
 import { readFile, readdir } from "node:fs/promises";
 import { describe, test } from "node:test";
 import { pages, shared, speedUp } from "./pages.mjs";
+import { entries, request, touch } from "./stage.mjs";
 
 const DESK = { viewport: { width: 1440, height: 900 } };
-const PHONE = { viewport: { width: 390, height: 844 }, hasTouch: true, isMobile: true };
+const PHONE = { viewport: { width: 390, height: 664 }, hasTouch: true, isMobile: true };
 const DIRECTORY = new URL("../lessons/", import.meta.url);
 
 const onPage = pages();
-const lesson = (page) => page.locator('.left .lesson[aria-busy="false"]');
+const lesson = (page) => page.locator('.lesson[aria-busy="false"]');
 const solved = (page) => lesson(page).locator(".lesson-line .done");
 const closed = (page) => page.locator("dialog[open]").waitFor({ state: "detached" });
 
@@ -41,16 +42,10 @@ async function openFile(page, content) {
 /** Takes every tip, and lets the page play the stored solution. */
 async function showMe(page, { hints }) {
   for (const [index, hint] of hints.entries()) {
-    await lesson(page).getByRole("button", { name: `Tip ${index + 1} of ${hints.length}` }).click();
+    await page.getByRole("button", { name: `Tip ${index + 1} of ${hints.length}` }).click();
     await lesson(page).locator(".tips li", { hasText: hint.replaceAll("`", "") }).waitFor();
   }
-  await lesson(page).getByRole("button", { name: "Show me" }).click();
-}
-
-/** Applies a tool to these nodes. */
-async function use(page, tool, nodes = "") {
-  for (const node of nodes) await page.locator(".picks button", { hasText: node }).click();
-  await page.locator(".tools").getByRole("button", { name: tool }).click();
+  await page.getByRole("button", { name: "Show me" }).click();
 }
 
 /** Waits until this much simulated time has passed. */
@@ -61,48 +56,97 @@ async function pass(page, seconds) {
 }
 
 /** Reads the lesson's key, or writes a value to it, and waits for the response. */
-async function request(page, client, node, value) {
-  const responses = page.locator(".console .history li .outcome:not(.open)");
-  const before = await responses.count();
-  await page.getByLabel("Client", { exact: true }).selectOption(client);
-  await page.getByLabel("Target node").selectOption(node);
-  await page.getByRole("button", { name: value ? "put" : "get", exact: true }).click();
-  if (value) await page.getByLabel("Value", { exact: true }).fill(value);
-  await page.getByRole("button", { name: "Send", exact: true }).click();
-  await responses.nth(before).waitFor();
+async function send(page, client, via, value) {
+  const row = page.locator(".console .history li").last();
+  const before = await row.elementHandles();
+  await request(page, client, value ? "Write" : "Read", { via, value });
+  await page.waitForFunction(([old]) => document.querySelector(".console .history li:last-child") !== (old ?? null), before);
+  await row.locator(".outcome:not(.open)").waitFor({ state: "attached" });
+}
+
+const tap = (page, name) => page.locator(".frame-controls").getByRole("button", { name }).tap();
+
+/** Taps a slider at this share of its length. */
+async function slide(page, label, share) {
+  const { width, height } = await page.getByLabel(label).boundingBox();
+  await page.getByLabel(label).tap({ position: { x: width * share, y: height / 2 } });
+}
+
+const SPLIT = [[touch, "Node A", "Partition with B"], [pass, 8]];
+const HEAL = [[tap, "Heal all"], [pass, 40]];
+/** A solution of each lesson, as steps of a function and its arguments. */
+const TAPS = {
+  "a-fair-ring": [[slide, "virtual nodes", 0.99], [tap, "Try this"]],
+  "a-note-at-the-neighbours": [[send, "alice", "A", "eggs"], [touch, "Node D", "Restart"]],
+  "any-two-may-die": [[slide, "replicas N", 0.99], [slide, "read R", 0.5], [slide, "write W", 0.5], [tap, "Try this"]],
+  framed: [[touch, "Node C", "Pause"], [pass, 3], [touch, "Node C", "Resume"]],
+  "lose-a-write": [[touch, "Node A", "Isolate"], [send, "alice", "A", "eggs"], [touch, "Node A", "Lose disk"]],
+  "merge-the-carts": [[send, "alice", "A"], [send, "alice", "A", "milk, eggs, beer"]],
+  "nothing-is-decided": [...SPLIT, [touch, "Node C", "Partition with D"], [tap, "Add node"], [pass, 14], [tap, "Heal all"]],
+  "old-news": [[touch, "Node D", "Isolate"], [send, "alice", "A", "eggs"], [send, "bob", "D"]],
+  "one-in-five-hundred": [[touch, "Node D", "Heal link to A"]],
+  "the-clock-decides": [...SPLIT, [send, "alice", "A", "eggs"], [send, "bob", "E", "beer"], ...HEAL, [send, "bob", "E"]],
+  "the-item-that-came-back": [[send, "bob", "B"], [send, "bob", "B", "milk, beer, eggs"]],
+  "the-leader-who-was-not-told": [...SPLIT, [send, "alice", "D", "20"], [send, "bob", "A"]],
+  // The order of the last tip, which differs from that of the stored solution.
+  "two-hold-one-lock": [...SPLIT, [send, "alice", "A"], [send, "alice", "A", "alice"], [send, "bob", "E"], [send, "bob", "E", "bob"], ...HEAL, [send, "bob", "D"]],
+  "who-may-lead": [[tap, "Heal all"], [pass, 5], [touch, "Node E", "Elect"]],
+};
+const VIEWS = { ring: "Ring", quorum: "Quorums", versions: "Vector clocks", merkle: "Merkle", gossip: "Gossip", raft: "Raft" };
+
+/** Asserts that the drawing is large, and that nothing covers or clips it, the scenario, the goal or the buttons. */
+async function assertInSight(page, id) {
+  const hidden = await page.locator(".stage, .lesson > p, .lesson-actions").evaluateAll((parts) =>
+    parts.filter((part) => {
+      const { left, top, right, bottom } = part.getBoundingClientRect();
+      return ![[left + 4, top + 4], [right - 4, bottom - 4]].every(([x, y]) => part.contains(document.elementFromPoint(x, y)));
+    }).map((part) => part.className));
+  assert.deepEqual(hidden, [], id);
+  const { height } = await page.locator(".stage").boundingBox();
+  assert.ok(height >= 0.4 * page.viewportSize().height, `${id}: the drawing is ${height} pixels high`);
 }
 
 describe("every lesson", () => {
-  test("is solved by its stored solution, at its address", () =>
-    onPage(DESK, async (page) => {
+  test("is solved by taps on a phone, with its drawing, scenario and goal in sight", () =>
+    onPage(PHONE, async (page) => {
       for (const each of await lessons()) {
         await begin(page, each);
-        await speedUp(page, "max");
-        await showMe(page, each);
-        await solved(page).waitFor();
+        await page.locator(`.stage[data-view="${VIEWS[each.view]}"]`).waitFor();
+        assert.match(await page.getByRole("link", { name: "Demo", exact: true }).getAttribute("href"), /^#demo=/);
+        await page.getByRole("button", { name: "Tip 1 of" }).tap();
+        for (const [step, ...values] of TAPS[each.id]) {
+          await assertInSight(page, each.id);
+          // Time must not race between two taps: a clock that is 30 s fast only wins for that long.
+          await page.getByLabel("Speed").selectOption({ label: step === pass ? "100×" : "1×" });
+          await step(page, ...values);
+        }
+        await speedUp(page, "100×");
         await lesson(page).locator("h2", { hasText: each.solved.replaceAll("`", "") }).waitFor();
         assert.match(await lesson(page).locator(".lesson-line").textContent(), filled(each.goal.reached), each.id);
         await page.getByRole("button", { name: "Play", exact: true }).waitFor();
       }
-      await page.keyboard.press("L");
-      await page.locator(".lessons li").first().waitFor();
-      assert.equal(await page.locator(".lessons .done").count(), 0, "a solution that was shown is not one's own");
     }));
 
-  test("opens its own view, links to its demo, and keeps its task in sight on a small screen", () =>
-    onPage({ viewport: { width: 1366, height: 650 } }, async (page) => {
-      for (const each of await lessons()) {
-        await begin(page, each);
-        await page.locator(`#tab-${each.view}[aria-selected="true"]`).waitFor();
-        assert.match(await lesson(page).getByRole("link", { name: "Demo" }).getAttribute("href"), /^#demo=/);
-        for (const index of each.hints.keys()) await lesson(page).getByRole("button", { name: `Tip ${index + 1} of` }).click();
-        const isInSight = await lesson(page).locator("h2").evaluate((task) => {
-          const column = task.closest("aside");
-          column.scrollTop = column.scrollHeight;
-          const { x, y, width, height } = task.getBoundingClientRect();
-          return task.contains(document.elementFromPoint(x + width / 2, y + height / 2));
-        });
-        assert.ok(isInSight, each.id);
+  test("on merging draws both siblings on a phone", () =>
+    onPage(PHONE, async (page) => {
+      await page.evaluate(() => {
+        const { prototype } = CanvasRenderingContext2D;
+        const { fillText, clearRect } = prototype;
+        prototype.clearRect = function (...values) {
+          this.canvas.texts = [];
+          clearRect.apply(this, values);
+        };
+        prototype.fillText = function (...values) {
+          this.canvas.texts?.push(values[0]);
+          fillText.apply(this, values);
+        };
+      });
+      for (const [id, task, siblings] of [
+        ["merge-the-carts", "without losing", ["milk, eggs", "milk, beer"]],
+        ["the-item-that-came-back", "by their union", ["milk", "milk, beer, eggs"]],
+      ]) {
+        await begin(page, { id, task });
+        await page.waitForFunction((values) => values.every((value) => document.querySelector(".stage canvas").texts?.includes(value)), siblings);
       }
     }));
 
@@ -117,7 +161,7 @@ describe("every lesson", () => {
         await lesson(page).locator("h2", { hasText: each.task.replaceAll("`", "") }).waitFor();
         await speedUp(page, "max");
         await showMe(page, { hints: ["None."] });
-        const answer = lesson(page).locator(".near", { hasText: filled(say) });
+        const answer = page.locator(".near", { hasText: filled(say) });
         await answer.waitFor();
         assert.equal(await solved(page).count(), 0, each.id);
       }
@@ -132,18 +176,12 @@ describe("a learner", () => {
       await page.keyboard.press("L");
       await page.getByRole("dialog", { name: "Lessons" }).getByRole("button", { name: "Quorums: stale reads" }).click();
       await lesson(page).locator("h2", { hasText: "Cause a stale read" }).waitFor();
-      assert.deepEqual(await page.locator(".tools button").allTextContents(), ["Cut link", "Partition", "Heal all"]);
-      await page.locator(".picks button", { hasText: "D" }).click();
-      await page.locator(".tools").getByRole("button", { name: "Partition" }).click();
-      await page.locator(".active-faults li", { hasText: "D" }).first().waitFor();
-      await page.getByLabel("Value", { exact: true }).fill("eggs");
-      await page.getByRole("button", { name: "Send", exact: true }).click();
-      await page.locator(".console .history li", { hasText: "put cart eggs" }).locator(".outcome.ok").waitFor();
-      await page.getByLabel("Client", { exact: true }).selectOption("bob");
-      await page.getByLabel("Target node").selectOption("D");
-      await page.getByRole("button", { name: "get", exact: true }).click();
-      await page.getByRole("button", { name: "Send", exact: true }).click();
-      await solved(page).waitFor();
+      assert.deepEqual(await page.locator(".frame-controls button").allTextContents(), ["Heal all"]);
+      assert.equal(await page.locator(":is(.left, .right, .space-time):visible").count(), 0, "the panes are set aside");
+      await touch(page, "Node B", "Isolate");
+      await page.getByRole("button", { name: "Undo" }).click();
+      for (const [step, ...values] of TAPS["old-news"]) await step(page, ...values);
+      await lesson(page).getByRole("button", { name: "Why?" }).click();
       await page.locator(".inspector", { hasText: "Why did bob get a stale value?" }).waitFor();
       await lesson(page).locator("small", { hasText: "3 actions, no tips" }).waitFor();
       await page.locator("[role=status].unseen", { hasText: "That was a stale read" }).waitFor({ state: "attached" });
@@ -164,7 +202,7 @@ describe("a learner", () => {
       await page.keyboard.press("Escape");
       await closed(page);
 
-      await lesson(page).getByRole("button", { name: "Next lesson" }).click();
+      await page.getByRole("button", { name: "Next lesson" }).click();
       await lesson(page).locator("h2", { hasText: "tolerate two failures" }).waitFor();
       await page.getByLabel("replicas N").fill("5");
       await page.getByLabel("read R").fill("3");
@@ -180,6 +218,7 @@ describe("a learner", () => {
       await page.keyboard.press("Escape");
       await closed(page);
 
+      await page.locator(".lesson-menu summary").click();
       await page.getByRole("button", { name: "Leave the lesson" }).click();
       await lesson(page).waitFor({ state: "detached" });
       await page.locator(".app header", { hasText: "seed 1" }).waitFor();
@@ -189,26 +228,24 @@ describe("a learner", () => {
       await lesson(page).locator("small", { hasText: "3 actions, replayed from the link" }).waitFor();
     }));
 
-  test("follows a tip in another order than the stored solution", () =>
-    onPage(DESK, async (page) => {
-      await begin(page, { id: "two-hold-one-lock", task: "Give one lock" });
-      await speedUp(page, "10×");
-      await use(page, "Partition", "AB");
-      await pass(page, 8);
-      for (const [client, node] of [["alice", "A"], ["bob", "E"]]) {
-        await request(page, client, node);
-        await request(page, client, node, client);
+  test("watches the stored solution, which does not count as their own", () =>
+    onPage({ viewport: { width: 1366, height: 650 } }, async (page) => {
+      for (const each of (await lessons()).slice(0, 2)) {
+        await begin(page, each);
+        await speedUp(page, "max");
+        await showMe(page, each);
+        await solved(page).waitFor();
+        await assertInSight(page, each.id);
       }
-      await use(page, "Heal all");
-      await pass(page, 40);
-      await request(page, "carol", "D");
-      await solved(page).waitFor();
+      await page.keyboard.press("L");
+      await page.locator(".lessons li").first().waitFor();
+      assert.equal(await page.locator(".lessons .done").count(), 0);
     }));
 
   test("is offered no action that the lesson forbids", () =>
     onPage(DESK, async (page) => {
       await begin(page, { id: "who-may-lead", task: "Make E the Raft leader" });
-      await page.locator(".active-faults .fault-sign.down").waitFor();
+      assert.ok(!(await entries(page, "Node A")).includes("Restart"));
       await page.keyboard.press("Control+k");
       const search = page.getByRole("combobox", { name: "Find a command" });
       await search.fill("restart");
@@ -218,13 +255,7 @@ describe("a learner", () => {
       await page.locator(".inspector").getByRole("button", { name: "Mark" }).waitFor();
       assert.equal(await page.getByRole("button", { name: /^Restart/ }).count(), 0);
       await page.keyboard.press("r");
-      await page.locator(".faults .remark", { hasText: "not available in this lesson" }).waitFor();
-      await page.keyboard.press("Escape");
-      await speedUp(page, "100×");
-      await page.locator(".active-faults").getByRole("button", { name: /^Heal/ }).first().click();
-      await pass(page, 4);
-      await use(page, "Elect", "E");
-      await solved(page).waitFor();
+      await page.locator(".lesson-status .remark", { hasText: "not available in this lesson" }).waitFor();
     }));
 
   test("solves one by keyboard alone", () =>
@@ -240,7 +271,7 @@ describe("a learner", () => {
       await page.locator(".node:focus").waitFor();
       while ((await page.evaluate(() => document.activeElement.dataset.node)) !== "D") await page.keyboard.press("ArrowRight");
       for (const key of [" ", "p"]) await page.keyboard.press(key);
-      await page.locator(".active-faults li").first().waitFor();
+      await page.locator(".scrubber .fault").waitFor({ state: "attached" });
       for (const [client, asked, at, outcome] of [["alice", "put cart eggs", "A", "ok"], ["bob", "get cart", "D", "milk"]]) {
         await page.keyboard.press("/");
         await page.locator("#command-line:focus").waitFor();
@@ -251,33 +282,6 @@ describe("a learner", () => {
       }
       await solved(page).waitFor();
     }));
-
-  test("solves one with a thumb, with the goal above every pane", () =>
-    onPage(PHONE, async (page) => {
-      await page.evaluate(() => (location.hash = "lesson=old-news"));
-      const strip = page.locator(".lesson-strip");
-      await strip.getByRole("button", { name: "Tip", exact: true }).tap();
-      const sheet = page.getByRole("dialog", { name: "Lesson" });
-      await sheet.locator(".tips li").waitFor();
-      await sheet.getByRole("button", { name: "Back to the cluster" }).tap();
-      await closed(page);
-      await page.getByRole("button", { name: "Controls", exact: true }).tap();
-      await page.locator(".picks button", { hasText: "D" }).tap();
-      await page.locator(".tools").getByRole("button", { name: "Partition" }).tap();
-      await page.getByLabel("Value", { exact: true }).fill("eggs");
-      await page.getByRole("button", { name: "Send", exact: true }).tap();
-      await page.locator(".console .history li", { hasText: "put cart eggs" }).locator(".outcome.ok").waitFor();
-      await page.getByLabel("Target node").selectOption("D");
-      await page.getByRole("button", { name: "get", exact: true }).tap();
-      await page.getByRole("button", { name: "Send", exact: true }).tap();
-      await strip.locator(".done").waitFor();
-      for (const pane of ["Diagram", "Inspector", "Stage"]) {
-        await page.getByRole("button", { name: pane, exact: true }).tap();
-        assert.ok(await strip.isVisible(), `on ${pane}`);
-      }
-      await strip.getByRole("button", { name: "Takeaway" }).tap();
-      await sheet.getByRole("button", { name: "Next lesson" }).waitFor();
-    }));
 });
 
 describe("a teacher", () => {
@@ -287,7 +291,7 @@ describe("a teacher", () => {
       await openFile(page, { ...first, id: "my-own", title: "My own", task: "Do as I say" });
       await closed(page);
       await lesson(page).locator("h2", { hasText: "Do as I say" }).waitFor();
-      await lesson(page).locator(".eyebrow", { hasText: "My own" }).waitFor();
+      await page.locator(".app h1", { hasText: "My own" }).waitFor();
       await openFile(page, JSON.stringify({ ...first, goal: { said: "Nothing" } }));
       // The message stands in the dialog, and not behind it.
       await page.locator("dialog .remark", { hasText: "missing field" }).waitFor();
@@ -298,7 +302,7 @@ describe("a teacher", () => {
         ["lesson=old-news&solution=2AAA", "This link is truncated or corrupt"],
       ]) {
         await page.evaluate((to) => (location.hash = to), hash);
-        await page.locator(".faults .remark", { hasText: reason }).waitFor();
+        await page.locator(".lesson-status .remark", { hasText: reason }).waitFor();
       }
     }));
 
@@ -308,13 +312,10 @@ describe("a teacher", () => {
       async (page) => {
         await lesson(page).waitFor();
         assert.equal(await page.locator(".app header").isVisible(), false);
-        assert.equal(await lesson(page).getByRole("button", { name: /Tip/ }).count(), 0);
-        assert.equal(await page.locator(".bars").count(), 0);
-        assert.ok(await page.locator(".tools").getByRole("button", { name: "Partition" }).isVisible());
-        for (const part of [".app main", ".stage", ".left .lesson-body"]) {
-          const { height } = await page.locator(part).first().boundingBox();
-          assert.ok(height > 120, `${part} is ${height} pixels high`);
-        }
+        assert.equal(await page.getByRole("button", { name: /Tip/ }).count(), 0);
+        assert.equal(await page.getByText("All lessons").count(), 0);
+        assert.ok((await entries(page, "Node D")).includes("Isolate"));
+        await assertInSight(page, "old-news");
       },
       `${shared.files?.address}?embed=1#lesson=old-news&hints=no&alone=yes`,
     ));

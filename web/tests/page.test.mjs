@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { open } from "./harness.mjs";
-import { pages, ready, shared, speedUp } from "./pages.mjs";
+import { cluster, faulty, pages, ready, shared, speedUp } from "./pages.mjs";
+import { press, touch } from "./stage.mjs";
 
 /** Longest wait for what one step changes; most steps within one moment. */
 const STEP_TIMEOUT_MS = 2_000;
@@ -25,8 +26,6 @@ const onPage = pages({
 
 const node = (page, name) => page.locator(`.node[data-node="${name}"]`);
 const hasClass = (page, name, wanted) => page.locator(`.node.${wanted}[data-node="${name}"]`).waitFor();
-const faults = (page) => page.locator(".active-faults li > span:not(.time)").allTextContents();
-const fault = (page, text) => page.locator(".active-faults li", { hasText: text }).first();
 const clusterTime = async (page) => Number.parseFloat(await page.locator(".now b").textContent());
 const exactTime = (page) => page.locator(".now b").getAttribute("title");
 const pickSpeed = (page, words) => page.locator(".pace", { hasText: words }).waitFor();
@@ -159,7 +158,7 @@ describe("the console", () => {
 
   test("has a form that fits a thumb", () =>
     onPage(PHONE, async (page) => {
-      await page.getByRole("button", { name: "Controls" }).tap();
+      await page.getByRole("button", { name: "Requests" }).tap();
       await page.getByLabel("Key", { exact: true }).fill("cart");
       await page.getByLabel("Value", { exact: true }).fill("milk");
       await page.getByRole("button", { name: "Send", exact: true }).tap();
@@ -188,9 +187,9 @@ describe("faults", () => {
       await page.locator(".inspector", { hasText: "Node B" }).waitFor();
       await page.keyboard.press("c");
       await hasClass(page, "B", "crashed");
-      assert.deepEqual(await faults(page), ["B crashed"]);
+      await faulty(page, "B crashed");
       await page.keyboard.press("r");
-      await fault(page, "B crashed").waitFor({ state: "detached" });
+      await faulty(page);
       await page.locator('.node[data-node="B"]:not(.crashed)').waitFor();
     }));
 
@@ -199,7 +198,7 @@ describe("faults", () => {
       await command(page, "crash B");
       await realTime(page);
       await page.locator(".story", { hasText: "declares B dead" }).waitFor();
-      await node(page, "A").click();
+      await press(page, "Node A");
       await page.locator(".members tr.dead", { hasText: "B" }).waitFor();
     }));
 
@@ -212,40 +211,26 @@ describe("faults", () => {
       await page.mouse.up();
       await hasClass(page, "B", "marked");
       await hasClass(page, "C", "marked");
-      await page.getByRole("button", { name: "Partition", exact: true }).click();
-      await fault(page, "split A D E | B C").waitFor();
-      await page.getByRole("button", { name: "Heal: split" }).click();
-      await fault(page, "split").waitFor({ state: "detached" });
+      await touch(page, "Node B", "Isolate");
+      await faulty(page, "split A D E | B C");
+      await cluster(page, "Heal: split");
+      await faulty(page);
     }));
 
   test("nodes are marked and cut off by keyboard, and every link is healed", () =>
     onPage(DESK, async (page) => {
       await goToRing(page);
       for (const key of [" ", "ArrowRight", " ", "p"]) await page.keyboard.press(key);
-      await fault(page, "split A B | C D E").waitFor();
+      await faulty(page, "split A B | C D E");
       await page.keyboard.press("h");
-      await fault(page, "split").waitFor({ state: "detached" });
+      await faulty(page);
     }));
 
   test("a link is picked on the ring and cut in one direction", () =>
     onPage(DESK, async (page) => {
-      const [a, d] = [await middle(page, "A"), await middle(page, "D")];
-      // A link bends towards the centre of the ring; see views/ring/positions.rs.
-      const all = await Promise.all([..."ABCDE"].map((name) => middle(page, name)));
-      const control = (axis) => 0.2 * (a[axis] + d[axis]) + 0.6 * all.reduce((sum, at) => sum + at[axis] / all.length, 0);
-      const along = (axis, share) => (1 - share) ** 2 * a[axis] + 2 * share * (1 - share) * control(axis) + share ** 2 * d[axis];
-      const cut = page.getByRole("button", { name: "Cut A → D" });
-      // Now and then a message is just there, and is picked instead.
-      for (let share = 0.25; (await cut.count()) === 0; share += 0.03) {
-        assert.ok(share < 0.5, "the link cannot be picked");
-        // Nothing is selected before, so that what the inspector shows is what was picked.
-        await page.keyboard.press("Escape");
-        await page.locator(".inspector .back").waitFor({ state: "detached" });
-        await page.mouse.click(along("x", share), along("y", share));
-        await page.locator(".inspector .back").waitFor();
-      }
-      await cut.click();
-      await fault(page, "A → D cut").waitFor();
+      await page.keyboard.press("Space");
+      await touch(page, "Link A–D", "Cut A→D");
+      await faulty(page, "A → D cut");
       await page.locator(".inspector .facts", { hasText: "cut for" }).waitFor();
     }));
 
@@ -260,7 +245,7 @@ describe("faults", () => {
       await page.keyboard.press("Escape");
       await page.locator(".story", { hasText: `declares ${owner} dead` }).waitFor();
       await command(page, "put cart eggs");
-      await page.getByRole("button", { name: /Holds \d+ hint/u }).first().waitFor();
+      await page.getByLabel(/Holds \d+ hint/u).first().waitFor();
     }));
 
   test("a tool without a node says what it needs", () =>
@@ -277,14 +262,14 @@ describe("faults", () => {
       await page.getByRole("button", { name: "Begin" }).click();
       await page.locator(".chip.nodes", { hasText: "3 nodes" }).waitFor();
       await ready(page);
-      await node(page, "B").click();
+      await press(page, "Node B");
       await page.keyboard.press("l");
       await page.locator(".remark", { hasText: "each key has 3 replicas, and there are only 3 owners" }).waitFor();
     }));
 
   test("a node joins", () =>
     onPage(DESK, async (page) => {
-      await page.getByRole("button", { name: "Add node" }).click();
+      await cluster(page, "Add node");
       await node(page, "F").waitFor();
       await realTime(page);
       await page.locator(".story", { hasText: "F joined" }).waitFor();
@@ -301,21 +286,20 @@ describe("what the page tells a person to do", () => {
 
       await page.keyboard.press("x");
       await told("A link has two ends: pick a node, then mark another with Shift-click or Space");
-      await node(page, "A").click();
-      await node(page, "D").click({ modifiers: ["Shift"] });
+      await press(page, "Node A");
+      await press(page, "Node D", { shift: true });
       await page.keyboard.press("x");
-      await fault(page, "cut").waitFor();
+      await faulty(page, "A ↔ D cut");
       await page.keyboard.press("h");
 
       await page.keyboard.press("Escape");
-      await node(page, "B").click();
+      await press(page, "Node B");
       await page.keyboard.press("O");
       await told("use Copy disk first");
-      await page.locator(".further summary", { hasText: "More faults" }).click();
-      await page.getByRole("button", { name: "Copy disk" }).click();
+      await touch(page, "Node B", "Copy disk");
       await page.evaluate(() => document.activeElement.blur());
       await page.keyboard.press("O");
-      await fault(page, "B crashed").waitFor();
+      await faulty(page, "B crashed");
 
       await page.keyboard.press("<");
       await told("Press B to bookmark the current moment");
@@ -325,7 +309,7 @@ describe("what the page tells a person to do", () => {
       await page.keyboard.press("b");
       await told("Go back in time and do something else to start another");
       await page.keyboard.press("Home");
-      await fault(page, "B crashed").waitFor({ state: "detached" });
+      await faulty(page);
       await command(page, "crash E");
       await page.evaluate(() => document.activeElement.blur());
       await page.keyboard.press("b");
@@ -344,8 +328,8 @@ describe("a column that is full", () => {
       assert.ok(top > 52 && bottom < 640, `the button is at ${top} to ${bottom}`);
       await page.getByRole("button", { name: "Send", exact: true }).click({ trial: true });
       await page.waitForFunction(() => {
-        const [answer, form] = [".history li:last-child", ".dock"].map((part) => document.querySelector(part).getBoundingClientRect());
-        return answer.bottom <= form.top + 1;
+        const [answer, column] = [".history li:last-child", ".left"].map((part) => document.querySelector(part).getBoundingClientRect());
+        return answer.bottom <= column.bottom + 1;
       });
     }));
 });
@@ -405,7 +389,7 @@ describe("a new run", () => {
 
   test("is not begun with numbers that make no sense", () =>
     onPage(DESK, async (page) => {
-      await page.getByRole("button", { name: "New run" }).click();
+      await cluster(page, "New run");
       await page.getByLabel("Read quorum R", { exact: true }).fill("9");
       await page.locator(".new-run .error", { hasText: "quorums must be 1 to the replication factor" }).waitFor();
       assert.ok(await page.getByRole("button", { name: "Begin" }).isDisabled());
@@ -497,13 +481,13 @@ describe("the frame", () => {
 
   test("shows one pane at a time on a phone, with places to press that fit a thumb", () =>
     onPage(PHONE, async (page) => {
-      for (const [tab, shown] of [["Diagram", ".space-time"], ["Inspector", ".inspector"], ["Controls", ".console"], ["Stage", ".stage"]]) {
+      for (const [tab, shown] of [["Diagram", ".space-time"], ["Inspector", ".inspector"], ["Requests", ".console"], ["Requests", ".stage"]]) {
         await page.getByRole("button", { name: tab, exact: true }).tap();
         await page.locator(shown).waitFor({ state: "visible" });
         const small = await page.locator("button:visible, select:visible, input:visible").evaluateAll((elements) =>
           elements
-            .filter((element) => element.closest(".command") === null)
-            .map((element) => ({ name: element.outerHTML.slice(0, 80), height: element.getBoundingClientRect().height }))
+            .filter((element) => element.closest(".command, .spot") === null)
+            .map((element) => ({ name: element.outerHTML.slice(0, 80), height: (element.closest("label") ?? element).getBoundingClientRect().height }))
             .filter(({ height }) => height < 44),
         );
         assert.deepEqual(small, [], `on ${tab}`);

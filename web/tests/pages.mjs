@@ -43,6 +43,27 @@ export function ready(page) {
   return page.locator('.app[data-state="ready"]').waitFor();
 }
 
+/** Puts a view on the stage. */
+export async function showView(page, name) {
+  await page.locator(".view-menu summary").click();
+  await page.locator(".view-menu").getByRole("button", { name, exact: true }).click();
+  await page.locator(`.stage[data-view="${name}"]`).waitFor();
+}
+
+/** Chooses an item of the Cluster menu, such as "Add node" or "Restart: B crashed". */
+export async function cluster(page, name) {
+  await page.locator(".cluster-menu summary").click();
+  await page.locator(".cluster-menu").getByRole("button", { name }).click();
+}
+
+/** Waits until exactly these faults are active, such as "B crashed". */
+export function faulty(page, ...titles) {
+  return page.waitForFunction((wanted) => {
+    const items = [...document.querySelectorAll(".active-faults button")];
+    return items.map((item) => item.firstChild.textContent.replace(/^\w+: /, "")).join() === wanted;
+  }, titles.join());
+}
+
 /** The speeds that the page offers, as it says them. */
 const PACES = ["1/1000", "1/100", "1/10", "1×", "10×", "100×", "max"];
 

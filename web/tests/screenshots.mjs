@@ -17,9 +17,10 @@ const PHONE = { viewport: { width: 360, height: 780 }, hasTouch: true, isMobile:
 /** The moment of all pictures: a write that one of its owners missed, because the link to it is cut. */
 async function setTheScene(page) {
   await page.locator('.app[data-state="ready"]').waitFor();
-  const act = page.getByRole("button", { name: "Controls", exact: true });
+  const act = page.getByRole("button", { name: "Requests", exact: true });
   const isPhone = page.viewportSize().width === PHONE.viewport.width;
   if (isPhone) await act.tap();
+  await page.getByLabel("Speed").selectOption("1");
   await type(page, "cut A > D");
   await type(page, "put cart milk");
   await answered(page, "put cart milk");
@@ -31,7 +32,7 @@ async function setTheScene(page) {
   await page.locator(".inspector", { hasText: "W = 2 met" }).waitFor({ state: "attached" });
   // What the nodes hold comes with the next picture of the cluster.
   await page.locator(".inspector", { hasText: "Why did D miss it?" }).waitFor({ state: "attached" });
-  if (isPhone) await page.getByRole("button", { name: "Stage", exact: true }).tap();
+  if (isPhone) await page.getByRole("button", { name: "Inspector", exact: true }).tap();
 }
 
 async function type(page, line) {
@@ -54,7 +55,8 @@ const PICTURES = [
     DESK,
     async (page) => {
       await setTheScene(page);
-      await page.getByRole("tab", { name: view, exact: true }).click();
+      await page.locator(".view-menu summary").click();
+      await page.getByRole("button", { name: view, exact: true }).click();
     },
   ]),
 ];

@@ -2,14 +2,13 @@
 // Every wait is for something to be seen.
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { pages, speedUp } from "./pages.mjs";
+import { pages, showView, speedUp } from "./pages.mjs";
 
 const DESK = { viewport: { width: 1440, height: 900 } };
 const PHONE = { viewport: { width: 390, height: 844 }, hasTouch: true, isMobile: true };
 
 const onPage = pages();
 
-const tab = (page, name) => page.getByRole("tab", { name, exact: true });
 const sentence = (page, text) => page.locator(".raft-view :is(#sheet-about, .sheet-words li)", { hasText: text });
 const stated = (page, text, times = 1) => sentence(page, text).nth(times - 1).waitFor({ state: "attached" });
 const outcome = (page, what, told) =>
@@ -41,10 +40,9 @@ describe("strong keys", () => {
 
   test("are asked for by the form, apart from other keys of the same name", () =>
     onPage(PHONE, async (page) => {
-      await page.getByRole("button", { name: "Controls", exact: true }).tap();
+      await page.getByRole("button", { name: "Requests", exact: true }).tap();
       await page.getByLabel("Key", { exact: true }).fill("cart");
       await page.getByLabel("Value", { exact: true }).fill("milk");
-      await page.getByRole("button", { name: "More options" }).tap();
       await page.getByLabel("Strong key").check();
       await page.getByRole("button", { name: "Send", exact: true }).tap();
       await outcome(page, "strong put cart milk", "ok");
@@ -57,7 +55,7 @@ describe("strong keys", () => {
   test("wait for a majority, and say for whom", () =>
     onPage(DESK, async (page) => {
       await speedUp(page, "1/10");
-      await tab(page, "Raft").click();
+      await showView(page, "Raft");
       await command(page, "split A B");
       await command(page, "strong put lock alice @A");
       await stated(page, /Entry \d+ \(put lock\) at A waits for one more ack from C, D and E/);
@@ -75,7 +73,7 @@ describe("strong keys", () => {
 
 test("an eventual and a strong lock are seen side by side after one cut", () =>
   onPage(DESK, async (page) => {
-    await tab(page, "Raft").click();
+    await showView(page, "Raft");
     await page.getByRole("button", { name: "Beside eventual keys" }).click();
     await page.getByRole("button", { name: "Example: one lock, a network partition" }).click();
     const row = (request) => page.locator(".compare tbody tr", { hasText: request }).locator("td");
