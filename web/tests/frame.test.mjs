@@ -115,7 +115,8 @@ test("the sandbox says what to touch, and has few controls at any size", () =>
       await prepare(page);
       for (const viewport of [page.viewportSize(), PHONE.viewport, PROJECTOR.viewport]) {
         await page.setViewportSize(viewport);
-        const controls = await page.locator(":is(a, button, input, select, summary, [role=button], [role=tab], [role=listbox]):visible").count();
+        // The drawing has one tab stop, and counts as one control.
+        const controls = await page.locator(":is(a, button, input, select, summary, [role=button], [role=tab], [role=toolbar]):not(.spot):visible").count();
         assert.ok(controls <= CONTROLS_MAX, `${controls} controls at ${viewport.width} pixels`);
       }
     }

@@ -31,7 +31,7 @@ async function untilDelivered(page) {
   const before = await page.locator(".now b").getAttribute("title");
   await page.keyboard.press("m");
   await page.waitForFunction((old) => {
-    const isOnTheWay = document.querySelector(".pace").textContent.includes("seeking at full speed");
+    const isOnTheWay = document.querySelector(".transport").ariaBusy === "true";
     return !isOnTheWay && document.querySelector(".now b").title !== old;
   }, before);
 }

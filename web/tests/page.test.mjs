@@ -28,7 +28,7 @@ const node = (page, name) => page.locator(`.node[data-node="${name}"]`);
 const hasClass = (page, name, wanted) => page.locator(`.node.${wanted}[data-node="${name}"]`).waitFor();
 const clusterTime = async (page) => Number.parseFloat(await page.locator(".now b").textContent());
 const exactTime = (page) => page.locator(".now b").getAttribute("title");
-const pickSpeed = (page, words) => page.locator(".pace", { hasText: words }).waitFor();
+const pickSpeed = (page, words) => page.locator(`.speed[title*="${words}"]`).waitFor();
 
 /** Steps until the clock has moved: several events may happen at one moment. */
 async function goOnUntilItMoves(page, key, from) {
@@ -359,11 +359,12 @@ describe("time", () => {
 
   test("passes at the chosen speed, and the speed is said in words", () =>
     onPage(DESK, async (page) => {
+      await pickSpeed(page, "skips idle time");
+      await page.getByLabel("Speed").selectOption("1/100");
       await pickSpeed(page, "1 s of screen = 10 ms of cluster");
       await page.keyboard.press("[");
       await pickSpeed(page, "1 s of screen = 1 ms of cluster");
-      await page.getByLabel("Speed").fill("5");
-      await page.waitForFunction(() => document.querySelector(".pace b").textContent === "100×");
+      await page.getByLabel("Speed").selectOption("100×");
       const began = await clusterTime(page);
       await page.waitForFunction((old) => Number.parseFloat(document.querySelector(".now b").textContent) > old + 20, began);
       await page.locator(".notice", { hasText: "Too fast to follow" }).waitFor();

@@ -20,7 +20,7 @@ async function setTheScene(page) {
   const act = page.getByRole("button", { name: "Requests", exact: true });
   const isPhone = page.viewportSize().width === PHONE.viewport.width;
   if (isPhone) await act.tap();
-  await page.getByLabel("Speed").selectOption("1");
+  await page.getByLabel("Speed").selectOption("1/100");
   await type(page, "cut A > D");
   await type(page, "put cart milk");
   await answered(page, "put cart milk");
