@@ -8,6 +8,7 @@ import { after, before, describe, test } from "node:test";
 import { ask, begin, put, quorate, serveCluster, until } from "./cluster.mjs";
 import { assertAccessible, enlarge } from "./dashboard.mjs";
 import { launch, load, open } from "./harness.mjs";
+import { choose, press } from "./stage.mjs";
 
 const DESK = { viewport: { width: 1440, height: 900 } };
 const PHONE = { width: 390, height: 844 };
@@ -24,7 +25,7 @@ describe("the dashboard", () => {
   const connected = (on = page) => on.locator('.dashboard[data-state="connected"]').waitFor();
   const shows = (selector, hasText, on = page) => on.locator(selector, { hasText }).first().waitFor();
   const go = (path, on = page) => on.evaluate((hash) => (location.hash = hash), `#/${path}`);
-  const sentence = (hasText) => page.locator(".raft-view :is(#sheet-about, .sheet-words li)", { hasText });
+  const sentence = (hasText) => page.locator(".sheet-view :is(#sheet-about, .sheet-words li)", { hasText });
   const putStrong = (value) =>
     ask(nodes[0], "/api/v1/strong/data/lock", {
       method: "PUT",
@@ -158,9 +159,10 @@ describe("the dashboard", () => {
     await page.setViewportSize(PHONE);
     await go("ring");
     await page.getByRole("button", { name: "Hide the details" }).click();
-    await page.locator('.node[data-node="node-2"]').click();
+    await press(page, "Node node-2");
+    assert.deepEqual(await page.getByRole("menuitem").allTextContents(), ["Inspect"]);
     await assertAccessible(page);
-    await page.getByRole("button", { name: "Inspect node node-2" }).click();
+    await choose(page, "Inspect");
     await shows(".inspector", "running and ready");
     await page.setViewportSize(DESK.viewport);
   });
@@ -198,6 +200,7 @@ describe("the dashboard", () => {
       await other.goto(`${nodes[0].address}/#/ring`);
       await shows(".inspector", /99\s*of 100 nodes alive/, other);
       await other.locator('.node[data-node="node-100"]').press("Enter");
+      await choose(other, "Inspect");
       await shows(".inspector", /unreachable.*keys\s*unknown/, other);
       assert.ok((await other.locator(".inspector .sub").first().textContent()).length < 200, "99 names are not listed");
       for (const path of ["ring/gossip", "ring/merkle", "trace", "trace/clocks"]) {

@@ -41,7 +41,7 @@ async function assertAccessible(page) {
 /** Fails if a part of the page is outside the window, or the drawing has less than half of it. */
 async function assertFits(page, what) {
   const { outside, share } = await page.evaluate(() => {
-    const parts = document.querySelectorAll(".demo :is(header > *, .demo-sentence, .demo-control *, .demo-navigation > *)");
+    const parts = document.querySelectorAll(".demo :is(header > *, .demo-sentence, .frame-control *, .frame-navigation > *)");
     const isOutside = ({ left, top, right, bottom }) => left < 0 || top < 0 || right > innerWidth + 1 || bottom > innerHeight + 1;
     const { width, height } = document.querySelector(".demo-stage").getBoundingClientRect();
     const outside = [...parts].filter((part) => isOutside(part.getBoundingClientRect())).map((part) => part.outerHTML);
@@ -90,7 +90,7 @@ describe("every step is true, and fits each screen", () => {
         for (let step = 1; step <= steps.length; step += 1) {
           await shows(page, step);
           assert.deepEqual(await page.locator(".demo-problem").allTextContents(), []);
-          assert.notEqual(await page.locator(".demo-words li").count(), 0, "the drawing has a text alternative");
+          assert.notEqual(await page.locator("#sheet-about:not(:empty)").textContent(), "", "the drawing has a text alternative");
           // The phone is the tightest fit for a sentence, and `rehearsal` checks the drawings at every size.
           for (const { viewport } of steps[step - 1].controls ? [PROJECTOR, LAPTOP, PHONE] : [PHONE]) {
             await page.setViewportSize(viewport);
@@ -105,7 +105,7 @@ describe("every step is true, and fits each screen", () => {
         assert.notEqual(lessons.length, 0);
         await page.getByRole("link", { name: "Keep going with this cluster" }).tap();
         await page.locator('.app[data-state="ready"]').waitFor();
-        await page.locator(`#tab-${steps.at(-1).view}[aria-selected="true"]`).waitFor();
+        await page.locator(`.stage[data-view^="${steps.at(-1).view.replace("versions", "vector")}" i]`).waitFor();
       }),
     );
   });

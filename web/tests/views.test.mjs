@@ -1,8 +1,9 @@
-// The views of the stage as a person uses them: by their tabs, by keys alone, by the pointer, on a desk and on a phone.
+// The views of the stage as a person uses them: from their menu, by keys alone, by the pointer, on a desk and on a phone.
 // Every wait is for something to be seen.
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { pages, speedUp } from "./pages.mjs";
+import { pages, showView, speedUp } from "./pages.mjs";
+import { touch } from "./stage.mjs";
 
 const DESK = { viewport: { width: 1440, height: 900 } };
 const SMALL_DESK = { viewport: { width: 1280, height: 720 } };
@@ -13,8 +14,8 @@ const NUMBERED = [...VIEWS.filter((name) => name !== "Quorums"), "Quorums"];
 
 const onPage = pages();
 
-const tab = (page, name) => page.getByRole("tab", { name, exact: true });
-const ground = (page) => page.locator(".sheet-ground");
+const shows = (page, name) => page.locator(`.stage[data-view="${name}"]`).waitFor();
+const cursor = (page) => page.locator(".spot[tabindex='0']");
 const node = (page, name) => page.locator(`.node[data-node="${name}"]`);
 const about = (page, text) => page.locator(".sheet-about", { hasText: text }).waitFor();
 const said = (page, text) => page.locator(".sheet-said", { hasText: text }).waitFor();
@@ -38,17 +39,12 @@ const isDrawn = (page) =>
     return data.some((value) => value !== 0);
   });
 
-describe("the tabs", () => {
-  test("are walked with arrow keys, and each view has a number", () =>
+describe("the views", () => {
+  test("each have a number", () =>
     onPage(DESK, async (page) => {
-      await tab(page, "Ring").focus();
-      for (const name of [...VIEWS.slice(1), VIEWS[0]]) {
-        await page.keyboard.press("ArrowRight");
-        await page.locator(`[role="tab"][aria-selected="true"]:focus`, { hasText: name }).waitFor();
-      }
       for (const [index, name] of NUMBERED.entries()) {
         await page.keyboard.press(String(index + 1));
-        await page.locator(`[role="tab"][aria-selected="true"]`, { hasText: name }).waitFor();
+        await shows(page, name);
       }
     }));
 
@@ -56,13 +52,11 @@ describe("the tabs", () => {
     test(`fit ${where}, and nothing is wider than the screen`, () =>
       onPage(options, async (page) => {
         for (const name of VIEWS) {
-          await tab(page, name).click();
-          await page.locator(`[role="tab"][aria-selected="true"]`, { hasText: name }).waitFor();
+          await showView(page, name);
           const wide = await page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
           assert.ok(wide <= 0, `${name} is ${wide} pixels too wide`);
-          const stage = await page.locator(".stage").boundingBox();
-          const head = await page.locator(".stage-head").boundingBox();
-          assert.ok(head.x >= stage.x && head.x + head.width <= stage.x + stage.width, "the tabs are on the stage");
+          const menu = await page.locator(".view-menu summary").boundingBox();
+          assert.ok(menu.x >= 0 && menu.x + menu.width <= options.viewport.width, "the menu of views is on the screen");
         }
       }));
   }
@@ -78,7 +72,7 @@ describe("gossip", () => {
       await realTime(page);
       await about(page, "B is dead: known to 4 of 4");
       await page.locator(".sheet-words li", { hasText: "B: dead for A, C, D and E" }).waitFor({ state: "attached" });
-      await ground(page).focus();
+      await cursor(page).focus();
       await said(page, "A sees B as dead");
       await page.keyboard.press("End");
       await said(page, "E itself");
@@ -97,11 +91,11 @@ describe("versions", () => {
       await page.locator(".console .history li", { hasText: "book" }).last().locator(".outcome", { hasText: "ok" }).waitFor();
       await page.evaluate(() => document.activeElement.blur());
       await page.keyboard.press("3");
-      await ground(page).focus();
+      await cursor(page).focus();
       await page.locator(".console .history li", { hasText: "book" }).last().locator("button").first().click();
       await about(page, "wishlist: one version is live");
       await page.locator(".sheet-words li", { hasText: "“book”" }).waitFor({ state: "attached" });
-      await ground(page).focus();
+      await cursor(page).focus();
       await said(page, "Held by");
     }));
 
@@ -113,7 +107,7 @@ describe("versions", () => {
         await page.locator(".console .history li", { hasText: value }).last().locator(".outcome", { hasText: "ok" }).waitFor();
       }
       await page.locator(".console .history li", { hasText: "kite" }).last().locator("button").first().click();
-      await tab(page, "Vector clocks").click();
+      await showView(page, "Vector clocks");
       const compared = (text) => page.locator(".sheet-words li", { hasText: text }).waitFor({ state: "attached" });
       const older = page.locator(".sheet-choice select").first();
       await compared("descends from");
@@ -133,7 +127,7 @@ describe("merkle", () => {
       await page.locator(".sheet-choice select").nth(1).selectOption("D");
       await page.locator(".sheet-choice select").last().selectOption("7");
       await about(page, "Slice 7: C and D agree");
-      await ground(page).focus();
+      await cursor(page).focus();
       await said(page, "C, slice 7");
     }));
 });
@@ -170,14 +164,13 @@ test("a death stays in sight among the requests of busy clients, in every view a
     const death = await story.filter({ hasText: "declares B dead" }).boundingBox();
     assert.ok(death.y + death.height <= list.y + list.height, "the death is in sight without scrolling");
 
-    await node(page, "A").click();
-    await page.locator(".status-line .newest").waitFor();
+    await touch(page, "Node A", "Inspect");
     for (const width of [800, 390]) {
       await page.setViewportSize({ width, height: 844 });
       for (const [index, name] of NUMBERED.entries()) {
         await page.keyboard.press(String(index + 1));
-        await page.locator(`[role="tab"][aria-selected="true"]`, { hasText: name }).waitFor();
-        const box = await page.locator(".status-line .newest").boundingBox();
+        await shows(page, name);
+        const box = await page.locator(".narration").boundingBox();
         assert.ok(box.width > 100 && box.y + box.height <= 844, `${name} at ${width} pixels shows the newest line`);
       }
     }
@@ -185,7 +178,7 @@ test("a death stays in sight among the requests of busy clients, in every view a
 
 test("an old answer is called old wherever it is seen, is found by that word, and is the verdict of a narrow window", () =>
   onPage(DESK, async (page) => {
-    await page.locator(".quorums button").click();
+    await page.keyboard.press("n");
     await page.getByLabel("Read quorum R", { exact: true }).fill("1");
     await page.getByLabel("Write quorum W", { exact: true }).fill("1");
     await page.getByLabel("Strict quorum: owners only", { exact: true }).check();
@@ -209,7 +202,7 @@ test("an old answer is called old wherever it is seen, is found by that word, an
     }
   }));
 
-test("of many nodes those that matter have names, and arrow keys lead to every other one", () =>
+test("arrow keys lead to each of many nodes", () =>
   onPage(DESK, async (page) => {
     await page.keyboard.press("n");
     await page.getByLabel("Nodes", { exact: true }).fill("30");
@@ -218,12 +211,16 @@ test("of many nodes those that matter have names, and arrow keys lead to every o
     await page.locator('.app[data-state="ready"]').waitFor();
     await command(page, "crash C");
     await page.locator('.node.crashed[data-node="C"]').waitFor();
-    assert.ok((await page.locator(".node").count()) < 12, "few have a button");
+    assert.equal(await page.locator(".node").count(), 30);
     await node(page, "C").focus();
-    for (const name of ["C1", "D", "D1"]) {
+    const seen = new Set();
+    for (let name = "C"; !seen.has(name); ) {
+      seen.add(name);
+      const before = await cursor(page).getAttribute("data-spot");
       await page.keyboard.press("ArrowRight");
-      await page.locator(`.node.selected:focus[data-node="${name}"]`).waitFor();
+      name = await page.locator(`.spot:focus:not([data-spot="${before}"])`).getAttribute("data-spot");
     }
+    assert.equal([...seen].filter((name) => name.startsWith("Node")).length, 30);
   }));
 
 test("what is selected in one view is selected in all of them", () =>
@@ -234,16 +231,16 @@ test("what is selected in one view is selected in all of them", () =>
       await page.locator(".console .history li", { hasText: value }).last().locator(".outcome", { hasText: "ok" }).waitFor();
     }
     await page.locator("#command-line").blur();
-    await tab(page, "History").click();
+    await showView(page, "History");
     await page.locator(".intervals .interval").first().click();
     await page.locator('.console .history [aria-current="true"]', { hasText: "milk" }).waitFor();
     await page.locator(".inspector .title", { hasText: "put cart" }).waitFor();
-    await tab(page, "Ring").click();
+    await showView(page, "Ring");
     await page.locator(".node.replica").nth(2).waitFor();
-    await tab(page, "Vector clocks").click();
+    await showView(page, "Vector clocks");
     await about(page, "cart: one version is live");
     await page.locator(".inspector .title .key-link").click();
     await page.locator(".inspector .eyebrow", { hasText: "Key" }).waitFor();
-    await tab(page, "Ring").click();
+    await showView(page, "Ring");
     await page.locator(".node.replica").nth(2).waitFor();
   }));

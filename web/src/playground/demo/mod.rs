@@ -10,5 +10,6 @@ pub mod presenter;
 #[cfg(not(target_arch = "wasm32"))]
 pub mod rehearsal;
 pub mod sentence;
+pub mod session;
 pub mod source;
 pub mod url;

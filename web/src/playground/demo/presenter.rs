@@ -5,7 +5,6 @@
 //! animated.
 
 use std::rc::Rc;
-use std::time::Duration;
 
 use quorate_core::sim::player::{Command, Update};
 use quorate_core::sim::script::{RUN_MAX, ScriptProgress, WAIT_MAX};
@@ -17,23 +16,23 @@ use super::file::{Demo, Scene};
 use super::sentence::{self, Phrase};
 use crate::model::Model;
 use crate::model::focus::Focus;
+use crate::model::pacing::Animation;
 use crate::views::common::drawing::Facts;
 use crate::views::{catalog, merkle};
 
-/// The real time that the animation of a step takes, in milliseconds.
-pub const ANIMATION_MS: f64 = 3_000.0;
-
 /// The progress towards showing a step.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 enum Phase {
     /// The simulator is computing the end of the step.
     Computing { animate: bool },
     /// The simulator is returning to the start of the animation.
-    Rewinding { from: Time, to: Time },
+    Rewinding { from: Time, animation: Animation },
     /// The step is being animated. `sought` is the time of the frame that is on its way.
-    Animating { from: Time, to: Time, began_ms: f64, sought: Option<Time> },
+    Animating { animation: Animation, began_ms: f64, elapsed_ms: f64, sought: Option<Time> },
     /// The end of the step is shown.
     Still,
+    /// The run has left the script, and the simulator paces it.
+    Forked,
 }
 
 /// The sentence of a step.
@@ -95,6 +94,28 @@ impl Presenter {
         matches!(self.phase, Phase::Still)
     }
 
+    pub(crate) const fn is_forked(&self) -> bool {
+        matches!(self.phase, Phase::Forked)
+    }
+
+    /// Leaves the script at the displayed time, until the next call of `go`.
+    pub(crate) fn fork(&mut self, model: &mut Model) {
+        (self.phase, model.focus.step_start) = (Phase::Forked, None);
+    }
+
+    /// Makes up for a time in which the animation was held.
+    pub(crate) fn postpone(&mut self, by_ms: f64) {
+        if let Phase::Animating { began_ms, .. } = &mut self.phase {
+            *began_ms += by_ms;
+        }
+    }
+
+    /// Returns the animation in progress, and the screen time of its latest frame.
+    pub(crate) const fn animation(&self) -> Option<(&Animation, f64)> {
+        let Phase::Animating { animation, elapsed_ms, .. } = &self.phase else { return None };
+        Some((animation, *elapsed_ms))
+    }
+
     /// Goes to a step.
     ///
     /// # Errors
@@ -119,28 +140,38 @@ impl Presenter {
             Update::Clock(_) | Update::Shared(_) => None,
         };
         model.absorb(update, now_ms);
+        if self.is_forked() && merkle::wanted(model) != self.trees {
+            self.trees = merkle::wanted(model);
+            return vec![Command::WatchTrees(self.trees.clone())];
+        }
         let Some(progress) = progress else { return Vec::new() };
         match &mut self.phase {
             Phase::Computing { animate } => {
                 let animate = *animate;
                 return self.arrive(&progress, model, animate);
             }
-            Phase::Rewinding { from, to } if model.playback.now == *from => {
-                self.phase = Phase::Animating { from: *from, to: *to, began_ms: now_ms, sought: None };
+            Phase::Rewinding { from, animation } if model.playback.now == *from => {
+                self.phase =
+                    Phase::Animating { animation: animation.clone(), began_ms: now_ms, elapsed_ms: 0.0, sought: None };
             }
-            Phase::Animating { to, .. } if model.playback.now == *to => self.phase = Phase::Still,
+            Phase::Animating { animation, elapsed_ms, .. }
+                if *elapsed_ms >= animation.duration_ms() && Some(model.playback.now) == self.end =>
+            {
+                self.phase = Phase::Still
+            }
             Phase::Animating { sought, .. } => _ = sought.take_if(|sought| *sought == model.playback.now),
-            Phase::Rewinding { .. } | Phase::Still => {}
+            Phase::Rewinding { .. } | Phase::Still | Phase::Forked => {}
         }
         Vec::new()
     }
 
     /// Advances the animation. A slow simulator gets fewer frames, not a backlog.
     pub fn tick(&mut self, now_ms: f64) -> Option<Command> {
-        let Phase::Animating { from, to, began_ms, sought: sought @ None } = &mut self.phase else { return None };
-        let share = ((now_ms - *began_ms) / ANIMATION_MS).max(0.0);
-        let goal = if share < 1.0 { *from + Duration::from_nanos(to.0 - from.0).mul_f64(share) } else { *to };
-        Some(Command::Seek(*sought.insert(goal)))
+        let Phase::Animating { animation, began_ms, elapsed_ms, sought: sought @ None } = &mut self.phase else {
+            return None;
+        };
+        *elapsed_ms = (now_ms - *began_ms).max(0.0);
+        Some(Command::Seek(*sought.insert(animation.at(*elapsed_ms))))
     }
 
     /// Returns the facts of the current state, including the controls.
@@ -174,7 +205,7 @@ impl Presenter {
         (self.caption, self.end) = (self.compose(model, progress), Some(end));
         let from = animate_ms.map_or(start, |ms| start.max(Time(end.0.saturating_sub(ms.saturating_mul(1_000_000)))));
         if animate && from < end {
-            self.phase = Phase::Rewinding { from, to: end };
+            self.phase = Phase::Rewinding { from, animation: Animation::of(model, from, end) };
             return vec![Command::Seek(from)];
         }
         self.phase = Phase::Still;

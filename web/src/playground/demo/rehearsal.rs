@@ -10,7 +10,7 @@ use quorate_core::sim::player::{Command, Player};
 
 use super::control::Positions;
 use super::file::Demo;
-use super::presenter::{ANIMATION_MS, Presenter};
+use super::presenter::Presenter;
 use crate::model::Model;
 use crate::render::text_box::layout_problems;
 use crate::views::catalog;
@@ -63,8 +63,9 @@ impl Rehearsal {
     pub fn animate(&mut self, index: usize, mut see: impl FnMut(&Self)) -> Result<(), String> {
         let commands = self.presenter.go(index, &Positions::new(), true)?;
         self.send(commands);
+        let duration_ms = self.presenter.animation().map_or(0.0, |(animation, _)| animation.duration_ms());
         for frame in 1..=FRAMES {
-            let Some(command) = self.presenter.tick(ANIMATION_MS * f64::from(frame) / f64::from(FRAMES)) else { break };
+            let Some(command) = self.presenter.tick(duration_ms * f64::from(frame) / f64::from(FRAMES)) else { break };
             self.send(vec![command]);
             see(self);
         }

@@ -1,21 +1,16 @@
 //! The running cluster on the start page.
 
-use std::cell::RefCell;
 use std::rc::Rc;
 
 use quorate_core::sim::Workload;
-use quorate_core::sim::player::{Command, Update};
+use quorate_core::sim::player::Command;
 use yew::prelude::*;
 
-use crate::model::pacing::{Request, Response};
-use crate::model::{Model, Snapshot};
-use crate::platform::browser::{media_matches, now_ms};
-use crate::platform::worker::{self, Link};
+use crate::components::story::narration;
+use crate::platform::browser::media_matches;
 use crate::playground::demo::control::Positions;
 use crate::playground::demo::file::Demo;
-use crate::playground::demo::presenter::Presenter;
-use crate::views::common::canvas::{Canvas, Subject};
-use crate::views::ring;
+use crate::playground::demo::session::{Session, SessionMsg};
 
 /// The cluster and its first keys, as a demo of one step.
 const OPENING: &str = r#"{"title": "", "setting": {"optimistic_writes": true},
@@ -24,85 +19,54 @@ const OPENING: &str = r#"{"title": "", "setting": {"optimistic_writes": true},
 /// At the default speed, a little more than one request a second.
 const REQUESTS_PER_SECOND: u16 = 120;
 
-/// An event of the live cluster.
-pub(super) enum Msg {
-    /// An update from the simulator; `None` if it has failed.
-    Update(Option<Update>),
-    /// Play or pause.
-    Toggle,
-}
-
 /// A simulated cluster under a light workload.
-pub(super) struct LiveCluster {
-    model: Rc<RefCell<Model>>,
-    presenter: Presenter,
-    simulator: Option<Link>,
-    is_ready: bool,
-    is_playing: bool,
-}
+pub(super) struct LiveCluster(Session);
 
 impl Component for LiveCluster {
-    type Message = Msg;
+    type Message = SessionMsg;
     type Properties = ();
 
     fn create(context: &Context<Self>) -> Self {
-        let link = context.link().clone();
-        let simulator = Link::open(worker::CLUSTER, move |response: Option<Response>| {
-            link.send_message(Msg::Update(response.map(|response| response.update)))
-        })
-        .ok();
-        let mut presenter = Presenter::new(Rc::new(Demo::read(OPENING).expect("a valid demo")));
-        let commands = presenter.go(0, &Positions::new(), false).expect("a valid demo");
-        let is_playing = !media_matches("(prefers-reduced-motion: reduce)");
-        let cluster = Self { model: Rc::default(), presenter, simulator, is_ready: false, is_playing };
-        cluster.send(commands);
-        cluster
+        let demo = Rc::new(Demo::read(OPENING).expect("a valid demo"));
+        let mut session = Session::new(demo, context.link().callback(|msg: SessionMsg| msg));
+        session.go(0, &Positions::new(), false).expect("a valid demo");
+        Self(session)
     }
 
-    fn update(&mut self, _: &Context<Self>, msg: Msg) -> bool {
-        match msg {
-            Msg::Update(Some(update)) => {
-                let commands = self.presenter.absorb(update, &mut self.model.borrow_mut(), now_ms());
-                self.send(commands);
-                if self.is_ready || !self.presenter.is_still() {
-                    return false;
-                }
-                self.is_ready = true;
-                self.model.borrow_mut().focus.step_start = None;
-                let workload = Workload { per_second: REQUESTS_PER_SECOND, ..Workload::default() };
-                self.send([Command::Workload(Some(workload))]);
-            }
-            Msg::Update(None) => self.simulator = None,
-            Msg::Toggle => self.is_playing = !self.is_playing,
+    fn update(&mut self, _: &Context<Self>, msg: SessionMsg) -> bool {
+        let (has_changed, session) = (self.0.update(msg), &mut self.0);
+        if session.presenter.is_still() {
+            session.presenter.fork(&mut session.shown.model.borrow_mut());
+            session
+                .send([Command::Workload(Some(Workload { per_second: REQUESTS_PER_SECOND, ..Workload::default() }))]);
+            session.send([if media_matches("(prefers-reduced-motion: reduce)") {
+                Command::Pause
+            } else {
+                Command::Play
+            }]);
         }
-        self.send([if self.is_playing { Command::Play } else { Command::Pause }]);
-        true
+        has_changed
     }
 
-    fn view(&self, context: &Context<Self>) -> Html {
-        if self.simulator.is_none() {
-            return html! { <p class="live-cluster" role="alert">{"The simulator could not start. Reload the page."}</p> };
-        }
-        let snapshot = Snapshot { model: Rc::clone(&self.model), revision: 0 };
+    fn view(&self, _: &Context<Self>) -> Html {
+        let (session, model) = (&self.0, self.0.shown.model.borrow());
         html! {
-            if self.is_ready {
+            if let Err(failure) = &session.simulator {
+                <p class="live-cluster" role="alert">{failure}</p>
+            } else if session.presenter.is_forked() {
                 <div class="live-cluster">
-                    <div role="img" aria-label="Five simulated nodes on a hash ring, serving reads and writes">
-                        <Canvas subject={Subject::Sheet(&ring::DRAWING)} {snapshot} theme={0} reduced_motion={false} on_size={Callback::noop()} />
+                    {session.stage(0)}
+                    <div class="live-caption">
+                        <div aria-live="polite">
+                            if model.pacing.can_undo { {narration(&model, "")} } else { {"This cluster is running. Touch a node to crash it."} }
+                        </div>
+                        {session.playback_buttons()}
                     </div>
-                    <button class="button quiet" onclick={context.link().callback(|_| Msg::Toggle)}>
-                        {if self.is_playing { "Pause" } else { "Play" }}
-                    </button>
+                    if let Some(run) = model.pacing.can_undo.then(|| session.sandbox_fragment()).flatten() {
+                        <a href={format!("#{run}")}>{"Open in sandbox"}</a>
+                    }
                 </div>
             }
-        }
-    }
-}
-
-impl LiveCluster {
-    fn send(&self, commands: impl IntoIterator<Item = Command>) {
-        if let Some(simulator) = &self.simulator {
-            commands.into_iter().for_each(|command| simulator.say(&Request::from(command)));
         }
     }
 }

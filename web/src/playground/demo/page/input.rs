@@ -7,6 +7,7 @@ use web_sys::{Element, KeyboardEvent, MessageEvent};
 use yew::{Callback, TargetCast};
 
 use crate::platform::browser::{blur_field, is_embedded, on_mouse_press};
+use crate::views::menu::is_within;
 
 /// A command of the viewer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,8 +24,10 @@ pub enum Input {
     FullScreen,
     /// Switches between light and dark.
     Theme,
-    /// Closes the definition of a term.
+    /// Closes the definition of a term, and the inspector.
     Close,
+    /// Undoes the latest action of a fork.
+    Undo,
 }
 
 impl Input {
@@ -64,7 +67,9 @@ pub(super) fn listen(on_input: &Callback<Input>) -> [EventListener; 4] {
         let Some(event) = event.dyn_ref::<KeyboardEvent>() else { return };
         let focused = event.target_dyn_into::<Element>().map(|element| element.tag_name()).unwrap_or_default();
         let is_plain = !(event.ctrl_key() || event.meta_key() || event.alt_key());
-        if let Some(input) = Input::of_key(&event.key(), &focused).filter(|_| is_plain) {
+        let is_undo = !is_plain && event.key() == "z";
+        let input = Input::of_key(&event.key(), &focused).filter(|_| is_plain).or(is_undo.then_some(Input::Undo));
+        if let Some(input) = input.filter(|_| !event.default_prevented() && !is_within(event, ".spot-menu label")) {
             event.prevent_default();
             on_key.emit(input);
         }
@@ -77,7 +82,8 @@ pub(super) fn listen(on_input: &Callback<Input>) -> [EventListener; 4] {
             .for_each(|input| on_message.emit(input));
     });
     // After a slider was dragged, the arrow keys move between steps again.
-    let released = EventListener::new(&document(), "click", |_| blur_field());
+    let released =
+        EventListener::new(&document(), "click", |event| _ = (!is_within(event, ".spot-menu")).then(blur_field));
     [keys, messages, released, on_mouse_press()]
 }
 

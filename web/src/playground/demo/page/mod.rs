@@ -1,33 +1,26 @@
-//! The page of a demo: one drawing, one sentence, and the step's controls. It connects the `Presenter` to the simulator,
+//! The page of a demo: one drawing, one sentence, and the step's controls. It connects a `Session` to
 //! the keyboard and the address bar.
 
 mod input;
 mod parts;
 
-use std::cell::RefCell;
 use std::rc::Rc;
 
 use gloo::events::EventListener;
-use gloo::render::{AnimationFrame, request_animation_frame};
 use gloo::utils::document;
-use quorate_core::sim::Schedule;
-use quorate_core::sim::player::{Command, Update};
 use yew::prelude::*;
 
 use self::input::Input;
 use self::parts::Exits;
 use super::control::Positions;
 use super::file::Demo;
-use super::presenter::Presenter;
+use super::session::{Session, SessionMsg};
 use super::source;
 use super::url::DemoLink;
-use crate::model::pacing::{Request, Response};
-use crate::model::{Model, Selection, Snapshot};
-use crate::platform::browser::{is_embedded, media_matches, now_ms, post_to_parent, show_address, toggle_theme};
-use crate::platform::worker::{self, Link};
-use crate::playground::share::{self, Look, Shared};
-use crate::views::catalog;
-use crate::views::stage::Stage;
+use crate::components::story;
+use crate::model::pacing::Request;
+use crate::platform::browser::{is_embedded, media_matches, post_to_parent, show_address, toggle_theme};
+use crate::playground::frame::Frame;
 
 /// The properties of the page. A link to another demo needs a new component.
 #[derive(PartialEq, Properties)]
@@ -42,10 +35,8 @@ pub struct Props {
 pub enum Msg {
     /// The file has been read.
     Loaded(Result<Demo, String>),
-    /// An update from the simulator; `None` if it has failed.
-    Update(Option<Update>),
-    /// An animation frame.
-    Tick,
+    /// An event of the session.
+    Session(SessionMsg),
     /// A command of the viewer.
     Input(Input),
     /// A control's name and its new position.
@@ -56,14 +47,9 @@ pub enum Msg {
 
 /// The page of a demo.
 pub struct DemoPage {
-    demo: Option<(Rc<Demo>, Presenter)>,
+    demo: Option<(Rc<Demo>, Session)>,
+    /// The reason why the file cannot be read, or why this step cannot be played with the chosen controls.
     failure: Option<String>,
-    /// The reason why this step cannot be played with the chosen controls. Other steps may still work.
-    invalid: Option<String>,
-    simulator: Option<Link>,
-    model: Rc<RefCell<Model>>,
-    /// The model on display. While a step is being prepared, it is a frozen copy.
-    shown: Snapshot,
     /// The index of the step; the summary follows the last one.
     step: usize,
     chosen: Positions,
@@ -72,7 +58,6 @@ pub struct DemoPage {
     pending: Option<bool>,
     open_term: Option<usize>,
     theme: u32,
-    frame: Option<AnimationFrame>,
     _listeners: [EventListener; 4],
 }
 
@@ -83,22 +68,14 @@ impl Component for DemoPage {
     fn create(context: &Context<Self>) -> Self {
         let (link, source) = (context.link().clone(), context.props().link.source.clone());
         link.send_future(async move { Msg::Loaded(source::load(&source).await) });
-        let simulator = Link::open(worker::CLUSTER, move |response: Option<Response>| {
-            link.send_message(Msg::Update(response.map(|response| response.update)))
-        });
         Self {
             demo: None,
-            failure: simulator.as_ref().err().map(|cause| format!("The simulator could not start: {cause}")),
-            invalid: None,
-            simulator: simulator.ok(),
-            model: Rc::default(),
-            shown: Snapshot { model: Rc::default(), revision: 0 },
+            failure: None,
             step: 0,
             chosen: Positions::new(),
             pending: None,
             open_term: None,
             theme: 0,
-            frame: None,
             _listeners: input::listen(&context.link().callback(Msg::Input)),
         }
     }
@@ -113,17 +90,11 @@ impl Component for DemoPage {
             Msg::Loaded(Ok(demo)) => {
                 document().set_title(&format!("{} · Quorate", demo.title));
                 let demo = Rc::new(demo);
-                self.demo = Some((Rc::clone(&demo), Presenter::new(demo)));
+                self.demo = Some((Rc::clone(&demo), Session::new(demo, context.link().callback(Msg::Session))));
                 self.follow_link(context);
             }
-            Msg::Loaded(Err(message)) => (self.failure, self.simulator) = (Some(message), None),
-            Msg::Update(Some(update)) => return self.absorb(context, update),
-            Msg::Update(None) => self.failure = Some("The simulator has stopped. Reload the page to continue.".into()),
-            Msg::Tick => {
-                let command = self.demo.as_mut().and_then(|(_, presenter)| presenter.tick(now_ms()));
-                self.send(command);
-                return false;
-            }
+            Msg::Loaded(Err(message)) => self.failure = Some(message),
+            Msg::Session(msg) => return self.update_session(context, msg),
             Msg::Input(input) => self.handle_input(context, input),
             Msg::Choose((name, position)) => {
                 self.chosen.insert(name, position);
@@ -136,55 +107,66 @@ impl Component for DemoPage {
 
     fn view(&self, context: &Context<Self>) -> Html {
         let on_input = context.link().callback(Msg::Input);
-        let exits = Exits { sandbox: self.sandbox_fragment(), is_embedded: is_embedded() };
-        let title = self.demo.as_ref().map_or("Demo", |(demo, _)| &demo.title);
-        let (state, content) = match (self.failure.as_ref().or(self.invalid.as_ref()), &self.demo) {
-            (Some(message), _) => ("failed", html! { <p class="demo-notice" role="alert">{message}</p> }),
-            (None, Some((demo, presenter))) if self.shown.revision > 0 => {
-                let state = if presenter.is_still() { "still" } else { "moving" };
-                (state, self.view_step(context, demo, presenter, &exits))
+        let session = self.demo.as_ref().map(|(_, session)| session);
+        let exits = Exits { sandbox: session.and_then(Session::sandbox_fragment), is_embedded: is_embedded() };
+        let title = self.demo.as_ref().map_or("Demo", |(demo, _)| &demo.title).to_owned();
+        let notice = |role: &'static str, text: &str| {
+            [html! { <p class="demo-notice" {role}>{text}</p> }, html! {}, html! {}, html! {}]
+        };
+        let failure = self.failure.as_ref().or_else(|| session?.simulator.as_ref().err());
+        let (state, [stage, controls, sentence, navigation]) = match (failure, &self.demo) {
+            (Some(message), _) => ("failed", notice("alert", message)),
+            (None, Some((demo, session))) if session.shown.revision > 0 => {
+                let state = if session.presenter.is_still() { "still" } else { "moving" };
+                let state = if session.presenter.is_forked() { "forked" } else { state };
+                (state, self.view_step(context, demo, session, &exits))
             }
-            (None, _) => ("starting", html! { <p class="demo-notice" role="status">{"Starting the cluster …"}</p> }),
+            (None, _) => ("starting", notice("status", "Starting the cluster …")),
         };
         html! {
-            <div class="demo" data-state={state} data-step={(self.step + 1).to_string()}>
-                {parts::header(title, &exits, &on_input)}
-                <main>{content}</main>
+            <div class="frame demo" data-state={state} data-step={(self.step + 1).to_string()}>
+                <Frame {title} header={parts::header(&exits, &on_input)} on_theme={on_input.reform(|()| Input::Theme)}
+                    {controls} {sentence} {navigation}>{stage}</Frame>
             </div>
         }
     }
 }
 
 impl DemoPage {
-    fn view_step(&self, context: &Context<Self>, demo: &Rc<Demo>, presenter: &Presenter, exits: &Exits) -> Html {
-        let (link, count) = (context.link(), demo.step_count());
-        let is_summary = self.step == count;
-        let model = self.shown.model.borrow();
+    /// Renders the stage, the controls, the sentence and the navigation.
+    fn view_step(&self, context: &Context<Self>, demo: &Rc<Demo>, session: &Session, exits: &Exits) -> [Html; 4] {
+        let (link, count, presenter) = (context.link(), demo.step_count(), &session.presenter);
+        let model = session.shown.model.borrow();
         let takes_time = !presenter.is_still() || model.focus.step_start < Some(model.playback.now);
-        html! {<>
-            if is_summary {
-                {parts::summary(demo, &context.props().link.source, exits)}
-            } else {
-                <div class="demo-stage">
-                    <Stage snapshot={self.shown.clone()} theme={self.theme} tell={Callback::noop()} reduced_motion=false />
-                    if presenter.is_preparing() { <p class="demo-busy">{"Simulating …"}</p> }
-                    if let Some(problem) = &presenter.caption().problem {
-                        <p class="demo-problem" role="alert">{format!("This step is not true of the cluster: {problem}.")}</p>
-                    }
-                </div>
-                <div class="demo-controls">
-                    {presenter.scene().map(|scene| parts::controls(demo, scene, &link.callback(Msg::Choose)))}
-                </div>
+        let fork = presenter.is_forked().then(|| session.playback_buttons());
+        let navigation = parts::navigation(self.step, count, takes_time, fork, &link.callback(Msg::Input));
+        if self.step == count {
+            let sentence = html! { <p class="sentence demo-sentence">{"Now break the same cluster yourself, or try a lesson."}</p> };
+            return [parts::summary(demo, &context.props().link.source, exits), html! {}, sentence, navigation];
+        }
+        let stage = html! {<>
+            {session.stage(self.theme)}
+            <p class="demo-skipped">{story::skipped(presenter.animation().and_then(|(animation, at_ms)| animation.skipped(at_ms)))}</p>
+            if presenter.is_preparing() { <p class="demo-busy">{"Simulating …"}</p> }
+            if let Some(problem) = &presenter.caption().problem {
+                <p class="demo-problem" role="alert">{format!("This step is not true of the cluster: {problem}.")}</p>
             }
-            <div class="demo-footer">
-                if is_summary {
-                    <p class="demo-sentence">{"Now break the same cluster yourself, or try a lesson."}</p>
-                } else {
-                    {parts::sentence(presenter.caption(), self.open_term, &link.callback(Msg::Term))}
-                }
-                {parts::navigation(self.step, count, takes_time && !is_summary, &link.callback(Msg::Input))}
-            </div>
-        </>}
+        </>};
+        let hint = |text: &str| html! { <p class="demo-hint">{text}</p> };
+        if presenter.is_forked() {
+            let narration = story::narration(&model, "The cluster runs on from here.");
+            let sentence = html! { <div class="sentence demo-sentence" aria-live="polite">{narration}</div> };
+            return [stage, hint("This is your own run. Back or Next returns to the demo."), sentence, navigation];
+        }
+        let controls = match presenter.scene().filter(|scene| !scene.step.controls.is_empty()) {
+            Some(scene) => parts::controls(demo, scene, &link.callback(Msg::Choose)),
+            None => hint("Touch anything in the drawing to break it or inspect it."),
+        };
+        [stage, controls, parts::sentence(presenter.caption(), self.open_term, &link.callback(Msg::Term)), navigation]
+    }
+
+    fn is_forked(&self) -> bool {
+        self.demo.as_ref().is_some_and(|(_, session)| session.presenter.is_forked())
     }
 
     fn follow_link(&mut self, context: &Context<Self>) {
@@ -200,7 +182,7 @@ impl DemoPage {
     fn handle_input(&mut self, context: &Context<Self>, input: Input) {
         match input {
             Input::Next => self.go_to(context, self.step + 1),
-            Input::Back => self.go_to(context, self.step.saturating_sub(1)),
+            Input::Back => self.go_to(context, self.step.saturating_sub(usize::from(!self.is_forked()))),
             Input::Step(step) => self.go_to(context, step),
             Input::Replay => self.present(context, true),
             Input::FullScreen if document().fullscreen_element().is_some() => document().exit_fullscreen(),
@@ -209,18 +191,22 @@ impl DemoPage {
                 toggle_theme();
                 self.theme += 1;
             }
-            Input::Close => self.open_term = None,
+            Input::Close => {
+                self.open_term = None;
+                self.update_session(context, SessionMsg::Close);
+            }
+            Input::Undo => _ = self.update_session(context, SessionMsg::Send(Request::Undo)),
         }
     }
 
     fn go_to(&mut self, context: &Context<Self>, step: usize) {
         let Some((demo, _)) = &self.demo else { return };
         let (step, count) = (step.min(demo.step_count()), demo.step_count());
-        if step == self.step {
+        if step == self.step && !self.is_forked() {
             return;
         }
         // A choice lasts for as long as the steps offer its control.
-        if step.min(self.step) < count - 1 || step.abs_diff(self.step) > 1 {
+        if step != self.step && step.min(self.step) < count - 1 || step.abs_diff(self.step) > 1 {
             self.chosen.retain(|name, _| demo.continues(step, name));
         }
         let is_next = step == self.step + 1 && step < count;
@@ -230,18 +216,14 @@ impl DemoPage {
 
     /// Shows the current step with the chosen controls, and puts both into the address.
     fn present(&mut self, context: &Context<Self>, animate: bool) {
-        let Some((demo, presenter)) = &mut self.demo else { return };
+        let Some((demo, session)) = &mut self.demo else { return };
         self.open_term = None;
-        if presenter.is_preparing() {
+        if session.presenter.is_preparing() {
             self.pending = Some(animate);
             return;
         }
-        let still = self.shown.model.borrow().clone();
-        self.shown.model = Rc::new(RefCell::new(still));
-        // The canvas keeps its old properties unless the revision changes.
-        self.shown.revision += u64::from(self.shown.revision > 0);
-        let commands = presenter.go(self.step, &self.chosen, animate);
-        let shown = presenter.scene().filter(|_| commands.is_ok()).map(|scene| &scene.positions);
+        let (result, presenter) = (session.go(self.step, &self.chosen, animate), &session.presenter);
+        let shown = presenter.scene().filter(|_| result.is_ok()).map(|scene| &scene.positions);
         let label = |name: &String| Some((name.clone(), demo.controls[name].options[shown?[name]].label()));
         let offered = presenter.scene().iter().flat_map(|scene| &scene.step.controls).collect::<Vec<_>>();
         let controls = self.chosen.keys().filter(|name| offered.contains(name)).filter_map(label).collect();
@@ -254,55 +236,19 @@ impl DemoPage {
                 format!("quorate step {number} of {count}")
             });
         }
-        self.invalid = commands
-            .as_ref()
-            .err()
-            .map(|cause| format!("This demo file is invalid: {cause}. Fix the file and open it again."));
-        self.send(commands.unwrap_or_default());
+        self.failure =
+            result.err().map(|cause| format!("This demo file is invalid: {cause}. Fix the file and open it again."));
     }
 
-    /// Handles an update from the simulator. Returns true if it is to be shown.
-    fn absorb(&mut self, context: &Context<Self>, update: Update) -> bool {
-        let Some((_, presenter)) = &mut self.demo else { return false };
-        let commands = presenter.absorb(update, &mut self.model.borrow_mut(), now_ms());
-        let (is_preparing, is_still) = (presenter.is_preparing(), presenter.is_still());
-        self.send(commands);
-        if is_preparing {
-            return false;
-        }
-        if !is_still {
-            let link = context.link().clone();
-            self.frame = Some(request_animation_frame(move |_| link.send_message(Msg::Tick)));
-        }
-        // The canvas repaints by itself while time moves, so the frames of an animation need no rendering.
-        if !is_still && Rc::ptr_eq(&self.shown.model, &self.model) && self.is_drawing_animated() {
-            return false;
-        }
-        self.shown = Snapshot { model: Rc::clone(&self.model), revision: self.shown.revision + 1 };
-        if let Some(animate) = self.pending.take() {
+    fn update_session(&mut self, context: &Context<Self>, msg: SessionMsg) -> bool {
+        let Some((_, session)) = &mut self.demo else { return false };
+        let could_undo = session.presenter.is_forked() && session.shown.model.borrow().pacing.can_undo;
+        let has_changed = session.update(msg);
+        // Undoing the first action of a fork returns to the script.
+        let is_undone = could_undo && !session.shown.model.borrow().pacing.can_undo;
+        if let Some(animate) = self.pending.take_if(|_| has_changed).or(is_undone.then_some(false)) {
             self.present(context, animate);
         }
-        true
-    }
-
-    fn is_drawing_animated(&self) -> bool {
-        catalog::drawing(self.model.borrow().stage).is_some_and(|drawing| drawing.is_animated)
-    }
-
-    fn send(&self, commands: impl IntoIterator<Item = Command>) {
-        if let Some(simulator) = &self.simulator {
-            commands.into_iter().for_each(|command| simulator.say(&Request::from(command)));
-        }
-    }
-
-    /// Returns the URL fragment of the sandbox with the cluster as it is at the end of the step.
-    fn sandbox_fragment(&self) -> Option<String> {
-        let end = self.demo.as_ref()?.1.end()?;
-        let model = self.shown.model.borrow();
-        let steps = model.record.steps.iter().take_while(|step| step.at <= end).cloned().collect();
-        let look =
-            Look { view: model.stage, selection: model.topic.clone().map_or(Selection::Nothing, Selection::Key) };
-        let schedule = Schedule { setting: model.setting.clone(), steps };
-        Some(share::encode(&Shared { schedule, moment: end, hash: None, look, bookmarks: Vec::new() }))
+        has_changed
     }
 }

@@ -5,8 +5,6 @@ use std::rc::Rc;
 use yew::prelude::*;
 
 use super::input::Input;
-use crate::components::icon;
-use crate::components::shortcuts::Shortcut;
 use crate::platform::browser::value_of;
 use crate::playground::demo::catalog;
 use crate::playground::demo::control::Control;
@@ -33,26 +31,11 @@ impl Exits {
     }
 }
 
-pub(super) fn header(title: &str, exits: &Exits, on_input: &Callback<Input>) -> Html {
-    let emits = |input| on_input.reform(move |_: MouseEvent| input);
-    html! {
-        <header class="site-header">
-            if !exits.is_embedded {
-                <a class="site-name" href="#" aria-label="Quorate: start page">{icon::logo()}<span>{"Quorate"}</span></a>
-                <nav aria-label="Site">
-                    <a href="#demos">{"Demos"}</a>
-                    <a href="#lessons">{"Lessons"}</a>
-                    <a href="./manual/index.html">{"Docs"}</a>
-                </nav>
-            }
-            <h1>{title}</h1>
-            {exits.sandbox.as_ref().map(|run| exits.link("button quiet", run, html! { "Open in sandbox" }))}
-            <button class="button quiet full-screen" onclick={emits(Input::FullScreen)} title="Full screen (f)">{"Full screen"}</button>
-            <button class="icon-button" onclick={emits(Input::Theme)} aria-label="Light or dark" title="Light or dark (t)">
-                {icon::button(Shortcut::Theme, false)}
-            </button>
-        </header>
-    }
+pub(super) fn header(exits: &Exits, on_input: &Callback<Input>) -> Html {
+    html! {<>
+        {exits.sandbox.as_ref().map(|run| exits.link("button quiet", run, html! { "Open in sandbox" }))}
+        <button class="button quiet full-screen" onclick={on_input.reform(|_| Input::FullScreen)} title="Full screen (f)">{"Full screen"}</button>
+    </>}
 }
 
 /// Renders the controls that a step offers. `on_choose` gets a control's name and its new position.
@@ -66,7 +49,7 @@ pub(super) fn controls(demo: &Demo, scene: &Scene, on_choose: &Callback<(String,
         } else {
             buttons(control, position, &on_position)
         };
-        html! { <div key={name.as_str()} class="demo-control">{control}</div> }
+        html! { <div key={name.as_str()} class="frame-control">{control}</div> }
     };
     scene.step.controls.iter().map(render).collect()
 }
@@ -114,7 +97,7 @@ pub(super) fn sentence(caption: &Caption, open: Option<usize>, on_term: &Callbac
     };
     html! {
         <div class="demo-caption" aria-live="polite">
-            <p class="demo-sentence">{for caption.phrases.iter().enumerate().map(phrase)}</p>
+            <p class="sentence demo-sentence">{for caption.phrases.iter().enumerate().map(phrase)}</p>
             if let Some(Phrase { text, definition: Some(definition) }) = open.and_then(|index| caption.phrases.get(index)) {
                 <p class="demo-definition">
                     <b>{text}</b>{" "}{definition}{" "}<a href="./manual/docs/glossary.html" target="_blank">{"Glossary"}</a>
@@ -124,15 +107,23 @@ pub(super) fn sentence(caption: &Caption, open: Option<usize>, on_term: &Callbac
     }
 }
 
-/// Renders the position and the buttons. `step` equals `count` on the summary.
-pub(super) fn navigation(step: usize, count: usize, can_replay: bool, on_input: &Callback<Input>) -> Html {
+/// Renders the position and the buttons. `step` equals `count` on the summary. A fork has buttons of its own.
+pub(super) fn navigation(
+    step: usize,
+    count: usize,
+    can_replay: bool,
+    fork: Option<Html>,
+    on_input: &Callback<Input>,
+) -> Html {
     let emits = |input| on_input.reform(move |_: MouseEvent| input);
     html! {
-        <nav class="demo-navigation" aria-label="Steps">
+        <nav class="frame-navigation" aria-label="Steps">
             <div class="demo-progress" style={format!("width: {}%", (step + 1).min(count) * 100 / count)}></div>
             <span class="demo-position">{if step < count { format!("{} of {count}", step + 1) } else { "End".into() }}</span>
-            <button class="button quiet" onclick={emits(Input::Replay)} aria-disabled={(!can_replay).to_string()} title="Replay this step (r)">{"Replay"}</button>
-            <button class="button quiet" onclick={emits(Input::Back)} aria-disabled={(step == 0).to_string()}><span aria-hidden="true">{"← "}</span>{"Back"}</button>
+            if let Some(buttons) = fork.clone() { {buttons} } else {
+                <button class="button quiet" onclick={emits(Input::Replay)} aria-disabled={(!can_replay || step == count).to_string()} title="Replay this step (r)">{"Replay"}</button>
+            }
+            <button class="button quiet" onclick={emits(Input::Back)} aria-disabled={(step == 0 && fork.is_none()).to_string()}><span aria-hidden="true">{"← "}</span>{"Back"}</button>
             <button class="button" onclick={emits(Input::Next)} aria-disabled={(step == count).to_string()}>{"Next"}<span aria-hidden="true">{" →"}</span></button>
         </nav>
     }

@@ -1,0 +1,221 @@
+//! A demo on a simulator, as the demo page and the start page show it. An action of the viewer forks the script.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use gloo::render::{AnimationFrame, request_animation_frame};
+use gloo::timers::callback::Timeout;
+use quorate_core::sim::ClientOperation::{Get, Put};
+use quorate_core::sim::player::Command;
+use quorate_core::sim::{Action, Schedule};
+use yew::prelude::*;
+
+use super::control::Positions;
+use super::file::Demo;
+use super::presenter::Presenter;
+use crate::components::inspector::Inspector;
+use crate::model::pacing::{Request, Response};
+use crate::model::{Model, Selection, Snapshot, StageView};
+use crate::platform::browser::{media_matches, now_ms};
+use crate::platform::worker::{self, Link};
+use crate::playground::share::{self, Look, Shared};
+use crate::views::catalog;
+use crate::views::common::msg::ViewMsg;
+use crate::views::stage::Stage;
+
+/// The interval between renderings while time moves, in milliseconds. The canvas repaints by itself.
+const REFRESH_MS: u32 = 100;
+
+/// An event that a page passes on to its session.
+pub enum SessionMsg {
+    /// A message from the simulator; `None` if it has failed.
+    Response(Option<Box<Response>>),
+    /// A request for the simulator.
+    Send(Request),
+    /// An action on the stage or in the inspector.
+    View(ViewMsg),
+    /// An animation frame.
+    Tick,
+    /// A rendering is due.
+    Refresh,
+    /// Closes the inspector.
+    Close,
+}
+
+pub(crate) struct Session {
+    pub(crate) presenter: Presenter,
+    /// The model on display. While a step is being prepared, it is a frozen copy.
+    pub(crate) shown: Snapshot,
+    /// The simulator, or the reason why there is none.
+    pub(crate) simulator: Result<Link, String>,
+    model: Rc<RefCell<Model>>,
+    on_msg: Callback<SessionMsg>,
+    is_inspecting: bool,
+    held_since_ms: Option<f64>,
+    frame: Option<AnimationFrame>,
+    refresh: Option<Timeout>,
+}
+
+impl Session {
+    pub(crate) fn new(demo: Rc<Demo>, on_msg: Callback<SessionMsg>) -> Self {
+        let receive = on_msg.reform(SessionMsg::Response);
+        let simulator = Link::open(worker::CLUSTER, move |response| receive.emit(response));
+        Self {
+            presenter: Presenter::new(demo),
+            shown: Snapshot { model: Rc::default(), revision: 0 },
+            simulator: simulator.map_err(|cause| format!("The simulator could not start: {cause}")),
+            model: Rc::default(),
+            on_msg,
+            is_inspecting: false,
+            held_since_ms: None,
+            frame: None,
+            refresh: None,
+        }
+    }
+
+    /// Goes to a step of the script. Fails if the file is invalid with these control positions.
+    pub(crate) fn go(&mut self, step: usize, chosen: &Positions, animate: bool) -> Result<(), String> {
+        let mut model = self.model.borrow_mut();
+        (model.selection, model.marked, self.is_inspecting) = Default::default();
+        self.shown.model = Rc::new(RefCell::new(model.clone()));
+        // The canvas keeps its old properties unless the revision changes.
+        self.shown.revision += u64::from(self.shown.revision > 0);
+        self.presenter.go(step, chosen, animate).map(|commands| self.send(commands))
+    }
+
+    /// Returns true if the page must be rendered.
+    pub(crate) fn update(&mut self, msg: SessionMsg) -> bool {
+        match msg {
+            SessionMsg::Response(Some(response)) => return self.absorb(*response),
+            SessionMsg::Response(None) => {
+                self.simulator = Err("The simulator has stopped. Reload the page to continue.".into());
+                return true;
+            }
+            SessionMsg::Tick => {
+                self.frame = None;
+                let command = self.held_since_ms.is_none().then(|| self.presenter.tick(now_ms()));
+                self.send(command.flatten());
+                return false;
+            }
+            SessionMsg::View(ViewMsg::Hold(is_held)) => {
+                let since_ms = std::mem::replace(&mut self.held_since_ms, is_held.then(now_ms));
+                self.presenter.postpone(since_ms.map_or(0.0, |since_ms| now_ms() - since_ms));
+                self.send([Request::Hold(is_held)]);
+                self.on_msg.emit(SessionMsg::Tick);
+            }
+            SessionMsg::Refresh => self.refresh = None,
+            _ if self.presenter.is_preparing() => {}
+            SessionMsg::Send(request) => self.send([request]),
+            SessionMsg::View(msg) => self.touch(msg),
+            SessionMsg::Close => self.inspect(None),
+        }
+        self.publish()
+    }
+
+    pub(crate) fn send(&self, requests: impl IntoIterator<Item = impl Into<Request>>) {
+        if let Ok(simulator) = &self.simulator {
+            requests.into_iter().for_each(|request| simulator.say(&request.into()));
+        }
+    }
+
+    /// Renders the stage, and the inspector if it is open.
+    pub(crate) fn stage(&self, theme: u32) -> Html {
+        let (tell, close) = (self.on_msg.reform(SessionMsg::View), self.on_msg.reform(|_| SessionMsg::Close));
+        let reduced_motion = media_matches("(prefers-reduced-motion: reduce)");
+        html! {<>
+            <div class="demo-stage"><Stage snapshot={self.shown.clone()} tell={&tell} {theme} {reduced_motion} /></div>
+            if self.is_inspecting {
+                <section class="demo-inspector" aria-label="Inspector">
+                    <button class="icon-button pane-close" onclick={close} aria-label="Hide the details">{"×"}</button>
+                    <Inspector snapshot={self.shown.clone()} {tell} />
+                </section>
+            }
+        </>}
+    }
+
+    /// Renders the buttons of a fork.
+    pub(crate) fn playback_buttons(&self) -> Html {
+        let model = self.shown.model.borrow();
+        let sends = |request: Request| self.on_msg.reform(move |_| SessionMsg::Send(request.clone()));
+        let (label, command) = if model.playback.playing { ("Pause", Command::Pause) } else { ("Play", Command::Play) };
+        html! {<>
+            <button class="button quiet" onclick={sends(command.into())}>{label}</button>
+            if model.pacing.can_undo { <button class="button quiet" onclick={sends(Request::Undo)}>{"Undo"}</button> }
+        </>}
+    }
+
+    /// Returns the URL fragment of the sandbox with the fork, or else with the cluster at the end of the step.
+    pub(crate) fn sandbox_fragment(&self) -> Option<String> {
+        let model = self.shown.model.borrow();
+        let end = if self.presenter.is_forked() { model.playback.now } else { self.presenter.end()? };
+        let steps = model.record.steps.iter().take_while(|step| step.at <= end).cloned().collect();
+        let look =
+            Look { view: model.stage, selection: model.topic.clone().map_or(Selection::Nothing, Selection::Key) };
+        let schedule = Schedule { setting: model.setting.clone(), steps };
+        Some(share::encode(&Shared { schedule, moment: end, hash: None, look, bookmarks: Vec::new() }))
+    }
+
+    fn absorb(&mut self, response: Response) -> bool {
+        let was_preparing = self.presenter.is_preparing();
+        self.model.borrow_mut().pacing = response.pacing;
+        let commands = self.presenter.absorb(response.update, &mut self.model.borrow_mut(), now_ms());
+        self.send(commands);
+        let (tick, refresh) = (self.on_msg.clone(), self.on_msg.clone());
+        self.frame.get_or_insert_with(|| request_animation_frame(move |_| tick.emit(SessionMsg::Tick)));
+        self.refresh.get_or_insert_with(|| Timeout::new(REFRESH_MS, move || refresh.emit(SessionMsg::Refresh)));
+        (was_preparing || self.presenter.is_still()) && self.publish()
+    }
+
+    /// Shows the model, unless it is passing through states that must not be seen.
+    fn publish(&mut self) -> bool {
+        let is_ready = self.presenter.end().is_some() && !self.presenter.is_preparing();
+        if is_ready {
+            self.shown = Snapshot { model: Rc::clone(&self.model), revision: self.shown.revision + 1 };
+        }
+        is_ready
+    }
+
+    fn touch(&mut self, msg: ViewMsg) {
+        match msg {
+            ViewMsg::Do(actions) => {
+                self.fork();
+                if let [Action::Client { operation: Get { key } | Put { key, .. }, .. }] = actions.as_slice() {
+                    self.model.borrow_mut().topic = Some(key.clone());
+                    self.send([Command::Watch(self.model.borrow().key_to_watch())]);
+                }
+                self.send([Request::Act(actions), Command::Play.into()]);
+            }
+            ViewMsg::Look(selection, moment) => {
+                self.fork();
+                self.inspect(Some(selection));
+                self.send([Command::Pause, Command::Seek(moment)]);
+            }
+            // Opening a menu must not turn the drawing away from what the sentence is about.
+            ViewMsg::Select(Selection::Nothing | Selection::Node(_) | Selection::Link(..)) if !self.is_inspecting => {}
+            ViewMsg::Select(selection) | ViewMsg::Inspect(selection) => self.inspect(Some(selection)),
+            ViewMsg::ToggleMark(node) => self.model.borrow_mut().toggle_mark(&node),
+            ViewMsg::Mark(nodes) => self.model.borrow_mut().marked = nodes,
+            _ => {}
+        }
+    }
+
+    /// Leaves the script. The step's layers and subject might hide the consequences of an action.
+    fn fork(&mut self) {
+        let mut model = self.model.borrow_mut();
+        if let Some(drawing) = catalog::drawing(model.stage).filter(|_| !self.presenter.is_forked()) {
+            let shown = drawing.layers.iter().filter(|layer| layer.is_default || model.focus.shows(layer));
+            model.focus.layers = Some(shown.map(|layer| layer.name.into()).collect());
+            if model.stage == StageView::Gossip {
+                model.focus.nodes.clear();
+            }
+            self.presenter.fork(&mut model);
+            self.send([Request::View(model.stage)]);
+        }
+    }
+
+    fn inspect(&mut self, selection: Option<Selection>) {
+        self.is_inspecting = selection.is_some();
+        self.model.borrow_mut().select(selection.unwrap_or_default());
+        self.send([Command::Watch(self.model.borrow().key_to_watch())]);
+    }
+}
