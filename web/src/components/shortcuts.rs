@@ -149,7 +149,7 @@ pub const BINDINGS: [Binding; 69] = [
     bind(Shortcut::Faster, "]", "Faster"),
     bind(Shortcut::Palette, "Ctrl-K", "Find any command"),
     bind(Shortcut::Console, "k  /", "Go to the command line"),
-    bind(Shortcut::Ring, "g", "Go to the ring; arrow keys move round it, Enter inspects, Space marks"),
+    bind(Shortcut::Ring, "g", "Go to the ring or a lesson’s drawing; arrows move, Enter opens a menu, Space marks"),
     bind(Shortcut::View(StageView::Ring), "1", "Show the ring"),
     bind(Shortcut::View(StageView::Gossip), "2", "Show each node’s view of the membership"),
     bind(Shortcut::View(StageView::Versions), "3", "Show the version history of a key"),

@@ -122,7 +122,10 @@ impl App {
                 self.seek(before);
             }
             Shortcut::Until(condition) => self.send(Command::Until(condition)),
-            Shortcut::Undo => self.send(Request::Undo),
+            Shortcut::Undo => {
+                self.remark = None;
+                self.send(Request::Undo);
+            }
             Shortcut::AutoSpeed => self.send(Request::Auto),
             Shortcut::Begin => self.seek(playback.begin),
             Shortcut::End => self.seek(playback.end),
@@ -157,7 +160,8 @@ impl App {
             }
             Shortcut::View(view) => self.show_view(view),
             Shortcut::Ring => {
-                self.show_view(StageView::Ring);
+                let lesson = self.course.as_ref().filter(|course| course.is_shown());
+                self.show_view(lesson.map_or(StageView::Ring, |course| course.handout.view));
                 focus_on(".spot[tabindex='0']");
             }
             Shortcut::NewRun => self.open_dialog(Dialog::NewRun),

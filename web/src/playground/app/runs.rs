@@ -23,7 +23,7 @@ use crate::playground::share::{self, Look, Seed, Shared};
 use crate::text::format;
 
 /// The hint on what to do with a run that was opened from a link.
-const PAUSED_HINT: &str = "The run is paused. Press Play, then send a request or crash a node.";
+const PAUSED_HINT: &str = "The run is paused. Press Play, then click or tap a node or a client.";
 
 impl App {
     /// Saves the run after the simulator has failed, by rebuilding it from the model.

@@ -42,6 +42,7 @@ pub(crate) fn invitation(handout: &Handout) -> &'static str {
         (true, false) => "Click or tap a node to act.",
         (false, true) => "Click or tap a client to send a request.",
         (false, false) if handout.allows(Mend) => "Click or tap a cut link to heal it.",
+        (false, false) if handout.allows(Quorums) || handout.allows(Tokens) => "Slide, then press “Try this”.",
         (false, false) => "",
     }
 }
