@@ -2,7 +2,7 @@
 
 use quorate_core::event::{Event, EventKind, MessageKind, OperationKind};
 use quorate_core::id::NodeId;
-use quorate_core::membership::{ChangeKind, State};
+use quorate_core::membership::{ChangeCause, ChangeKind, State};
 use quorate_core::sim::{Action, CrashEffect, Step, World};
 use quorate_core::view::{ClusterView, NodeView, OperationView, OutcomeView, ProcessState};
 
@@ -10,13 +10,17 @@ use crate::text::{describe, format, story};
 
 /// Lists nodes, or counts them if they are many.
 fn nodes(names: &[&NodeId]) -> String {
-    if names.len() > 5 { format::count(names.len(), "node") } else { format::list(names) }
+    let mut names = names.to_vec();
+    names.sort_unstable();
+    if names.len() > 5 { format::count(names.len(), "node") } else { format::list(&names) }
 }
 
 /// Describes the faults or remedies of one press, given the events of that instant.
 pub(crate) fn actions(steps: &[Step], events: &[Event]) -> Option<String> {
     let action = &steps.last()?.action;
     let own = events.iter().rfind(|event| event.id.origin == 0 || matches!(event.kind, EventKind::Started { .. }));
+    let crashed: Vec<_> =
+        events.iter().filter(|event| event.kind == EventKind::Crashed).map(|event| &event.node).collect();
     match (action, own.map(|event| &event.kind)) {
         // A press changes both directions of each link.
         (Action::Link { .. }, _) if steps.len() > 1 => {
@@ -29,10 +33,9 @@ pub(crate) fn actions(steps: &[Step], events: &[Event]) -> Option<String> {
         (Action::Message { .. }, Some(EventKind::Lost { to, message, .. })) => {
             Some(format!("you dropped {} from {} to {to}", describe::message(*message), own?.node))
         }
-        (Action::Crash { disk, .. }, Some(EventKind::Crashed)) if *disk != CrashEffect::RolledBack => {
-            let crashed = events.iter().filter(|event| event.kind == EventKind::Crashed).map(|event| &event.node);
+        (Action::Crash { disk, .. }, _) if *disk != CrashEffect::RolledBack && !crashed.is_empty() => {
             let loss = if *disk == CrashEffect::Lost { " and lost all data on disk" } else { "" };
-            Some(format!("{} crashed{loss}", nodes(&Vec::from_iter(crashed))))
+            Some(format!("{} crashed{loss}", nodes(&crashed)))
         }
         (Action::Restart { node }, Some(EventKind::Started { .. })) => Some(format!("{node} restarted")),
         (Action::Stop { node }, None) => Some(format!("{node} was asked to shut down")),
@@ -46,11 +49,11 @@ pub(crate) fn event(event: &Event, instant: &[Event], world: &World) -> Option<S
     let node = &event.node;
     Some(match &event.kind {
         EventKind::Sent { message: MessageKind::RequestVote, .. } => {
-            let campaign = world.view().raft_activity?.campaigns.into_iter().rfind(|own| own.candidate == *node)?;
-            if campaign.is_pre_vote {
+            let campaigns = world.view().raft_activity?.campaigns;
+            if campaigns.iter().any(|own| own.candidate == *node && own.is_pre_vote && own.started_at == event.at) {
                 format!("{node} hears from no leader, and starts an election with a pre-vote")
             } else {
-                format!("{node} is a candidate in term {}, and requests votes", campaign.term)
+                format!("{node} starts a new term as a candidate, and requests votes")
             }
         }
         EventKind::Sent { message: kind, key: Some(key), .. } => {
@@ -67,6 +70,17 @@ pub(crate) fn event(event: &Event, instant: &[Event], world: &World) -> Option<S
         }
         EventKind::MemberChanged { change } if change.kind == ChangeKind::Revived => {
             format!("{node} sees {} as alive again", change.node)
+        }
+        EventKind::MemberChanged { change } if matches!(change.why, ChangeCause::ProbeTimeout { .. }) => {
+            format!("{node} suspects {}, because its probe got no ack", change.node)
+        }
+        EventKind::Repaired { key, replica } => {
+            let cause = match instant[0].kind.message() {
+                Some(MessageKind::Exchange | MessageKind::ExchangeAnswer) => "anti-entropy",
+                Some(MessageKind::ReadAnswer) => "the read",
+                _ => return story::alone(event),
+            };
+            format!("{cause} shows that {replica}’s replica of {key} is stale, so {node} repairs it")
         }
         EventKind::Conflict { key, siblings } => format!("{node} holds {siblings} concurrent versions of {key}"),
         EventKind::HintStored { key, target } => format!("{node} stores the write of {key} as a hint for {target}"),
@@ -95,6 +109,11 @@ pub(crate) fn agreement(view: &ClusterView) -> Option<String> {
         (false, true) => "all nodes see each other as alive again".into(),
         (false, false) => format!("all other nodes now see {} as dead", nodes(&down)),
     })
+}
+
+/// Reports the end of a rebalancing.
+pub(crate) fn rebalanced(view: &ClusterView) -> Option<String> {
+    view.handover.is_none().then(|| "rebalancing is complete".into())
 }
 
 const fn verb(request: &OperationView) -> &'static str {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_core::time::Time;
 
-use crate::model::{Model, traffic};
+use crate::model::{Model, StageView, traffic};
 
 /// The factor by which time is slowed, so that a typical message takes a second.
 pub(super) const SLOW_MOTION: u32 = 200;
@@ -30,6 +30,9 @@ impl Animation {
     pub fn of(model: &Model, from: Time, to: Time) -> Self {
         let arrows = model.trace.arrows_between(from, to).filter(|arrow| traffic::is_followed(arrow.kind, model.stage));
         let mut flights: Vec<_> = arrows.filter_map(|arrow| Some((arrow.sent_at, arrow.end.at()?))).collect();
+        // Heartbeats are not traced. The latest on each link stands for them all.
+        let raft = model.view.raft_activity.iter().filter(|_| model.stage == StageView::Raft);
+        flights.extend(raft.flat_map(|raft| &raft.appends).map(|append| (append.sent_at, append.due_at)));
         flights.sort_unstable();
         let (mut segments, mut at, mut totals) = (Vec::new(), from, [Duration::from_nanos(1); 2]);
         let ends = flights.into_iter().flat_map(|(sent, due)| [(sent, false), (due, true)]);

@@ -7,10 +7,10 @@ use std::time::Duration;
 use quorate_core::event::{Event, EventKind, MessageKind};
 use quorate_core::id::Key;
 use quorate_core::membership::{ChangeCause, ChangeKind};
-use quorate_core::sim::Action;
 use quorate_core::sim::player::Player;
+use quorate_core::sim::{Action, Step};
 use quorate_core::time::Time;
-use quorate_core::view::{OperationView, OutcomeView};
+use quorate_core::view::{ClusterView, OperationView, OutcomeView};
 
 use crate::model::freshness::Sight;
 use crate::model::{StageView, traffic};
@@ -18,8 +18,11 @@ use crate::text::{format, narration};
 
 /// The simulated time for which nothing is skipped after part of a goal is reached: half a minute on screen.
 const LEARNERS_TURN: Duration = Duration::from_secs(1);
-/// The delay from a membership change to the check whether all nodes agree, which is too costly for every change.
-const AGREEMENT_DELAY: Duration = Duration::from_millis(100);
+/// The delay from a change to the check whether the cluster has settled, which is too costly for every change.
+const CHECK_DELAY: Duration = Duration::from_millis(200);
+
+/// Describes a settled state, if the cluster is in it.
+type Check = fn(&ClusterView) -> Option<String>;
 
 /// A reason to show an instant.
 pub(super) enum Notable {
@@ -52,7 +55,7 @@ pub(super) struct Narrator {
     /// The user's requests whose responses have not been narrated.
     requests: Vec<u64>,
     expiries: Vec<(Time, Key)>,
-    check_agreement_at: Option<Time>,
+    check: Option<(Time, Check)>,
 }
 
 impl Narrator {
@@ -71,14 +74,12 @@ impl Narrator {
     /// Examines the instant that the player has just run, which had these events.
     pub(super) fn observe(&mut self, player: &Player, events: &[Event]) -> Option<Notable> {
         let now = player.world().now();
-        if events.iter().any(|event| matches!(member_change(event), Some(ChangeKind::Died | ChangeKind::Revived))) {
-            self.check_agreement_at.get_or_insert(now + AGREEMENT_DELAY);
-        }
+        self.check = self.check.or_else(|| Some((now + CHECK_DELAY, events.iter().find_map(check_after)?)));
         let sentence = (self.actions(player, events))
             .or_else(|| events.iter().find_map(|event| self.event(player, event, events)))
             .or_else(|| self.responses(player))
             .or_else(|| self.expiry(now))
-            .or_else(|| self.agreement(player));
+            .or_else(|| self.settled(player));
         let progress = self.progress(player);
         sentence.map(|sentence| Notable::Sentence(format!("{}.", format::sentence(&sentence)))).or(progress)
     }
@@ -86,7 +87,7 @@ impl Narrator {
     fn actions(&mut self, player: &Player, events: &[Event]) -> Option<String> {
         let steps = player.applied().get(self.steps..).filter(|steps| !steps.is_empty())?;
         (self.steps, self.learners_turn_until) = (player.applied().len(), Time::ZERO);
-        let is_fault = steps.iter().any(|step| !matches!(step.action, Action::Client { .. } | Action::Strong { .. }));
+        let is_fault = steps.iter().any(|step| !is_request(step));
         self.narrated.retain(|topic| !is_fault && !matches!(topic, Topic::Request(..)));
         self.await_requests(player);
         let sent: Vec<_> = player.operations().filter(|request| request.started_at == steps[0].at).collect();
@@ -94,10 +95,7 @@ impl Narrator {
     }
 
     fn await_requests(&mut self, player: &Player) {
-        let is_open = |request: &OperationView| {
-            request.ended_at.is_none_or(|at| at == request.started_at && at == player.world().now())
-        };
-        let open = player.operations().filter(|request| is_open(request) && is_users(player, request));
+        let open = player.operations().filter(|request| request.outcome.is_none() && is_users(player, request));
         self.requests.extend(open.map(|request| request.id));
     }
 
@@ -124,10 +122,12 @@ impl Narrator {
                 (self.view == StageView::Raft).then_some(request)
             }
             EventKind::Sent { message: RequestVote, .. } => Some(cluster),
-            EventKind::Sent { message: Write | Read | AppendEntries, key: Some(_), .. } => {
+            EventKind::Sent { message: Read | AppendEntries, key: Some(_), .. } => {
                 (is_quiet && self.awaits_response()).then_some(request)
             }
-            EventKind::Lost { message: Write | Read, .. } => is_quiet.then_some(request),
+            EventKind::Sent { message: Write, .. } | EventKind::Lost { message: Write | Read, .. } => {
+                is_quiet.then_some(request)
+            }
             EventKind::Lost { message: Probe, .. } => (self.view == StageView::Gossip).then_some(cluster),
             EventKind::HintStored { .. } => Some(request),
             EventKind::Conflict { .. } | EventKind::Repaired { .. } | EventKind::Compared { differing: 1.., .. } => {
@@ -176,9 +176,9 @@ impl Narrator {
         Some(format!("the TTL of {key} has expired"))
     }
 
-    fn agreement(&mut self, player: &Player) -> Option<String> {
-        self.check_agreement_at.take_if(|at| *at <= player.world().now())?;
-        let sentence = narration::agreement(&player.world().view())?;
+    fn settled(&mut self, player: &Player) -> Option<String> {
+        let (_, check) = self.check.take_if(|(at, _)| *at <= player.world().now())?;
+        let sentence = check(&player.world().view())?;
         let topic = Some(Topic::Sentence(sentence.clone())).filter(|topic| !self.narrated.contains(topic))?;
         self.narrated.push(topic);
         Some(sentence)
@@ -194,9 +194,20 @@ impl Narrator {
 
 /// Returns true unless a request is the background workload's, which are not in the schedule.
 fn is_users(player: &Player, request: &OperationView) -> bool {
-    player.applied().binary_search_by_key(&request.started_at, |step| step.at).is_ok()
+    player.applied().iter().any(|step| step.at == request.started_at && is_request(step))
 }
 
-const fn member_change(event: &Event) -> Option<ChangeKind> {
-    if let EventKind::MemberChanged { change } = &event.kind { Some(change.kind) } else { None }
+const fn is_request(step: &Step) -> bool {
+    matches!(step.action, Action::Client { .. } | Action::Strong { .. })
+}
+
+fn check_after(event: &Event) -> Option<Check> {
+    use ChangeKind::{Died, Refuted, Revived};
+    match &event.kind {
+        EventKind::MemberChanged { change } if matches!(change.kind, Died | Refuted | Revived) => {
+            Some(narration::agreement)
+        }
+        EventKind::SlicePassed { .. } => Some(narration::rebalanced),
+        _ => None,
+    }
 }

@@ -72,13 +72,13 @@ impl Pacer {
                 self.pacing.sentence = self.pacing.is_auto.then(|| "The last action was undone.".into());
             }
             Request::Undo => {}
-            Request::Auto => {
-                // The drawings choose their level of detail by the player's speed.
-                self.player.command(Command::Speed(Speed::default()));
-                self.reset(true);
-            }
+            Request::Auto => self.reset(true),
             Request::Hold(is_held) => self.is_held = is_held,
             Request::View(view) => (self.view, self.lookahead) = (view, None),
+        }
+        if self.pacing.is_auto {
+            // The drawings choose their level of detail by the player's speed.
+            self.player.command(Command::Speed(Speed::default()));
         }
     }
 

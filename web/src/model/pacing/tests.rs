@@ -52,7 +52,6 @@ impl Viewer {
                 sentences.push(new.clone());
             }
         }
-        println!("{sentences:?} {}", self.1.playback.now.as_ms());
         sentences.join(" ")
     }
 
@@ -69,7 +68,7 @@ fn is_true(sentence: &str, model: &Model) -> bool {
     let sees =
         |one: &str, other: &str, state| member(host(one), 0, &node(other)).is_some_and(|known| known.state == state);
     let mut raft = model.view.strong.iter().flat_map(|group| &group.seats);
-    match sentence.split([' ', ':', '.']).collect::<Vec<_>>()[..] {
+    match sentence.split([' ', ',', '.']).collect::<Vec<_>>()[..] {
         [one, "suspects", other, ..] => sees(one, other, State::Suspect),
         [one, "declares", other, ..] => sees(one, other, State::Dead),
         [one, "sees", other, "as", "alive", ..] => sees(one, other, State::Alive),
@@ -105,7 +104,7 @@ fn every_consequence_is_narrated_in_time() {
             (request(Some("milk"), None), "Alice asks A to write|hint for D|acknowledged"),
             (Action::Heal, "healed|alive again|handed off"),
             (request(None, None), "returned “milk”"),
-            (Action::Add, "joined|6 owners"),
+            (Action::Add, "joined|6 owners|Rebalancing is complete"),
             (request(Some("eggs"), Some(10)), "acknowledged|expired"),
         ] {
             viewer.expect(action, phrases);
@@ -126,8 +125,16 @@ fn a_dropped_or_delayed_message_is_narrated() {
         }
         let write = viewer.1.view.messages.iter().rfind(|message| message.key.is_some() && message.from != message.to);
         let sending = write.and_then(|write| write.cause).expect("the write is in flight");
-        viewer.expect(Action::Message { sending, fate }, &format!("{phrases}|repair"));
+        viewer.expect(Action::Message { sending, fate }, &format!("{phrases}|sends the write"));
     }
+}
+
+#[test]
+fn anti_entropy_is_awaited() {
+    let mut viewer = Viewer::new(1, 3);
+    viewer.expect(isolate("C"), "Each side");
+    viewer.expect(request(Some("milk"), None), "acknowledged");
+    viewer.expect(Action::Heal, "C’s replica of cart is stale");
 }
 
 #[test]
@@ -159,7 +166,8 @@ fn time_drifts_at_rest_stops_for_a_menu_and_obeys_a_manual_speed() {
 
 #[test]
 fn undo_restores_the_state_before_each_press() {
-    let state = |viewer: &Viewer| (viewer.0.player().world().hash(), viewer.1.view.clone(), viewer.1.record.clone());
+    let state =
+        |viewer: &Viewer| (viewer.0.player().world().hash(), viewer.0.player().world().view(), viewer.1.record.clone());
     let (mut viewer, mut before) = (Viewer::new(1, 5), Vec::new());
     viewer.turn(TURN);
     for (press, turns) in [(vec![crash("A"), crash("B")], 90), (vec![isolate("C")], 0), (vec![Action::Add], 50)] {
@@ -202,7 +210,6 @@ fn a_patient_learner_can_solve_and_undo_every_lesson() {
         let mut viewer = Viewer::new(1, 1);
         viewer.send(Command::Learn { lesson: Box::new(lesson.clone()), deeds: Vec::new(), moment: lesson.begin });
         viewer.send(Command::Play);
-        println!("{}", lesson.id);
         for press in lesson.solution.chunk_by(|one, next| one.after_ms == next.after_ms) {
             viewer.send(Request::Act(press.iter().map(|timed| timed.action.clone()).collect()));
             viewer.watch();
