@@ -61,7 +61,7 @@ test("another setting is another branch of the same run", () =>
     await page.locator(".branches [aria-pressed=true]", { hasText: "what if N 3, R 2, W 3" }).waitFor({ state: "attached" });
     await page.locator(".quorums", { hasText: "write W 3" }).waitFor({ state: "attached" });
     await page.locator(".console .history li", { hasText: "put cart milk" }).waitFor();
-    await page.getByLabel("More playback controls").click();
+    await page.locator(".transport .more summary").click();
     await page.getByRole("button", { name: "main" }).click();
     await page.locator(".quorums", { hasText: "write W 2" }).waitFor({ state: "attached" });
   }));

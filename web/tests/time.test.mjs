@@ -3,13 +3,14 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { describe, test } from "node:test";
 import { load, open } from "./harness.mjs";
-import { pages, ready, shared, speedUp } from "./pages.mjs";
+import { faulty, pages, ready, shared, showView, speedUp } from "./pages.mjs";
+import { touch } from "./stage.mjs";
 
 const DESK = { viewport: { width: 1440, height: 900 } };
 const PHONE = { viewport: { width: 360, height: 780 }, hasTouch: true, isMobile: true };
 
 const moment = (page) => page.locator(".now b").getAttribute("title");
-const fault = (page, text) => page.locator(".active-faults li", { hasText: text }).first();
+const more = (page) => page.locator(".transport .more summary");
 
 const onPage = pages({ pace: "1/10" });
 
@@ -32,15 +33,15 @@ const outcome = (page, value) => page.locator(".console .history li", { hasText:
 async function past(page) {
   await outcome(page, "eggs").waitFor();
   await page.locator(".console .history li", { hasText: "eggs" }).last().locator("button").first().click();
-  await page.getByRole("tab", { name: "Vector clocks" }).click();
-  await page.locator(".sheet-about", { hasText: "cart" }).waitFor();
+  await showView(page, "Vector clocks");
+  await page.locator("#sheet-about", { hasText: "cart" }).waitFor();
   // A jump shows the newest events first, and those of the first write a moment later.
   const versions = await page.locator(".sheet-words", { hasText: "milk" }).textContent();
-  await page.getByRole("tab", { name: "History" }).click();
+  await showView(page, "History");
   const operations = await page.locator(".intervals .interval").evaluateAll((all) => all.map((one) => one.getAttribute("aria-label") ?? one.textContent));
   await page.keyboard.press("Escape");
   const story = await page.locator(".story").textContent();
-  await page.getByRole("tab", { name: "Ring" }).click();
+  await showView(page, "Ring");
   // Keys mean the run again, not the tabs.
   await page.evaluate(() => document.activeElement.blur());
   return { versions, operations, story };
@@ -49,7 +50,7 @@ async function past(page) {
 /** A run in which B crashed, was written past, and time stands still. */
 async function crashAndStop(page) {
   await command(page, "crash B");
-  await fault(page, "B crashed").waitFor();
+  await faulty(page, "B crashed");
   await command(page, "put cart milk");
   await page.locator(".console .history .outcome", { hasText: "ok" }).waitFor();
   await page.locator("#command-line").blur();
@@ -67,16 +68,37 @@ async function share(page) {
   return address;
 }
 
+test("the default speed skips to the consequences of a crash, and Undo takes it back", () =>
+  pages()({ ...DESK, defaultPanes: true }, async (page) => {
+    // A busy machine could miss a sentence by polling.
+    await page.locator(".narration").evaluate((narration) => {
+      window.sentences = new Set();
+      const record = () => window.sentences.add(narration.textContent);
+      new MutationObserver(record).observe(narration, { subtree: true, childList: true, characterData: true });
+    });
+    await touch(page, "Node C", "Crash");
+    await page.locator(".narration", { hasText: "dead" }).waitFor();
+    const story = await page.evaluate(() => [...window.sentences].join(" "));
+    assert.match(story, /C crashed\..* later \w suspects C.* s later \w declares C dead/);
+    await page.getByRole("button", { name: "Undo" }).click();
+    await faulty(page);
+    await page.getByRole("button", { name: "Undo", disabled: true }).waitFor();
+    await page.getByLabel("Speed").selectOption("1×");
+    await page.locator('.speed[title*="1 s of cluster"]').blur();
+    await page.keyboard.press("=");
+    await page.waitForFunction(() => document.querySelector(".speed").value === "Auto");
+  }));
+
 describe("time travel", () => {
   test("goes to the beginning and to the latest moment, by keyboard alone", () =>
     onPage(DESK, async (page) => {
       await crashAndStop(page);
       const latest = await moment(page);
       await pressAndMove(page, "Home");
-      await fault(page, "B crashed").waitFor({ state: "detached" });
+      await faulty(page);
       assert.equal(await page.locator(".console .history").count(), 0, "nobody has asked yet");
       assert.equal(await pressAndMove(page, "End"), latest);
-      await fault(page, "B crashed").waitFor();
+      await faulty(page, "B crashed");
     }));
 
   test("goes back one event at a time, and on again", () =>
@@ -120,7 +142,7 @@ describe("time travel", () => {
     onPage(DESK, async (page) => {
       await crashAndStop(page);
       const latest = await moment(page);
-      await page.locator('.node[data-node="A"]').click();
+      await touch(page, "Node A", "Inspect");
       await pressAndMove(page, "ArrowLeft");
       assert.equal(await pressAndMove(page, "End"), latest);
       await page.locator(".inspector").getByRole("button", { name: "Pause", exact: true }).click();
@@ -130,7 +152,10 @@ describe("time travel", () => {
 
   test("is what Space means after a slider was moved", () =>
     onPage(DESK, async (page) => {
-      await page.getByLabel("Speed").click();
+      await page.getByLabel("Moment of the run").click();
+      await page.getByRole("button", { name: "Play", exact: true }).waitFor();
+      await page.keyboard.press(" ");
+      await page.locator('.play[aria-label="Pause"]').waitFor();
       await page.keyboard.press(" ");
       await page.getByRole("button", { name: "Play", exact: true }).waitFor();
       const slider = page.getByLabel("Moment of the run");
@@ -172,7 +197,8 @@ describe("time travel", () => {
   test("runs until a condition is met, and stops there", () =>
     onPage(DESK, async (page) => {
       await command(page, "crash B");
-      await page.getByLabel("Run until").selectOption({ label: "a node is suspected" });
+      await more(page).click();
+      await page.getByRole("button", { name: "a node is suspected" }).click();
       await page.locator(".story", { hasText: /suspects B|B may be/ }).waitFor();
       await page.getByRole("button", { name: "Play", exact: true }).waitFor();
     }));
@@ -184,9 +210,9 @@ describe("branches", () => {
       await crashAndStop(page);
       await pressAndMove(page, "Home");
       await command(page, "crash C");
-      await fault(page, "C crashed").waitFor();
+      await faulty(page, "C crashed");
       const branches = page.locator(".branches");
-      await branches.getByRole("button", { name: "main" }).waitFor();
+      await branches.getByText("main").waitFor({ state: "attached" });
       await page.locator("#command-line").blur();
       await page.keyboard.press("b");
       await page.locator(".stages .stage").nth(1).waitFor();
@@ -197,10 +223,11 @@ describe("branches", () => {
       assert.equal(other, "main");
       await page.keyboard.press("b");
       await page.locator(".stages .stage").nth(1).waitFor({ state: "detached" });
+      await more(page).click();
       await branches.getByRole("button", { name: "main" }).click();
-      await fault(page, "C crashed").waitFor({ state: "detached" });
+      await faulty(page);
       await page.keyboard.press("End");
-      await fault(page, "B crashed").waitFor();
+      await faulty(page, "B crashed");
     }));
 });
 
@@ -214,7 +241,7 @@ describe("a new run", () => {
       await page.getByRole("button", { name: "Begin" }).click();
       await page.locator(".chip.nodes", { hasText: "3 nodes" }).waitFor();
       await page.keyboard.press("N");
-      await fault(page, "B crashed").waitFor();
+      await faulty(page, "B crashed");
       assert.equal(await moment(page), there);
     }));
 });
@@ -225,7 +252,7 @@ describe("a shared run", () => {
     let there;
     await onPage(DESK, async (page) => {
       await crashAndStop(page);
-      await page.locator('.node[data-node="D"]').click();
+      await touch(page, "Node D", "Inspect");
       await page.keyboard.press("2");
       there = await moment(page);
       await page.keyboard.press("B");
@@ -237,10 +264,10 @@ describe("a shared run", () => {
       async (page) => {
         await page.locator(".remark", { hasText: "same hash" }).waitFor();
         assert.equal(await moment(page), there);
-        await fault(page, "B crashed").waitFor();
+        await faulty(page, "B crashed");
         await page.locator(".scrubber .bookmark").waitFor({ state: "attached" });
         await page.locator(".inspector", { hasText: "Node D" }).waitFor();
-        await page.getByRole("tab", { name: "Gossip", selected: true }).waitFor();
+        await page.locator('.stage[data-view="Gossip"]').waitFor();
         assert.equal(await share(page), address, "and it is shared by the same address");
       },
       address,
@@ -307,7 +334,7 @@ describe("a shared run", () => {
       await page.locator("#open-file").setInputFiles(saved);
       await page.locator("dialog[open]").waitFor({ state: "detached" });
       await page.keyboard.press("End");
-      await fault(page, "B crashed").waitFor();
+      await faulty(page, "B crashed");
     }));
 
   test("whose cluster broke off is still saved", async () => {
@@ -365,7 +392,7 @@ describe("the palette", () => {
       await page.locator(".palette input:focus").waitFor();
       await page.keyboard.type("crash e");
       await page.keyboard.press("Enter");
-      await fault(page, "E crashed").waitFor();
+      await faulty(page, "E crashed");
     }));
 });
 
@@ -374,6 +401,7 @@ describe("a phone", () => {
     onPage(PHONE, async (page) => {
       await page.getByRole("button", { name: "Pause", exact: true }).first().tap();
       const before = await moment(page);
+      await more(page).tap();
       await page.getByRole("button", { name: "Step back" }).tap();
       await page.waitForFunction((old) => document.querySelector(".now b").title !== old, before);
       const wide = await page.evaluate(() => document.documentElement.scrollWidth > window.innerWidth);
