@@ -124,6 +124,7 @@ async function frames(browser, address) {
     const { value } = metrics.find(({ name }) => name === "TaskDuration");
     return { busy_s: value, frames: await page.evaluate(() => window.frames) };
   };
+  await page.getByLabel("Speed").selectOption("1/100");
   await page.keyboard.press(" ");
   const before = await work();
   await page.evaluate((span) => new Promise((done) => setTimeout(done, span)), FRAME_SAMPLE_MS);
