@@ -50,10 +50,6 @@ pub(crate) mod views_raft_comparison {
     pub use crate::views::raft::comparison::Response as Answer;
 }
 
-pub(crate) mod views_ring {
-    pub use crate::views::ring::canvas_content as picture;
-}
-
 pub(crate) mod views_spacetime {
     pub use crate::views::spacetime::canvas_content as picture;
 }

@@ -1,4 +1,4 @@
-//! Hand-built view states for the tests of this crate.
+//! Hand-built view states and scripted runs for the tests of this crate.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -6,7 +6,9 @@ use std::time::Duration;
 use quorate_core::event::{Event, EventId, EventKind, LossReason, MessageKind, OperationKind};
 use quorate_core::id::{ActorId, Address, Key, NodeId, Zone};
 use quorate_core::membership::State;
-use quorate_core::sim::player::{Frame, Playback, Update};
+use quorate_core::sim::Setting;
+use quorate_core::sim::player::{Command, Frame, Playback, Player, Update};
+use quorate_core::sim::script::{Instruction, Script};
 use quorate_core::time::Time;
 use quorate_core::view::{
     ClusterView, Endpoint, HostView, KeyView, LinkView, MemberView, MessageView, NodeView, OperationView, OutcomeView,
@@ -249,4 +251,30 @@ pub(crate) fn ending(mut key: KeyView, wall_ms: u64, deadline_ms: u64) -> KeyVie
 pub(crate) fn event(number: u32, cause: Option<u32>, at_ms: u64, at_node: &str, kind: EventKind) -> Event {
     let id = |number| EventId { origin: 9, number };
     Event { id: id(number), cause: cause.map(id), at: Time::from_ms(at_ms), node: node(at_node), kind }
+}
+
+/// A simulator and the model that it feeds, which watches the key `cart`.
+pub(crate) struct Run {
+    player: Player,
+    pub(crate) model: Model,
+}
+
+impl Run {
+    /// Plays instructions to their end.
+    pub(crate) fn new(setting: Setting, instructions: Vec<Instruction>) -> Self {
+        let mut run = Self { player: Player::new(&Setting::default()), model: Model::default() };
+        run.model.topic = Some(key("cart"));
+        run.player.command(Command::Script(Box::new(Script { setting, steps: vec![instructions] })));
+        run.player.command(Command::Watch(Some(key("cart"))));
+        run.send(Command::Cue { step: 0, number: 1 });
+        run
+    }
+
+    pub(crate) fn send(&mut self, command: Command) {
+        self.player.command(command);
+        while self.player.is_fast_forwarding() {
+            self.player.turn(Duration::ZERO, || false);
+        }
+        std::iter::from_fn(|| self.player.update()).for_each(|update| self.model.absorb(update, 0.0));
+    }
 }

@@ -42,6 +42,11 @@ impl Point {
         Self::new(self.x + radius * angle.sin(), self.y - radius * angle.cos())
     }
 
+    /// Returns the direction of `other`, in radians clockwise from the top.
+    pub(crate) fn angle_to(self, other: Self) -> f64 {
+        (other.x - self.x).atan2(self.y - other.y)
+    }
+
     /// Returns the distance to a line segment.
     #[must_use]
     pub fn distance_to_line(self, from: Self, to: Self) -> f64 {
@@ -259,8 +264,8 @@ pub enum Shape {
     },
     /// A circle.
     Disc(Point, f64),
-    /// A line that fades in from transparent, showing where something came from.
-    Trail(Point, Point),
+    /// A line through several points.
+    Path(Vec<Point>),
     /// An axis-aligned rectangle, given by two corners.
     Rect(Point, Point),
     /// A rectangle with rounded corners of this radius.
@@ -294,7 +299,7 @@ impl Shape {
             Self::Line(from, end) => Self::Line(to(from), to(end)),
             Self::Arc { center, radius, start, end } => Self::Arc { center: to(center), radius, start, end },
             Self::Disc(center, radius) => Self::Disc(to(center), radius),
-            Self::Trail(from, end) => Self::Trail(to(from), to(end)),
+            Self::Path(points) => Self::Path(points.into_iter().map(to).collect()),
             Self::Rect(from, end) => Self::Rect(to(from), to(end)),
             Self::Rounded(from, end, radius) => Self::Rounded(to(from), to(end), radius),
             Self::Hatched(from, end) => Self::Hatched(to(from), to(end)),
@@ -392,9 +397,8 @@ impl DrawList {
     /// Appends a line with an arrowhead at `to`.
     pub fn arrow(&mut self, from: Point, to: Point, style: Style) {
         self.line(from, to, style);
-        let back = (from.x - to.x).atan2(to.y - from.y);
         for turn in [-0.45, 0.45] {
-            self.line(to.around(6.0 + 2.0 * style.width, back + turn), to, style.dashed(&[]));
+            self.line(to.around(6.0 + 2.0 * style.width, to.angle_to(from) + turn), to, style.dashed(&[]));
         }
     }
 

@@ -1,8 +1,11 @@
 //! Draw lists and their output to a canvas, as SVG or as an image file. What to draw is decided in `views`; nothing
 //! here knows about clusters.
 
+pub(crate) mod area;
 pub mod draw_list;
 pub mod image;
+pub(crate) mod labels;
 pub mod painter;
+pub(crate) mod path;
 pub mod svg;
 pub mod text_box;

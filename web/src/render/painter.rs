@@ -109,7 +109,6 @@ impl Painter {
             Shape::Text { at, text, size, weight, align } => {
                 return self.text(*at, text, *size, *weight, *align, style);
             }
-            Shape::Trail(from, to) => return self.trail(*from, *to, style),
             Shape::Hatched(from, to) => return self.hatched(*from, *to, style),
             Shape::Glyph(Glyph::DotRing, at, size) => return self.dot_ring(*at, *size, style),
             Shape::Rect(from, to) if style.stroke.is_none() => return self.filled(*from, *to, style),
@@ -180,6 +179,7 @@ impl Painter {
             Shape::Arc { center, radius, start, end } => {
                 drop(context.arc(center.x, center.y, radius, start - FRAC_PI_2, end - FRAC_PI_2));
             }
+            Shape::Path(ref points) => points.iter().for_each(|at| context.line_to(at.x, at.y)),
             Shape::Disc(center, radius) => drop(context.arc(center.x, center.y, radius, 0.0, TAU)),
             Shape::Rect(from, to) => context.rect(from.x, from.y, to.x - from.x, to.y - from.y),
             Shape::Rounded(from, to, radius) => self.rounded(from, to, radius),
@@ -199,7 +199,7 @@ impl Painter {
             }
             Shape::Glyph(Glyph::Dot, at, size) => drop(context.arc(at.x, at.y, size * 0.25, 0.0, TAU)),
             // These have their own methods.
-            Shape::Glyph(Glyph::DotRing, ..) | Shape::Text { .. } | Shape::Trail(..) | Shape::Hatched(..) => {}
+            Shape::Glyph(Glyph::DotRing, ..) | Shape::Text { .. } | Shape::Hatched(..) => {}
         }
     }
 
@@ -234,22 +234,6 @@ impl Painter {
         drop(context.arc(at.x, at.y, size * 0.45, 0.0, TAU));
         self.set_stroke(Token::Gossip, 1.3);
         context.stroke();
-    }
-
-    fn trail(&self, from: Point, to: Point, style: &Style) {
-        let Some(token) = style.stroke else { return };
-        let gradient = self.context.create_linear_gradient(from.x, from.y, to.x, to.y);
-        let colour = self.colour(token);
-        drop(gradient.add_color_stop(0.0, &transparent(colour)));
-        drop(gradient.add_color_stop(1.0, colour));
-        self.context.begin_path();
-        self.context.move_to(from.x, from.y);
-        self.context.line_to(to.x, to.y);
-        self.context.set_stroke_style_canvas_gradient(&gradient);
-        self.context.set_line_width(style.width);
-        self.context.stroke();
-        let mut cached = self.cached.borrow_mut();
-        (cached.stroke, cached.width) = (None, Some(style.width));
     }
 
     fn hatched(&self, from: Point, to: Point, style: &Style) {
@@ -301,14 +285,6 @@ fn are_one_path(one: &Mark, next: &Mark) -> bool {
     matches!((&one.shape, &next.shape), (Shape::Line(..), Shape::Line(..))) && one.style == next.style
 }
 
-/// Returns the colour with zero alpha. A gradient to the keyword `transparent` would pass through grey.
-fn transparent(colour: &str) -> String {
-    match colour.strip_prefix("rgb(").and_then(|rest| rest.strip_suffix(')')) {
-        Some(parts) => format!("rgba({parts}, 0)"),
-        None => "transparent".into(),
-    }
-}
-
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
@@ -316,15 +292,4 @@ fn transparent(colour: &str) -> String {
 )]
 fn to_pixels(length: f64) -> u32 {
     length.round().clamp(0.0, 16_384.0) as u32
-}
-
-#[cfg(test)]
-mod tests {
-    use super::transparent;
-
-    #[test]
-    fn an_invisible_colour_keeps_its_hue() {
-        assert_eq!(transparent("rgb(86, 180, 233)"), "rgba(86, 180, 233, 0)");
-        assert_eq!(transparent("color(srgb 1 0 0)"), "transparent");
-    }
 }

@@ -11,7 +11,7 @@ const FONT: &str = "Inter, system-ui, sans-serif";
 /// Returns the SVG document for an image of this size.
 #[must_use]
 pub fn write<'a>(list: &DrawList, (width, height): (f64, f64), colour: impl Fn(Token) -> &'a str) -> String {
-    let mut writer = Writer { text: String::new(), colour, trails: 0 };
+    let mut writer = Writer { text: String::new(), colour };
     for mark in &list.marks {
         writer.mark(mark);
     }
@@ -25,8 +25,6 @@ pub fn write<'a>(list: &DrawList, (width, height): (f64, f64), colour: impl Fn(T
 struct Writer<F> {
     text: String,
     colour: F,
-    /// The number of gradients so far, for their ids.
-    trails: u32,
 }
 
 impl<'a, F: Fn(Token) -> &'a str> Writer<F> {
@@ -36,7 +34,10 @@ impl<'a, F: Fn(Token) -> &'a str> Writer<F> {
             Shape::Line(from, to) => self.path(&line(*from, *to), style),
             Shape::Arc { center, radius, start, end } => self.path(&arc(*center, *radius, *start, *end), style),
             Shape::Disc(center, radius) => self.disc(*center, *radius, style),
-            Shape::Trail(from, to) => self.trail(*from, *to, style),
+            Shape::Path(points) => {
+                let corners: Vec<_> = points.iter().map(|at| format!("{:.1} {:.1}", at.x, at.y)).collect();
+                self.path(&format!("M{}", corners.join("L")), style);
+            }
             Shape::Rect(from, to) => self.path(&rectangle(*from, *to), style),
             Shape::Rounded(from, to, radius) => self.rounded(*from, *to, *radius, style),
             Shape::Hatched(from, to) => self.hatched(*from, *to, style),
@@ -112,25 +113,6 @@ impl<'a, F: Fn(Token) -> &'a str> Writer<F> {
                 self.disc(at, size * 0.45, &Style::stroke(Token::Gossip, 1.3).opacity(style.opacity));
             }
         }
-    }
-
-    fn trail(&mut self, from: Point, to: Point, style: &Style) {
-        let Some(token) = style.stroke else { return };
-        let (name, colour) = (self.trails, (self.colour)(token));
-        self.trails += 1;
-        let _ = write!(
-            self.text,
-            "<linearGradient id=\"t{name}\" gradientUnits=\"userSpaceOnUse\" x1=\"{:.1}\" y1=\"{:.1}\" x2=\"{:.1}\" y2=\"{:.1}\">\
-             <stop stop-color=\"{colour}\" stop-opacity=\"0\"/><stop offset=\"1\" stop-color=\"{colour}\"/></linearGradient>\
-             <path d=\"{}\" fill=\"none\" stroke=\"url(#t{name})\" stroke-width=\"{}\" opacity=\"{:.2}\"/>",
-            from.x,
-            from.y,
-            to.x,
-            to.y,
-            line(from, to),
-            style.width,
-            style.opacity
-        );
     }
 
     /// Draws diagonal lines, clipped to the rectangle.

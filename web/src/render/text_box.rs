@@ -1,7 +1,8 @@
 //! The space that labels take. Layout uses an estimate, and the painter narrows any text that is wider in the viewer's
 //! font, so a layout that is checked natively holds in every browser.
 
-use super::draw_list::{Align, DrawList, Point, Shape};
+use super::area::Area;
+use super::draw_list::{Align, DrawList, Shape};
 
 /// Returns the width of a label, in pixels.
 #[must_use]
@@ -33,47 +34,34 @@ pub fn fit(text: &str, size: f64, weight: u16, width: f64) -> String {
     kept.chain(['…']).collect()
 }
 
-/// The bounding box of a label.
-struct TextBox<'a> {
-    text: &'a str,
-    size: f64,
-    from: Point,
-    to: Point,
-}
-
-impl<'a> TextBox<'a> {
-    fn of(shape: &'a Shape) -> Option<Self> {
-        let Shape::Text { at, text, size, weight, align } = shape else { return None };
+/// Yields the text, the font size and the bounding box of each label.
+pub(crate) fn text_areas(list: &DrawList) -> impl Iterator<Item = (&str, f64, Area)> {
+    list.marks.iter().filter_map(|mark| {
+        let Shape::Text { at, text, size, weight, align } = &mark.shape else { return None };
         let width = text_width(text, *size, *weight);
         let left = match align {
             Align::Start => at.x,
             Align::Middle => at.x - width / 2.0,
             Align::End => at.x - width,
         };
-        let (from, to) = (Point::new(left, at.y - size * 0.76), Point::new(left + width, at.y + size * 0.2));
-        (!text.is_empty()).then_some(Self { text, size: *size, from, to })
-    }
-
-    fn overlaps(&self, other: &Self) -> bool {
-        self.from.x < other.to.x && other.from.x < self.to.x && self.from.y < other.to.y && other.from.y < self.to.y
-    }
+        (!text.is_empty()).then(|| (text.as_str(), *size, Area::new(left, at.y - size * 0.76, width, size * 0.96)))
+    })
 }
 
 /// Describes each label that is cut off, overlaps another one, or is smaller than `font_min`.
 #[must_use]
 pub fn layout_problems(list: &DrawList, width: f64, height: f64, font_min: f64) -> Vec<String> {
-    let boxes: Vec<_> = list.marks.iter().filter_map(|mark| TextBox::of(&mark.shape)).collect();
+    let boxes: Vec<_> = text_areas(list).collect();
     let mut problems = Vec::new();
-    for (index, label) in boxes.iter().enumerate() {
-        let text = label.text;
-        if label.from.x < 0.0 || label.from.y < 0.0 || label.to.x > width || label.to.y > height {
+    for (index, &(text, size, area)) in boxes.iter().enumerate() {
+        if !Area::new(0.0, 0.0, width, height).contains(area) {
             problems.push(format!("“{text}” is cut off"));
         }
-        if label.size < font_min {
-            problems.push(format!("“{text}” has {} px, less than {font_min}", label.size));
+        if size < font_min {
+            problems.push(format!("“{text}” has {size} px, less than {font_min}"));
         }
-        let covered = boxes[..index].iter().filter(|other| other.overlaps(label));
-        problems.extend(covered.map(|other| format!("“{text}” overlaps “{}”", other.text)));
+        let covered = boxes[..index].iter().filter(|(.., other)| other.overlaps(area));
+        problems.extend(covered.map(|(other, ..)| format!("“{text}” overlaps “{other}”")));
     }
     problems
 }
@@ -81,7 +69,7 @@ pub fn layout_problems(list: &DrawList, width: f64, height: f64, font_min: f64) 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::render::draw_list::Token;
+    use crate::render::draw_list::{Point, Token};
 
     #[test]
     fn labels_that_cannot_be_read_are_reported() {

@@ -5,6 +5,7 @@
 //! add a view, add a `StageView` variant; compiler errors point to the remaining places.
 
 pub mod catalog;
+mod cluster;
 pub mod common;
 pub mod gossip;
 pub mod history;
@@ -16,5 +17,7 @@ pub mod raft;
 pub mod ring;
 pub mod spacetime;
 pub(crate) mod stage;
+#[cfg(test)]
+mod tests;
 pub mod versions;
 pub(crate) mod with_controls;

@@ -211,7 +211,7 @@ impl Canvas {
                 let sheet = (drawing.draw)(&model, Size::new(self.size.0, self.size.1), now);
                 painter.paint(&sheet.list, self.size.0, self.size.1);
                 let has_message = sheet.spots.iter().any(|spot| matches!(spot.selects, Selection::Message(_)));
-                (self.flow, self.is_static) = (false, !drawing.is_animated && !has_message);
+                (self.flow, self.is_static) = (sheet.flow, !drawing.is_animated && !has_message);
                 props.on_sheet.emit(sheet);
             }
         }

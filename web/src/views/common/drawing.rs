@@ -9,6 +9,7 @@ use super::msg::Dispatch;
 use super::sheet::Sheet;
 use crate::model::Model;
 use crate::model::focus::Layer;
+use crate::render::area::Area;
 use crate::render::draw_list::Point;
 
 /// A function that draws the model on a canvas, as it is at a time between two frames.
@@ -67,6 +68,10 @@ impl Size {
     #[must_use]
     pub fn font(self) -> f64 {
         (self.width / 76.0).min(self.height / 24.0).clamp(12.0, 26.0).floor()
+    }
+
+    pub(crate) const fn area(self) -> Area {
+        Area::new(0.0, 0.0, self.width, self.height)
     }
 
     /// Returns the centre.

@@ -1,7 +1,7 @@
-//! A static view, which changes only with a new frame: its draw list, its inspectable spots and its text alternative.
-//! Pure; rendering and keyboard focus are up to the panel.
+//! A drawing at one time: its draw list, the spots that can be touched, and its text alternative.
 
 use crate::model::Selection;
+use crate::render::area::Area;
 use crate::render::draw_list::{DrawList, Point};
 
 /// The shape of a spot within its bounding box.
@@ -40,6 +40,10 @@ impl Spot {
     #[must_use]
     pub const fn rect(from: Point, to: Point, says: String, selects: Selection) -> Self {
         Self { from, to, outline: Outline::Rect, says, selects }
+    }
+
+    pub(crate) fn area(area: Area, says: String, selects: Selection) -> Self {
+        Self::rect(area.corners().0, area.corners().1, says, selects)
     }
 
     /// Creates a round spot.
@@ -83,15 +87,17 @@ impl Spot {
     }
 }
 
-/// A static view at one time.
+/// A drawing at one time.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Sheet {
     /// The draw list.
     pub list: DrawList,
-    /// The inspectable spots.
+    /// The spots. Of several with one selection, the first is the subject itself.
     pub spots: Vec<Spot>,
     /// The text alternative: a summary, then the content line by line.
     pub words: Vec<String>,
+    /// True if messages are aggregated, because they are too fast or too many to follow.
+    pub flow: bool,
 }
 
 impl Sheet {

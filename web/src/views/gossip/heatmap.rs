@@ -2,9 +2,9 @@
 
 use quorate_core::view::NodeView;
 
-use super::area::Area;
 use crate::model::membership::SeenState;
 use crate::model::{Model, Selection};
+use crate::render::area::Area;
 use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
 use crate::render::text_box::{fit, text_width};
 use crate::text::format;
@@ -18,8 +18,8 @@ const BLOCKS_MAX: usize = 48;
 /// Draws the blocks, each with a bar whose height shows its worst state.
 pub(super) fn draw(sheet: &mut Sheet, model: &Model, area: Area, font: f64) {
     let nodes = &model.view.nodes;
-    let space = area.width().min(area.height() - font * 1.4).max(BLOCK_MIN);
-    let corner = Point::new(area.center().x - space / 2.0, area.from.y);
+    let space = area.width.min(area.height - font * 1.4).max(BLOCK_MIN);
+    let corner = Point::new(area.center().x - space / 2.0, area.top);
     let most = (1..=BLOCKS_MAX).rfind(|blocks| *blocks as f64 * BLOCK_MIN <= space).unwrap_or(1);
     let each = nodes.len().div_ceil(most);
     let groups: Vec<&[NodeView]> = nodes.chunks(each).collect();
@@ -48,23 +48,22 @@ pub(super) fn draw(sheet: &mut Sheet, model: &Model, area: Area, font: f64) {
             ));
         }
     }
-    let below = Area::new(Point::new(corner.x, corner.y + space), Point::new(corner.x + space, area.to.y));
+    let below = Area::between(Point::new(corner.x, corner.y + space), Point::new(corner.x + space, area.bottom()));
     label_suspects(&mut sheet.list, nodes, &rows, below, font);
 }
 
 /// Labels the columns of suspected or dead nodes, as far as space allows.
 fn label_suspects(list: &mut DrawList, nodes: &[NodeView], rows: &[Vec<Block>], below: Area, font: f64) {
-    let (side, mut free_from) = (below.width() / rows.len() as f64, below.from.x);
+    let (side, mut free_from) = (below.width / rows.len() as f64, below.left);
     for column in 0..rows.len() {
         let worst = rows.iter().filter_map(|row| row[column].worst).max();
         let Some((_, subject)) = worst.filter(|(belief, _)| *belief >= SeenState::Suspect) else { continue };
-        let name = fit(nodes[subject].node.as_str(), font, 600, below.width());
+        let name = fit(nodes[subject].node.as_str(), font, 600, below.width);
         let width = text_width(&name, font, 600);
-        let left =
-            (below.from.x + (column as f64 + 0.5) * side - width / 2.0).min(below.to.x - width).max(below.from.x);
+        let left = (below.left + (column as f64 + 0.5) * side - width / 2.0).min(below.right() - width).max(below.left);
         if left >= free_from {
             free_from = left + width + font / 2.0;
-            list.text(Point::new(left, below.from.y + font * 1.1), name, font, 600, Align::Start, Token::Ink);
+            list.text(Point::new(left, below.top + font * 1.1), name, font, 600, Align::Start, Token::Ink);
         }
     }
 }

@@ -2,15 +2,15 @@
 
 use quorate_core::id::NodeId;
 
-use super::area::Area;
-use super::labels::named_radius;
 use super::subject::Subject;
-use super::{heatmap, sign, words};
+use super::{heatmap, words};
 use crate::model::membership::SeenState;
 use crate::model::{Model, Selection};
-use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
+use crate::render::area::Area;
+use crate::render::draw_list::{Align, Point, Shape, Style, Token};
 use crate::render::text_box::{fit, text_width};
 use crate::text::format;
+use crate::views::cluster::{badge, named_radius, sign};
 use crate::views::common::node_badge;
 use crate::views::common::sheet::{Sheet, Spot};
 
@@ -25,28 +25,24 @@ pub(super) fn draw(sheet: &mut Sheet, subject: &Subject<'_>, area: Area, font: f
     let nodes = &model.view.nodes;
     // The names take one more row and column.
     let lines = nodes.len() as f64 + 1.0;
-    let cell = (area.width().min(area.height() - title_height) / lines).min(font * CELL_MAX);
+    let cell = (area.width.min(area.height - title_height) / lines).min(font * CELL_MAX);
     let whole = Area::around(area.center(), cell * lines, cell * lines + title_height);
-    let title = fit("Each row: one node’s view", font, 600, area.width());
-    sheet.list.text(Point::new(area.center().x, whole.from.y + font), title, font, 600, Align::Middle, Token::Ink2);
-    let top = whole.from.y + title_height;
+    let title = fit("Each row: one node’s view", font, 600, area.width);
+    sheet.list.text(Point::new(area.center().x, whole.top + font), title, font, 600, Align::Middle, Token::Ink2);
+    let top = whole.top + title_height;
     if cell < CELL_MIN {
-        return heatmap::draw(sheet, model, Area::new(Point::new(area.from.x, top), area.to), font);
+        return heatmap::draw(sheet, model, Area { top, height: area.bottom() - top, ..area }, font);
     }
     let cell_at = |row: usize, column: usize| {
-        Area::around(
-            Point::new(whole.from.x + (column as f64 + 0.5) * cell, top + (row as f64 + 0.5) * cell),
-            cell,
-            cell,
-        )
+        Area::around(Point::new(whole.left + (column as f64 + 0.5) * cell, top + (row as f64 + 0.5) * cell), cell, cell)
     };
-    let column = Area::new(cell_at(0, subject.index + 1).from, cell_at(nodes.len(), subject.index + 1).to);
+    let column = cell_at(0, subject.index + 1).union(cell_at(nodes.len(), subject.index + 1));
     for (observer, node) in nodes.iter().enumerate() {
-        draw_name(&mut sheet.list, model, &node.node, cell_at(0, observer + 1), font);
-        draw_name(&mut sheet.list, model, &node.node, cell_at(observer + 1, 0), font);
+        draw_name(sheet, model, &node.node, cell_at(0, observer + 1), font);
+        draw_name(sheet, model, &node.node, cell_at(observer + 1, 0), font);
         for (index, seen) in nodes.iter().enumerate() {
             let (area, belief) = (cell_at(observer + 1, index + 1), model.membership().belief(observer, index));
-            let Area { from, to } = area;
+            let (from, to) = area.corners();
             sheet.list.push(Shape::Rect(from, to), Style::stroke(Token::Fainter, 1.0));
             match belief {
                 SeenState::Down => sheet.list.push(Shape::Hatched(from, to), Style::stroke(Token::Faint, 1.0)),
@@ -57,21 +53,18 @@ pub(super) fn draw(sheet: &mut Sheet, subject: &Subject<'_>, area: Area, font: f
             sheet.spots.push(Spot::rect(from, to, words::belief(model, observer, index), selects));
         }
     }
-    sheet.list.push(Shape::Rounded(column.from, column.to, cell * 0.15), Style::stroke(Token::Ink, 1.7));
+    sheet.list.push(column.rounded(cell * 0.15), Style::stroke(Token::Ink, 1.7));
 }
 
 /// Draws the head of a row or column: the node's badge, or in a small cell its name on a tint of its colour.
-fn draw_name(list: &mut DrawList, model: &Model, node: &NodeId, cell: Area, font: f64) {
-    let (radius, name) = (cell.width() * 0.42, format::badge(node.as_str()));
-    if radius >= named_radius(model, font) {
-        return node_badge::draw(list, model, node, cell.center(), radius);
+fn draw_name(sheet: &mut Sheet, model: &Model, node: &NodeId, cell: Area, font: f64) {
+    let (radius, name) = (cell.width * 0.42, format::badge(node.as_str()));
+    if radius >= named_radius(node, font) {
+        return badge(sheet, model, node, cell.center(), radius);
     }
     let tint = cell.inset(1.0, 1.0);
-    list.push(
-        Shape::Rounded(tint.from, tint.to, radius * 0.5),
-        Style::fill(node_badge::colour(model, node)).opacity(0.35),
-    );
-    if text_width(name, font, 600).max(font) <= cell.width() {
-        list.label(cell.center(), name, font, 600, Align::Middle, Token::OnSegment);
+    sheet.list.push(tint.rounded(radius * 0.5), Style::fill(node_badge::colour(model, node)).opacity(0.35));
+    if text_width(name, font, 600).max(font) <= cell.width {
+        sheet.list.label(cell.center(), name, font, 600, Align::Middle, Token::OnSegment);
     }
 }

@@ -2,16 +2,13 @@
 //!
 //! `subject`, `probe` and `rumour` read the model; the other modules draw what they find.
 
-mod area;
 mod arrows;
 mod chart;
 mod circle;
 mod heatmap;
-mod labels;
 mod matrix;
 mod probe;
 mod rumour;
-mod sign;
 mod subject;
 #[cfg(test)]
 mod tests;
@@ -21,15 +18,14 @@ use std::time::Duration;
 
 use quorate_core::time::Time;
 
-use self::area::Area;
-use self::circle::Circle;
 use self::probe::Probe;
 use self::subject::Subject;
 use super::common::drawing::{Drawing, Size};
 use super::common::sheet::Sheet;
 use crate::model::Model;
 use crate::model::focus::Layer;
-use crate::render::draw_list::Point;
+use crate::render::area::Area;
+use crate::views::cluster::Cluster;
 
 const NODES: Layer = Layer { name: "nodes", label: Some("Nodes"), is_default: true };
 const PROBES: Layer = Layer { name: "probes", label: Some("Probes"), is_default: true };
@@ -57,27 +53,26 @@ fn draw(model: &Model, size: Size, now: Time) -> Sheet {
         focus.shows(&RUMOUR) && (!focus.shows(&PROBES) || now.since(rumour.last_at()) < RUMOUR_SHOWN_FOR)
     });
     let probe = (focus.shows(&PROBES) && rumour.is_none()).then(|| Probe::current(model, subject.name())).flatten();
-    let mut sheet = Sheet { words: words::lines(&subject, probe.as_ref()), ..Sheet::default() };
-    let parts = Parts::of(model, size);
+    let mut cluster = Cluster::new(model, size, now, words::lines(&subject, probe.as_ref()));
+    let parts = Parts::of(&mut cluster, size);
     if let Some(area) = parts.circle {
-        let mut circle = Circle::new(&subject, area, font);
-        let mut labels = circle.label_nodes(&mut sheet.list, &subject, focus.shows(&INCARNATIONS));
+        circle::draw(&mut cluster, &subject, area, focus.shows(&INCARNATIONS));
         if let Some(rumour) = rumour {
-            arrows::draw_rumour(&mut sheet.list, &circle, &mut labels, &subject, rumour, now);
+            arrows::add_rumour(&mut cluster, &subject, rumour);
         } else if let Some(probe) = &probe {
-            arrows::draw_probe(&mut sheet.list, &circle, &mut labels, model, probe, now);
-        } else if !focus.shows(&PROBES) && !focus.shows(&RUMOUR) {
-            circle.draw_links(&mut sheet.list);
+            arrows::add_probe(&mut cluster, probe);
         }
-        circle.draw_nodes(&mut sheet, &subject);
+        if !cluster.is_scripted() || !focus.shows(&PROBES) && !focus.shows(&RUMOUR) {
+            cluster.link_all();
+        }
     }
     if let Some(area) = parts.matrix {
-        matrix::draw(&mut sheet, &subject, area, font);
+        matrix::draw(&mut cluster.sheet, &subject, area, font);
     }
     if let Some(area) = parts.chart {
-        chart::draw(&mut sheet.list, &subject, area, font);
+        chart::draw(&mut cluster.sheet.list, &subject, area, font);
     }
-    sheet
+    cluster.finish()
 }
 
 /// The areas of the parts that are chosen and fit.
@@ -88,9 +83,9 @@ struct Parts {
 }
 
 impl Parts {
-    fn of(model: &Model, size: Size) -> Self {
-        let (font, focus) = (size.font(), &model.focus);
-        let all = Area::new(Point::default(), Point::new(size.width, size.height)).inset(font * 0.5, font * 0.5);
+    fn of(cluster: &mut Cluster<'_>, size: Size) -> Self {
+        let (font, focus) = (size.font(), &cluster.model.focus);
+        let all = size.area().inset(font * 0.5, font * 0.5);
         let (mut has_matrix, mut has_chart) = (focus.shows(&MATRIX), focus.shows(&ROUNDS));
         let has_circle = [NODES, PROBES, RUMOUR].iter().any(|layer| focus.shows(layer)) || !(has_matrix || has_chart);
         if has_circle && size.is_narrow() {
@@ -100,7 +95,7 @@ impl Parts {
             has_chart &= size.height >= 280.0;
         }
         let (circle, rest) = match (has_circle, has_matrix || has_chart) {
-            (false, _) => (None, all),
+            (false, _) => (None, cluster.full_strip(all)),
             (true, false) => (Some(all), all),
             (true, true) if size.is_narrow() => {
                 let (top, bottom) = all.split_rows(if has_matrix { 0.64 } else { 0.68 }, font * 0.5);
@@ -111,7 +106,7 @@ impl Parts {
                 (Some(left), right.inset(font * 0.5, 0.0))
             }
         };
-        let (matrix, chart) = match (has_matrix && has_chart, rest.width() > rest.height() * 1.5) {
+        let (matrix, chart) = match (has_matrix && has_chart, rest.width > rest.height * 1.5) {
             (false, _) => (rest, rest),
             (true, true) => rest.split_columns(0.5, font),
             (true, false) => rest.split_rows(0.56, font),

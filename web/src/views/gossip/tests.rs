@@ -2,49 +2,30 @@
 
 use quorate_core::event::{Event, EventKind};
 use quorate_core::membership::{Change, ChangeCause, ChangeKind, State};
-use quorate_core::sim::player::{Command, Player, Update};
-use quorate_core::sim::script::{EventPattern, Instruction, Script, Trigger};
+use quorate_core::sim::player::{Command, Update};
+use quorate_core::sim::script::{EventPattern, Instruction, Trigger};
 use quorate_core::sim::{Action, CrashEffect, Setting};
 use quorate_core::view::ProcessState;
 
 use super::probe::Kind;
 use super::*;
-use crate::fixture::{cluster, event, model, node};
+use crate::fixture::{Run, cluster, event, model, node};
 use crate::model::{Selection, member};
 use crate::render::draw_list::{Shape, Token};
 use crate::render::text_box::layout_problems;
+use crate::views::common::sheet::{Outline, Spot};
 
 const DESK: Size = Size::new(816.0, 446.0);
 
-/// A cluster with the default timing, whose subject is B.
-struct Run {
-    player: Player,
-    model: Model,
+/// Runs a cluster with the default timing, whose subject is B.
+fn run(nodes: u8, instructions: Vec<Instruction>) -> Run {
+    let mut run = Run::new(Setting { nodes, ..Setting::sandbox() }, instructions);
+    run.model.focus.nodes = vec![node("B")];
+    run
 }
 
-impl Run {
-    fn new(nodes: u8, instructions: Vec<Instruction>) -> Self {
-        let script = Script { setting: Setting { nodes, ..Setting::sandbox() }, steps: vec![instructions] };
-        let mut run = Self { player: Player::new(&Setting::default()), model: Model::default() };
-        run.player.command(Command::Script(Box::new(script)));
-        run.send(Command::Cue { step: 0, number: 1 });
-        run.model.focus.nodes = vec![node("B")];
-        run
-    }
-
-    fn send(&mut self, command: Command) {
-        self.player.command(command);
-        while self.player.is_fast_forwarding() {
-            self.player.turn(Duration::ZERO, || false);
-        }
-        while let Some(update) = self.player.update() {
-            self.model.absorb(update, 0.0);
-        }
-    }
-
-    fn fact(&self, name: &str) -> String {
-        words::facts(&self.model).0.remove(name).unwrap_or_else(|| panic!("no fact {name}"))
-    }
+fn fact(run: &Run, name: &str) -> String {
+    words::facts(&run.model).0.remove(name).unwrap_or_else(|| panic!("no fact {name}"))
 }
 
 fn until(event: Trigger, count: u16) -> Instruction {
@@ -74,7 +55,7 @@ fn sheet(model: &Model, size: Size) -> Sheet {
 #[test]
 fn a_failed_probe_has_the_helpers_and_nacks_that_the_prober_counted() {
     for nodes in [2, 3, 6] {
-        let run = Run::new(nodes, vec![wait(1_000), crash(), until(Trigger::Suspected, 1)]);
+        let run = run(nodes, vec![wait(1_000), crash(), until(Trigger::Suspected, 1)]);
         let (event, change) = run.model.trace.log().member_changes().next_back().expect("B is suspected");
         let probe = Probe::current(&run.model, &node("B")).expect("a probe has failed");
         let count = |kind| u8::try_from(probe.messages.iter().filter(|sent| sent.kind == kind).count()).expect("few");
@@ -86,20 +67,20 @@ fn a_failed_probe_has_the_helpers_and_nacks_that_the_prober_counted() {
 
 #[test]
 fn a_ping_req_is_recognised_before_it_arrives() {
-    let mut run = Run::new(6, vec![wait(1_000), crash(), until(Trigger::Suspected, 1)]);
-    let helpers = run.fact("helpers");
+    let mut run = run(6, vec![wait(1_000), crash(), until(Trigger::Suspected, 1)]);
+    let helpers = fact(&run, "helpers");
     let probe = Probe::current(&run.model, &node("B")).expect("a probe has failed");
     let request = probe.messages.iter().find(|sent| sent.kind == Kind::PingReq).expect("helpers were asked");
     let sent_at = run.model.trace.log().find(request.id).expect("it is in the log").at;
     run.send(Command::Seek(sent_at + Duration::from_millis(1)));
-    assert_eq!((run.fact("helpers"), run.fact("nacks")), (helpers, "0".into()));
+    assert_eq!((fact(&run, "helpers"), fact(&run, "nacks")), (helpers, "0".into()));
 }
 
 #[test]
 fn a_refutation_is_known_to_nodes_that_never_suspected() {
     let split = Action::Partition { groups: vec![vec![node("A"), node("B")]] };
     let (split, heal) = (Instruction::Do(split), Instruction::Do(Action::Heal));
-    let mut run = Run::new(5, vec![split, wait(12_000), heal, Instruction::Settle]);
+    let mut run = run(5, vec![split, wait(12_000), heal, Instruction::Settle]);
     for name in ["A", "B", "C", "D", "E"] {
         run.model.selection = Selection::Node(node(name));
         let summary = sheet(&run.model, DESK).words.remove(0);
@@ -109,7 +90,7 @@ fn a_refutation_is_known_to_nodes_that_never_suspected() {
 
 #[test]
 fn rounds_are_counted_even_if_all_fit_into_one_gossip_interval() {
-    let mut run = Run::new(12, vec![wait(1_000), crash(), until(Trigger::Suspected, 11)]);
+    let mut run = run(12, vec![wait(1_000), crash(), until(Trigger::Suspected, 11)]);
     let rumour = Subject::of(&run.model).and_then(|subject| subject.rumour).expect("B is suspected");
     assert_eq!((rumour.informed(), rumour.population, rumour.informed_by(0)), (11, 11, 1));
     assert!((2..=5).contains(&rumour.rounds()), "{} rounds", rumour.rounds());
@@ -121,7 +102,7 @@ fn rounds_are_counted_even_if_all_fit_into_one_gossip_interval() {
     for at in times.into_iter().rev().step_by(3) {
         run.send(Command::Seek(at));
         let entries = run.model.view.nodes.iter().filter_map(|viewer| member(viewer, 1, &node("B")));
-        assert_eq!(run.fact("informed"), entries.filter(|known| known.state == State::Suspect).count().to_string());
+        assert_eq!(fact(&run, "informed"), entries.filter(|known| known.state == State::Suspect).count().to_string());
     }
 }
 
@@ -151,8 +132,9 @@ fn spots_and_words_state_each_belief_and_its_source() {
         sheet.words,
         ["B is dead: known to 2 of 3 after 1 round (1.0 ms).", "B: suspected for A; dead for D and E."]
     );
-    assert_eq!(sheet.spots.len(), 5 + 25);
-    for (spot, (selects, description)) in sheet.spots.iter().zip([
+    let is_belief = |spot: &&Spot| matches!(spot.selects, Selection::Node(_)) && !spot.says.starts_with("Node");
+    assert_eq!(sheet.spots.iter().filter(is_belief).count(), 5 + 25);
+    for (spot, (selects, description)) in sheet.spots.iter().filter(is_belief).zip([
         ("A", "A sees B as suspected, incarnation 1."),
         ("B", "B itself: incarnation 1."),
         ("C", "C is down and has no view."),
@@ -164,7 +146,7 @@ fn spots_and_words_state_each_belief_and_its_source() {
         assert_eq!((&spot.selects, spot.says.as_str()), (&Selection::Node(node(selects)), description));
     }
     let shapes = |is: fn(&Shape) -> bool| sheet.list.marks.iter().filter(|mark| is(&mark.shape)).count();
-    assert_eq!(shapes(|shape| matches!(shape, Shape::Cross(..))), 2, "the cells of D and E");
+    assert_eq!(shapes(|shape| matches!(shape, Shape::Cross(..))), 3, "the cells of D and E, and C’s crash");
     assert_eq!(shapes(|shape| matches!(shape, Shape::Hatched(..))), 5, "the row of C");
 }
 
@@ -174,7 +156,8 @@ fn a_thousand_nodes_become_blocks_and_the_worst_is_visible() {
     model.focus.layers = Some([MATRIX.name.to_owned()].into());
     for size in [DESK, Size::new(336.0, 560.0)] {
         let sheet = sheet(&model, size);
-        assert!((400..2_500).contains(&sheet.spots.len()), "{} blocks", sheet.spots.len());
+        let blocks = sheet.spots.iter().filter(|spot| spot.outline == Outline::Rect).count();
+        assert!((400..2_500).contains(&blocks), "{blocks} blocks");
         assert_eq!(sheet.list.marks.iter().filter(|mark| mark.style.fill == Some(Token::Lost)).count(), 1);
     }
 }
@@ -204,7 +187,7 @@ fn every_label_and_spot_fits_every_canvas() {
     let mut models: Vec<_> = [1, 2, 3, 5, 8, 9, 13, 26, 64, 1_000].map(real_cluster).into();
     models.push(model(cluster(64)));
     for nodes in [5, 8] {
-        let mut run = Run::new(nodes, vec![wait(1_000), crash(), until(Trigger::Suspected, 4)]);
+        let mut run = run(nodes, vec![wait(1_000), crash(), until(Trigger::Suspected, 4)]);
         models.push(run.model.clone());
         run.model.focus.layers = Some([PROBES, MATRIX].map(|layer| layer.name.to_owned()).into());
         models.push(run.model);
@@ -215,8 +198,8 @@ fn every_label_and_spot_fits_every_canvas() {
                 (Size::new(width, height), format!("{} nodes on {width} by {height}", model.view.nodes.len()));
             let sheet = sheet(model, size);
             assert_eq!(layout_problems(&sheet.list, width, height, 12.0), [""; 0], "{case}");
-            let canvas = Area::new(Point::default(), Point::new(width, height));
-            assert!(sheet.spots.iter().all(|spot| canvas.contains(Area::new(spot.from, spot.to))), "{case}");
+            let canvas = size.area();
+            assert!(sheet.spots.iter().all(|spot| canvas.contains(Area::between(spot.from, spot.to))), "{case}");
             assert!(sheet.spots.len() >= model.view.nodes.len() && sheet.list.marks.len() < 10_000, "{case}");
         }
     }

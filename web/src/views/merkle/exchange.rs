@@ -1,21 +1,24 @@
 //! Draws an anti-entropy exchange: its messages between the two roots, and its size beside that of all keys.
 
-use quorate_core::time::Time;
+use quorate_core::id::NodeId;
 use quorate_core::view::{ExchangeStage, ExchangeTraffic};
 
 use super::descent::{Cost, Descent};
 use super::layout::Layout;
 use super::report::{amount, content, stage_name};
+use crate::render::area::Area;
 use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
+use crate::render::path::Path;
 use crate::render::text_box::text_width;
 use crate::text::format;
+use crate::views::cluster::{Cluster, Label, Message, in_flight};
 
 /// The number of messages that have space reserved, so that the rows do not move while an exchange proceeds.
 const USUAL_MESSAGES: usize = 11;
 
 /// Draws the messages from top to bottom, as far as they have travelled.
-pub(super) fn draw_messages(list: &mut DrawList, descent: &Descent<'_>, layout: &Layout, now: Time) {
-    let (font, top) = (layout.font, layout.row_bottom(0));
+pub(super) fn draw_messages(cluster: &mut Cluster<'_>, descent: &Descent<'_>, layout: &Layout) {
+    let (list, font, top) = (&mut cluster.sheet.list, layout.font, layout.row_bottom(0));
     for x in layout.centers {
         list.line(Point::new(x, top), Point::new(x, layout.bottom), Style::stroke(Token::Faint, 1.5));
     }
@@ -30,8 +33,9 @@ pub(super) fn draw_messages(list: &mut DrawList, descent: &Descent<'_>, layout: 
         let nudge = ((pitch - 1.1 * font) * 0.4).max(0.0) * f64::from(u8::from(message.is_response));
         let y = top + 0.4 * font + pitch * (row as f64 + 0.5) - nudge;
         let sender = initiator ^ usize::from(message.is_response);
-        let [from, to] = [sender, 1 - sender].map(|side| Point::new(layout.centers[side], y));
-        draw_message(list, message, [from, to], font, now);
+        let path = Path([sender, 1 - sender].map(|side| Point::new(layout.centers[side], y)).into());
+        add_message(cluster, message, [sender, 1 - sender].map(|side| &descent.nodes()[side]), path);
+        let list = &mut cluster.sheet.list;
         let [left, right] = [layout.centers[0] - 0.8 * font, layout.centers[1] + 0.8 * font].map(|x| Point::new(x, y));
         if !message.is_response {
             list.label(left, stage_name(message.stage), font, 600, Align::End, Token::Ink2);
@@ -40,28 +44,24 @@ pub(super) fn draw_messages(list: &mut DrawList, descent: &Descent<'_>, layout: 
     }
 }
 
-/// Draws an arrow with its label in a gap.
-fn draw_message(list: &mut DrawList, message: &ExchangeTraffic, [from, to]: [Point; 2], font: f64, now: Time) {
+/// Adds an arrow with its label in a gap.
+fn add_message(cluster: &mut Cluster<'_>, message: &ExchangeTraffic, [from, to]: [&NodeId; 2], path: Path) {
+    let (model, font, now) = (cluster.model, cluster.font, cluster.now);
     let (token, weight) = match (message.stage, message.is_response) {
         (ExchangeStage::Repair, _) => (Token::RepairLine, 700),
         (_, true) => (Token::Ink3, 400),
         (_, false) => (Token::Ink, 400),
     };
-    let style = Style::stroke(token, if weight == 700 { font / 6.0 } else { font / 11.0 });
-    let text = content(message);
-    let travelled = now.0.saturating_sub(message.sent_at.0) as f64;
-    let share = (travelled / message.due_at.0.saturating_sub(message.sent_at.0).max(1) as f64).min(1.0);
-    let gap = (text_width(&text, font, weight) / 2.0 + 0.4 * font) / from.distance(to).max(1.0);
-    let at = |share| from.towards(to, share);
-    if share < 0.5 - gap {
-        list.arrow(from, at(share.max(0.01)), style);
-    } else {
-        list.line(from, at(0.5 - gap), style);
-    }
-    if share > 0.5 + gap {
-        list.arrow(at(0.5 + gap), at(share), style);
-    }
-    list.label(at(0.5), text, font, weight, Align::Middle, token);
+    let (text, style) = (content(message), Style::stroke(token, if weight == 700 { font / 6.0 } else { font / 11.0 }));
+    let gap = Area::around(path.at(0.5), text_width(&text, font, weight) + 0.8 * font, font / 2.0);
+    cluster.labels.list.push(gap.rounded(0.0), Style::fill(Token::Stage));
+    cluster.labels.list.label(path.at(0.5), text, font, weight, Align::Middle, token);
+    let past = Message::delivered(from, to, style, Label::None);
+    let times = (message.sent_at, Some(message.due_at));
+    let flying =
+        in_flight(model, now).find(|arrow| arrow.from == past.from && (arrow.sent_at, arrow.end.at()) == times);
+    let state = flying.map_or(past.state, |arrow| Message::of(model, arrow, now).state);
+    cluster.messages.push(Message { state, path: Some(path), ..past });
 }
 
 /// Draws two bars on one scale, below the trees.

@@ -24,8 +24,7 @@ pub(super) struct Layout {
 }
 
 impl Layout {
-    pub(super) fn new(size: Size, rows: usize, has_cost: bool, has_note: bool) -> Self {
-        let font = size.font();
+    pub(super) fn new(size: Size, font: f64, rows: usize, has_cost: bool, has_note: bool) -> Self {
         let (margin, gutter) = if size.is_narrow() { (0.5 * font, 1.5 * font) } else { (0.75 * font, 5.5 * font) };
         let tree_width = ((size.width - 2.0 * margin - gutter) / 2.0).max(0.0);
         let offset = (tree_width + gutter) / 2.0;

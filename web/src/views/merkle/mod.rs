@@ -14,6 +14,7 @@ mod report;
 mod tests;
 mod trees;
 
+use quorate_core::sim::lesson::Traffic;
 use quorate_core::time::Time;
 
 use self::descent::Descent;
@@ -22,8 +23,11 @@ pub use self::pair::wanted;
 use super::common::drawing::{Drawing, Size};
 use super::common::sheet::Sheet;
 use crate::model::Model;
+use crate::model::traffic;
+use crate::render::area::Area;
 use crate::render::draw_list::{Align, Point, Token};
 use crate::render::text_box::fit;
+use crate::views::cluster::Cluster;
 
 /// The drawing of Merkle trees.
 pub const DRAWING: Drawing =
@@ -33,30 +37,39 @@ fn draw(model: &Model, size: Size, now: Time) -> Sheet {
     let Some(view) = &model.trees else {
         let message =
             if model.view.nodes.len() == 1 { "Add a node to compare two trees." } else { "Loading the trees …" };
-        let mut sheet = Sheet::only_words(message);
-        sheet.list.label(size.center(), message, size.font(), 400, Align::Middle, Token::Ink2);
-        return sheet;
+        return Cluster::notice(model, size, now, message);
     };
     let descent = Descent::of(model, view);
     let shows = |layer| model.focus.shows(layer);
     let cost = descent.cost().filter(|_| shows(&layers::BYTES));
     let note = report::note(model, &descent);
-    let layout = Layout::new(size, descent.rows.len(), cost.is_some(), note.is_some());
-    let mut sheet = Sheet { words: report::words(model, &descent), ..Sheet::default() };
-    trees::draw_names(&mut sheet, model, &descent, &layout);
-    if shows(&layers::EXCHANGE) && descent.rows.len() > 1 {
-        exchange::draw_messages(&mut sheet.list, &descent, &layout, now);
-    } else if shows(&layers::GRID) {
-        grid::draw(&mut sheet.list, &descent, &layout);
+    let mut cluster = Cluster::new(model, size, now, report::words(model, &descent));
+    let (font, mut size) = (size.font(), size);
+    if size.width >= 64.0 * font {
+        // The space between the two names is free.
+        let margin = size.width / 4.0 + font * if model.is_real { 7.0 } else { 3.5 };
+        cluster.full_strip(Area::new(margin, 0.0, size.width - 2.0 * margin, 4.2 * font));
+    } else if size.height >= 30.0 * font {
+        size.height = cluster.full_strip(size.area()).height;
     }
-    trees::draw(&mut sheet, &descent, &layout);
+    let layout = Layout::new(size, font, descent.rows.len(), cost.is_some(), note.is_some());
+    trees::draw_names(&mut cluster.sheet, model, &descent, &layout);
+    if shows(&layers::EXCHANGE) && descent.rows.len() > 1 {
+        exchange::draw_messages(&mut cluster, &descent, &layout);
+    } else if shows(&layers::GRID) {
+        grid::draw(&mut cluster.sheet.list, &descent, &layout);
+    }
+    trees::draw(&mut cluster.sheet, &descent, &layout);
     if let Some(cost) = cost {
-        exchange::draw_cost(&mut sheet.list, &cost, &layout);
+        exchange::draw_cost(&mut cluster.sheet.list, &cost, &layout);
     }
     if let Some(note) = note {
-        let (font, at) = (layout.font, Point::new(size.center().x, layout.note_y));
+        let at = Point::new(size.center().x, layout.note_y);
         let at = if descent.rows.len() > 1 { at } else { size.center() };
-        sheet.list.label(at, fit(&note, font, 400, size.width - font), font, 400, Align::Middle, Token::Ink2);
+        cluster.sheet.list.label(at, fit(&note, font, 400, size.width - font), font, 400, Align::Middle, Token::Ink2);
     }
-    sheet
+    if !cluster.is_scripted() {
+        cluster.traffic(|arrow| arrow.key.is_some() || traffic::of_message(arrow.kind) == Traffic::Repair);
+    }
+    cluster.finish()
 }

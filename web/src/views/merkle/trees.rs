@@ -8,7 +8,7 @@ use crate::model::{Model, Selection};
 use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
 use crate::render::text_box::{fit, text_width};
 use crate::text::format;
-use crate::views::common::node_badge;
+use crate::views::cluster::badge;
 use crate::views::common::sheet::{Sheet, Spot};
 
 /// The gap between two boxes, in font sizes.
@@ -43,13 +43,10 @@ pub(super) fn draw_names(sheet: &mut Sheet, model: &Model, descent: &Descent<'_>
         let name = is_abbreviated.then(|| fit(node.as_str(), font, 600, layout.tree_width - 3.2 * font));
         let width = 2.0 * radius + name.as_ref().map_or(0.0, |name| 0.5 * font + text_width(name, font, 600));
         let (left, y) = (center - width / 2.0, layout.names_y);
-        node_badge::draw(&mut sheet.list, model, node, Point::new(left + radius, y), radius);
+        badge(sheet, model, node, Point::new(left + radius, y), radius);
         if let Some(name) = name {
             sheet.list.label(Point::new(left + width, y), name, font, 600, Align::End, Token::Ink);
         }
-        let (from, to) = (Point::new(left, y - radius), Point::new(left + width, y + radius));
-        let says = format!("{node}, slice {}", descent.view.pair.slice);
-        sheet.spots.push(Spot::rect(from, to, says, Selection::Node(node.clone())));
     }
 }
 

@@ -6,13 +6,15 @@ use quorate_core::view::NodeView;
 
 use super::scene::Scene;
 use crate::model::Model;
+use crate::render::area::Area;
 use crate::render::draw_list::Point;
 use crate::render::text_box::{fit, text_width};
+use crate::views::cluster::Cluster;
 use crate::views::common::drawing::Size;
 
 /// The most columns, however wide the canvas is, unless a key has more replicas.
 const COLUMNS_MAX: usize = 8;
-/// The height of all rows but the messages and the strip, in units.
+/// The height of all rows but the messages, in units.
 const FIXED_UNITS: f64 = 20.0;
 
 /// A horizontal stripe of the canvas.
@@ -36,9 +38,9 @@ impl Row {
         Point::new(x, self.top + share * self.height())
     }
 
-    /// Returns the corners of a box that is centred on `x`.
-    pub(super) fn corners(self, x: f64, width: f64) -> (Point, Point) {
-        (Point::new(x - width / 2.0, self.top), Point::new(x + width / 2.0, self.bottom))
+    /// Returns a box that is centred on `x`.
+    pub(super) fn area(self, x: f64, width: f64) -> Area {
+        Area::around(self.at(x, 0.5), width, self.height())
     }
 }
 
@@ -59,8 +61,6 @@ pub(super) struct Layout<'a> {
     pub(super) pitch: f64,
     pub(super) radius: f64,
     pub(super) card_width: f64,
-    /// The nodes that have no column.
-    pub(super) rest: Vec<&'a NodeView>,
     pub(super) header: Row,
     pub(super) clients: Row,
     pub(super) lanes: Row,
@@ -70,24 +70,23 @@ pub(super) struct Layout<'a> {
     pub(super) write_set: Row,
     pub(super) read_set: Row,
     pub(super) summary: Row,
-    pub(super) strip: Row,
 }
 
 impl<'a> Layout<'a> {
-    pub(super) fn of(model: &'a Model, scene: &Scene<'_>, size: Size) -> Self {
+    /// Lays out the columns above a strip, into which it puts the other nodes.
+    pub(super) fn of(cluster: &mut Cluster<'a>, scene: &Scene<'_>, size: Size) -> Self {
         let margin = if size.is_narrow() { 8.0 } else { 24.0 };
         let width = (size.width - 2.0 * margin).max(1.0);
         let wanted = COLUMNS_MAX.max(scene.holdings.replicas.len() + 1);
         let capacity = (1..=wanted).rfind(|count| *count as f64 * 5.6 * size.font() <= width).unwrap_or(1);
-        let (columns, rest) = choose_columns(model, scene, capacity);
+        let columns = choose_columns(cluster.model, scene, capacity);
+        let height = cluster.strip(size.area(), &[], |node| columns.iter().all(|column| column.node != *node)).height;
         let pitch = width / columns.len().max(1) as f64;
-        let rows = if rest.is_empty() { 25.0 } else { 29.0 };
-        let unit = (size.height / rows).min(pitch / 5.0).min(size.width / 26.0).min(32.0).max(size.font());
+        let unit = (height / 25.0).min(pitch / 5.0).min(size.width / 26.0).min(32.0).max(size.font());
         let (pitch, font) = (pitch.min(19.0 * unit), (0.86 * unit).floor().max(size.font()));
-        let spare = size.height / unit - FIXED_UNITS;
-        let strip = if rest.is_empty() { 0.0 } else { (spare - 5.0).clamp(2.4, 8.0) };
-        let lanes = (spare - strip).clamp(1.0, 7.5);
-        let mut y = ((spare - strip - lanes) * unit / 2.0).max(0.0);
+        let spare = height / unit - FIXED_UNITS;
+        let lanes = spare.clamp(1.0, 7.5);
+        let mut y = ((spare - lanes) * unit / 2.0).max(0.0);
         let mut row = |gap: f64, height: f64| {
             y += (gap + height) * unit;
             Row { top: y - height * unit, bottom: y }
@@ -102,7 +101,6 @@ impl<'a> Layout<'a> {
             write_set: row(0.6, 1.8),
             read_set: row(0.3, 1.8),
             summary: row(0.5, 1.7),
-            strip: row(0.0, strip),
             unit,
             font,
             large_font: (1.25 * font).max(1.15 * unit).round(),
@@ -112,7 +110,6 @@ impl<'a> Layout<'a> {
             card_width: (pitch - 0.6 * unit).min(12.0 * unit),
             columns,
             pitch,
-            rest,
         }
     }
 
@@ -136,8 +133,8 @@ impl<'a> Layout<'a> {
     }
 }
 
-/// Splits the nodes into those with a column and the rest. Replicas have priority, then fallback nodes in use.
-fn choose_columns<'a>(model: &'a Model, scene: &Scene<'_>, capacity: usize) -> (Vec<&'a NodeView>, Vec<&'a NodeView>) {
+/// Returns the nodes that have a column. Replicas have priority, then fallback nodes in use.
+fn choose_columns<'a>(model: &'a Model, scene: &Scene<'_>, capacity: usize) -> Vec<&'a NodeView> {
     let replicas = scene.holdings.replicas.iter().map(|replica| replica.node);
     let holders = scene.holdings.others.iter().map(|holding| holding.node);
     let voters = scene.sets().flat_map(|set| set.members.iter().copied());
@@ -151,9 +148,9 @@ fn choose_columns<'a>(model: &'a Model, scene: &Scene<'_>, capacity: usize) -> (
             chosen.push(node);
         }
     }
-    let (mut columns, rest): (Vec<_>, Vec<_>) = model.view.nodes.iter().partition(|node| chosen.contains(&&node.node));
+    let mut columns: Vec<_> = model.view.nodes.iter().filter(|node| chosen.contains(&&node.node)).collect();
     columns.sort_by_key(|node| !scene.holdings.is_replica(&node.node));
-    (columns, rest)
+    columns
 }
 
 /// Returns the first wording that fits, or else the last one, shortened.

@@ -91,12 +91,6 @@ impl Request<'_> {
     }
 }
 
-/// Returns the share of its way that a message has covered, while it is in flight.
-pub(super) fn progress(arrow: &Arrow, now: Time) -> Option<f64> {
-    let end = arrow.end.at().filter(|end| (arrow.sent_at..*end).contains(&now))?;
-    Some(now.since(arrow.sent_at).as_secs_f64() / end.since(arrow.sent_at).as_secs_f64())
-}
-
 /// Returns the latest request of each purpose between two nodes that was in flight after `since`, newest first.
 pub(super) fn recent<'a>(model: &'a Model, key: &Key, since: Time, now: Time) -> Vec<Request<'a>> {
     let (mut requests, mut responses) = (Vec::<Request<'_>>::new(), Vec::<&Arrow>::new());

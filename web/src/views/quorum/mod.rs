@@ -26,6 +26,7 @@ use crate::model::focus::Layer;
 use crate::render::draw_list::{Align, DrawList, Token};
 use crate::render::text_box::{fit, text_width};
 use crate::text::format;
+use crate::views::cluster::{Cluster, idle_clients};
 use crate::views::common::drawing::{Drawing, Size};
 use crate::views::common::sheet::Sheet;
 
@@ -47,30 +48,32 @@ pub const DRAWING: Drawing = Drawing {
 
 fn draw(model: &Model, size: Size, now: Time) -> Sheet {
     let scene = Scene::of(model, now);
-    let layout = Layout::of(model, &scene, size);
+    let mut cluster = Cluster::new(model, size, now, words::all(model, &scene));
+    let layout = Layout::of(&mut cluster, &scene, size);
     let shows = |layer| model.focus.shows(layer);
-    let faults = if shows(&LINKS) { faults::of_links(&model.view.nodes, &model.view.links) } else { Vec::new() };
-    let mut sheet = Sheet { words: words::all(model, &scene), ..Sheet::default() };
-    sheet.words.extend(faults.iter().map(|fault| format!("Network: {}.", fault.title())));
-    draw_header(&mut sheet.list, &scene, &layout, &faults);
+    let faults = faults::of_links(&model.view.nodes, &model.view.links);
+    draw_header(&mut cluster.sheet.list, &scene, &layout, if shows(&LINKS) { &faults } else { &[] });
     if shows(&SETS) && shows(&OVERLAP) {
-        bands::draw_overlap(&mut sheet.list, &scene, &layout);
+        bands::draw_overlap(&mut cluster.sheet.list, &scene, &layout);
     }
-    nodes::draw_columns(&mut sheet, model, &scene, &layout, &faults);
-    nodes::draw_strip(&mut sheet, model, &scene, &layout);
-    if shows(&CLIENTS) {
-        clients::draw(&mut sheet, model, &scene, &layout);
+    nodes::draw_columns(&mut cluster, &scene, &layout, &faults);
+    if shows(&CLIENTS) || !idle_clients(model).is_empty() {
+        clients::draw(&mut cluster, &scene, &layout);
     }
     let is_shown = |request: &&Request<'_>| shows(if request.purpose.is_of_write() { &WRITES } else { &READS });
     let requests: Vec<_> = scene.requests.iter().filter(is_shown).collect();
-    wires::draw(&mut sheet, &requests, &layout, if shows(&LINKS) { &model.view.links } else { &[] }, now);
-    if shows(&SETS) && scene.sets().next().is_some() {
-        bands::draw_sets(&mut sheet, &scene, &layout);
-    } else {
-        bands::draw_bracket(&mut sheet.list, &scene, &layout);
+    wires::draw(&mut cluster, &requests, &layout, if shows(&LINKS) { &model.view.links } else { &[] });
+    if !cluster.is_scripted() && shows(&WRITES) && shows(&READS) {
+        // Messages that have no lane take the direct way.
+        cluster.traffic(|arrow| scene.key.is_some() && arrow.key.as_ref() == scene.key);
     }
-    draw_summary(&mut sheet.list, model, &scene, &layout);
-    sheet
+    if shows(&SETS) && scene.sets().next().is_some() {
+        bands::draw_sets(&mut cluster.sheet, &scene, &layout);
+    } else {
+        bands::draw_bracket(&mut cluster.sheet.list, &scene, &layout);
+    }
+    draw_summary(&mut cluster.sheet.list, model, &scene, &layout);
+    cluster.finish()
 }
 
 /// Draws the key on the left, and the faults of the network on the right.

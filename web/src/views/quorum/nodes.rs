@@ -1,4 +1,4 @@
-//! Draws the nodes: a disc, a role and the value held for each column, and a strip of dots for the rest.
+//! The column of each node: its place, its role and the value that it holds.
 
 use quorate_core::id::NodeId;
 use quorate_core::sim::{Action, CrashEffect};
@@ -10,23 +10,26 @@ use super::scene::Scene;
 use super::{CLIENTS, words};
 use crate::model::faults::Fault;
 use crate::model::{Model, Selection};
-use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
+use crate::render::draw_list::{Align, DrawList, Point, Style, Token};
 use crate::render::text_box::{fit, text_width};
 use crate::text::format;
-use crate::views::common::node_badge;
-use crate::views::common::sheet::{Sheet, Spot};
+use crate::views::cluster::{Cluster, Node, Route};
+use crate::views::common::sheet::Spot;
 
 /// The number of recent actions that are searched for a crash.
 const ACTIONS_MAX: usize = 1_000;
-/// The smallest disc on which a name is legible.
-const NAMED_RADIUS_MIN: f64 = 12.0;
 
-pub(super) fn draw_columns(sheet: &mut Sheet, model: &Model, scene: &Scene<'_>, layout: &Layout<'_>, faults: &[Fault]) {
+pub(super) fn draw_columns(cluster: &mut Cluster<'_>, scene: &Scene<'_>, layout: &Layout<'_>, faults: &[Fault]) {
+    let (model, y) = (cluster.model, layout.discs.middle());
+    cluster.route = Route::Row(y, 0.45 * layout.lanes.height());
     for (column, view) in layout.columns.iter().enumerate() {
-        let (node, x) = (&view.node, layout.x(column));
-        let at = Point::new(x, layout.discs.middle());
-        node_badge::draw(&mut sheet.list, model, node, at, layout.radius);
-        draw_selection(&mut sheet.list, model, node, at, layout.radius + 0.2 * layout.unit);
+        let (node, x, description) = (&view.node, layout.x(column), words::node(model, scene, view));
+        let card = layout.cards.area(x, layout.card_width);
+        let cell = Some(card.union(layout.discs.area(x, 0.0)).inset(-0.3 * layout.unit, -0.3 * layout.unit));
+        let disc = Node::new(node, Point::new(x, y), layout.radius);
+        cluster.node(Node { cell, description: Some(description.clone()), ..disc });
+        cluster.labels.taken.push(card);
+        let sheet = &mut cluster.sheet;
         let (role, weight, ink) = match trouble(model, view, faults) {
             Some(trouble) => (trouble, 600, Token::Lost),
             None => role(model, scene, node),
@@ -40,14 +43,8 @@ pub(super) fn draw_columns(sheet: &mut Sheet, model: &Model, scene: &Scene<'_>, 
         sheet.list.label(layout.roles.at(x, 0.5), text, layout.font, weight, Align::Middle, ink);
         if let Some(holding) = scene.holdings.at(node).next() {
             draw_card(&mut sheet.list, model, scene, layout, holding, x);
+            sheet.spots.push(Spot::area(card, description, Selection::Node(node.clone())));
         }
-        let half = layout.card_width / 2.0;
-        sheet.spots.push(Spot::rect(
-            Point::new(x - half, layout.discs.top - 0.3 * layout.unit),
-            Point::new(x + half, layout.cards.bottom),
-            words::node(model, scene, view),
-            Selection::Node(node.clone()),
-        ));
     }
 }
 
@@ -94,12 +91,6 @@ fn role(model: &Model, scene: &Scene<'_>, node: &NodeId) -> (Vec<&'static str>, 
     }
 }
 
-fn draw_selection(list: &mut DrawList, model: &Model, node: &NodeId, at: Point, radius: f64) {
-    if matches!(&model.selection, Selection::Node(selected) if selected == node) || model.marked.contains(node) {
-        list.push(Shape::Disc(at, radius), Style::stroke(Token::Ink, (radius / 9.0).max(1.5)));
-    }
-}
-
 fn draw_card(
     list: &mut DrawList,
     model: &Model,
@@ -108,8 +99,7 @@ fn draw_card(
     holding: &Holding<'_>,
     x: f64,
 ) {
-    let (from, to) = layout.cards.corners(x, layout.card_width);
-    let card = Shape::Rounded(from, to, 0.45 * layout.unit);
+    let card = layout.cards.area(x, layout.card_width).rounded(0.45 * layout.unit);
     let freshness = holding.freshness;
     let (outline, tint, ink) = match freshness {
         _ if holding.hint_for.is_some() => (Style::stroke(Token::HintLine, 2.0), Some(Token::Hint), Token::OnSegment),
@@ -139,36 +129,4 @@ fn draw_card(
     list.label(layout.cards.at(x, 0.33), fit(&holding.value(), size, 700, width), size, 700, Align::Middle, value_ink);
     let state = best_fit(&wordings, layout.font, 400, width);
     list.label(layout.cards.at(x, 0.74), state, layout.font, 400, Align::Middle, ink);
-}
-
-/// Draws the nodes that have no column, as large as the strip allows.
-pub(super) fn draw_strip(sheet: &mut Sheet, model: &Model, scene: &Scene<'_>, layout: &Layout<'_>) {
-    if layout.rest.is_empty() {
-        return;
-    }
-    let (count, caption_width) = (layout.rest.len(), 6.0 * layout.font);
-    let (width, height) = ((layout.right - layout.left - caption_width).max(1.0), layout.strip.height());
-    let cell_for =
-        |lines: usize| (height / lines as f64).min(width / count.div_ceil(lines) as f64).min(2.6 * layout.unit);
-    let lines = (1..=count.min(32)).rev().max_by(|a, b| cell_for(*a).total_cmp(&cell_for(*b))).unwrap_or(1);
-    let (cell, per_line) = (cell_for(lines), count.div_ceil(lines));
-    let left = layout.center() - (per_line as f64 * cell - caption_width) / 2.0;
-    let top = layout.strip.middle() - lines as f64 * cell / 2.0;
-    let caption = fit(&format!("{count} more"), layout.font, 400, caption_width - 6.0);
-    sheet.list.label(layout.strip.at(left - 6.0, 0.5), caption, layout.font, 400, Align::End, Token::Ink3);
-    for (index, view) in layout.rest.iter().enumerate() {
-        let from = Point::new(left + (index % per_line) as f64 * cell, top + (index / per_line) as f64 * cell);
-        let to = Point::new(from.x + cell, from.y + cell);
-        let (at, radius) = (from.towards(to, 0.5), 0.4 * cell);
-        let letters = format::badge(view.node.as_str()).chars().count();
-        if radius >= NAMED_RADIUS_MIN * if letters > 2 { 1.35 } else { 1.0 } {
-            node_badge::draw(&mut sheet.list, model, &view.node, at, radius);
-        } else if view.process == ProcessState::Running {
-            sheet.list.push(Shape::Disc(at, radius), Style::fill(node_badge::colour(model, &view.node)));
-        } else {
-            sheet.list.push(Shape::Cross(at, 1.6 * radius), Style::stroke(Token::Lost, 1.5));
-        }
-        draw_selection(&mut sheet.list, model, &view.node, at, radius + 2.5);
-        sheet.spots.push(Spot::rect(from, to, words::node(model, scene, view), Selection::Node(view.node.clone())));
-    }
 }

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use quorate_core::event::{EventKind, OperationKind};
 use quorate_core::id::NodeId;
-use quorate_core::sim::player::{Command, Player};
-use quorate_core::sim::script::{Instruction, Script};
+use quorate_core::sim::player::Command;
+use quorate_core::sim::script::Instruction;
 use quorate_core::sim::{Action, ClientOperation, CrashEffect, RequestOptions, Setting};
 use quorate_core::time::Time;
 use quorate_core::view::{NodeView, ProcessState};
@@ -14,7 +14,7 @@ use quorate_core::view::{NodeView, ProcessState};
 use super::scene::Scene;
 use super::sets::Progress;
 use super::{DRAWING, draw, messages};
-use crate::fixture::{self, key, node};
+use crate::fixture::{self, Run, key, node};
 use crate::model::{Model, Selection};
 use crate::render::text_box::layout_problems;
 use crate::views::common::drawing::Size;
@@ -28,50 +28,18 @@ const SIZES: [Size; 6] = [
     Size::new(1_920.0, 850.0),
 ];
 
-/// A simulated cluster of five nodes, in which A, D and E own the watched key.
-struct Run {
-    player: Player,
-    model: Model,
-    /// The start and end of the instructions.
-    span: (Time, Time),
+/// Replays a run from a time on, and passes the model to `see` after each millisecond.
+fn replay(run: &mut Run, since: Time, mut see: impl FnMut(&Model)) {
+    for ms in since.as_ms()..run.model.playback.now.as_ms() {
+        run.send(Command::Seek(Time::from_ms(ms)));
+        see(&run.model);
+    }
 }
 
-impl Run {
-    fn of(instructions: Vec<Instruction>) -> Self {
-        let script = Script { setting: Setting::sandbox().with_optimistic_writes(), steps: vec![instructions] };
-        let mut run = Self { player: Player::new(&script.setting), model: Model::default(), span: Default::default() };
-        run.model.topic = Some(key("cart"));
-        run.send(Command::Script(Box::new(script)));
-        run.send(Command::Watch(Some(key("cart"))));
-        run.send(Command::Cue { step: 0, number: 1 });
-        let first = run.model.operations.values().next().expect("every run has a request");
-        run.span = (first.started_at, run.model.playback.now);
-        run
-    }
-
-    fn send(&mut self, command: Command) {
-        self.player.command(command);
-        while self.player.is_fast_forwarding() {
-            self.player.turn(Duration::ZERO, || false);
-        }
-        while let Some(update) = self.player.update() {
-            self.model.absorb(update, 0.0);
-        }
-    }
-
-    /// Replays the instructions, and passes the model to `see` after each millisecond.
-    fn replay(&mut self, mut see: impl FnMut(&Model)) {
-        for ms in self.span.0.as_ms()..self.span.1.as_ms() {
-            self.send(Command::Seek(Time::from_ms(ms)));
-            see(&self.model);
-        }
-    }
-
-    fn assert_facts(&self, expected: &[(&str, &str)]) {
-        let facts = (DRAWING.facts)(&self.model).0;
-        for (name, value) in expected {
-            assert_eq!(facts[*name], *value, "{name} in {facts:?}");
-        }
+fn assert_facts(run: &Run, expected: &[(&str, &str)]) {
+    let facts = (DRAWING.facts)(&run.model).0;
+    for (name, value) in expected {
+        assert_eq!(facts[*name], *value, "{name} in {facts:?}");
     }
 }
 
@@ -96,9 +64,10 @@ fn isolate(name: &str) -> Instruction {
     Instruction::Do(Action::Partition { groups: vec![vec![node(name)]] })
 }
 
-/// Writes milk to all replicas, and goes on with further instructions.
+/// Writes milk to the replicas A, D and E of five nodes, and goes on with further instructions.
 fn after_milk(more: Vec<Instruction>) -> Run {
-    Run::of([request("alice", "A", put("milk", false), None), wait(50)].into_iter().chain(more).collect())
+    let setting = Setting::sandbox().with_optimistic_writes();
+    Run::new(setting, [request("alice", "A", put("milk", false), None), wait(50)].into_iter().chain(more).collect())
 }
 
 fn assert_legible(model: &Model, case: &str) {
@@ -112,7 +81,7 @@ fn assert_legible(model: &Model, case: &str) {
 fn a_stale_read_has_sets_that_do_not_overlap() {
     let (write, read) = (request("alice", "A", put("eggs", true), None), request("bob", "D", get(), Some(1)));
     let run = after_milk(vec![isolate("D"), write, wait(50), read, wait(30)]);
-    run.assert_facts(&[("write_set", "A and E"), ("read_set", "D"), ("overlap", "none"), ("r", "1"), ("stale", "D")]);
+    assert_facts(&run, &[("write_set", "A and E"), ("read_set", "D"), ("overlap", "none"), ("r", "1"), ("stale", "D")]);
     let words = draw(&run.model, SIZES[3], run.model.playback.now).words;
     for line in ["Bob reads via D: got milk: stale", "R + W ≤ N (1 + 2 ≤ 3): these sets do not overlap."] {
         assert!(words.iter().any(|other| other == line), "{line} in {words:?}");
@@ -125,7 +94,7 @@ fn a_crashed_replica_keeps_its_value_and_a_fallback_node_has_its_hint() {
     let run = after_milk(vec![crash, request("alice", "A", put("eggs", true), Some(3)), wait(400)]);
     let fallback = &run.model.watched_key().expect("it is watched").fallbacks[0];
     assert_eq!(run.model.node(fallback).expect("it exists").hints[&node("D")], 1);
-    run.assert_facts(&[("hints", &format!("{fallback} for D")), ("stale", "D"), ("down", "D"), ("write", "ok")]);
+    assert_facts(&run, &[("hints", &format!("{fallback} for D")), ("stale", "D"), ("down", "D"), ("write", "ok")]);
     let words = draw(&run.model, SIZES[3], run.model.playback.now).words;
     for line in [format!("Node {fallback}: hint for D: eggs."), "Node D (down): replica, holds milk (stale).".into()] {
         assert!(words.contains(&line), "{line} in {words:?}");
@@ -147,8 +116,9 @@ fn at_every_moment_the_sets_agree_with_the_events_and_the_labels_are_legible() {
     let value = "a value that is much too long for any card, 日本茶";
     let (write, read) = (request("carol", "B", put(value, false), None), request("bob", "A", get(), None));
     let mut run = after_milk(vec![write, wait(70), isolate("E"), read, wait(50)]);
+    let since = run.model.operations.values().next().expect("the first write").started_at;
     let mut met = BTreeSet::new();
-    run.replay(|model| {
+    replay(&mut run, since, |model| {
         assert_legible(model, &format!("at {:?}", model.playback.now));
         let scene = Scene::of(model, model.playback.now);
         for set in scene.sets() {
@@ -182,15 +152,14 @@ fn a_write_needs_no_read_and_is_declined_only_if_its_coordinator_is_stale() {
         let first = request("bob", "E", put("jam", false), None);
         let mut run = after_milk(vec![first, wait(500), isolate("E"), missed, wait(30), heal, write, wait(60)]);
         let since = run.model.operations.values().next_back().expect("Bob's write").started_at;
-        run.span.0 = since;
         let mut was_declined = false;
-        run.replay(|model| {
+        replay(&mut run, since, |model| {
             let requests = messages::recent(model, &key("cart"), since, model.playback.now);
             assert!(requests.iter().all(|request| request.purpose != messages::Purpose::Read));
             was_declined |= requests.iter().any(messages::Request::is_declined);
         });
         assert_eq!(was_declined, is_stale);
-        run.assert_facts(&[("write", "ok"), ("newest", "tea"), ("stale", "none")]);
+        assert_facts(&run, &[("write", "ok"), ("newest", "tea"), ("stale", "none")]);
     }
 }
 

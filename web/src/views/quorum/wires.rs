@@ -1,33 +1,22 @@
 //! Draws the requests between nodes. Those of one sender and purpose share a lane, from which a branch leads down to
 //! each receiver.
 
-use std::f64::consts::FRAC_PI_2;
-
 use quorate_core::event::LossReason;
 use quorate_core::time::Time;
 use quorate_core::view::LinkView;
 
 use super::layout::{Layout, best_fit};
-use super::messages::{Delivery, Purpose, Request, progress};
-use super::words;
-use crate::model::Selection;
-use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
-use crate::views::common::sheet::{Sheet, Spot};
+use super::messages::{Delivery, Purpose, Request};
+use crate::render::draw_list::{Align, Point, Style, Token};
+use crate::render::path::Path;
+use crate::views::cluster::{Cluster, Label, Message};
 
 /// For each lane, the distance of its branches from the centre of a disc, in radii. The client's line has the centre.
 const PORTS: [f64; 3] = [0.5, -0.5, 0.9];
 
-/// The way of one request.
-struct Wire<'a> {
-    request: &'a Request<'a>,
-    /// From the sender up to the lane, along it, and down to the receiver.
-    path: [Point; 4],
-    /// The centre of the gap between the receiver's column and the one before it.
-    label_x: f64,
-}
-
 /// Draws requests, given newest first. `links` are the faulty links.
-pub(super) fn draw(sheet: &mut Sheet, requests: &[&Request<'_>], layout: &Layout<'_>, links: &[LinkView], now: Time) {
+pub(super) fn draw(cluster: &mut Cluster<'_>, requests: &[&Request<'_>], layout: &Layout<'_>, links: &[LinkView]) {
+    let (model, now) = (cluster.model, cluster.now);
     let (lanes, spacing) = lanes(requests, layout);
     let widest_port = PORTS[..lanes.len()].iter().fold(0.0, |widest, port| port.abs().max(widest));
     let label_width = layout.pitch - 2.0 * widest_port * layout.radius - 4.0;
@@ -35,21 +24,31 @@ pub(super) fn draw(sheet: &mut Sheet, requests: &[&Request<'_>], layout: &Layout
     for (index, requests) in lanes.iter().enumerate() {
         let lift = (layout.lanes.height() - spacing * lanes.len() as f64) / 2.0 + spacing - label_height(layout);
         let y = layout.lanes.bottom - lift - spacing * index as f64;
-        wires.extend(requests.iter().filter_map(|request| Wire::new(request, layout, y, PORTS[index] * layout.radius)));
-    }
-    // Solid lines cover the dashed ones on the part of a lane that they share.
-    wires.sort_by_key(|wire| matches!(wire.request.delivery(now), Delivery::Delivered | Delivery::Responded));
-    for wire in &wires {
-        wire.draw_line(&mut sheet.list, layout, now);
-    }
-    for wire in &wires {
-        wire.draw_label(sheet, layout, label_width, links, now);
-        let request = wire.request;
-        for (arrow, is_response) in [(Some(request.arrow), false), (request.response, true)] {
-            if let Some(share) = arrow.and_then(|arrow| progress(arrow, now)) {
-                draw_message(&mut sheet.list, layout, &wire.path, share, is_response, colour(request.purpose));
-            }
+        for request in requests {
+            let Some((from, to)) = layout.x_of(request.from).zip(layout.x_of(request.to)) else { continue };
+            let port = PORTS[index] * layout.radius;
+            let corners = [(from, layout.disc_edge(port)), (from, y), (to, y), (to, layout.disc_edge(port))];
+            wires.push((request, Path::rounded(&corners.map(|(x, y)| Point::new(x + port, y)), 0.6 * layout.unit)));
+            // The label is in the gap between the receiver's column and the one before it.
+            let at = Point::new(
+                to - (to - from).signum() * layout.pitch / 2.0,
+                y - label_height(layout) + 0.5 * layout.font,
+            );
+            let (wordings, ink) = label(request, links, now);
+            let text = best_fit(&wordings, layout.font, 400, label_width);
+            cluster.sheet.list.label(at, text, layout.font, 400, Align::Middle, ink);
         }
+    }
+    // The part of a lane that wires share belongs to the shortest, whose label is above it.
+    wires.sort_by(|one, other| other.1.length().total_cmp(&one.1.length()));
+    for (request, path) in wires {
+        let style = Style::stroke(colour(request.purpose), (0.12 * layout.unit).max(1.6));
+        let along =
+            |arrow, path| Message { path: Some(path), ..Message::of(model, arrow, now).arrow(style, Label::None) };
+        cluster
+            .messages
+            .extend(request.response.map(|arrow| Message { stays: false, ..along(arrow, path.reversed()) }));
+        cluster.messages.push(along(request.arrow, path));
     }
 }
 
@@ -80,69 +79,25 @@ fn lanes<'a>(requests: &[&'a Request<'a>], layout: &Layout<'_>) -> (Vec<Vec<&'a 
     (lanes, spacing)
 }
 
-impl<'a> Wire<'a> {
-    fn new(request: &'a Request<'a>, layout: &Layout<'_>, y: f64, port: f64) -> Option<Self> {
-        let (from, to) = (layout.x_of(request.from)?, layout.x_of(request.to)?);
-        let edge = layout.disc_edge(port);
-        let path = [(from, edge), (from, y), (to, y), (to, edge)].map(|(x, y)| Point::new(x + port, y));
-        Some(Self { request, path, label_x: to - (to - from).signum() * layout.pitch / 2.0 })
-    }
-
-    fn draw_line(&self, list: &mut DrawList, layout: &Layout<'_>, now: Time) {
-        let [start, up, across, end] = self.path;
-        let delivery = self.request.delivery(now);
-        let solid = Style::stroke(colour(self.request.purpose), (0.12 * layout.unit).max(1.6));
-        let style = match delivery {
-            Delivery::Delivered | Delivery::Responded => solid,
-            Delivery::InFlight | Delivery::Lost(_) => Style { width: 0.7 * solid.width, ..solid.dashed(&[4.0, 5.0]) },
-        };
-        let radius = (0.6 * layout.unit).min((start.y - up.y) / 2.0).max(0.0);
-        list.line(start, up.step_towards(start, radius), style);
-        list.line(up.step_towards(across, radius), across.step_towards(up, radius), style);
-        for (corner, other) in [(up, across), (across, up)] {
-            let center = Point::new(corner.step_towards(other, radius).x, corner.y + radius);
-            let start = if corner.x < other.x { 3.0 * FRAC_PI_2 } else { 0.0 };
-            list.push(Shape::Arc { center, radius, start, end: start + FRAC_PI_2 }, style);
-        }
-        let down = across.step_towards(end, radius);
-        if let Delivery::Lost(_) = delivery {
-            let cross = end.step_towards(down, 0.4 * layout.unit);
-            list.line(down, cross, style);
-            list.push(Shape::Cross(cross, 0.8 * layout.unit), Style::stroke(Token::Lost, solid.width));
-        } else {
-            list.arrow(down, end, style);
-        }
-    }
-
-    fn draw_label(&self, sheet: &mut Sheet, layout: &Layout<'_>, width: f64, links: &[LinkView], now: Time) {
-        let Request { from, to, response, .. } = *self.request;
-        let is_slow = |link: &LinkView| (&link.from, &link.to) == (from, to) && !link.cut && link.loss_per_million == 0;
-        let (purpose, delivery) = (self.request.purpose, self.request.delivery(now));
-        let [name, short_name] = purpose.names();
-        let (state, short, ink) = match (delivery, purpose) {
-            (Delivery::InFlight, _) if links.iter().any(is_slow) => (", slow link", "slow", Token::Ink2),
-            (Delivery::InFlight, _) => (", in flight", "in flight", Token::Ink2),
-            (Delivery::Lost(LossReason::Down), _) => (": node is down", "lost", Token::Lost),
-            (Delivery::Lost(LossReason::Cut), _) => (": link is cut", "lost", Token::Lost),
-            (Delivery::Lost(_), _) => (", lost", "lost", Token::Lost),
-            _ if self.request.is_declined() => (", declined", "declined", Token::Ink2),
-            (Delivery::Responded, Purpose::Write) => (", acknowledged", short_name, Token::Ink),
-            (Delivery::Responded, Purpose::Read) => (", answered", short_name, Token::Ink),
-            (Delivery::Delivered, Purpose::Read) if response.is_some() => {
-                (", response in flight", short_name, Token::Ink2)
-            }
-            (Delivery::Responded | Delivery::Delivered, _) => ("", short_name, Token::Ink),
-        };
-        let wordings = [format!("{name}{state}"), format!("{short_name}{state}"), short.into(), short_name.into()];
-        let at = Point::new(self.label_x, self.path[1].y - label_height(layout) + 0.5 * layout.font);
-        sheet.list.label(at, best_fit(&wordings, layout.font, 400, width), layout.font, 400, Align::Middle, ink);
-        sheet.spots.push(Spot::rect(
-            Point::new(at.x - width / 2.0, at.y - 0.6 * layout.font),
-            Point::new(at.x + width / 2.0, at.y + 1.2 * layout.font),
-            words::message(self.request, now),
-            Selection::Message(self.request.arrow.id),
-        ));
-    }
+/// Returns the wordings of a request's label, and their colour.
+fn label(request: &Request<'_>, links: &[LinkView], now: Time) -> ([String; 4], Token) {
+    let Request { from, to, response, .. } = *request;
+    let is_slow = |link: &LinkView| (&link.from, &link.to) == (from, to) && !link.cut && link.loss_per_million == 0;
+    let (purpose, delivery) = (request.purpose, request.delivery(now));
+    let [name, short_name] = purpose.names();
+    let (state, short, ink) = match (delivery, purpose) {
+        (Delivery::InFlight, _) if links.iter().any(is_slow) => (", slow link", "slow", Token::Ink2),
+        (Delivery::InFlight, _) => (", in flight", "in flight", Token::Ink2),
+        (Delivery::Lost(LossReason::Down), _) => (": node is down", "lost", Token::Lost),
+        (Delivery::Lost(LossReason::Cut), _) => (": link is cut", "lost", Token::Lost),
+        (Delivery::Lost(_), _) => (", lost", "lost", Token::Lost),
+        _ if request.is_declined() => (", declined", "declined", Token::Ink2),
+        (Delivery::Responded, Purpose::Write) => (", acknowledged", short_name, Token::Ink),
+        (Delivery::Responded, Purpose::Read) => (", answered", short_name, Token::Ink),
+        (Delivery::Delivered, Purpose::Read) if response.is_some() => (", response in flight", short_name, Token::Ink2),
+        (Delivery::Responded | Delivery::Delivered, _) => ("", short_name, Token::Ink),
+    };
+    ([format!("{name}{state}"), format!("{short_name}{state}"), short.into(), short_name.into()], ink)
 }
 
 /// Returns the height that a label takes above its lane. Messages pass below it.
@@ -159,27 +114,4 @@ const fn colour(purpose: Purpose) -> Token {
         Purpose::Handoff => Token::HintLine,
         Purpose::ReadRepair | Purpose::Repair => Token::RepairLine,
     }
-}
-
-/// Draws a message that has covered `share` of a path. A response is hollow, and travels backwards.
-pub(super) fn draw_message(
-    list: &mut DrawList,
-    layout: &Layout<'_>,
-    path: &[Point],
-    share: f64,
-    is_response: bool,
-    colour: Token,
-) {
-    let length: f64 = path.windows(2).map(|leg| leg[0].distance(leg[1])).sum();
-    let mut left = length * if is_response { 1.0 - share } else { share };
-    let mut at = path[0];
-    for leg in path.windows(2) {
-        at = leg[0].step_towards(leg[1], left);
-        left -= leg[0].distance(leg[1]);
-        if left <= 0.0 {
-            break;
-        }
-    }
-    let style = Style::stroke(colour, 2.0).filled(if is_response { Token::Stage } else { colour });
-    list.push(Shape::Disc(at, 0.3 * layout.unit), style);
 }

@@ -14,6 +14,7 @@ use crate::model::{Model, Selection, outcome, raft_log};
 use crate::render::draw_list::{Align, Point, Token};
 use crate::render::text_box::{fit, text_width};
 use crate::text::format;
+use crate::views::cluster::{Cluster, idle_clients};
 use crate::views::common::drawing::Size;
 use crate::views::common::sheet::{Sheet, Spot};
 
@@ -22,21 +23,26 @@ const VOTES_SHOWN_FOR: Duration = Duration::from_secs(3);
 
 /// Draws the Raft group.
 pub(super) fn draw(model: &Model, size: Size, now: Time) -> Sheet {
-    let Some(group) = Group::of(model) else { return Sheet::only_words(&notice(model)) };
+    let Some(group) = Group::of(model) else { return Cluster::notice(model, size, now, &notice(model)) };
     let has_summary = model.focus.shows(&layers::SUMMARY);
-    let layout = Layout::new(size, group.members.len(), usize::from(has_summary) + usize::from(!model.is_real));
-    let tallies = tally::tallies(&group);
-    let mut sheet = Sheet { words: words(&group, &tallies), ..Sheet::default() };
-    if let Some(circle) = &layout.circle {
+    let (font, tallies, clients) = (size.font(), tally::tallies(&group), idle_clients(model));
+    let mut cluster = Cluster::new(model, size, now, words(&group, &tallies));
+    let header_lines = usize::from(has_summary) + usize::from(!model.is_real);
+    let strip = if clients.is_empty() && model.view.nodes.len() <= group.members.len() { 0.0 } else { 3.0 * font };
+    let mut layout = Layout::new(size, font, group.members.len(), header_lines, strip);
+    if let Some(area) = layout.circle {
+        let area = cluster.strip(area, clients, |node| group.member(node).is_none());
         let election = election_on_display(&group, now);
-        members::draw_cuts(&mut sheet.list, &group, circle);
-        members::draw(&mut sheet, &group, circle, &election, layout.font, now);
-        messages::draw(&mut sheet.list, &group, circle, &election, layout.font, now);
+        members::draw(&mut cluster, &group, area, &election);
+        messages::add(&mut cluster, &group, &election);
+    } else {
+        let size = Size::new(size.width, cluster.full_strip(size.area()).height);
+        layout = Layout::new(size, font, group.members.len(), header_lines, strip);
     }
-    draw_header(&mut sheet, &group, &layout, has_summary);
-    logs::draw(&mut sheet, &group, &layout);
-    tally::draw(&mut sheet.list, &group, &tallies, layout.tallies, layout.font);
-    sheet
+    draw_header(&mut cluster.sheet, &group, &layout, has_summary);
+    logs::draw(&mut cluster.sheet, &group, &layout);
+    tally::draw(&mut cluster.sheet, &group, &tallies, layout.tallies, font);
+    cluster.finish()
 }
 
 /// Explains why there is no Raft group to show.

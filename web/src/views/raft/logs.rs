@@ -96,7 +96,7 @@ pub(super) fn draw(sheet: &mut Sheet, group: &Group<'_>, layout: &Layout) {
         }
         let at = Point::new(area.left + radius, middle);
         node_badge::draw(&mut sheet.list, group.model, member.node, at, radius);
-        sheet.spots.push(members::spot(member, at, radius));
+        sheet.spots.push(Spot::disc(at, radius, members::describe(member), Selection::Node(member.node.clone())));
         if roles > 0.0 {
             let (upper, lower) = match member.live() {
                 _ if member.node.as_str().len() > 2 => (member.node.to_string(), member.title()),

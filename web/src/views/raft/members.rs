@@ -1,96 +1,54 @@
-//! Draws the members in a circle, each with its role, term, election timer and vote, and the cut links between them.
+//! The members in a circle, each with its role, term, election timer and vote.
 
 use std::f64::consts::TAU;
 use std::time::Duration;
 
-use quorate_core::id::NodeId;
 use quorate_core::time::Time;
 use quorate_core::view::{CampaignView, RaftRole, VoteDecision};
 
 use super::group::{Group, Member};
 use super::layers;
-use super::layout::{Circle, LINE, Place};
-use crate::model::{Selection, raft_log};
-use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
-use crate::render::text_box::{fit, text_width};
+use super::layout::Circle;
+use crate::model::raft_log;
+use crate::render::area::Area;
+use crate::render::draw_list::{Shape, Style, Token};
+use crate::render::labels::Line;
+use crate::views::cluster::{Cluster, Node, Route};
 use crate::views::common::node_badge;
-use crate::views::common::sheet::{Sheet, Spot};
 
 /// The time that a full ring stands for. All rings share it, so the shortest one expires first.
 const FULL_RING: Duration = Duration::from_secs(1);
-/// The style of a partition and of a cut link.
-const CUT: Style = Style::stroke(Token::Lost, 2.5).dashed(&[8.0, 6.0]);
 
 /// The lines below a member's role, and their colour.
 type Note = (Vec<String>, Token);
 
-/// Returns the centre of a member's disc.
-pub(super) fn position(group: &Group<'_>, circle: &Circle, node: &NodeId) -> Option<Point> {
-    let index = group.members.iter().position(|member| member.node == node)?;
-    Some(circle.places[index].at)
-}
-
-/// Returns the ends of a straight line that separates the two sides of a partition, if there is one.
-pub(super) fn partition_line(group: &Group<'_>, circle: &Circle) -> Option<(Point, Point)> {
-    let minority = group.minority()?;
-    let count = group.members.len();
-    let is_inside = |index: usize| minority.contains(&group.members[index % count].node);
-    let gaps = (0..count).filter(|index| is_inside(*index) != is_inside(index + 1));
-    let gaps: Vec<Point> =
-        gaps.map(|index| circle.places[index].at.towards(circle.places[(index + 1) % count].at, 0.5)).collect();
-    let &[one, other] = gaps.as_slice() else { return None };
-    (one != other).then(|| (one.step_towards(other, -circle.radius), other.step_towards(one, -circle.radius)))
-}
-
-/// Draws the partition, or else each cut link.
-pub(super) fn draw_cuts(list: &mut DrawList, group: &Group<'_>, circle: &Circle) {
-    if let Some((from, to)) = partition_line(group, circle) {
-        return list.line(from, to, CUT);
-    }
-    let placed = || group.members.iter().zip(&circle.places);
-    for (index, (one, from)) in placed().enumerate() {
-        for (_, to) in placed().take(index).filter(|(other, _)| group.is_cut(one.node, other.node)) {
-            let gap = circle.timer_radius + 4.0;
-            let style = Style { width: 1.5, ..CUT };
-            list.line(from.at.step_towards(to.at, gap), to.at.step_towards(from.at, gap), style);
-            list.push(Shape::Cross(from.at.towards(to.at, 0.5), circle.radius * 0.55), Style::stroke(Token::Lost, 3.0));
-        }
-    }
-}
-
-/// Draws the members. `election` is the one whose votes are on display.
-pub(super) fn draw(
-    sheet: &mut Sheet,
-    group: &Group<'_>,
-    circle: &Circle,
-    election: &[&CampaignView],
-    font: f64,
-    now: Time,
-) {
-    for (member, place) in group.members.iter().zip(&circle.places) {
-        let list = &mut sheet.list;
-        node_badge::draw(list, group.model, member.node, place.at, circle.radius);
-        let ring = Shape::Disc(place.at, circle.timer_radius);
+/// Places the members. `election` is the one whose votes are on display.
+pub(super) fn draw(cluster: &mut Cluster<'_>, group: &Group<'_>, area: Area, election: &[&CampaignView]) {
+    let (font, now, circle) = (cluster.font, cluster.now, Circle::new(area, group.members.len(), cluster.font));
+    (cluster.route, cluster.labels.bounds) = (Route::Circle(area.center(), 0.0), area.inset(-4.0, -4.0));
+    for (member, &(at, _)) in group.members.iter().zip(&circle.places) {
+        let list = &mut cluster.sheet.list;
+        let ring = Shape::Disc(at, circle.timer_radius);
         if member.has_role(RaftRole::Leader) {
             list.push(ring, Style::stroke(node_badge::colour(group.model, member.node), circle.radius * 0.2));
         } else if let Some(timer) = member.timer.filter(|_| group.model.focus.shows(&layers::TIMERS)) {
             let left = timer.due_at.since(now).div_duration_f64(timer.due_at.since(timer.reset_at).max(FULL_RING));
             let (width, end) = (circle.radius * 0.16, TAU * left.min(0.999));
             list.push(ring, Style::stroke(Token::Fainter, width));
-            let arc = Shape::Arc { center: place.at, radius: circle.timer_radius, start: 0.0, end };
+            let arc = Shape::Arc { center: at, radius: circle.timer_radius, start: 0.0, end };
             list.push(arc, Style::stroke(Token::Ink2, width));
         }
+        let description = Some(describe(member));
+        cluster.node(Node { rim: circle.timer_radius, description, ..Node::new(member.node, at, circle.radius) });
+    }
+    for (member, &(at, side)) in group.members.iter().zip(&circle.places) {
         let note = fault_note(group, member).or_else(|| vote_note(member, election));
         let note = note.or_else(|| timer_note(group, member, now)).unwrap_or((Vec::new(), Token::Ink2));
-        draw_label(list, group, member, place, note, font);
-        sheet.spots.push(spot(member, place.at, circle.timer_radius));
+        let gap = circle.timer_radius + font * if side == 0.0 { 0.3 } else { 0.5 };
+        _ = captions(group, member, note, font)
+            .iter()
+            .any(|lines| cluster.labels.write_beside(at, gap, &[side], lines));
     }
-}
-
-/// Returns the spot that selects a member.
-pub(super) fn spot(member: &Member<'_>, at: Point, radius: f64) -> Spot {
-    let (from, to) = (Point::new(at.x - radius, at.y - radius), Point::new(at.x + radius, at.y + radius));
-    Spot::rect(from, to, describe(member), Selection::Node(member.node.clone()))
 }
 
 /// Describes a member in full.
@@ -103,42 +61,23 @@ pub(super) fn describe(member: &Member<'_>) -> String {
     }
 }
 
-fn draw_label(
-    list: &mut DrawList,
-    group: &Group<'_>,
-    member: &Member<'_>,
-    place: &Place,
-    (mut notes, colour): Note,
-    font: f64,
-) {
+/// Returns the ways to write a member's caption, from the most complete to the smallest.
+fn captions(group: &Group<'_>, member: &Member<'_>, (mut notes, colour): Note, font: f64) -> [Vec<Line>; 6] {
     let is_active = member.has_role(RaftRole::Leader) || member.has_role(RaftRole::Candidate);
-    let title = if is_active { (member.title(), 700, Token::Ink) } else { (member.title(), 400, Token::Ink2) };
+    let head = |text: &str| if is_active { Line::title(text, font) } else { Line::detail(text, font) };
     if member.node.as_str().len() > 2 && group.model.is_real {
         notes.insert(0, member.node.to_string());
     }
-    let mut lines = match title.0.split_once(", ") {
-        Some((role, term)) if text_width(&title.0, font, title.1) > place.label_width => {
-            vec![(role.into(), title.1, title.2), (term.into(), title.1, title.2)]
-        }
-        _ => vec![title.clone()],
-    };
-    match place.lines {
-        _ if notes.is_empty() => {}
-        // Of two lines that do not fit into one, the first says the most.
-        3 if lines.len() > 1 && text_width(&notes.join(" "), font, 500) > place.label_width => {
-            lines.push((notes[0].trim_end_matches([',', ':']).to_owned(), 500, colour));
-        }
-        3 if lines.len() > 1 => lines.push((notes.join(" "), 500, colour)),
-        3 => lines.extend(notes.into_iter().map(|note| (note, 500, colour))),
-        2 => lines.push((notes.join(" "), 500, colour)),
-        _ => lines[0].0 = format!("{}; {}", lines[0].0, notes.join(" ")),
-    }
-    lines.truncate(place.lines);
-    let above = (lines.len() - 1) as f64 * if place.align == Align::Middle { 1.0 } else { 0.5 };
-    for (index, (text, weight, colour)) in lines.into_iter().enumerate() {
-        let at = Point::new(place.label_at.x, place.label_at.y + (index as f64 - above) * font * LINE);
-        list.label(at, fit(&text, font, weight, place.label_width), font, weight, place.align, colour);
-    }
+    let (title, all, note) = (member.title(), notes.join(" "), |text: &str| Line::new(text, font, 500, colour));
+    let first = notes.first().map(|text| note(text.trim_end_matches([',', ':'])).within(9.0 * font));
+    [
+        [head(&title)].into_iter().chain(notes.iter().map(|text| note(text))).collect(),
+        vec![head(&title), note(&all)],
+        title.split(", ").map(head).chain(first).collect(),
+        vec![head(&format!("{title}; {all}"))],
+        vec![head(&title)],
+        vec![head(member.role)],
+    ]
 }
 
 fn fault_note(group: &Group<'_>, member: &Member<'_>) -> Option<Note> {

@@ -5,13 +5,14 @@ use quorate_core::view::{CampaignView, ContentView, EntryView, RaftMemberView, R
 
 use super::group::{Group, entry_label, refusals, supporters};
 use super::layers;
-use super::layout::{Area, LINE, TALLY};
-use super::messages::draw_vote;
+use super::layout::{LINE, TALLY};
 use crate::model::raft_log;
-use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
+use crate::render::area::Area;
+use crate::render::draw_list::{Align, Point, Shape, Style, Token};
 use crate::render::text_box::fit;
 use crate::text::format;
-use crate::views::common::node_badge;
+use crate::views::cluster::{badge, sign};
+use crate::views::common::sheet::Sheet;
 
 /// A count of members, and what follows from it.
 pub(super) struct Tally<'a> {
@@ -133,7 +134,7 @@ fn holders<'a>(group: &Group<'a>, entry: &EntryView) -> Vec<&'a NodeId> {
 }
 
 /// Draws as many tallies as fit: a slot for each voter, with a box around those that make a majority.
-pub(super) fn draw(list: &mut DrawList, group: &Group<'_>, tallies: &[Tally<'_>], area: Area, font: f64) {
+pub(super) fn draw(sheet: &mut Sheet, group: &Group<'_>, tallies: &[Tally<'_>], area: Area, font: f64) {
     let (radius, pitch, pad) = (font * 0.98, font * 2.15, font * 0.2);
     let majority = group.view.majority as f64;
     let slots = group.voters().count().min(7);
@@ -147,21 +148,21 @@ pub(super) fn draw(list: &mut DrawList, group: &Group<'_>, tallies: &[Tally<'_>]
         let to = Point::new(area.left + majority * pitch + 2.0 * pad, middle + radius + pad * 1.4);
         let is_met = tally.supporters.len() as f64 >= majority;
         let style = if is_met { Style::stroke(Token::Quorum, 2.0) } else { Style::stroke(Token::Ink3, 1.2) };
-        list.push(Shape::Rounded(from, to, radius + pad), style);
+        sheet.list.push(Shape::Rounded(from, to, radius + pad), style);
         for slot in 0..slots {
             let beyond = if slot as f64 >= majority { 2.0 * pad } else { 0.0 };
             let at = Point::new(area.left + pad + (slot as f64 + 0.5) * pitch + beyond, middle);
             match tally.supporters.get(slot) {
-                Some(node) => node_badge::draw(list, group.model, node, at, radius),
-                None if slot + tally.refused >= slots => draw_vote(list, at, font * 0.7, false),
-                None => list.push(Shape::Disc(at, font * 0.7), Style::fill(Token::Fainter)),
+                Some(node) => badge(sheet, group.model, node, at, radius),
+                None if slot + tally.refused >= slots => sign::vote(&mut sheet.list, at, font * 0.7, false),
+                None => sheet.list.push(Shape::Disc(at, font * 0.7), Style::fill(Token::Fainter)),
             }
         }
         for (text, weight, colour, side) in
             [(&tally.title, 700, Token::Ink, -0.5), (&tally.detail, 400, tally.colour, 0.5)]
         {
             let at = Point::new(text_left, middle + side * font * LINE);
-            list.label(at, fit(text, font, weight, area.right() - text_left), font, weight, Align::Start, colour);
+            sheet.list.label(at, fit(text, font, weight, area.right() - text_left), font, weight, Align::Start, colour);
         }
     }
 }

@@ -5,16 +5,18 @@ use std::f64::consts::TAU;
 use quorate_core::id::NodeId;
 use quorate_core::view::RingView;
 
-use super::labels::Labels;
 use super::layers::{self, TOKENS};
 use super::layout::Layout;
 use super::owner_style::{badge_radius, colour};
 use super::ownership::{Change, angle, node_of, owner_at};
 use crate::model::{Model, Selection};
 use crate::render::draw_list::{Align, DrawList, Shape, Style, Token};
+use crate::render::labels::Labels;
 use crate::render::text_box::text_width;
 use crate::text::format;
+use crate::views::cluster::badge;
 use crate::views::common::node_badge;
+use crate::views::common::sheet::Sheet;
 
 /// The mean length of a range below which the band is sampled at this interval, in pixels.
 const RANGE_MIN: f64 = 2.0;
@@ -34,7 +36,7 @@ struct Range<'a> {
 
 /// Draws the band. `change` is the layout change to mark, with the progress of its animation.
 pub(super) fn draw(
-    list: &mut DrawList,
+    sheet: &mut Sheet,
     labels: &mut Labels,
     model: &Model,
     layout: &Layout,
@@ -44,7 +46,7 @@ pub(super) fn draw(
     let arc = |start, end| Shape::Arc { center: layout.center, radius: layout.radius(), start, end };
     let has_discs = model.focus.shows(&TOKENS) && do_discs_fit(ring, layout);
     if ring.tokens.is_empty() || !layers::is_coloured(model) {
-        list.push(Shape::Disc(layout.center, layout.radius()), Style::stroke(Token::Segment, width));
+        sheet.list.push(Shape::Disc(layout.center, layout.radius()), Style::stroke(Token::Segment, width));
     } else {
         let mean = TAU * layout.radius() / ring.tokens.len() as f64;
         let gap = if mean >= SEPARATE_MIN { 0.9 / layout.radius() } else { 0.0 };
@@ -57,24 +59,31 @@ pub(super) fn draw(
             let style =
                 |node, width| Style::stroke(colour(model, node), width).opacity(if is_dimmed { 0.35 } else { 1.0 });
             let Some(source) = source else {
-                list.push(arc(start, end), style(owner, width));
+                sheet.list.push(arc(start, end), style(owner, width));
                 continue;
             };
             // A new owner's range grows backwards from its token.
             let front = end - (end - start) * progress;
             if progress < 1.0 {
-                list.push(arc(start, front), style(source, width));
+                sheet.list.push(arc(start, front), style(source, width));
             }
-            list.push(arc(front, end), style(owner, width * MOVED_WIDTH));
+            sheet.list.push(arc(front, end), style(owner, width * MOVED_WIDTH));
         }
         if !has_discs {
-            ranges.iter().for_each(|range| name(list, model, layout, range));
+            ranges.iter().for_each(|range| name(&mut sheet.list, model, layout, range));
         }
     }
     if model.focus.shows(&TOKENS) {
-        tokens(list, labels, model, layout, has_discs);
+        tokens(sheet, labels, model, layout, has_discs);
     } else if !layers::is_coloured(model) {
-        list.label(layout.center.around(layout.radius(), 0.0), "0", layout.font, 650, Align::Middle, Token::OnSegment);
+        sheet.list.label(
+            layout.center.around(layout.radius(), 0.0),
+            "0",
+            layout.font,
+            650,
+            Align::Middle,
+            Token::OnSegment,
+        );
     }
 }
 
@@ -129,7 +138,7 @@ fn do_discs_fit(ring: &RingView, layout: &Layout) -> bool {
 }
 
 /// Draws each token as its node's disc, or else as a tick. Tokens that are too dense even for that are left out.
-fn tokens(list: &mut DrawList, labels: &mut Labels, model: &Model, layout: &Layout, as_discs: bool) {
+fn tokens(sheet: &mut Sheet, labels: &mut Labels, model: &Model, layout: &Layout, as_discs: bool) {
     let ring = &model.view.ring;
     if TAU * layout.radius() < SEPARATE_MIN * ring.tokens.len() as f64 {
         return;
@@ -138,14 +147,14 @@ fn tokens(list: &mut DrawList, labels: &mut Labels, model: &Model, layout: &Layo
     for (token, node) in ring.tokens.iter().filter_map(|token| Some((token, node_of(ring, token)?))) {
         let at = |radius| layout.center.around(radius, angle(token.hash));
         if as_discs {
-            list.push(Shape::Disc(at(layout.radius()), radius + 3.0), Style::fill(Token::Stage));
-            node_badge::draw(list, model, node, at(layout.radius()), radius);
+            sheet.list.push(Shape::Disc(at(layout.radius()), radius + 3.0), Style::fill(Token::Stage));
+            badge(sheet, model, node, at(layout.radius()), radius);
             labels.reserve_disc(at(layout.radius()), radius);
         } else {
             // The tick ends the range, so it lies just before the gap.
             let before = |radius| layout.center.around(radius, angle(token.hash) - 2.2 / layout.radius());
             let style = Style::stroke(colour(model, node), 2.6);
-            list.line(before(layout.inner + 1.5), before(layout.outer + layout.font * 0.55), style);
+            sheet.list.line(before(layout.inner + 1.5), before(layout.outer + layout.font * 0.55), style);
         }
     }
 }

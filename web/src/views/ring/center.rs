@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use quorate_core::id::NodeId;
 
-use super::labels::{Labels, Line};
 use super::layers::{KEYS, NODES, TOKENS, WALK};
 use super::layout::Layout;
 use super::ownership::Change;
 use crate::model::Model;
+use crate::render::labels::{Labels, Line};
 use crate::text::format;
 
 /// Writes the headline, in large type if there is space.

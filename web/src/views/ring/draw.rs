@@ -2,60 +2,56 @@
 
 use quorate_core::time::Time;
 
-use super::labels::Labels;
-use super::layers::{KEYS, MODULO, MOVES, NODES};
+use super::layers::{KEYS, LINKS, MODULO, MOVES, NODES};
 use super::layout::Layout;
 use super::ownership::{Change, Shares};
-use super::positions::Places;
-use super::{band, center, charts, keys, large_cluster, links, modulo, nodes, traffic, walk};
+use super::{band, center, charts, facts, keys, large_cluster, modulo, nodes, traffic, walk};
 use crate::model::Model;
-use crate::render::draw_list::DrawList;
-use crate::views::common::canvas::CanvasContent;
+use crate::views::cluster::{Cluster, Route};
 use crate::views::common::drawing::Size;
+use crate::views::common::sheet::Sheet;
 
-/// Draws the ring as it is at `now`.
-#[must_use]
-pub fn canvas_content(model: &Model, size: Size, now: Time) -> CanvasContent {
-    let (mut list, change) = (DrawList::default(), Change::of(model));
+/// How far a link bends towards the centre, so that it crosses the band and does not follow it.
+const BEND: f64 = 0.6;
+
+pub(super) fn draw(model: &Model, mut size: Size, now: Time) -> Sheet {
+    let (mut cluster, change) = (Cluster::new(model, size, now, facts::words(model)), Change::of(model));
+    let has_nodes = model.focus.shows(&NODES) && !model.focus.shows(&MODULO);
+    if !has_nodes {
+        size.height = cluster.full_strip(size.area()).height;
+    }
     if model.focus.shows(&MODULO) {
-        modulo::draw(&mut list, model, size, change.as_ref(), now);
-        return CanvasContent { list, flow: false };
+        modulo::draw(&mut cluster.sheet, model, size, change.as_ref(), now);
+        return cluster.finish();
     }
     let (layout, shares) = (Layout::of(model, size), Shares::of(&model.view.ring));
     let marked = change.as_ref().filter(|_| model.focus.shows(&MOVES));
     let animated = marked.map(|change| (change, change.progress(model, now)));
-    let (places, discs) = (Places::new(&layout, model), nodes::discs(model, &layout, &shares));
+    cluster.route = Route::Circle(layout.center, BEND);
+    cluster.labels.taken.extend(layout.charts);
+    cluster.labels.rings.push((layout.center, layout.inner, layout.outer));
 
     // Labels get their space in the order of the calls.
-    let mut labels = Labels::new(layout.area, (layout.center, layout.inner, layout.outer));
-    discs.iter().for_each(|disc| labels.reserve_disc(disc.at, disc.radius + layout.font * 0.5));
-    layout.clients.iter().for_each(|client| labels.reserve(*client));
-
-    links::draw_idle(&mut list, model, &places);
-    band::draw(&mut list, &mut labels, model, &layout, animated);
+    band::draw(&mut cluster.sheet, &mut cluster.labels, model, &layout, animated);
     if model.focus.shows(&KEYS) {
-        keys::draw(&mut list, model, &layout, animated);
+        keys::draw(&mut cluster.sheet, model, &layout, animated);
     }
-    // The walk and the nodes are painted above the links.
-    let mut above = DrawList::default();
     if let Some(key) = model.watched_key() {
-        walk::draw(&mut above, &mut labels, model, &layout, key, now);
+        walk::draw(&mut cluster.sheet, &mut cluster.labels, model, &layout, key, now);
     }
-    center::draw(&mut labels, model, &layout, marked);
+    center::draw(&mut cluster.labels, model, &layout, marked);
     if !layout.is_labelled() {
-        large_cluster::draw(&mut list, &mut labels, model, &layout, &shares);
+        large_cluster::draw(&mut cluster, &layout, &shares);
     }
-    for disc in &discs {
-        nodes::draw(&mut above, model, layout.font, disc);
-        nodes::caption(&mut labels, &layout, disc);
+    if has_nodes {
+        nodes::draw(&mut cluster, &layout, &shares);
+        traffic::draw(&mut cluster, &layout);
     }
-    links::draw_faulty(&mut list, &mut labels, model, &places);
-    nodes::clients(&mut above, &mut labels, model, &layout, now);
-    let mut messages = DrawList::default();
-    let flow = model.focus.shows(&NODES) && traffic::draw((&mut list, &mut messages), &mut labels, model, &places, now);
-    list.marks.extend([above, labels.list, messages].into_iter().flat_map(|layer| layer.marks));
+    if model.focus.shows(&LINKS) {
+        cluster.link_all();
+    }
     if let Some(area) = layout.charts {
-        charts::draw(&mut list, model, area, layout.font, &shares, change.as_ref());
+        charts::draw(&mut cluster.sheet, model, area, layout.font, &shares, change.as_ref());
     }
-    CanvasContent { list, flow }
+    cluster.finish()
 }

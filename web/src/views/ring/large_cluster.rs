@@ -4,14 +4,15 @@
 
 use std::f64::consts::{PI, TAU};
 
-use super::labels::{Labels, Line};
 use super::layout::{BARS_DEPTH, Layout, display_order};
 use super::ownership::{Shares, percent};
 use super::rebalancing;
-use crate::model::faults::{self, Fault};
 use crate::model::{Model, NodeStatus};
+use crate::render::area::spread;
 use crate::render::draw_list::{DrawList, Point, Shape, Style, Token};
+use crate::render::labels::{Labels, Line};
 use crate::text::format;
+use crate::views::cluster::{Cluster, Node};
 use crate::views::common::notable::notable;
 
 /// Minimum spacing, maximum width, and minimum and maximum length of the bars, in pixels.
@@ -19,21 +20,19 @@ const BAR_SPACING: f64 = 2.4;
 const BAR_WIDTH: f64 = 8.0;
 const BAR_SHORTEST: f64 = 5.0;
 const BAR_LONGEST: f64 = 18.0;
-/// Half the width of the circle's clickable band, in pixels.
-const REACH: f64 = 22.0;
 /// Maximum number of zones for their names to be shown.
 const NAMED_ZONES_MAX: usize = 8;
 
 /// Returns the radius of the disc of a named node.
 pub(super) fn disc_radius(layout: &Layout) -> f64 {
-    layout.font * 1.25
+    layout.font * 1.35
 }
 
 /// Positions the notable nodes beside the ring, by index. If there are none, names the node with the largest share.
 pub(super) fn named(model: &Model, layout: &Layout, shares: &Shares<'_>) -> Vec<(usize, Point)> {
     // The corners belong to the clients.
     let (row, corner) = (layout.font * 3.4, layout.font * 4.8);
-    let (from, to) = (layout.area.from.y + corner, layout.area.to.y - corner);
+    let (from, to) = (layout.area.top + corner, layout.area.bottom() - corner);
     let most = 1.0 + ((to - from) / row).floor();
     let mut wanted = notable(model);
     if wanted.is_empty() {
@@ -53,33 +52,9 @@ pub(super) fn named(model: &Model, layout: &Layout, shares: &Shares<'_>) -> Vec<
     for (side, x) in sides.iter_mut().zip([layout.center.x + aside, layout.center.x - aside]) {
         side.sort_by(|(one, _), (other, _)| one.total_cmp(other));
         let ideal: Vec<_> = side.iter().map(|(y, _)| *y).collect();
-        named.extend(side.iter().zip(spread(&ideal, row, from, to)).map(|((_, node), y)| (*node, Point::new(x, y))));
+        named.extend(side.iter().zip(spread(ideal, row, from, to)).map(|((_, node), y)| (*node, Point::new(x, y))));
     }
     named
-}
-
-/// Spreads positions at least `gap` apart within a range, moving them as little as possible.
-fn spread(ideal: &[f64], gap: f64, from: f64, to: f64) -> Vec<f64> {
-    let mut least = from;
-    let mut places: Vec<f64> = Vec::with_capacity(ideal.len());
-    for place in ideal {
-        places.push(place.max(least));
-        least = place.max(least) + gap;
-    }
-    let mut most = to;
-    for place in places.iter_mut().rev() {
-        *place = place.min(most);
-        most = *place - gap;
-    }
-    places
-}
-
-/// Returns the node whose bar is under a point.
-#[must_use]
-pub fn node_at(layout: &Layout, at: Point) -> Option<usize> {
-    let is_near = (at.distance(layout.center) - layout.circle).abs() <= REACH;
-    let near = layout.nodes.iter().enumerate().filter(|_| is_near);
-    near.min_by(|(_, one), (_, other)| one.distance(at).total_cmp(&other.distance(at))).map(|(node, _)| node)
 }
 
 /// The state that determines a bar's colour, ordered by severity.
@@ -121,17 +96,23 @@ fn length(share: f64, most: f64) -> f64 {
     BAR_SHORTEST + (BAR_LONGEST - BAR_SHORTEST) * share / most
 }
 
-/// Draws the bars, zones, partitioned nodes, lines to the named nodes, and the summary in the centre.
-pub(super) fn draw(list: &mut DrawList, labels: &mut Labels, model: &Model, layout: &Layout, owned: &Shares<'_>) {
+/// Draws the bars, zones, lines to the named nodes, and the summary in the centre.
+pub(super) fn draw(cluster: &mut Cluster<'_>, layout: &Layout, owned: &Shares<'_>) {
+    let model = cluster.model;
     let shares: Vec<_> = model.view.nodes.iter().map(|node| owned.get(&node.node).unwrap_or(0.0)).collect();
     let (states, order) = (states(model), display_order(model));
     let most = shares.iter().copied().fold(0.0, f64::max);
+    for index in &order {
+        let at = layout.center.step_towards(layout.nodes[*index], layout.circle + BAR_LONGEST / 2.0);
+        let radius = (PI * layout.circle / order.len() as f64).min(BAR_LONGEST / 2.0);
+        cluster.place(Node::new(&model.view.nodes[*index].node, at, radius));
+    }
+    let (list, labels) = (&mut cluster.sheet.list, &mut cluster.labels);
     bars(list, layout, &bars_of(layout, &order, &shares, &states), most.max(1e-9));
     if model.watched_key().is_none() {
         summary(labels, model, layout, &states, most);
     }
     zones(list, labels, model, layout, &order);
-    cut_off(list, model, layout, &order);
     for (node, at) in named(model, layout, owned) {
         let tip = layout.circle + length(shares[node], most.max(1e-9)) + 4.0;
         let end = layout.center.step_towards(layout.nodes[node], tip);
@@ -202,28 +183,6 @@ fn zones(list: &mut DrawList, labels: &mut Labels, model: &Model, layout: &Layou
             labels.write_beside(layout.center.around(layout.inner, middle), layout.font, &[middle + PI], &[line]);
         }
         first += nodes.len() as f64;
-    }
-}
-
-/// Draws a dashed arc outside the bars for each run of nodes that the largest side of a partition cannot reach.
-fn cut_off(list: &mut DrawList, model: &Model, layout: &Layout, order: &[usize]) {
-    for fault in faults::active(&model.view) {
-        let Fault::Partition { groups, .. } = fault else { continue };
-        let Some(largest) = groups.iter().max_by_key(|group| group.len()) else { continue };
-        let is_cut = |place: &usize| {
-            let node = model.view.nodes.get(*place).map(|node| &node.node);
-            node.is_some_and(|node| !largest.contains(node) && groups.iter().any(|group| group.contains(node)))
-        };
-        let each = TAU / order.len() as f64;
-        let mut first = 0.0;
-        for run in order.chunk_by(|one, other| is_cut(one) == is_cut(other)) {
-            if run.first().is_some_and(is_cut) {
-                let (start, end) = (each * (first - 0.4), each * (first + run.len() as f64 - 0.6));
-                let shape = Shape::Arc { center: layout.center, radius: layout.circle + BAR_LONGEST + 5.0, start, end };
-                list.push(shape, Style::stroke(Token::Lost, 2.0).dashed(&[4.0, 3.0]));
-            }
-            first += run.len() as f64;
-        }
     }
 }
 

@@ -50,7 +50,5 @@ pub(super) const fn is_request(kind: MessageKind) -> bool {
 
 /// Returns true if messages of this kind are drawn.
 pub(super) fn shows_message(model: &Model, kind: MessageKind) -> bool {
-    model.focus.shows(if is_request(kind) { &REQUESTS } else { &BACKGROUND })
-        && model.focus.shows_message(kind)
-        && model.focus.shows_message(kind)
+    model.focus.shows(if is_request(kind) { &REQUESTS } else { &BACKGROUND }) && model.focus.shows_message(kind)
 }

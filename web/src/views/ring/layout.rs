@@ -4,11 +4,12 @@
 use std::f64::consts::{PI, TAU};
 
 use super::charts;
-use super::labels::Area;
 use super::layers::{COMPARISON, NODES, REQUESTS, TOKENS};
 use crate::model::Model;
+use crate::render::area::Area;
 use crate::render::draw_list::Point;
 use crate::render::text_box::text_width;
+use crate::views::cluster::idle_clients;
 use crate::views::common::drawing::Size;
 
 /// Above this many nodes they are condensed to bars, and only notable nodes are named.
@@ -56,22 +57,22 @@ impl Layout {
         let count = if model.focus.shows(&NODES) { model.view.nodes.len() } else { 0 };
         let (area, charts) = divide(model, size);
         // On a wide canvas, an even number of nodes leaves the top and the bottom to the ring.
-        let is_turned = count % 2 == 0 && count <= LINKED_NODES_MAX && area.width() > area.height() * 1.3;
+        let is_turned = count % 2 == 0 && count <= LINKED_NODES_MAX && area.width > area.height * 1.3;
         let first = if is_turned { -0.5 } else { 0.0 };
         let angles: Vec<_> = (0..count).map(|index| TAU * (first + index as f64) / count as f64).collect();
-        let short_side = area.width().min(area.height());
+        let short_side = area.width.min(area.height);
         let (disc, gap) = match count {
             0 => (0.0, 0.0),
             1..=LABELLED_NODES_MAX => {
                 let spacing = PI * short_side * 0.4 / count as f64;
-                ((short_side * 0.046).clamp(font * 1.3, font * 1.8).min(spacing * 0.7), font * 0.7)
+                ((short_side * 0.046).clamp(font * 1.35, font * 1.8).min(spacing * 0.7), font * 0.7)
             }
             _ => (0.0, 8.0),
         };
         let margin = font * if model.focus.shows(&TOKENS) || count == 0 { 1.0 } else { 0.75 };
         let (outer, center) = if count > LABELLED_NODES_MAX {
             let named = font * 3.2;
-            let outer = (area.height() / 2.0 - 4.0).min(area.width() / 2.0 - named) - BARS_DEPTH;
+            let outer = (area.height / 2.0 - 4.0).min(area.width / 2.0 - named) - BARS_DEPTH;
             (outer.max(RADIUS_MIN), area.center())
         } else {
             fit(area, margin, &angles, disc, gap)
@@ -81,7 +82,7 @@ impl Layout {
         for (node, angle) in display_order(model).into_iter().zip(&angles) {
             nodes[node] = center.around(circle, *angle);
         }
-        let has_clients = count > 0 && model.focus.shows(&REQUESTS);
+        let has_clients = count > 0 && (model.focus.shows(&REQUESTS) || !idle_clients(model).is_empty());
         let clients = if has_clients { client_areas(model.clients(), area, circle + disc, font) } else { Vec::new() };
         let inner = outer * if count == 0 { 0.875 } else { 0.9 };
         Self { font, area, charts, center, inner, outer, circle, disc, nodes, clients }
@@ -101,11 +102,6 @@ impl Layout {
     /// Returns the radius at which the keys end, and the walk of the selected key runs.
     pub(super) fn track(&self) -> f64 {
         self.inner * 0.68
-    }
-
-    /// Returns the direction of a point from the centre, clockwise from the top.
-    pub(super) fn angle_of(&self, at: Point) -> f64 {
-        (at.x - self.center.x).atan2(self.center.y - at.y)
     }
 }
 
@@ -154,9 +150,9 @@ fn fit(area: Area, margin: f64, angles: &[f64], disc: f64, gap: f64) -> (f64, Po
     let farthest = |of: fn(f64) -> f64| angles.iter().map(|angle| of(*angle)).fold(0.0, f64::max);
     let (up, down, aside) = (farthest(f64::cos), farthest(|angle| -angle.cos()), farthest(f64::sin));
     let reach = |outer: f64, share: f64| outer.max((outer + gap + disc) * share + disc) + margin;
-    let mut outer = (area.width().min(area.height()) / 2.0).floor().max(RADIUS_MIN);
+    let mut outer = (area.width.min(area.height) / 2.0).floor().max(RADIUS_MIN);
     while outer > RADIUS_MIN
-        && (reach(outer, up) + reach(outer, down) > area.height() || 2.0 * reach(outer, aside) > area.width())
+        && (reach(outer, up) + reach(outer, down) > area.height || 2.0 * reach(outer, aside) > area.width)
     {
         outer -= 1.0;
     }
@@ -169,8 +165,8 @@ fn client_areas(names: &[&str], area: Area, reach: f64, font: f64) -> Vec<Area> 
     let corners = [(-1.0, -1.0), (-1.0, 1.0), (1.0, 1.0), (1.0, -1.0)];
     let place = |(name, (right, down)): (&&str, (f64, f64))| {
         let width = text_width(name, font, 500) + font * 1.6;
-        let x = (area.width() / 2.0 - width / 2.0 - 4.0).min(reach + font * 5.0);
-        let y = (area.height() / 2.0 - height / 2.0 - font * 0.5).min(reach + font * 2.0);
+        let x = (area.width / 2.0 - width / 2.0 - 4.0).min(reach + font * 5.0);
+        let y = (area.height / 2.0 - height / 2.0 - font * 0.5).min(reach + font * 2.0);
         Area::around(Point::new(center.x + right * x, center.y + down * y), width, height)
     };
     names.iter().zip(corners).map(place).collect()

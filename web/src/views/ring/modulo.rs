@@ -7,15 +7,16 @@ use quorate_core::time::Time;
 use quorate_core::view::RingView;
 
 use super::keys::{DOTS_MAX, dot_style};
-use super::labels::Area;
 use super::owner_style::{badge_radius, colour};
 use super::ownership::{Change, modulo_index, modulo_owner};
 use crate::model::Model;
+use crate::render::area::Area;
 use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
 use crate::render::text_box::{fit, text_width};
 use crate::text::format;
+use crate::views::cluster::badge;
 use crate::views::common::drawing::Size;
-use crate::views::common::node_badge;
+use crate::views::common::sheet::Sheet;
 
 /// The buckets of one ring's owners.
 struct Buckets {
@@ -29,10 +30,9 @@ impl Buckets {
     /// Lays out boxes of this width side by side, and fills them from the bottom.
     fn of(ring: &RingView, keys: &[u32], area: Area, width: f64, capacity: usize) -> Self {
         let left = area.center().x - width * ring.owners.len() as f64 / 2.0;
-        let place =
-            |index: usize| Area::new(left + (index as f64 + 0.05) * width, area.from.y, width * 0.9, area.height());
+        let place = |index: usize| Area::new(left + (index as f64 + 0.05) * width, area.top, width * 0.9, area.height);
         let boxes: Vec<_> = (0..ring.owners.len()).map(place).collect();
-        let (inner_width, inner_height) = (width * 0.8, area.height() - width * 0.1);
+        let (inner_width, inner_height) = (width * 0.8, area.height - width * 0.1);
         let holds =
             |columns: &usize| capacity.div_ceil(*columns) as f64 * inner_width / *columns as f64 <= inner_height;
         let columns = (3..DOTS_MAX).find(holds).unwrap_or(DOTS_MAX);
@@ -42,7 +42,7 @@ impl Buckets {
             let index = modulo_index(ring, *hash)?;
             let (column, row) = ((counts[index] % columns) as f64, (counts[index] / columns) as f64);
             counts[index] += 1;
-            let corner = Point::new(boxes[index].from.x + width * 0.05, boxes[index].to.y - width * 0.05);
+            let corner = Point::new(boxes[index].left + width * 0.05, boxes[index].bottom() - width * 0.05);
             Some(Point::new(corner.x + (column + 0.5) * pitch, corner.y - (row + 0.5) * pitch))
         };
         let dots = keys.iter().filter_map(dot).collect();
@@ -58,25 +58,25 @@ fn fullest(ring: &RingView, keys: &[u32]) -> usize {
 }
 
 /// Draws the buckets.
-pub(super) fn draw(list: &mut DrawList, model: &Model, size: Size, change: Option<&Change<'_>>, now: Time) {
+pub(super) fn draw(sheet: &mut Sheet, model: &Model, size: Size, change: Option<&Change<'_>>, now: Time) {
     let (ring, font, all) = (&model.view.ring, size.font(), &model.distribution.keys);
     let keys: Vec<_> = all.iter().copied().step_by(all.len().div_ceil(DOTS_MAX).max(1)).collect();
     let (before, progress) = change.map_or((ring, 1.0), |change| (change.before, change.progress(model, now)));
     let area = Area::new(font / 2.0, font * 6.2, size.width - font, (size.height - font * 12.4).max(font));
-    let width = (area.width() / ring.owners.len().max(before.owners.len()).max(1) as f64).min(font * 16.0);
+    let width = (area.width / ring.owners.len().max(before.owners.len()).max(1) as f64).min(font * 16.0);
     let capacity = fullest(ring, &keys).max(fullest(before, &keys));
     let [old, new] = [before, ring].map(|ring| Buckets::of(ring, &keys, area, width, capacity));
     let radius = badge_radius(ring, font) * 1.4;
     for (index, (node, bucket)) in ring.owners.iter().zip(&new.boxes).enumerate() {
         let was = before.owners.binary_search(node).ok().and_then(|index| old.boxes.get(index)).unwrap_or(bucket);
         let center = was.center().towards(bucket.center(), progress);
-        let Area { from, to } = Area::around(center, bucket.width(), bucket.height());
-        list.push(Shape::Rounded(from, to, font * 0.7), Style::fill(colour(model, node)).opacity(0.12));
+        let (from, to) = Area::around(center, bucket.width, bucket.height).corners();
+        sheet.list.push(Shape::Rounded(from, to, font * 0.7), Style::fill(colour(model, node)).opacity(0.12));
         if width >= 2.0 * radius {
-            node_badge::draw(list, model, node, Point::new(center.x, to.y + font * 0.6 + radius), radius);
+            badge(sheet, model, node, Point::new(center.x, to.y + font * 0.6 + radius), radius);
             let text = Some(format!("remainder {index}")).filter(|text| text_width(text, font, 450) < width);
             let at = Point::new(center.x, to.y + font * 1.7 + 2.0 * radius);
-            list.label(at, text.unwrap_or_else(|| index.to_string()), font, 450, Align::Middle, Token::Ink2);
+            sheet.list.label(at, text.unwrap_or_else(|| index.to_string()), font, 450, Align::Middle, Token::Ink2);
         }
     }
     let watched = model.watched_key();
@@ -85,16 +85,16 @@ pub(super) fn draw(list: &mut DrawList, model: &Model, size: Size, change: Optio
         let (source, at) = (modulo_owner(before, *hash), from.towards(*to, progress));
         let has_moved = source != modulo_owner(ring, *hash) && progress > 0.0;
         let token = source.map_or(Token::Node2, |node| colour(model, node));
-        list.push(Shape::Disc(at, new.radius), dot_style(token, has_moved, new.radius * 0.7));
+        sheet.list.push(Shape::Disc(at, new.radius), dot_style(token, has_moved, new.radius * 0.7));
         marked = marked.or_else(|| watched.filter(|key| key.hash == *hash).map(|key| (key, at)));
     }
     if let Some((key, at)) = marked {
         let name = fit(key.key.as_str(), font, 650, width * 0.8);
         let tag = Area::around(at, text_width(&name, font, 650) + font * 0.6, font * 1.5);
-        list.push(Shape::Rounded(tag.from, tag.to, font * 0.75), Style::fill(Token::Ink));
-        list.label(at, name, font, 650, Align::Middle, Token::Stage);
+        sheet.list.push(tag.rounded(font * 0.75), Style::fill(Token::Ink));
+        sheet.list.label(at, name, font, 650, Align::Middle, Token::Stage);
     }
-    heading(list, model, size, change);
+    heading(&mut sheet.list, model, size, change);
 }
 
 /// Writes how many keys moved, or else the rule, applied to the selected key.

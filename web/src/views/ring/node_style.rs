@@ -1,10 +1,9 @@
 //! The appearance of a node: its status, its role in the selection, and a caption. It is computed from the model,
-//! drawn by `nodes`, and read out by the pane's buttons.
+//! drawn by `nodes`, and read out by screen readers.
 
-use quorate_client::api::NodeState;
 use quorate_core::hash::SLICES;
 use quorate_core::id::NodeId;
-use quorate_core::view::{KeyView, NodeView, OperationView, ReplicaView, StrongView, VersionView};
+use quorate_core::view::{NodeView, OperationView, ReplicaView, StrongView, VersionView};
 
 use super::rebalancing;
 use crate::model::faults::HostFault;
@@ -13,6 +12,7 @@ use crate::model::parts;
 use crate::model::ttl::TtlState;
 use crate::model::{Model, NodeStatus, Selection};
 use crate::text::format;
+use crate::views::cluster::status;
 
 /// The caption of the Raft leader.
 const LEADER: &str = "Raft leader";
@@ -20,8 +20,8 @@ const LEADER: &str = "Raft leader";
 /// The appearance of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Face {
-    /// Its state, if it is a real node that has failed.
-    failure: Option<NodeState>,
+    /// Its name and status, in words.
+    status: String,
     /// The node.
     pub node: NodeId,
     /// Its status, as the other nodes see it.
@@ -48,16 +48,7 @@ impl Face {
     /// Returns a text alternative for screen readers.
     #[must_use]
     pub fn description(&self) -> String {
-        let standing = match self.standing {
-            NodeStatus::Alive => "alive",
-            NodeStatus::NotReady => "not ready",
-            NodeStatus::Suspected => "suspected by most",
-            NodeStatus::Dead => "declared dead by most, but running",
-            NodeStatus::Leaving => "leaving the cluster",
-            NodeStatus::Crashed => "crashed",
-            NodeStatus::Stopped => "stopped",
-        };
-        let mut text = format!("Node {}, {}", self.node, self.failure.map_or(standing, NodeState::label));
+        let mut text = self.status.clone();
         if !self.title.is_empty() {
             text.push_str(&format!(". {}", self.title));
         }
@@ -86,10 +77,7 @@ pub fn faces(model: &Model) -> Vec<Face> {
 /// Returns the face of a node.
 #[must_use]
 pub fn face_of(model: &Model, node: &NodeView) -> Face {
-    face(model, node, model.watched_key(), model.selected_operation())
-}
-
-fn face(model: &Model, node: &NodeView, key: Option<&KeyView>, operation: Option<&OperationView>) -> Face {
+    let (key, operation) = (model.watched_key(), model.selected_operation());
     let (standing, suspecting) = model.standing(node);
     let name = &node.node;
     let failure = model.failure(name);
@@ -126,7 +114,7 @@ fn face(model: &Model, node: &NodeView, key: Option<&KeyView>, operation: Option
         (false, false) => format!("{name}: {title}"),
     };
     Face {
-        failure,
+        status: status(model, name),
         node: name.clone(),
         standing,
         is_paused: ailment == Some(HostFault::Paused),

@@ -5,7 +5,7 @@ use quorate_core::view::RingView;
 
 use crate::model::Model;
 use crate::render::draw_list::Token;
-use crate::text::format;
+use crate::views::cluster::named_radius;
 use crate::views::common::node_badge;
 
 /// Returns the colour of an owner's ranges and keys. Owners without a colour get one of three greys.
@@ -17,6 +17,5 @@ pub(super) fn colour(model: &Model, owner: &NodeId) -> Token {
 
 /// Returns the radius of a disc on or inside the ring, at which the names of all owners are legible.
 pub(super) fn badge_radius(ring: &RingView, font: f64) -> f64 {
-    let is_long = |node: &NodeId| format::badge(node.as_str()).chars().count() > 2;
-    font * if ring.owners.iter().any(is_long) { 1.35 } else { 1.0 }
+    ring.owners.iter().map(|node| named_radius(node, font)).fold(font, f64::max)
 }

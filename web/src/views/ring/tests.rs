@@ -7,18 +7,18 @@ use quorate_core::event::{LossReason, MessageKind};
 use quorate_core::hash::Position;
 use quorate_core::id::Zone;
 use quorate_core::membership::State;
-use quorate_core::sim::player::{Command, Player, Speed};
-use quorate_core::sim::script::{Instruction, Script};
+use quorate_core::sim::player::{Command, Speed};
+use quorate_core::sim::script::Instruction;
 use quorate_core::sim::{Action, Setting};
 use quorate_core::time::Time;
 use quorate_core::view::{KeyView, ProcessState};
 
+use super::draw::draw;
 use super::layout::Layout;
 use super::ownership::{Shares, owner_at};
-use super::positions::Places;
 use super::walk::Walk;
-use super::{DRAWING, canvas_content, large_cluster, links, messages, nodes, traffic};
-use crate::fixture::{Fixture, cart, cluster, ending, key, model, name, node};
+use super::{DRAWING, large_cluster};
+use crate::fixture::{Fixture, Run, cart, cluster, ending, key, model, name, node};
 use crate::model::{Model, Selection};
 use crate::playground::demo::control::Positions;
 use crate::playground::demo::file::Demo;
@@ -26,6 +26,7 @@ use crate::playground::demo::rehearsal::Rehearsal;
 use crate::render::draw_list::{DrawList, Glyph, Point, Shape, Token};
 use crate::render::text_box::layout_problems;
 use crate::views::common::drawing::Size;
+use crate::views::common::sheet::Spot;
 
 const DESK: Size = Size::new(816.0, 446.0);
 const SIZES: [Size; 6] = [
@@ -38,7 +39,12 @@ const SIZES: [Size; 6] = [
 ];
 
 fn drawn(model: &Model) -> DrawList {
-    canvas_content(model, DESK, model.playback.now).list
+    draw(model, DESK, model.playback.now).list
+}
+
+fn hit(model: &Model, ms: u64, at: Point, target: f64) -> Option<Selection> {
+    let sheet = draw(model, DESK, Time::from_ms(ms));
+    sheet.spot_at(at, target).map(|index| sheet.spots[index].selects.clone())
 }
 
 fn count(list: &DrawList, is: impl Fn(&Shape) -> bool) -> usize {
@@ -91,7 +97,7 @@ fn no_label_overlaps_or_is_cut_off_at_any_size() {
             let all: Vec<_> = DRAWING.layers.iter().map(|layer| layer.name).filter(|name| *name != "modulo").collect();
             let compared = showing(model.clone(), if size.width > 800.0 { &all } else { &["ranges", "comparison"] });
             for model in [watching(model.clone(), ending(long_key, 0, 9_000)), compared, model] {
-                let list = canvas_content(&model, size, model.playback.now).list;
+                let list = draw(&model, size, model.playback.now).list;
                 let problems = layout_problems(&list, size.width, size.height, 9.0);
                 assert_eq!(problems, [""; 0], "{nodes} nodes on {size:?}, {:?}", model.selection);
             }
@@ -136,17 +142,10 @@ fn the_band_covers_the_ring_in_colours_with_a_bounded_number_of_arcs() {
 fn owners_and_walks_agree_with_the_simulator() {
     for placement in ["tokens:1", "tokens:8", "partitions:16"] {
         let setting = Setting { nodes: 4, placement: placement.parse().expect("a placement"), ..Setting::sandbox() };
-        let (mut player, mut model) = (Player::new(&setting), Model::default());
-        let steps = vec![vec![Instruction::Do(Action::Add), Instruction::Settle]];
-        player.command(Command::Script(Box::new(Script { setting, steps })));
-        player.command(Command::Cue { step: 0, number: 1 });
+        let mut run = Run::new(setting, vec![Instruction::Do(Action::Add), Instruction::Settle]);
         for number in 0..40 {
-            player.command(Command::Watch(Some(key(&format!("key-{number}")))));
-            while player.is_fast_forwarding() {
-                player.turn(std::time::Duration::ZERO, || false);
-            }
-            std::iter::from_fn(|| player.update()).for_each(|update| model.absorb(update, 0.0));
-            let (ring, key) = (&model.view.ring, model.key.as_ref().expect("the watched key"));
+            run.send(Command::Watch(Some(key(&format!("key-{number}")))));
+            let (ring, key) = (&run.model.view.ring, run.model.key.as_ref().expect("the watched key"));
             assert_eq!(owner_at(ring, key.hash), key.primaries.first(), "{placement}: {}", key.key);
             assert!(Walk::of(ring, key).is_some() || placement.starts_with("partitions"), "{placement}: {}", key.key);
         }
@@ -191,11 +190,12 @@ fn the_pin_has_the_name_and_the_remaining_ttl_of_its_key_at_every_position() {
 fn nodes_show_their_status_and_their_share() {
     let fixture = cluster(5).down("D", ProcessState::Crashed).believed(&["A", "C", "E"], "B", State::Suspect);
     let list = drawn(&model(fixture));
-    for word in ["Crashed", "Suspected", "?", "alice"] {
+    for word in ["Crashed", "Suspected", "alice"] {
         assert!(has_word(&list, word), "{word}: {:?}", Vec::from_iter(list.words()));
     }
+    assert!(list.marks.iter().any(|mark| mark.style.fill == Some(Token::Copy)), "the sign of a suspect");
     for size in SIZES {
-        let list = canvas_content(&model(cluster(5)), size, Time::ZERO).list;
+        let list = draw(&model(cluster(5)), size, Time::ZERO).list;
         assert!(list.words().filter(|word| word.ends_with("20 %")).count() >= 5, "{size:?}");
     }
 }
@@ -204,21 +204,14 @@ fn nodes_show_their_status_and_their_share() {
 fn a_message_follows_simulated_time_and_is_hit_where_it_is_drawn() {
     let model = model(with_write());
     let layout = Layout::of(&model, DESK);
-    let at = |ms| canvas_content(&model, DESK, Time::from_ms(ms)).list;
+    let at = |ms| draw(&model, DESK, Time::from_ms(ms)).list;
     assert!(glyphs(&at(2_399)).is_empty() && glyphs(&at(2_408)).is_empty(), "not sent yet, and arrived");
     let [(Glyph::Square, early)] = glyphs(&at(2_401))[..] else { panic!("it is in flight") };
     let [(Glyph::Square, late)] = glyphs(&at(2_405))[..] else { panic!("it is in flight") };
     assert!(late.distance(layout.nodes[2]) < early.distance(layout.nodes[2]) && has_word(&at(2_405), "write"));
-    let hit = |reach| {
-        traffic::message_at(
-            &model,
-            &Places::new(&layout, &model),
-            Time::from_ms(2_405),
-            Point::new(late.x + 8.0, late.y),
-            reach,
-        )
-    };
-    assert_eq!((hit(10.0), hit(5.0)), (model.trace.arrows().next().map(|arrow| arrow.id), None));
+    let message = model.trace.arrows().next().map(|arrow| Selection::Message(arrow.id));
+    let hits = |target| hit(&model, 2_405, Point::new(late.x + 18.0, late.y), target) == message;
+    assert!(hits(Spot::FINGER) && !hits(Spot::MOUSE));
 }
 
 #[test]
@@ -235,7 +228,7 @@ fn a_lost_message_leaves_a_cross_that_stays_and_fades() {
     let mut model = model(with_write().lost(2_404, LossReason::Loss));
     model.playback.speed = Speed::Hundredth;
     for (ms, expected) in [(2_403, (1, 0)), (2_404, (0, 1)), (2_411, (0, 1)), (2_413, (0, 0))] {
-        let list = canvas_content(&model, DESK, Time::from_ms(ms)).list;
+        let list = draw(&model, DESK, Time::from_ms(ms)).list;
         assert_eq!((glyphs(&list).len(), crosses(&list)), expected, "at {ms}");
     }
 }
@@ -247,7 +240,7 @@ fn fast_traffic_is_aggregated_unless_paused() {
     {
         let mut model = model(with_write());
         (model.playback.speed, model.playback.behind) = (speed, is_running);
-        let content = canvas_content(&model, DESK, Time::from_ms(2_404));
+        let content = draw(&model, DESK, Time::from_ms(2_404));
         assert_eq!((content.flow, glyphs(&content.list).is_empty()), (flow, flow), "{speed:?}");
     }
 }
@@ -255,28 +248,26 @@ fn fast_traffic_is_aggregated_unless_paused() {
 #[test]
 fn a_flood_of_gossip_is_specks_with_data_on_top() {
     let gossip = |fixture: Fixture, _| fixture.message("B", "C", MessageKind::Gossip, 2_400, 2_408);
-    let list = drawn(&model((0..messages::FOLLOWED_MAX).fold(with_write(), gossip)));
-    assert_eq!(
-        (glyphs(&list).len(), count(&list, |shape| matches!(shape, Shape::Rect(..)))),
-        (1, messages::FOLLOWED_MAX)
-    );
+    let list = drawn(&model((0..300).fold(with_write(), gossip)));
+    assert_eq!((glyphs(&list).len(), count(&list, |shape| matches!(shape, Shape::Rect(..)))), (1, 300));
 }
 
 #[test]
-fn a_cut_link_is_named_and_a_partition_crosses_every_link_between_its_groups() {
+fn a_cut_link_is_named_and_a_partition_replaces_the_links_between_its_groups() {
     let list = drawn(&model(cluster(5).cut(&["A>D"])));
     assert!(crosses(&list) == 1 && has_word(&list, "A → D cut"));
-    assert_eq!(crosses(&drawn(&model(cluster(5).split(&[&["A", "B"], &["C", "D", "E"]])))), 6);
+    let sheet = draw(&model(cluster(5).split(&[&["A", "B"], &["C", "D", "E"]])), DESK, Time::ZERO);
+    let links = sheet.spots.iter().filter_map(|spot| spot.says.strip_prefix("Link "));
+    assert!(links.eq(["A–B", "C–D", "C–E", "D–E"]) && has_word(&sheet.list, "partition"));
 }
 
 #[test]
 fn a_link_is_hit_where_it_is_drawn() {
     let model = model(cluster(5));
     let layout = Layout::of(&model, DESK);
-    let places = Places::new(&layout, &model);
-    let on_link = places.link("A", "D").expect("a link").at(0.4);
-    assert_eq!(links::link_at(&model, &places, on_link, 8.0), Some((&node("A"), &node("D"))));
-    assert_eq!(links::link_at(&model, &places, Point::new(4.0, 4.0), 8.0), None);
+    let on_link = layout.nodes[0].towards(layout.nodes[3], 0.5).towards(layout.center, 0.33);
+    assert_eq!(hit(&model, 0, on_link, Spot::MOUSE), Some(Selection::Link(node("A"), node("D"))));
+    assert_eq!(hit(&model, 0, Point::new(1.0, 1.0), Spot::MOUSE), None);
 }
 
 #[test]
@@ -284,8 +275,8 @@ fn a_large_cluster_names_the_replicas_and_the_nodes_that_are_down() {
     for count in [21, 64, 1_000] {
         let model = watching(model(cluster(count).down("K", ProcessState::Crashed)), cart());
         for size in SIZES {
-            let discs = nodes::discs(&model, &Layout::of(&model, size), &Shares::of(&model.view.ring));
-            let mut names: Vec<_> = discs.iter().map(|disc| disc.face.node.as_str()).collect();
+            let discs = large_cluster::named(&model, &Layout::of(&model, size), &Shares::of(&model.view.ring));
+            let mut names: Vec<_> = discs.iter().map(|(index, _)| model.view.nodes[*index].node.as_str()).collect();
             names.sort_unstable();
             assert_eq!(names, ["A", "C", "D", "K"], "{count} nodes on {size:?}");
         }
@@ -316,5 +307,8 @@ fn a_zone_is_one_arc_with_its_name_and_its_bars_can_be_hit() {
     let layout = Layout::of(&model, DESK);
     assert!(layout.nodes[0].distance(layout.nodes[3]) < layout.nodes[0].distance(layout.nodes[2]));
     let bar = layout.center.step_towards(layout.nodes[7], layout.circle + 9.0);
-    assert_eq!((large_cluster::node_at(&layout, bar), large_cluster::node_at(&layout, layout.center)), (Some(7), None));
+    assert_eq!(
+        [bar, layout.center].map(|at| hit(&model, 0, at, Spot::MOUSE)),
+        [Some(Selection::Node(node("H"))), None]
+    );
 }

@@ -6,15 +6,16 @@ use quorate_core::id::NodeId;
 use quorate_core::time::Time;
 use quorate_core::view::{KeyView, RingView};
 
-use super::labels::{Labels, Line, directions};
 use super::layers::{NODES, WALK};
 use super::layout::Layout;
 use super::owner_style::badge_radius;
 use super::ownership::{angle, node_of, tokens_from};
-use crate::model::Model;
 use crate::model::ttl::TtlState;
+use crate::model::{Model, Selection};
 use crate::render::draw_list::{DrawList, Point, Shape, Style, Token};
-use crate::views::common::node_badge;
+use crate::render::labels::{Labels, Line, directions};
+use crate::views::cluster::badge;
+use crate::views::common::sheet::{Sheet, Spot};
 
 /// The most skipped tokens that a walk shows.
 const SKIPPED_MAX: usize = 2;
@@ -54,20 +55,21 @@ impl<'a> Walk<'a> {
 }
 
 /// Draws the pin of a key, and its walk.
-pub(super) fn draw(list: &mut DrawList, labels: &mut Labels, model: &Model, layout: &Layout, key: &KeyView, now: Time) {
+pub(super) fn draw(sheet: &mut Sheet, labels: &mut Labels, model: &Model, layout: &Layout, key: &KeyView, now: Time) {
     let (pin, font) = (angle(key.hash), layout.font);
     let head = layout.center.around(layout.track(), pin);
     let walk = Walk::of(&model.view.ring, key).filter(|_| model.focus.shows(&WALK));
     if let Some(walk) = &walk {
-        draw_walk(list, labels, model, layout, pin, walk);
+        draw_walk(sheet, labels, model, layout, pin, walk);
     }
-    list.line(head, layout.center.around(layout.outer, pin), Style::stroke(Token::Ink, font / 8.0));
+    sheet.list.line(head, layout.center.around(layout.outer, pin), Style::stroke(Token::Ink, font / 8.0));
     let ttl = TtlState::of_key(key, model.wall_ms(now));
     if let Some(ttl) = ttl {
-        draw_ttl(list, head, font * 0.8, ttl);
+        draw_ttl(&mut sheet.list, head, font * 0.8, ttl);
     }
-    list.push(Shape::Disc(head, font * 0.42), Style::fill(Token::Ink));
+    sheet.list.push(Shape::Disc(head, font * 0.42), Style::fill(Token::Ink));
     labels.reserve_disc(head, font * 0.8);
+    sheet.spots.push(Spot::disc(head, font * 0.8, format!("Key {}", key.key), Selection::Key(key.key.clone())));
     let name = Line::title(key.key.as_str(), font * 1.15).within(layout.track() * 1.2);
     let name = if ttl.is_some_and(TtlState::has_expired) { name.coloured(Token::Ink3) } else { name };
     let lines: Vec<_> = [name].into_iter().chain(ttl.map(|ttl| Line::detail(ttl.said(), font))).collect();
@@ -78,7 +80,7 @@ pub(super) fn draw(list: &mut DrawList, labels: &mut Labels, model: &Model, layo
 }
 
 /// Draws an arrow from the pin through a disc for each replica. A line ties each disc to its token.
-fn draw_walk(list: &mut DrawList, labels: &mut Labels, model: &Model, layout: &Layout, pin: f64, walk: &Walk<'_>) {
+fn draw_walk(sheet: &mut Sheet, labels: &mut Labels, model: &Model, layout: &Layout, pin: f64, walk: &Walk<'_>) {
     let (track, font) = (layout.track(), layout.font);
     let at = |radius, distance| layout.center.around(radius, pin + distance);
     let radius = badge_radius(&model.view.ring, font);
@@ -94,13 +96,17 @@ fn draw_walk(list: &mut DrawList, labels: &mut Labels, model: &Model, layout: &L
             break;
         }
         let tip = place - clearance;
-        list.line(at(track, place), at(layout.inner, *distance), Style::stroke(Token::Ink3, 1.3).dashed(&[3.0, 3.0]));
+        sheet.list.line(
+            at(track, place),
+            at(layout.inner, *distance),
+            Style::stroke(Token::Ink3, 1.3).dashed(&[3.0, 3.0]),
+        );
         let start = if last == 0.0 { 0.0 } else { last + clearance };
-        list.push(Shape::Arc { center: layout.center, radius: track, start: pin + start, end: pin + tip }, style);
-        list.arrow(at(track, tip - 8.0 / track), at(track, tip), style);
-        node_badge::draw(list, model, node, at(track, place), radius);
+        sheet.list.push(Shape::Arc { center: layout.center, radius: track, start: pin + start, end: pin + tip }, style);
+        sheet.list.arrow(at(track, tip - 8.0 / track), at(track, tip), style);
+        badge(sheet, model, node, at(track, place), radius);
         if *is_skipped {
-            list.push(Shape::Disc(at(track, place), radius + 1.0), Style::fill(Token::Stage).opacity(0.65));
+            sheet.list.push(Shape::Disc(at(track, place), radius + 1.0), Style::fill(Token::Stage).opacity(0.65));
             skipped.push(place);
         }
         labels.reserve_disc(at(track, place), radius);

@@ -2,9 +2,9 @@
 
 use quorate_core::id::ActorId;
 
-use super::area::Area;
 use super::history::{Actor, History};
 use crate::model::Model;
+use crate::render::area::Area;
 use crate::render::draw_list::{Align, DrawList, Point, Style, Token};
 use crate::render::text_box::{fit, text_width};
 use crate::views::common::node_badge;

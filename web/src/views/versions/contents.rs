@@ -4,15 +4,14 @@
 use quorate_core::id::NodeId;
 use quorate_core::view::PartKind;
 
-use super::area::Area;
-use super::cluster;
 use super::description;
 use super::history::{Content, History, Version};
 use crate::model::ttl::TtlState;
 use crate::model::{Model, Selection, parts};
+use crate::render::area::Area;
 use crate::render::draw_list::{Align, DrawList, Point, Style, Token};
 use crate::render::text_box::{fit, text_width};
-use crate::views::common::node_badge;
+use crate::views::cluster::badge;
 use crate::views::common::sheet::{Sheet, Spot};
 
 /// The width that the rows are scaled for.
@@ -50,11 +49,9 @@ pub(super) fn draw(sheet: &mut Sheet, model: &Model, history: &History<'_>, (are
     sheet.list.label(Point::new(area.left, top - 1.1 * font), heading, font, 700, Align::Start, Token::Ink);
     for (index, node) in nodes.iter().enumerate() {
         let row = Area { top: top + index as f64 * pitch, height: pitch, ..area };
-        let (above, below) = nodes.split_at(index);
-        let is_cut = index > 0 && above.iter().all(|one| below.iter().all(|other| cluster::is_cut(model, one, other)));
-        let style = if is_cut { cluster::PARTITION } else { Style::stroke(Token::Fainter, 1.0) };
+        let style = Style::stroke(Token::Fainter, 1.0);
         sheet.list.line(Point::new(row.left, row.top), Point::new(row.right(), row.top), style);
-        node_badge::draw(&mut sheet.list, model, node, Point::new(row.left + 1.3 * font, row.center().y), 1.2 * font);
+        badge(sheet, model, node, Point::new(row.left + 1.3 * font, row.center().y), 1.2 * font);
         draw_row(sheet, model, history, node, (row, font));
     }
 }

@@ -3,13 +3,13 @@
 
 use std::cmp::Reverse;
 
-use super::area::Area;
 use super::cells::Row;
 use super::comparison::Comparison;
 use super::description;
 use super::history::{Content, History, Version};
 use crate::model::ttl::TtlState;
 use crate::model::{Model, Selection};
+use crate::render::area::Area;
 use crate::render::draw_list::{Align, DrawList, Point, Style, Token};
 use crate::render::text_box::{fit, text_width};
 use crate::text::format;
@@ -67,11 +67,14 @@ pub(super) fn draw(
     let card_width = (content_width + 2.0 * PADDING).max(CARD_WIDTH_MIN);
     let is_compared = |version: &Version| comparison.is_some_and(|comparison| comparison.includes(version));
     let columns = columns(history, is_compared);
-    // On a low canvas, a second sibling matters more than the line for contexts.
-    let fits_contexts = columns[0].len() < 2 || area.height / font >= 2.0 * (ROW_HEIGHT + LINE) + 1.2;
+    // On a low canvas, a sibling matters more than the line for contexts.
+    let fits_contexts = area.height / font >= columns[0].len() as f64 * (ROW_HEIGHT + LINE) + 1.2;
     let layers = Layers { contexts: layers.contexts && fits_contexts, ..layers };
     let row_height = if layers.contexts { ROW_HEIGHT + LINE } else { ROW_HEIGHT };
     let layout = Layout::new(&columns, (card_width, row_height), area, font);
+    if history.versions.iter().zip(&layout.cards).any(|(version, card)| version.is_live() && card.is_none()) {
+        return draw_siblings(sheet, model, history, area, font);
+    }
     for ((version, row), card) in history.versions.iter().zip(&rows).zip(&layout.cards) {
         let Some(card) = *card else { continue };
         for parent in version.parents.iter().filter_map(|parent| layout.cards[*parent]) {
@@ -101,6 +104,34 @@ pub(super) fn draw(
     if hidden > 0 {
         let (at, text) = (Point::new(area.left, area.bottom() - 0.6 * font), format::count(hidden, "more version"));
         sheet.list.label(at, text, font, 400, Align::Start, Token::Ink3);
+    }
+}
+
+/// Draws only the live versions, in a grid of cards that lose their vectors and then shrink until all fit.
+fn draw_siblings(sheet: &mut Sheet, model: &Model, history: &History<'_>, area: Area, font: f64) {
+    let live: Vec<_> = history.versions.iter().filter(|version| version.is_live()).collect();
+    let size = |columns: usize| (area.width / columns as f64, area.height / live.len().div_ceil(columns) as f64);
+    let scale = |columns: &usize| (size(*columns).0 / 2.4).min(size(*columns).1);
+    let columns = (1..=live.len()).max_by(|a, b| scale(a).total_cmp(&scale(b))).unwrap_or(1);
+    let ((width, height), font) = (size(columns), font.min(scale(&columns) / 1.5));
+    for (index, version) in live.iter().enumerate() {
+        let (x, y) = ((index % columns) as f64 + 0.5, (index / columns) as f64 + 0.5);
+        let center = Point::new(area.left + x * width, area.top + y * height);
+        let card =
+            Area::around(center, (0.94 * width).min(CARD_WIDTH_MAX * font), (0.9 * height).min(CARD_HEIGHT * font));
+        draw_card(&mut sheet.list, version, false, card, font);
+        if card.height > 4.2 * font {
+            let cells = Area { top: card.bottom() - 2.2 * font, height: 1.9 * font, ..card.inset(PADDING * font, 0.0) };
+            let row = Row::new(
+                history,
+                |actor| history.entry_of(version, actor),
+                Some(version.dot.actor),
+                cells.width / font,
+            );
+            row.draw(&mut sheet.list, model, cells, font);
+        }
+        let selects = Selection::Key(history.key.key.clone());
+        sheet.spots.push(Spot::area(card, description::version(history, version), selects));
     }
 }
 
@@ -180,7 +211,14 @@ fn draw_card(list: &mut DrawList, version: &Version, is_compared: bool, card: Ar
     let (size, weight) = (VALUE_SIZE * font, if has_value { 700 } else { 400 });
     let ink = if has_value && version.is_live() { Token::Ink } else { Token::Ink3 };
     let text = fit(&version.label(), size, weight, card.width - 2.0 * PADDING * font + 0.5);
-    list.label(Point::new(card.center().x, card.top + 1.2 * font), text, size, weight, Align::Middle, ink);
+    list.label(
+        Point::new(card.center().x, card.top + (1.2 * font).min(card.height / 2.0)),
+        text,
+        size,
+        weight,
+        Align::Middle,
+        ink,
+    );
 }
 
 /// Draws the writer above a card, and the replicas and clients that have the version below it.

@@ -2,8 +2,8 @@
 
 use quorate_core::id::Key;
 
-use super::area::Area;
 use crate::model::{Model, Selection};
+use crate::render::area::Area;
 use crate::render::draw_list::{Align, Point, Style, Token};
 use crate::render::text_box::fit;
 use crate::text::format;
@@ -13,8 +13,8 @@ const KEYS_MAX: usize = 8;
 /// The height of a row, in font sizes.
 const ROW: f64 = 3.4;
 
-pub(super) fn draw(model: &Model, area: Area, font: f64) -> Sheet {
-    let mut sheet = Sheet::only_words("Choose a key to see its versions, their vector clocks, and their replicas.");
+pub(super) fn draw(sheet: &mut Sheet, model: &Model, area: Area, font: f64) {
+    sheet.words.push("Choose a key to see its versions, their vector clocks, and their replicas.".into());
     let mut keys: Vec<&Key> = Vec::new();
     for operation in model.operations.values().rev().filter(|operation| !operation.is_strong) {
         if keys.len() < KEYS_MAX && !keys.contains(&&operation.key) {
@@ -23,7 +23,7 @@ pub(super) fn draw(model: &Model, area: Area, font: f64) -> Sheet {
     }
     let columns = if keys.len() > KEYS_MAX / 2 { 2 } else { 1 };
     let top = area.center().y - keys.len().div_ceil(columns) as f64 * ROW * font / 2.0;
-    let title = if keys.is_empty() { "Put or get a key first" } else { "Choose a key" };
+    let title = if keys.is_empty() { "Write or read a key first" } else { "Choose a key" };
     sheet.list.label(Point::new(area.center().x, top), title, 1.25 * font, 600, Align::Middle, Token::Ink);
     let width = (area.width / columns as f64).min(19.0 * font);
     for (index, key) in keys.into_iter().enumerate() {
@@ -31,16 +31,9 @@ pub(super) fn draw(model: &Model, area: Area, font: f64) -> Sheet {
         let center = Point::new(x, top + (index / columns + 1) as f64 * ROW * font);
         let button = Area::around(center, width - 0.6 * font, (ROW - 0.6) * font);
         sheet.list.push(button.rounded(0.6 * font), Style::stroke(Token::Faint, 1.5));
-        sheet.list.label(
-            center,
-            fit(key.as_str(), font, 600, button.width - font),
-            font,
-            600,
-            Align::Middle,
-            Token::Ink,
-        );
+        let name = fit(key.as_str(), font, 600, button.width - font);
+        sheet.list.label(center, name, font, 600, Align::Middle, Token::Ink);
         let ((from, to), says) = (button.corners(), format!("The key {}.", format::short(key.as_str(), 40)));
         sheet.spots.push(Spot::rect(from, to, says, Selection::Key(key.clone())));
     }
-    sheet
 }

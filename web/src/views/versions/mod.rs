@@ -1,9 +1,7 @@
 //! The vector clocks of a key: its versions as a graph, two of them compared entry by entry, and the replicas and
 //! clients that hold them. It uses only observed writes and the replicas' contents, and infers no other writes.
 
-mod area;
 mod cells;
-mod cluster;
 mod comparison;
 mod contents;
 mod controls;
@@ -12,13 +10,13 @@ mod graph;
 mod history;
 mod key_choice;
 mod outcomes;
+mod replicas;
 mod table;
 #[cfg(test)]
 mod tests;
 
 use quorate_core::time::Time;
 
-use self::area::Area;
 use self::comparison::Comparison;
 use self::history::History;
 use super::common::drawing::{Drawing, Size};
@@ -26,6 +24,7 @@ use super::common::sheet::Sheet;
 use crate::model::Model;
 use crate::model::focus::Layer;
 use crate::render::draw_list::{Point, Style, Token};
+use crate::views::cluster::Cluster;
 
 const VECTORS: Layer = Layer { name: "vectors", label: None, is_default: true };
 const COMPARISON: Layer = Layer { name: "comparison", label: Some("Comparison"), is_default: true };
@@ -45,26 +44,32 @@ pub const DRAWING: Drawing = Drawing {
 };
 
 fn draw(model: &Model, size: Size, now: Time) -> Sheet {
-    let (font, canvas) = (size.font(), Area::of(size));
+    let (font, shows) = (size.font(), |layer| model.focus.shows(layer));
+    let canvas = size.area().inset(if size.is_narrow() { 8.0 } else { 1.25 * font }, 4.0);
     let is_stacked = size.is_narrow() || size.width < size.height;
-    if model.focus.shows(&OUTCOMES) {
-        return outcomes::draw(model, canvas, is_stacked, font);
-    }
-    let Some(key) = model.watched_key() else {
-        let is_loading = model.key_to_watch().is_some();
-        return if is_loading {
-            Sheet::only_words("Loading the key …")
-        } else {
-            key_choice::draw(model, canvas, font)
-        };
+    let mut cluster = Cluster::new(model, size, now, Vec::new());
+    let Some(key) = model.watched_key().filter(|_| !shows(&OUTCOMES)) else {
+        let area = cluster.full_strip(canvas);
+        match model.key_to_watch() {
+            _ if shows(&OUTCOMES) => outcomes::draw(&mut cluster.sheet, model, area, is_stacked, font),
+            Some(_) => return Cluster::notice(model, size, now, "Loading the key …"),
+            None => key_choice::draw(&mut cluster.sheet, model, area, font),
+        }
+        return cluster.finish();
     };
     let history = History::of(model, key);
-    let shows = |layer| model.focus.shows(layer);
+    let rows = replicas::shown(&history);
+    let canvas = if shows(&CLUSTER) {
+        cluster.strip(canvas, &[], |node| !rows.contains(&node))
+    } else {
+        cluster.full_strip(canvas)
+    };
     let comparison = Comparison::chosen(model, &history).filter(|_| shows(&COMPARISON) && !shows(&CLUSTER));
-    let mut sheet = Sheet { words: description::words(&history, comparison.as_ref()), ..Sheet::default() };
+    let sheet = &mut cluster.sheet;
+    sheet.words = description::words(&history, comparison.as_ref());
     let (main, side) = match (shows(&CLUSTER) || comparison.is_some(), is_stacked) {
         (false, _) => (canvas, canvas),
-        (true, true) => canvas.split_rows(0.47),
+        (true, true) => canvas.split_rows(0.47_f64.max(17.0 * font / canvas.height).min(0.52), 0.0),
         (true, false) => {
             let (main, side) = canvas.split_columns(if shows(&CONTENTS) { 0.46 } else { 0.595 }, 2.25 * font);
             let at = |share: f64| Point::new(side.left - 1.125 * font, side.top + share * side.height);
@@ -78,19 +83,22 @@ fn draw(model: &Model, size: Size, now: Time) -> Sheet {
         wall_clocks: shows(&WALL_CLOCKS),
     };
     if shows(&CONTENTS) || history.has_parts() {
-        contents::draw(&mut sheet, model, &history, (main, font));
+        contents::draw(sheet, model, &history, (main, font));
     } else {
-        graph::draw(&mut sheet, model, &history, comparison.as_ref(), layers, (main, font));
+        graph::draw(sheet, model, &history, comparison.as_ref(), layers, (main, font));
     }
     if shows(&CLUSTER) {
-        let layers = cluster::Layers {
+        let layers = replicas::Layers {
             contexts: shows(&CONTEXTS),
             wall_clocks: shows(&WALL_CLOCKS),
             long_values: shows(&CONTENTS),
         };
-        cluster::draw(&mut sheet.list, model, &history, layers, (side, font), now);
+        replicas::draw(&mut cluster, &history, layers, side);
     } else if let Some(comparison) = &comparison {
-        table::draw(&mut sheet.list, model, comparison, side, font);
+        table::draw(sheet, model, comparison, side, font);
     }
-    sheet
+    if !cluster.is_scripted() {
+        cluster.traffic(|arrow| arrow.key.as_ref() == Some(&key.key));
+    }
+    cluster.finish()
 }

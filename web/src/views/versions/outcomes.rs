@@ -6,8 +6,8 @@ use quorate_core::config::Strategy;
 use quorate_core::event::OperationKind;
 use quorate_core::view::{OperationView, OutcomeView};
 
-use super::area::Area;
 use crate::model::Model;
+use crate::render::area::Area;
 use crate::render::draw_list::{Align, DrawList, Point, Style, Token};
 use crate::render::text_box::fit;
 use crate::views::common::sheet::Sheet;
@@ -135,9 +135,9 @@ pub(super) const fn resolution(kind: Option<CrdtType>, is_last_writer_wins: bool
     }
 }
 
-pub(super) fn draw(model: &Model, area: Area, is_stacked: bool, font_min: f64) -> Sheet {
+pub(super) fn draw(sheet: &mut Sheet, model: &Model, area: Area, is_stacked: bool, font_min: f64) {
     let outcomes = Outcome::all(model);
-    let mut sheet = Sheet { words: outcomes.iter().map(Outcome::words).collect(), ..Sheet::default() };
+    sheet.words.extend(outcomes.iter().map(Outcome::words));
     let (columns, rows) = if is_stacked { (1.0, KEYS_MAX as f64) } else { (KEYS_MAX as f64, 1.0) };
     let (width, height) = (area.width / columns, area.height / rows);
     let font = (width / (PANEL.0 + 1.0)).min(height / (PANEL.1 + 1.0)).floor().max(font_min);
@@ -147,5 +147,4 @@ pub(super) fn draw(model: &Model, area: Area, is_stacked: bool, font_min: f64) -
         let panel = Area::around(center, width - 0.8 * font, (height - 0.8 * font).min(PANEL.1 * font));
         outcome.draw(&mut sheet.list, panel, font);
     }
-    sheet
 }

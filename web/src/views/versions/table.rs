@@ -1,15 +1,16 @@
 //! Draws a comparison: the two vectors side by side with a row for each node, a sign between them, and the verdict.
 //! Lengths are in font sizes unless they are part of an `Area`.
 
-use super::area::Area;
 use super::cells::Cell;
 use super::comparison::{Comparison, Sign, Verdict};
 use super::history::{Actor, Content, Version};
 use crate::model::Model;
+use crate::render::area::Area;
 use crate::render::draw_list::{Align, DrawList, Point, Style, Token};
 use crate::render::text_box::{fit, text_width};
 use crate::text::format;
-use crate::views::common::node_badge;
+use crate::views::cluster::badge;
+use crate::views::common::sheet::Sheet;
 
 const WIDTH: f64 = 21.0;
 const HEAD: f64 = 2.0;
@@ -22,7 +23,7 @@ const OFFSET: f64 = 4.4;
 const CELL_WIDTH: f64 = 5.2;
 const ZOOM_MAX: f64 = 1.5;
 
-pub(super) fn draw(list: &mut DrawList, model: &Model, comparison: &Comparison<'_>, area: Area, font_min: f64) {
+pub(super) fn draw(sheet: &mut Sheet, model: &Model, comparison: &Comparison<'_>, area: Area, font_min: f64) {
     let capacity = ((area.height / font_min - HEAD - FOOT) / ROW_MIN).max(2.0) as usize;
     let rows = rows(comparison, capacity);
     let count = rows.len() as f64;
@@ -36,32 +37,32 @@ pub(super) fn draw(list: &mut DrawList, model: &Model, comparison: &Comparison<'
     let columns = [(comparison.left, middle - OFFSET * across), (comparison.right, middle + OFFSET * across)];
     for (version, x) in columns {
         let text = fit(&version.label(), font, 700, (2.0 * OFFSET - 0.4) * across);
-        list.label(Point::new(x, table.top + 0.9 * font), text, font, 700, Align::Middle, Token::Ink);
+        sheet.list.label(Point::new(x, table.top + 0.9 * font), text, font, 700, Align::Middle, Token::Ink);
     }
     for (index, (actor, sign)) in rows.iter().enumerate() {
         let y = table.top + HEAD * font + (index as f64 + 0.5) * pitch;
         let disc = Point::new(middle - (OFFSET + CELL_WIDTH / 2.0 + 2.0) * across, y);
         match actor.node.as_ref().filter(|_| actor.badge().chars().count() <= 2) {
-            Some(node) => node_badge::draw(list, model, node, disc, 1.05 * font),
-            None => list.label(disc, actor.badge(), font, 700, Align::Middle, Token::Ink),
+            Some(node) => badge(sheet, model, node, disc, 1.05 * font),
+            None => sheet.list.label(disc, actor.badge(), font, 700, Align::Middle, Token::Ink),
         }
         for ((version, x), larger) in columns.into_iter().zip([Sign::Greater, Sign::Less]) {
             let text = comparison.history.entry_of(version, actor.id);
             let cell = Area::around(Point::new(x, y), CELL_WIDTH * across, pitch - 0.55 * font);
             let size = (0.9 * cell.width / text_width(&text, 1.0, 600)).clamp(font_min, 1.4 * font);
             let (is_own, is_zero) = (version.dot.actor == actor.id, text == "0" || text == "?");
-            Cell { actor: Some(actor), text, is_own, is_zero }.draw(list, model, cell, size);
+            Cell { actor: Some(actor), text, is_own, is_zero }.draw(&mut sheet.list, model, cell, size);
             if [larger, Sign::Incomparable].contains(sign) {
-                list.push(cell.rounded(0.3 * size), Style::stroke(Token::Ink, 0.12 * font));
+                sheet.list.push(cell.rounded(0.3 * size), Style::stroke(Token::Ink, 0.12 * font));
             }
         }
         let differs = !matches!(sign, Sign::Equal | Sign::Unknown);
         let (weight, ink) = if differs { (700, Token::Ink) } else { (400, Token::Ink3) };
-        list.label(Point::new(middle, y), sign.symbol(), 1.8 * font, weight, Align::Middle, ink);
+        sheet.list.label(Point::new(middle, y), sign.symbol(), 1.8 * font, weight, Align::Middle, ink);
     }
     let omitted = comparison.history.actors.len() - rows.len();
     let foot = Area { top: table.bottom() - FOOT * font, height: FOOT * font, ..table };
-    draw_verdict(list, comparison, omitted, foot, (font, font_min));
+    draw_verdict(&mut sheet.list, comparison, omitted, foot, (font, font_min));
 }
 
 /// Returns the entries that fit, by name. Those of the two writes, and then those that differ, are kept first.

@@ -16,6 +16,7 @@ use super::*;
 use crate::fixture::{Fixture, cart, cluster, ending, event, key, name, node};
 use crate::model::Selection;
 use crate::render::text_box::layout_problems;
+use crate::views::common::sheet::Spot;
 
 const DESKTOP: Size = Size::new(800.0, 400.0);
 
@@ -68,6 +69,11 @@ fn model_of(nodes: usize, writes: &[Write<'_>], key: KeyView) -> Model {
 
 fn history(model: &Model) -> History<'_> {
     History::of(model, model.watched_key().expect("the key is watched"))
+}
+
+/// Returns the spots of versions and keys.
+fn cards(sheet: &Sheet) -> Vec<&Spot> {
+    sheet.spots.iter().filter(|spot| matches!(spot.selects, Selection::Key(_))).collect()
 }
 
 fn sheet(model: &Model, size: Size) -> Sheet {
@@ -247,17 +253,21 @@ fn a_value_with_a_ttl_shows_the_time_left_or_that_it_has_expired() {
         let mut model = model_of(5, &[], ending(cart(), 5_000, 15_000));
         model.view.wall_ms = wall_ms;
         let sheet = sheet(&model, DESKTOP);
-        assert_eq!(sheet.spots[0].says, format!("A:8: “milk, eggs”. Held by A and C, {label}."));
+        assert_eq!(cards(&sheet)[0].says, format!("A:8: “milk, eggs”. Held by A and C, {label}."));
         assert!(sheet.list.words().any(|text| text == label), "{label}");
     }
 }
 
 #[test]
-fn two_siblings_both_fit_on_a_phone() {
+fn all_siblings_fit_on_a_phone() {
     let (a1, c1) = ((0, 1), (2, 1));
     let model = model_of(3, &[(a1, &[]), (c1, &[])], held(&[&[a1, c1]], "milk"));
-    let sheet = sheet(&model, Size::new(390.0, 460.0));
-    assert_eq!(sheet.list.words().filter(|text| *text == "sibling on A").count(), 2);
+    let phone = Size::new(390.0, 460.0);
+    assert_eq!(sheet(&model, phone).list.words().filter(|text| *text == "sibling on A").count(), 2);
+    for count in [3, 4, 9, 40] {
+        let dots: Vec<_> = (0..count).map(|index| (index, 1)).collect();
+        assert_eq!(cards(&sheet(&model_of(count, &[], held(&[&dots], "milk")), phone)).len(), count);
+    }
 }
 
 /// Returns a model in which A holds a set of `count` members.
@@ -279,7 +289,7 @@ fn the_members_of_a_set_are_not_called_siblings() {
 #[test]
 fn without_a_key_recently_used_keys_are_offered() {
     let model = crate::fixture::model(cluster(3).put(7, None));
-    let offered: Vec<_> = sheet(&model, DESKTOP).spots.into_iter().map(|spot| spot.selects).collect();
+    let offered: Vec<_> = cards(&sheet(&model, DESKTOP)).iter().map(|spot| spot.selects.clone()).collect();
     assert_eq!(offered, [Selection::Key(key("cart"))]);
 }
 
@@ -310,7 +320,7 @@ fn every_label_is_readable_on_every_canvas() {
             let size = Size::new(width, height);
             let sheet = sheet(model, size);
             assert_eq!(layout_problems(&sheet.list, width, height, size.font()), [""; 0], "model {index} on {size:?}");
-            assert_eq!(sheet.spots.is_empty(), index == 0, "model {index} on {size:?}");
+            assert_eq!(cards(&sheet).is_empty(), index == 0, "model {index} on {size:?}");
         }
     }
 }

@@ -1,0 +1,16 @@
+//! The renderer of nodes, clients, links, partitions and messages, for all topics. A topic says where its nodes and
+//! clients are and which messages it is about. Everything drawn here gets a spot.
+
+mod finish;
+mod links;
+mod message;
+mod nodes;
+mod picture;
+pub(crate) mod sign;
+mod strip;
+mod traffic;
+
+pub(crate) use self::message::{Label, Message, State, in_flight, is_background};
+pub(crate) use self::nodes::{Node, badge, named_radius, status};
+pub(crate) use self::picture::{Cluster, Route};
+pub(crate) use self::strip::idle_clients;
