@@ -141,16 +141,16 @@ async function answerOnItsWay(page) {
 test("a message on its way can be held back, and let go on", () =>
   onPage(DESK, async (page) => {
     await answerOnItsWay(page);
-    const hold = page.getByRole("button", { name: "Hold it back" });
+    const hold = page.getByRole("button", { name: "Delay", exact: true });
     await hold.click();
-    await page.getByRole("button", { name: "Release it" }).click();
+    await page.getByRole("button", { name: "Release", exact: true }).click();
     await hold.waitFor();
   }));
 
 test("a message on its way can be dropped", () =>
   onPage(DESK, async (page) => {
     await answerOnItsWay(page);
-    await page.getByRole("button", { name: "Drop it" }).click();
+    await page.getByRole("button", { name: "Drop", exact: true }).click();
     await page.locator(".event-list button", { hasText: "a read response" }).filter({ hasText: "was lost" }).waitFor();
   }));
 
@@ -158,7 +158,7 @@ test("a message on its way can be delivered at once", () =>
   onPage(DESK, async (page) => {
     await answerOnItsWay(page);
     const before = await page.locator(".now b").getAttribute("title");
-    await page.getByRole("button", { name: "Deliver it now" }).click();
+    await page.getByRole("button", { name: "Deliver now" }).click();
     await page.keyboard.press("m");
     await page.locator(".event-list button", { hasText: "received a read response" }).waitFor();
     assert.equal(await page.locator(".now b").getAttribute("title"), before, "no time has passed");
@@ -167,7 +167,7 @@ test("a message on its way can be delivered at once", () =>
 test("a message on its way can be sent twice", () =>
   onPage(DESK, async (page) => {
     await answerOnItsWay(page);
-    await page.getByRole("button", { name: "Send it twice" }).click();
+    await page.getByRole("button", { name: "Duplicate", exact: true }).click();
     const received = page.locator(".event-list button", { hasText: "received a read response" });
     for (let messages = 0; (await received.count()) < 2; messages += 1) {
       assert.ok(messages < MESSAGES_MAX, "it arrived once");

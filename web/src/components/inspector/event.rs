@@ -1,15 +1,15 @@
 //! The inspectors for events and messages: details, causes and effects.
 
 use quorate_core::event::Event;
-use quorate_core::sim::{Action, HELD_FOR, MessageFault};
+use quorate_core::sim::HELD_FOR;
 use quorate_core::time::Time;
 use quorate_core::view::Endpoint;
 use yew::prelude::*;
 
-use super::action_button::action_button;
+use super::action_button::menu_buttons;
 use super::explanation as account;
 use crate::components::node_disc::disc;
-use crate::model::trace::{Arrow, End, MessageId};
+use crate::model::trace::{Arrow, End};
 use crate::model::{Model, Selection, explain};
 use crate::text::describe;
 use crate::text::format::{self, sentence};
@@ -28,7 +28,7 @@ pub(super) fn panel(model: &Model, event: &Event, dispatch: &Dispatch) -> Html {
             <p class="title">{disc(model, &event.node)}{format!("At node {}", event.node)}</p>
             <p class="sub">{sentence(&describe::event(event))}</p>
             if event.at != model.playback.now && !is_live { {to_moment(event, dispatch)} }
-            if let Some(arrow) = model.trace.arrow_of(event) { {faults(model, arrow, dispatch)} }
+            if let Some(arrow) = model.trace.arrow_of(event) { {menu_buttons(model, &Selection::Message(arrow.id), dispatch)} }
             {before(model, event, dispatch)}
             if let Some(why) = explain::event(model, event.id) { {account::account(&why, dispatch)} }
             {effects(model, event, dispatch)}
@@ -67,7 +67,7 @@ pub(super) fn message(model: &Model, arrow: &Arrow, dispatch: &Dispatch) -> Html
                 }
             </p>
             <p class={classes!("ending", bad.then_some("bad"))}>{sentence(&outcome)}{"."}</p>
-            {faults(model, arrow, dispatch)}
+            {menu_buttons(model, &Selection::Message(arrow.id), dispatch)}
             if let Some(why) = explain::message(model, arrow) { {account::account(&why, dispatch)} }
         </>
     }
@@ -75,24 +75,6 @@ pub(super) fn message(model: &Model, arrow: &Arrow, dispatch: &Dispatch) -> Html
 
 fn is_held(model: &Model, arrow: &Arrow) -> bool {
     matches!(arrow.end, End::Arrives(at) if at.since(model.playback.now) > HELD_FOR / 2)
-}
-
-/// Renders the faults that can be injected into a message in flight between two nodes.
-fn faults(model: &Model, arrow: &Arrow, dispatch: &Dispatch) -> Html {
-    let held = is_held(model, arrow);
-    let (MessageId::Sending(sending), End::Arrives(due_at)) = (arrow.id, arrow.end) else { return html! {} };
-    if due_at <= model.playback.now {
-        return html! {};
-    }
-    let button = |fate, label: &str| action_button(model, label, vec![Action::Message { sending, fate }], dispatch);
-    html! {
-        <div class="actions">
-            {if held { button(MessageFault::Release, "Release it") } else { button(MessageFault::Hold, "Hold it back") }}
-            {button(MessageFault::Drop, "Drop it")}
-            {button(MessageFault::Deliver, "Deliver it now")}
-            if !held { {button(MessageFault::Duplicate, "Send it twice")} }
-        </div>
-    }
 }
 
 fn end(model: &Model, end: &Endpoint) -> Html {

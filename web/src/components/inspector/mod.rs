@@ -10,14 +10,12 @@ mod operation;
 
 use quorate_core::hash::SLICES;
 use quorate_core::id::NodeId;
-use quorate_core::sim::Action;
 use quorate_core::view::LinkView;
 use yew::prelude::*;
 
-use self::action_button::action_button;
+use self::action_button::menu_buttons;
 use super::story;
 use crate::components::node_disc::disc;
-use crate::model::faults::link;
 use crate::model::node_status::is_reporting;
 use crate::model::ttl::TtlState;
 use crate::model::{Model, NodeStatus, Selection, Snapshot};
@@ -142,9 +140,6 @@ fn known_keys(model: &Model, dispatch: &Dispatch) -> Html {
 fn link_panel(model: &Model, a: &NodeId, b: &NodeId, dispatch: &Dispatch) -> Html {
     let found = |from: &NodeId, to: &NodeId| model.view.links.iter().find(|link| link.from == *from && link.to == *to);
     let (there, back) = (found(a, b), found(b, a));
-    let button = |label: &str, actions: Vec<Action>| action_button(model, label, actions, dispatch);
-    let is_cut = |seen: Option<&LinkView>| seen.is_some_and(|seen| seen.cut);
-    let broken = there.is_some() || back.is_some();
     html! {
         <>
             <p class="eyebrow">{"Link"}</p>
@@ -153,12 +148,7 @@ fn link_panel(model: &Model, a: &NodeId, b: &NodeId, dispatch: &Dispatch) -> Htm
                 <dt>{format!("{a} → {b}")}</dt><dd>{link_words(model, there)}</dd>
                 <dt>{format!("{b} → {a}")}</dt><dd>{link_words(model, back)}</dd>
             </dl>
-            if !model.is_real { <div class="actions">
-                if !is_cut(there) { {button(&format!("Cut {a} → {b}"), vec![link(a, b, true, 0)])} }
-                if !is_cut(back) { {button(&format!("Cut {b} → {a}"), vec![link(b, a, true, 0)])} }
-                if !is_cut(there) && !is_cut(back) { {button("Cut both ways", vec![link(a, b, true, 0), link(b, a, true, 0)])} }
-                if broken { {button("Heal", vec![link(a, b, false, 0), link(b, a, false, 0)])} }
-            </div> }
+            {menu_buttons(model, &model.selection, dispatch)}
         </>
     }
 }

@@ -179,10 +179,8 @@ impl Session {
         match msg {
             ViewMsg::Do(actions) => {
                 self.fork();
-                if let [Action::Client { operation: Get { key } | Put { key, .. }, .. }] = actions.as_slice() {
-                    self.model.borrow_mut().topic = Some(key.clone());
-                    self.send([Command::Watch(self.model.borrow().key_to_watch())]);
-                }
+                actions.first().into_iter().for_each(|action| turn_to(&mut self.model.borrow_mut(), action));
+                self.send([Command::Watch(self.model.borrow().key_to_watch())]);
                 self.send([Request::Act(actions), Command::Play.into()]);
             }
             ViewMsg::Look(selection, moment) => {
@@ -199,15 +197,12 @@ impl Session {
         }
     }
 
-    /// Leaves the script. The step's layers and subject might hide the consequences of an action.
+    /// Leaves the script. The step's layers might hide the consequences of an action.
     fn fork(&mut self) {
         let mut model = self.model.borrow_mut();
         if let Some(drawing) = catalog::drawing(model.stage).filter(|_| !self.presenter.is_forked()) {
             let shown = drawing.layers.iter().filter(|layer| layer.is_default || model.focus.shows(layer));
             model.focus.layers = Some(shown.map(|layer| layer.name.into()).collect());
-            if model.stage == StageView::Gossip {
-                model.focus.nodes.clear();
-            }
             self.presenter.fork(&mut model);
             self.send([Request::View(model.stage)]);
         }
@@ -217,5 +212,18 @@ impl Session {
         self.is_inspecting = selection.is_some();
         self.model.borrow_mut().select(selection.unwrap_or_default());
         self.send([Command::Watch(self.model.borrow().key_to_watch())]);
+    }
+}
+
+/// Makes the drawing follow the key of a request, and gossip the node of a fault.
+fn turn_to(model: &mut Model, action: &Action) {
+    match action {
+        Action::Client { operation: Get { key } | Put { key, .. }, .. } => model.topic = Some(key.clone()),
+        _ if model.stage != StageView::Gossip => {}
+        Action::Crash { node, .. } | Action::Stop { node } | Action::Pause { node } | Action::Restart { node } => {
+            model.focus.nodes = vec![node.clone()];
+        }
+        Action::Partition { groups } => model.focus.nodes = groups.iter().flatten().take(1).cloned().collect(),
+        _ => {}
     }
 }

@@ -1,15 +1,17 @@
-//! The History view: each client's operations as intervals with verdicts. It has one tab stop, and the arrow keys move
-//! between operations.
+//! The History view: each client's operations as intervals with verdicts. The arrow keys move between operations.
 
 use yew::prelude::*;
 
 use crate::model::Selection;
 use crate::platform::browser::focus_on;
+use crate::render::draw_list::Point;
 use crate::text::format;
 use crate::views::common::guarantees;
 use crate::views::common::msg::ViewMsg;
 use crate::views::common::props::StageProps;
+use crate::views::common::sheet::Spot;
 use crate::views::history::intervals::{self, Interval, Row, Verdict};
+use crate::views::menu::{Menu, is_within};
 
 /// Renders the History view.
 #[component]
@@ -26,7 +28,8 @@ pub fn HistoryPane(props: &StageProps) -> Html {
     let onkeydown = {
         let (dispatch, history) = (props.tell.clone(), history.clone());
         move |event: KeyboardEvent| {
-            let Some(goal) = intervals::step(&history, selected, &event.key()).filter(|_| is_arrow(&event.key()))
+            let Some(goal) = intervals::step(&history, selected, &event.key())
+                .filter(|_| is_arrow(&event.key()) && !is_within(&event, ".spot-menu"))
             else {
                 return;
             };
@@ -51,7 +54,7 @@ pub fn HistoryPane(props: &StageProps) -> Html {
         let is_first = index == 0 || history.rows.get(index - 1).is_none_or(|before| before.client != row.client);
         html! {
             <li key={index}>
-                <span class="client">{if is_first { row.client.clone() } else { String::new() }}</span>
+                <span class="client">if is_first { <MenuButton stage={props.clone()} client={row.client.clone()} /> }</span>
                 <div class="intervals">{for row.intervals.iter().map(interval)}</div>
             </li>
         }
@@ -68,6 +71,28 @@ pub fn HistoryPane(props: &StageProps) -> Html {
             {guarantees::list(&model, &props.tell)}
         </div>
     }
+}
+
+#[derive(PartialEq, Properties)]
+struct ClientProps {
+    stage: StageProps,
+    client: String,
+}
+
+/// Renders a client's name, which opens its menu.
+#[component]
+fn MenuButton(props: &ClientProps) -> Html {
+    let menu = use_state(|| None);
+    let (opened, closed, client) = (menu.setter(), menu.setter(), Selection::Client(props.client.clone()));
+    let onclick = move |event: MouseEvent| {
+        let name = event.target_unchecked_into::<web_sys::Element>().get_bounding_client_rect();
+        let (from, to) = (Point::new(name.left(), name.top()), Point::new(name.right(), name.bottom()));
+        opened.set(Some(Spot::rect(from, to, String::new(), client.clone())));
+    };
+    html! {<>
+        <button aria-haspopup="menu" {onclick}>{&props.client}</button>
+        if let Some(subject) = (*menu).clone() { <Menu stage={props.stage.clone()} {subject} on_close={move |()| closed.set(None)} /> }
+    </>}
 }
 
 const VERDICTS: [Verdict; 6] =

@@ -118,7 +118,7 @@ fn of_network(model: &Model, node: &NodeId) -> Vec<Entry> {
             Entry::of_tool(model, Section::Main, Tool::Split, targets(model, node)).actions,
         )
     }];
-    entries.extend(heal_all(model));
+    entries.extend(heal_all(model, Section::More));
     for peer in model.view.nodes.iter().map(|peer| &peer.node).filter(|peer| *peer != node) {
         let mut add = |heading, actions| entries.push(Entry::new(Section::Peers(heading), peer, actions));
         add("Cut link to", cut(model, &[(node, peer), (peer, node)]));
@@ -146,7 +146,7 @@ fn of_link(model: &Model, a: &NodeId, b: &NodeId) -> Vec<Entry> {
     entries.extend(
         [Tool::Lossy, Tool::SlowLink].map(|tool| Entry::of_tool(model, Section::More, tool, &[a.clone(), b.clone()])),
     );
-    entries.extend(heal_all(model));
+    entries.extend(heal_all(model, Section::Main));
     entries
 }
 
@@ -182,8 +182,8 @@ fn heal(model: &Model, matches: impl Fn(&NodeId, &NodeId) -> bool) -> Vec<Action
     faulty.map(|way| link(&way.from, &way.to, false, 0)).collect()
 }
 
-fn heal_all(model: &Model) -> Option<Entry> {
-    (!model.view.links.is_empty()).then(|| Entry::of_tool(model, Section::More, Tool::Heal, &[]))
+fn heal_all(model: &Model, section: Section) -> Option<Entry> {
+    (!model.view.links.is_empty()).then(|| Entry::of_tool(model, section, Tool::Heal, &[]))
 }
 
 #[cfg(test)]
@@ -211,7 +211,7 @@ mod tests {
             (cluster(1), &a, Some(vec![CutOff]), ""),
             (isolated(), &a, Some(vec![Mend]), "Reconnect, Heal link to B, Heal link to C"),
             (cluster(3), &link, None, "Cut, Cut A→B, Cut B→A, Lossy, Slow link"),
-            (isolated(), &link, None, "Heal, Lossy, Slow link, Heal all"),
+            (isolated(), &link, None, "Heal, Heal all, Lossy, Slow link"),
             (cluster(3), &bob, None, "Read, Write"),
             (cluster(3), &bob, Some(vec![Read]), "Read"),
         ] {

@@ -14,9 +14,7 @@ pub(super) fn place(menu: &HtmlElement, subject: &Spot) {
     let (window, Spot { from, to, .. }, middle) = (document_element(), subject, subject.middle());
     let [right, bottom] = [window.client_width(), window.client_height()].map(|edge| f64::from(edge) - GAP);
     let (width, height) = (f64::from(menu.offset_width()), f64::from(menu.scroll_height()));
-    let mut sides = [to.x + GAP, from.x - GAP - width];
-    // Opening away from the centre leaves most of the drawing visible.
-    sides.rotate_left(usize::from(middle.x < 0.45 * right));
+    let sides = [to.x + GAP, from.x - GAP - width];
     let (above, below) = (from.y - 2.0 * GAP, bottom - to.y - GAP);
     let (left, top, space) = match sides.into_iter().find(|left| *left >= GAP && left + width <= right) {
         Some(left) => (left, (middle.y - 40.0).min(bottom - height), bottom - GAP),
