@@ -183,7 +183,7 @@ test("an old answer is called old wherever it is seen, is found by that word, an
     await page.getByLabel("Write quorum W", { exact: true }).fill("1");
     await page.getByLabel("Strict quorum: owners only", { exact: true }).check();
     await page.getByRole("button", { name: "Begin", exact: true }).click();
-    await page.locator(".cluster-menu", { hasText: /W\W*1/ }).waitFor();
+    await page.locator(".quorums", { hasText: "write W 1" }).waitFor({ state: "attached" });
     await page.locator('.app[data-state="ready"]').waitFor();
     await realTime(page);
     await asked(page, "put cart milk @A", "ok");

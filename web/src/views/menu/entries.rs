@@ -76,20 +76,21 @@ pub(super) fn targets<'a>(model: &'a Model, node: &'a NodeId) -> &'a [NodeId] {
 fn of_process(model: &Model, node: &NodeId) -> Vec<Entry> {
     use Section::{Main, More};
     let (runs, has) = (model.runs(node), |title| model.host_faults(node).any(|fault| fault.title() == title));
+    let responds = runs && !has("paused");
     let is_member = model.view.strong.as_ref().is_some_and(|group| group.member(node).is_some());
     let tools = [
         (Main, if runs { Tool::Crash } else { Tool::Restart }, true),
         (Main, Tool::Resume, has("paused")),
-        (if model.stage == StageView::Raft { Main } else { More }, Tool::Elect, runs && is_member),
-        (More, Tool::Pause, runs && !has("paused")),
+        (if model.stage == StageView::Raft { Main } else { More }, Tool::Elect, responds && is_member),
+        (More, Tool::Pause, responds),
         (More, Tool::Slow, runs && !has("slow")),
-        (More, Tool::Stop, runs),
-        (More, Tool::Leave, runs),
+        (More, Tool::Stop, responds),
+        (More, Tool::Leave, responds),
         (More, Tool::ClockAhead, runs),
         (More, Tool::ClockBehind, runs),
-        (More, Tool::LoseDisk, true),
+        (More, Tool::LoseDisk, runs),
         (More, Tool::CopyDisk, runs),
-        (More, Tool::OldDisk, true),
+        (More, Tool::OldDisk, runs),
     ];
     let fixes = model.host_faults(node).filter(|fault| *fault != HostFault::Paused).map(|ailment| {
         let label = if matches!(ailment, HostFault::Slow(_)) { "Fix speed" } else { "Fix clock" };
