@@ -123,7 +123,7 @@ impl Component for Stage {
                         <Canvas subject={Subject::Sheet(drawing)} snapshot={props.snapshot.clone()} theme={props.theme}
                             reduced_motion={props.reduced_motion} on_size={on.callback(Msg::Sized)} on_sheet={on.callback(Msg::Painted)} />
                         {self.buttons(context, &model)}
-                        {self.menu.as_ref().or(active).map(spots::highlight)}
+                        if let Some(spot) = self.menu.as_ref().or(active) { {spots::highlight(spot)} }
                         if let Some(lasso) = self.lasso() { <div class="lasso" style={spots::position(&lasso)} /> }
                     </div>
                 </div>
