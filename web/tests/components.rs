@@ -190,7 +190,7 @@ async fn a_thousand_nodes_are_laid_out_in_every_view() {
     let clock = gloo::utils::window().performance().expect("a page has a clock");
     let now = model.playback.now;
     let looks: [(&str, Look<'_>); 4] = [
-        ("ring", &|model| ring::canvas_content(model, Size::new(size.0, size.1), now).list.marks.len()),
+        ("ring", &|model| (ring::DRAWING.draw)(model, Size::new(size.0, size.1), now).list.marks.len()),
         ("gossip", &|model| (gossip::DRAWING.draw)(model, Size::new(size.0, size.1), now).list.marks.len()),
         ("versions", &|model| (versions::DRAWING.draw)(model, Size::new(size.0, size.1), now).list.marks.len()),
         ("lanes", &|model| spacetime::canvas_content(model, &spacetime::lanes(model, size, now)).list.marks.len()),
