@@ -2,6 +2,7 @@
 //! here knows about clusters.
 
 pub(crate) mod area;
+mod compound;
 pub mod draw_list;
 pub mod image;
 pub(crate) mod labels;

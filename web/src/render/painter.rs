@@ -7,13 +7,12 @@ use std::f64::consts::{FRAC_PI_2, TAU};
 use wasm_bindgen::prelude::*;
 use web_sys::{CanvasRenderingContext2d, HtmlCanvasElement};
 
-use crate::render::draw_list::{Align, DrawList, Glyph, Mark, Point, Shape, Style, Token};
+use crate::render::compound;
+use crate::render::draw_list::{Align, DrawList, Mark, Point, Shape, Style, Token};
 use crate::render::text_box::text_width;
 
 /// The font stack, which must match the style sheet.
 const FONT: &str = "Inter, system-ui, -apple-system, 'Segoe UI', Roboto, 'Helvetica Neue', sans-serif";
-/// Spacing of hatch lines, in pixels.
-const HATCH_STEP: f64 = 8.0;
 
 /// A canvas and the colours it is painted with.
 pub struct Painter {
@@ -109,8 +108,9 @@ impl Painter {
             Shape::Text { at, text, size, weight, align } => {
                 return self.text(*at, text, *size, *weight, *align, style);
             }
-            Shape::Hatched(from, to) => return self.hatched(*from, *to, style),
-            Shape::Glyph(Glyph::DotRing, at, size) => return self.dot_ring(*at, *size, style),
+            Shape::Hatched(..) | Shape::Cross(..) | Shape::Glyph(..) => {
+                return compound::parts(shape, *style).chunk_by(are_one_path).for_each(|alike| self.marks(alike));
+            }
             Shape::Rect(from, to) if style.stroke.is_none() => return self.filled(*from, *to, style),
             _ => {}
         }
@@ -183,23 +183,8 @@ impl Painter {
             Shape::Disc(center, radius) => drop(context.arc(center.x, center.y, radius, 0.0, TAU)),
             Shape::Rect(from, to) => context.rect(from.x, from.y, to.x - from.x, to.y - from.y),
             Shape::Rounded(from, to, radius) => self.rounded(from, to, radius),
-            Shape::Cross(at, size) => {
-                let half = size / 2.0;
-                context.move_to(at.x - half, at.y - half);
-                context.line_to(at.x + half, at.y + half);
-                context.move_to(at.x + half, at.y - half);
-                context.line_to(at.x - half, at.y + half);
-            }
-            Shape::Glyph(Glyph::Triangle, at, size) => self.polygon(at, size * 0.6, 3),
-            Shape::Glyph(Glyph::Diamond, at, size) => self.polygon(at, size * 0.6, 4),
-            Shape::Glyph(Glyph::Pentagon, at, size) => self.polygon(at, size * 0.55, 5),
-            Shape::Glyph(Glyph::Square, at, size) => {
-                let side = size * 0.8;
-                context.rect(at.x - side / 2.0, at.y - side / 2.0, side, side);
-            }
-            Shape::Glyph(Glyph::Dot, at, size) => drop(context.arc(at.x, at.y, size * 0.25, 0.0, TAU)),
             // These have their own methods.
-            Shape::Glyph(Glyph::DotRing, ..) | Shape::Text { .. } | Shape::Hatched(..) => {}
+            Shape::Glyph(..) | Shape::Cross(..) | Shape::Text { .. } | Shape::Hatched(..) => {}
         }
     }
 
@@ -210,49 +195,6 @@ impl Painter {
             drop(self.context.arc(x, y, radius, quarter * FRAC_PI_2, (quarter + 1.0) * FRAC_PI_2));
         }
         self.context.close_path();
-    }
-
-    fn polygon(&self, at: Point, radius: f64, corners: u32) {
-        for corner in 0..corners {
-            let place = at.around(radius, TAU * f64::from(corner) / f64::from(corners));
-            if corner == 0 {
-                self.context.move_to(place.x, place.y);
-            } else {
-                self.context.line_to(place.x, place.y);
-            }
-        }
-        self.context.close_path();
-    }
-
-    /// Paints a probe: a dot in a ring, hollow for the ack.
-    fn dot_ring(&self, at: Point, size: f64, style: &Style) {
-        let context = &self.context;
-        context.begin_path();
-        drop(context.arc(at.x, at.y, size * 0.2, 0.0, TAU));
-        self.fill_and_stroke(style);
-        context.begin_path();
-        drop(context.arc(at.x, at.y, size * 0.45, 0.0, TAU));
-        self.set_stroke(Token::Gossip, 1.3);
-        context.stroke();
-    }
-
-    fn hatched(&self, from: Point, to: Point, style: &Style) {
-        let (context, before) = (&self.context, *self.cached.borrow());
-        context.save();
-        context.begin_path();
-        context.rect(from.x, from.y, to.x - from.x, to.y - from.y);
-        context.clip();
-        context.begin_path();
-        let height = to.y - from.y;
-        let mut x = from.x - height;
-        while x < to.x {
-            context.move_to(x, to.y);
-            context.line_to(x + height, from.y);
-            x += HATCH_STEP;
-        }
-        self.fill_and_stroke(style);
-        context.restore();
-        self.cached.replace(before);
     }
 
     fn text(&self, at: Point, text: &str, size: f64, weight: u16, align: Align, style: &Style) {

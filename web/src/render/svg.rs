@@ -3,7 +3,8 @@
 use std::f64::consts::TAU;
 use std::fmt::Write as _;
 
-use crate::render::draw_list::{Align, DrawList, Glyph, Mark, Point, Shape, Style, Token};
+use crate::render::compound;
+use crate::render::draw_list::{Align, DrawList, Mark, Point, Shape, Style, Token};
 
 /// The font stack, which falls back to the viewer's system font.
 const FONT: &str = "Inter, system-ui, sans-serif";
@@ -40,14 +41,9 @@ impl<'a, F: Fn(Token) -> &'a str> Writer<F> {
             }
             Shape::Rect(from, to) => self.path(&rectangle(*from, *to), style),
             Shape::Rounded(from, to, radius) => self.rounded(*from, *to, *radius, style),
-            Shape::Hatched(from, to) => self.hatched(*from, *to, style),
-            Shape::Cross(at, size) => {
-                let half = size / 2.0;
-                let corner = |x: f64, y: f64| Point::new(at.x + x * half, at.y + y * half);
-                let lines = [line(corner(-1.0, -1.0), corner(1.0, 1.0)), line(corner(1.0, -1.0), corner(-1.0, 1.0))];
-                self.path(&lines.concat(), style);
+            Shape::Hatched(..) | Shape::Cross(..) | Shape::Glyph(..) => {
+                compound::parts(&mark.shape, *style).iter().for_each(|part| self.mark(part));
             }
-            Shape::Glyph(glyph, at, size) => self.glyph(*glyph, *at, *size, style),
             Shape::Text { at, text, size, weight, align } => self.words(*at, text, *size, *weight, *align, style),
         }
     }
@@ -89,44 +85,6 @@ impl<'a, F: Fn(Token) -> &'a str> Writer<F> {
             self.text,
             "<rect x=\"{x:.1}\" y=\"{y:.1}\" width=\"{width:.1}\" height=\"{height:.1}\" rx=\"{radius:.1}\" {look}/>"
         );
-    }
-
-    fn glyph(&mut self, glyph: Glyph, at: Point, size: f64, style: &Style) {
-        let polygon = |radius: f64, corners: u32| {
-            let corner = |index: u32| at.around(radius, TAU * f64::from(index) / f64::from(corners));
-            let corners: Vec<_> =
-                (0..corners).map(corner).map(|place| format!("{:.1} {:.1}", place.x, place.y)).collect();
-            format!("M{}Z", corners.join("L"))
-        };
-        match glyph {
-            Glyph::Triangle => self.path(&polygon(size * 0.6, 3), style),
-            Glyph::Diamond => self.path(&polygon(size * 0.6, 4), style),
-            Glyph::Pentagon => self.path(&polygon(size * 0.55, 5), style),
-            Glyph::Square => {
-                let half = size * 0.4;
-                let corner = |by: f64| Point::new(at.x + by, at.y + by);
-                self.path(&rectangle(corner(-half), corner(half)), style);
-            }
-            Glyph::Dot => self.disc(at, size * 0.25, style),
-            Glyph::DotRing => {
-                self.disc(at, size * 0.2, style);
-                self.disc(at, size * 0.45, &Style::stroke(Token::Gossip, 1.3).opacity(style.opacity));
-            }
-        }
-    }
-
-    /// Draws diagonal lines, clipped to the rectangle.
-    fn hatched(&mut self, from: Point, to: Point, style: &Style) {
-        const STEP: f64 = 8.0;
-        let height = to.y - from.y;
-        let mut path = String::new();
-        let mut x = from.x - height;
-        while x < to.x {
-            let (left, right) = (x.max(from.x), (x + height).min(to.x));
-            path.push_str(&line(Point::new(left, to.y - (left - x)), Point::new(right, to.y - (right - x))));
-            x += STEP;
-        }
-        self.path(&path, style);
     }
 
     fn words(&mut self, at: Point, text: &str, size: f64, weight: u16, align: Align, style: &Style) {
@@ -221,7 +179,7 @@ mod tests {
     fn a_hatching_stays_within_its_rectangle() {
         let drawn =
             written(Shape::Hatched(Point::new(10.0, 10.0), Point::new(40.0, 20.0)), Style::stroke(Token::Hatch, 1.0));
-        let path = drawn.split('"').nth(1).expect("a path");
+        let path: String = drawn.split('"').filter(|value| value.starts_with('M')).collect();
         let numbers = path
             .split(['M', 'L', ' '])
             .filter(|part| !part.is_empty())
