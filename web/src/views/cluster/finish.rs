@@ -20,6 +20,9 @@ impl<'a> Cluster<'a> {
         self.draw_links(&faults, &mut captions);
         let borders = self.draw_partition(&faults, &mut captions);
         self.draw_messages(&mut top, &borders);
+        // The topic may have named a fault already.
+        captions
+            .retain(|(_, text)| !self.sheet.list.words().chain(self.labels.list.words()).any(|own| own.contains(text)));
         for (path, text) in captions {
             self.label_fault(&path, text);
         }

@@ -80,15 +80,11 @@ impl<'a> Cluster<'a> {
                 let rise = rise * (distance / (12.0 * rise)).sqrt().min(1.0);
                 return Some(Path::curve(top(start), Point::new(middle.x, top(end).y - 2.0 * rise), top(end)));
             }
-            // A client beside its node needs no detour through the circle.
             Route::Circle(center, bend) if route == other => {
-                let is_outside =
-                    middle.distance(center) > start.center().distance(center).min(end.center().distance(center));
-                if is_outside {
-                    middle
-                } else {
-                    middle.step_towards(center, (middle.distance(center) * bend).min(2.0 * distance))
-                }
+                // A client beside its node needs no detour through the circle.
+                let has_client = [from, to].iter().any(|end| matches!(end, Endpoint::Client(_)));
+                let bend = if has_client && distance < 1.4 * middle.distance(center) { 0.0 } else { bend };
+                middle.step_towards(center, (middle.distance(center) * bend).min(2.0 * distance))
             }
             _ => middle,
         };

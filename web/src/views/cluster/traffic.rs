@@ -70,7 +70,7 @@ impl Cluster<'_> {
             }
             if message.is_dropped && message.path.is_none() {
                 let crossings = borders.iter().filter(|_| !is_flood).filter_map(|border| path.crossing(border));
-                path = path.part(0.0, crossings.filter(|share| *share > 0.15).reduce(f64::min).unwrap_or(0.5));
+                path = path.part(0.0, crossings.reduce(f64::min).unwrap_or(0.5).max(0.08));
             } else if message.state == State::Lost {
                 path = path.part(0.0, 1.0 - 0.45 * self.font / path.length());
             }

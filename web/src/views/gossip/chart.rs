@@ -58,11 +58,8 @@ fn draw_bars(list: &mut DrawList, rumour: &Rumour<'_>, plot: Area, font: f64) {
         State::Suspect => Token::Copy,
         State::Dead | State::Left => Token::Lost,
     };
-    list.line(
-        plot.corners().0,
-        Point::new(plot.right(), plot.top),
-        Style::stroke(Token::Faint, 1.0).dashed(&[4.0, 4.0]),
-    );
+    let (from, to) = plot.corners();
+    list.line(from, Point::new(to.x, from.y), Style::stroke(Token::Faint, 1.0).dashed(&[4.0, 4.0]));
     for column in 0..columns {
         // A rumour that waited for a partition to heal has more rounds than columns. The last one is always shown.
         let round = if column + 1 == columns { last.max(column) } else { column };
@@ -80,5 +77,5 @@ fn draw_bars(list: &mut DrawList, rumour: &Rumour<'_>, plot: Area, font: f64) {
         let baseline = if top - plot.top < font * 1.3 { plot.top } else { top } - font * 0.3;
         list.text(Point::new(x, baseline), informed.to_string(), font, 600, Align::Middle, Token::Ink);
     }
-    list.line(Point::new(plot.left, plot.bottom()), plot.corners().1, Style::stroke(Token::Faint, 1.0));
+    list.line(Point::new(plot.left, plot.bottom()), to, Style::stroke(Token::Faint, 1.0));
 }

@@ -45,12 +45,11 @@ fn draw(model: &Model, size: Size, now: Time) -> Sheet {
     let note = report::note(model, &descent);
     let mut cluster = Cluster::new(model, size, now, report::words(model, &descent));
     let (font, mut size) = (size.font(), size);
-    if size.width >= 64.0 * font {
-        // The space between the two names is free.
-        let margin = size.width / 4.0 + font * if model.is_real { 7.0 } else { 3.5 };
-        cluster.full_strip(Area::new(margin, 0.0, size.width - 2.0 * margin, 4.2 * font));
-    } else if size.height >= 30.0 * font {
+    if size.height >= 29.0 * font {
         size.height = cluster.full_strip(size.area()).height;
+    } else if size.width >= 64.0 * font {
+        // The trees need all of a low canvas, but the space between their names is free.
+        cluster.full_strip(Area::new(0.0, 0.0, size.width, 4.0 * font).inset(size.width / 4.0 + 5.5 * font, 0.0));
     }
     let layout = Layout::new(size, font, descent.rows.len(), cost.is_some(), note.is_some());
     trees::draw_names(&mut cluster.sheet, model, &descent, &layout);
