@@ -82,7 +82,8 @@ test("the keyboard reaches spots and their menus without leaving the step", () =
 
 test("a client's menu takes typed text, and rejects an empty key", () =>
   visit(PROJECTOR, "#demo=quorums&step=2", async (page) => {
-    await press(page, "Client alice");
+    await button(page, "take over from here").click();
+    await press(page, "Client bob");
     await page.getByRole("textbox", { name: "Key" }).fill("");
     await page.locator(".spot-menu").getByRole("alert").waitFor();
     await press(page, "Client alice");

@@ -21,6 +21,7 @@ use crate::components::story;
 use crate::model::pacing::Request;
 use crate::platform::browser::{is_embedded, media_matches, post_to_parent, show_address, toggle_theme};
 use crate::playground::frame::Frame;
+use crate::views::common::msg::ViewMsg;
 
 /// The properties of the page. A link to another demo needs a new component.
 #[derive(PartialEq, Properties)]
@@ -152,15 +153,19 @@ impl DemoPage {
                 <p class="demo-problem" role="alert">{format!("This step is not true of the cluster: {problem}.")}</p>
             }
         </>};
-        let hint = |text: &str| html! { <p class="demo-hint">{text}</p> };
         if presenter.is_forked() {
-            let narration = story::narration(&model, "The cluster runs on from here.");
+            let narration = story::narration(&model, "Touch a node to crash it, or a client to send a request.");
             let sentence = html! { <div class="sentence demo-sentence" aria-live="polite">{narration}</div> };
-            return [stage, hint("This is your own run. Back or Next returns to the demo."), sentence, navigation];
+            let hint = html! { <p class="demo-hint">{"This is your own run. Back or Next returns to the demo."}</p> };
+            return [stage, hint, sentence, navigation];
         }
+        // Some steps draw no node or client to act on, but a fork draws them all.
+        let onclick = link.callback(|_| Msg::Session(SessionMsg::View(ViewMsg::Do(Vec::new()))));
         let controls = match presenter.scene().filter(|scene| !scene.step.controls.is_empty()) {
             Some(scene) => parts::controls(demo, scene, &link.callback(Msg::Choose)),
-            None => hint("Touch anything in the drawing to break it or inspect it."),
+            None => {
+                html! { <p class="demo-hint">{"Touch anything in the drawing, or "}<button {onclick}>{"take over from here"}</button></p> }
+            }
         };
         [stage, controls, parts::sentence(presenter.caption(), self.open_term, &link.callback(Msg::Term)), navigation]
     }
