@@ -98,6 +98,8 @@ test("a client's menu takes typed text, and rejects an empty key", () =>
 test("a message is delayed and dropped, a link is cut and healed, and marked nodes act together", () =>
   visit(PROJECTOR, "#sandbox", async (page) => {
     await ready(page);
+    await touch(page, "Link B–C", "Cut");
+    await touch(page, "Link B–C", "Heal");
     await request(page, "alice", "Write");
     const message = page.locator('.spot[data-spot^="Message"]:not([data-spot*="alice"])').first();
     while (!(await message.count())) {
@@ -110,8 +112,6 @@ test("a message is delayed and dropped, a link is cut and healed, and marked nod
       await choose(page, entry);
     }
     await page.locator(".narration", { hasText: /drop|lost/ }).waitFor();
-    await touch(page, "Link B–C", "Cut");
-    await touch(page, "Link B–C", "Heal");
     await press(page, "Node D");
     await dismiss(page);
     await press(page, "Node E", { shift: true });
