@@ -178,6 +178,7 @@ describe("a learner", () => {
       await lesson(page).locator("h2", { hasText: "Cause a stale read" }).waitFor();
       assert.deepEqual(await page.locator(".frame-controls button").allTextContents(), ["Heal all"]);
       assert.equal(await page.locator(":is(.left, .right, .space-time):visible").count(), 0, "the panes are set aside");
+      await speedUp(page, "1/10");
       await touch(page, "Node B", "Isolate");
       await page.getByRole("button", { name: "Undo" }).click();
       for (const [step, ...values] of TAPS["old-news"]) await step(page, ...values);
@@ -267,6 +268,7 @@ describe("a learner", () => {
       await focused("Quorums: stale reads");
       await page.keyboard.press("Enter");
       await lesson(page).waitFor();
+      await speedUp(page, "1/10");
       await page.keyboard.press("g");
       await page.locator(".node:focus").waitFor();
       while ((await page.evaluate(() => document.activeElement.dataset.node)) !== "D") await page.keyboard.press("ArrowRight");

@@ -237,6 +237,7 @@ describe("faults", () => {
   test("a copy kept for a node that is away is seen at who keeps it", () =>
     onPage(DESK, async (page) => {
       await command(page, "put cart milk");
+      await realTime(page);
       await answered(page, "put cart milk", "ok");
       await page.locator(".console .history button").click();
       const owner = await page.locator(".node.replica").last().getAttribute("data-node");
@@ -367,7 +368,7 @@ describe("time", () => {
       await page.getByLabel("Speed").selectOption("100×");
       const began = await clusterTime(page);
       await page.waitForFunction((old) => Number.parseFloat(document.querySelector(".now b").textContent) > old + 20, began);
-      await page.locator(".notice", { hasText: "Too fast to follow" }).waitFor();
+      await page.getByText("Links show traffic, not single messages").waitFor({ state: "attached" });
     }));
 });
 
