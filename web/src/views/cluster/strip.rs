@@ -34,7 +34,10 @@ impl Cluster<'_> {
             return area;
         }
         let (count, client_pitch) = (nodes.len().max(1), (area.width / 7.5).clamp(4.2 * font, 6.0 * font));
-        let (height, rise) = if nodes.is_empty() { (2.6 * font, 0.0) } else { (3.2 * font, 1.1 * font) };
+        // Higher arches are easier to tell apart and to touch.
+        let is_roomy = clients.is_empty() && count == model.view.nodes.len() && area.height >= 30.0 * font;
+        let rise = font * if is_roomy && !self.is_scripted() { 2.4 } else { 1.1 };
+        let (height, rise) = if nodes.is_empty() { (2.6 * font, 0.0) } else { (3.2 * font, rise) };
         let clients_width = client_pitch * clients.len() as f64;
         let width = (area.width - clients_width - 4.0).max(1.0);
         let cell = |rows: usize| (height / rows as f64).min(width / count.div_ceil(rows) as f64);

@@ -1,6 +1,6 @@
 //! Draws messages: a glyph that follows simulated time while in flight, and an arrow or a cross afterwards.
 
-use std::f64::consts::FRAC_PI_2;
+use std::f64::consts::{FRAC_PI_2, TAU};
 use std::time::Duration;
 
 use quorate_core::sim::player::Speed;
@@ -155,13 +155,19 @@ impl Cluster<'_> {
             }
             Label::None | Label::Beside(..) => false,
         };
-        let State::InFlight(id, kind, _) = message.state else { return };
-        let look = Look::of(kind);
-        if !has_body && colour == Token::Faint {
-            look.draw(top, at, 1.1 * font, 1.0);
-        } else if !has_body {
-            let size = font * if look.glyph == Glyph::Dot && !self.is_crowded() { 1.4 } else { 1.0 };
-            Look { fill: colour, line: colour, ..look }.draw(top, at, size, message.style.opacity);
+        let State::InFlight(id, kind, share) = message.state else { return };
+        let look = Look { fill: colour, line: colour, ..Look::of(kind) };
+        match look.glyph {
+            _ if has_body => {}
+            _ if colour == Token::Faint => Look::of(kind).draw(top, at, 1.1 * font, 1.0),
+            // A triangle reads as an arrowhead, so it must point ahead.
+            Glyph::Triangle => {
+                let ahead = path.at(share - 0.01).angle_to(path.at(share + 0.01));
+                let corners = (0..4).map(|corner| at.around(0.65 * font, ahead + TAU * f64::from(corner) / 3.0));
+                top.push(Shape::Path(corners.collect()), look.style());
+            }
+            Glyph::Dot | Glyph::DotRing if !self.is_crowded() => look.draw(top, at, 1.4 * font, message.style.opacity),
+            _ => look.draw(top, at, font, message.style.opacity),
         }
         if self.model.selection == Selection::Message(id) {
             top.push(Shape::Disc(at, 1.1 * font), Style::stroke(Token::Ink, 1.6));

@@ -44,7 +44,7 @@ pub(super) fn draw(cluster: &mut Cluster<'_>, scene: &Scene<'_>, layout: &Layout
             Response::Ok | Response::Value(_) => Token::Quorum,
         };
         let via = layout.x_of(&operation.node).is_none().then(|| format!("{request} via {}", operation.node));
-        let request: Vec<_> = via.into_iter().chain([request]).collect();
+        let request: Vec<_> = via.into_iter().chain([request.clone(), request.replacen(" writes ", ": ", 1)]).collect();
         let inner = card.width - 0.7 * layout.unit;
         let line = |texts: &[String], weight, ink| Line::new(best_fit(texts, font, weight, inner), font, weight, ink);
         cluster.client(name, card, &[line(&request, 400, Token::Ink), line(&response.labels(), 700, ink)]);

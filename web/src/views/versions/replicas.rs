@@ -71,7 +71,9 @@ pub(super) fn draw(cluster: &mut Cluster<'_>, history: &History<'_>, layers: Lay
     let font = (area.width / width).min(area.height / 20.0).floor().max(font_min);
     let (left, pitch) = (area.center().x - width * font / 2.0, (area.height / REPLICAS_MAX as f64).min(9.5 * font));
     let latest = model.operations.values().rfind(|operation| operation.is_of(&history.key.key));
-    let since = model.focus.step_start.or_else(|| Some(latest?.started_at)).unwrap_or(now);
+    // An arrow from before a link was cut would seem to cross the cut.
+    let changes = model.view.links.iter().map(|link| link.since).chain(latest.map(|latest| latest.started_at));
+    let since = model.focus.step_start.or_else(|| changes.max()).unwrap_or(now);
     let (nodes, top) = (shown(history), area.center().y - pitch);
     let scene = Scene { model, history, layers, nodes, top, left, width, font, pitch, since, now };
     for (row, node) in scene.nodes.iter().enumerate() {
