@@ -9,7 +9,7 @@ const PHONE = { viewport: { width: 390, height: 844 }, hasTouch: true, isMobile:
 
 const onPage = pages();
 
-const sentence = (page, text) => page.locator(".raft-view :is(#sheet-about, .sheet-words li)", { hasText: text });
+const sentence = (page, text) => page.locator(".sheet-view :is(#sheet-about, .sheet-words li)", { hasText: text });
 const stated = (page, text, times = 1) => sentence(page, text).nth(times - 1).waitFor({ state: "attached" });
 const outcome = (page, what, told) =>
   page.locator(".console .history li", { hasText: what }).last().locator(".outcome", { hasText: told }).waitFor();
