@@ -207,7 +207,7 @@ describe("faults", () => {
       const [b, c] = [await middle(page, "B"), await middle(page, "C")];
       await page.mouse.move(Math.max(b.x, c.x) + 60, Math.min(b.y, c.y) - 40);
       await page.mouse.down();
-      await page.mouse.move(Math.min(b.x, c.x) - 40, Math.max(b.y, c.y) + 40, { steps: 5 });
+      await page.mouse.move(Math.min(b.x, c.x) - 40, Math.max(b.y, c.y) + 10, { steps: 5 });
       await page.mouse.up();
       await hasClass(page, "B", "marked");
       await hasClass(page, "C", "marked");
@@ -381,8 +381,7 @@ describe("a new run", () => {
       await page.getByRole("button", { name: "Begin" }).click();
       await page.locator(".chip.nodes", { hasText: "64 nodes" }).waitFor();
       await ready(page);
-      const named = await page.locator(".node").count();
-      assert.ok(named > 0 && named < 64, `${named} nodes that matter have names`);
+      assert.equal(await page.locator(".node").count(), 64, "every node can be touched");
       await page.locator(".app header", { hasText: "seed 42" }).waitFor();
       await command(page, "put cart milk");
       await realTime(page);
