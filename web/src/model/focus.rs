@@ -34,6 +34,8 @@ pub struct Focus {
     pub traffic: Option<Vec<Traffic>>,
     /// The tools of a lesson; `None` allows every action.
     pub tools: Option<Vec<LessonTool>>,
+    /// True if a lesson's clients use strong keys.
+    pub is_strong: bool,
 }
 
 impl Focus {

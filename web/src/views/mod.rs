@@ -1,8 +1,8 @@
 //! The visualisations of a cluster. Each reads the `Model`, and none depends on the playground or the dashboard.
 //!
 //! A view has a pure part, which computes a draw list or a table and is tested natively, and a `pane`, the component
-//! that shows it and reports user actions as a `ViewMsg`. All drawings share `stage`, whose spots open a `menu`. To
-//! add a view, add a `StageView` variant; compiler errors point to the remaining places.
+//! that shows it and reports user actions as a `ViewMsg`. All drawings share `stage` instead, whose spots open a `menu`.
+//! To add a view, add a `StageView` variant; compiler errors point to the remaining places.
 
 pub mod catalog;
 mod cluster;

@@ -143,7 +143,8 @@ impl Handout {
     /// Returns the focus while `view` is on the stage. The layers and nodes apply only to the lesson's own view.
     #[must_use]
     pub fn focus(&self, view: StageView) -> Focus {
-        let focus = Focus { traffic: self.traffic.clone(), tools: Some(self.tools.clone()), ..Focus::default() };
+        let (traffic, tools) = (self.traffic.clone(), Some(self.tools.clone()));
+        let focus = Focus { traffic, tools, is_strong: self.is_strong, ..Focus::default() };
         if view != self.view {
             return focus;
         }

@@ -111,7 +111,7 @@ mod tests {
             let handout = Handout::of(&read(&file.to_string()).expect(id), None);
             assert_eq!(
                 (handout.view, handout.focus(view)),
-                (view, Focus { tools: Some(handout.tools), ..Focus::default() })
+                (view, Focus { tools: Some(handout.tools), is_strong: handout.is_strong, ..Focus::default() })
             );
         }
     }

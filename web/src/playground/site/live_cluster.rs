@@ -14,7 +14,7 @@ use crate::playground::demo::session::{Session, SessionMsg};
 
 /// The cluster and its first keys, as a demo of one step.
 const OPENING: &str = r#"{"title": "", "setting": {"optimistic_writes": true},
-    "steps": [{"view": "ring", "show": ["nodes", "keys", "requests"], "say": "",
+    "steps": [{"view": "ring", "show": ["nodes", "keys", "requests", "links"], "say": "",
     "run": [{"stock": {"count": 60}}, {"wait_ms": 100}]}]}"#;
 /// At the default speed, a little more than one request a second.
 const REQUESTS_PER_SECOND: u16 = 120;

@@ -104,6 +104,7 @@ fn of_network(model: &Model, node: &NodeId) -> Vec<Entry> {
     let count = model.view.nodes.len();
     let sides = match faults::of_links(&model.view.nodes, &model.view.links).into_iter().next() {
         Some(Fault::Partition { groups, .. }) => groups,
+        Some(Fault::Link { from, to, both_ways: true, cut: true, .. }) if count == 2 => vec![vec![from], vec![to]],
         _ => Vec::new(),
     };
     let side = |node: &NodeId| sides.iter().find(|side| side.contains(node));
@@ -211,6 +212,7 @@ mod tests {
             (cluster(3), &a, Some(vec![CutOff]), "Isolate, Partition with B, Partition with C"),
             (cluster(1), &a, Some(vec![CutOff]), ""),
             (isolated(), &a, Some(vec![Mend]), "Reconnect, Heal link to B, Heal link to C"),
+            (cluster(2).cut(&["A>B", "B>A"]), &a, Some(vec![CutOff]), "Reconnect, Heal link to B"),
             (cluster(3), &link, None, "Cut, Cut A→B, Cut B→A, Lossy, Slow link"),
             (isolated(), &link, None, "Heal, Heal all, Lossy, Slow link"),
             (cluster(3), &bob, None, "Read, Write"),

@@ -20,9 +20,8 @@ impl Request {
     /// Suggests the key on display, a value that it has not had, and the client's last coordinator if that still runs.
     pub(super) fn suggested(model: &Model, client: &Selection) -> Self {
         let latest = || model.operations.values().rev();
-        let on_topic = latest().find(|operation| model.topic.as_ref() == Some(&operation.key));
-        let is_strong_lesson = model.focus.tools.is_some() && on_topic.is_some_and(|operation| operation.is_strong);
-        let is_strong = model.view.strong.is_some() && (model.stage == StageView::Raft || is_strong_lesson);
+        let shows_raft = model.stage == StageView::Raft && model.view.strong.is_some();
+        let is_strong = if model.focus.tools.is_some() { model.focus.is_strong } else { shows_raft };
         let recent = latest().find(|operation| operation.is_strong == is_strong).map(|operation| operation.key.clone());
         let key = model.topic.clone().or(recent).unwrap_or_else(|| Key::new("cart").expect("a valid key"));
         let values: Vec<_> = latest().filter(|past| past.key == key).filter_map(|past| past.value.as_deref()).collect();
