@@ -96,7 +96,7 @@ describe("the dashboard", () => {
   test("does not call an idle cluster too fast to follow", () =>
     inNewTab(async (other) => {
       await other.goto(`${nodes[0].address}/#/ring`);
-      await shows(".notice", "Links show traffic, not single messages.", other);
+      await other.locator(".sheet-words li", { hasText: "Links show traffic, not single messages." }).waitFor({ state: "attached" });
     }));
 
   test("shows each replica of a key, and a read is not a change", async () => {

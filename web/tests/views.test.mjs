@@ -20,6 +20,17 @@ const node = (page, name) => page.locator(`.node[data-node="${name}"]`);
 const about = (page, text) => page.locator(".sheet-about", { hasText: text }).waitFor();
 const said = (page, text) => page.locator(".sheet-said", { hasText: text }).waitFor();
 
+/** Presses an arrow key until the cursor is on the spot with this description. */
+async function walk(page, key, text) {
+  for (let presses = 0; presses < 8; presses += 1) {
+    const before = await page.locator(".spot:focus").getAttribute("aria-label");
+    if (before.includes(text)) break;
+    await page.keyboard.press(key);
+    await page.waitForFunction((old) => ![old, null].includes(document.activeElement.ariaLabel), before);
+  }
+  await said(page, text);
+}
+
 async function command(page, line) {
   await page.locator("#command-line").fill(line);
   await page.locator("#command-line").press("Enter");
@@ -74,10 +85,10 @@ describe("gossip", () => {
       await page.locator(".sheet-words li", { hasText: "B: dead for A, C, D and E" }).waitFor({ state: "attached" });
       await cursor(page).focus();
       await said(page, "A sees B as dead");
-      await page.keyboard.press("End");
-      await said(page, "E itself");
-      for (let column = 0; column < 3; column += 1) await page.keyboard.press("ArrowLeft");
-      await said(page, "E sees B as dead");
+      await walk(page, "ArrowUp", "Node A");
+      await walk(page, "ArrowDown", "E sees A");
+      await walk(page, "ArrowRight", "E itself");
+      await walk(page, "ArrowLeft", "E sees B as dead");
       await page.keyboard.press("Enter");
       await page.locator(".right .title", { hasText: "B" }).waitFor();
     }));
@@ -96,7 +107,7 @@ describe("versions", () => {
       await about(page, "wishlist: one version is live");
       await page.locator(".sheet-words li", { hasText: "“book”" }).waitFor({ state: "attached" });
       await cursor(page).focus();
-      await said(page, "Held by");
+      await walk(page, "ArrowUp", "Held by");
     }));
 
   test("compares the newest two versions, or the two that are chosen", () =>
@@ -128,7 +139,7 @@ describe("merkle", () => {
       await page.locator(".sheet-choice select").last().selectOption("7");
       await about(page, "Slice 7: C and D agree");
       await cursor(page).focus();
-      await said(page, "C, slice 7");
+      await walk(page, "ArrowUp", "C, slice 7");
     }));
 });
 

@@ -111,7 +111,8 @@ impl Component for Stage {
         let Some(drawing) = catalog::drawing(model.stage) else { return Html::default() };
         let (scale, share) = self.fit.unwrap_or((1.0, 1.0));
         let style = format!("width:{}%;height:{}%;scale:{scale}", 100.0 * share / scale, 100.0 / scale);
-        self.has_focus.set(self.element(".spot:focus").is_some());
+        // Several renderings may precede one call of `rendered`.
+        self.has_focus.set(self.has_focus.get() || self.element(".spot:focus").is_some());
         let hovered = self.hovered.as_ref().and_then(|id| self.spot(id));
         let active = hovered.or_else(|| self.spot(self.cursor.as_ref().filter(|_| self.has_focus.get())?));
         let pointer = on.callback(Msg::Pointer);
@@ -143,7 +144,7 @@ impl Component for Stage {
     }
 
     fn rendered(&mut self, _: &Context<Self>, _: bool) {
-        if self.has_focus.get() && self.menu.is_none() {
+        if self.has_focus.take() && self.menu.is_none() {
             drop(self.element(".spot[tabindex='0']").map(|stop| stop.focus()));
         }
     }
