@@ -313,7 +313,7 @@ impl Trace {
     /// from its arrival at a node.
     fn record_operation(&mut self, operation: &OperationView, ended_at: Time) {
         let [request, response] = OperationView::messages(operation.id).map(MessageId::Number);
-        if self.numbers.contains_key(&response) || operation.client == ANONYMOUS_CLIENT {
+        if [request, response].iter().all(|id| self.numbers.contains_key(id)) || operation.client == ANONYMOUS_CLIENT {
             return;
         }
         let Some(root) = operation.event.and_then(|event| self.log.number(event)) else { return };
@@ -335,7 +335,7 @@ impl Trace {
         if !self.numbers.contains_key(&request) {
             self.add(arrow(request, &client, &node, MessageKind::Client, operation.started_at, arrived_at));
         }
-        if let Some(replied_at) = replied_at {
+        if let Some(replied_at) = replied_at.filter(|_| !self.numbers.contains_key(&response)) {
             self.add(arrow(response, &node, &client, MessageKind::ClientAnswer, replied_at, ended_at));
         }
     }
