@@ -18,7 +18,7 @@ use crate::platform::browser::{address, read, save, show_address};
 use crate::platform::worker::{self, Link};
 use crate::playground::files::protocol::{FileRequest, FileResponse};
 use crate::playground::lesson::url::LessonLink;
-use crate::playground::msg::{Dialog, Dispatch, Msg};
+use crate::playground::msg::{Dialog, Dispatch, LessonMsg, Msg};
 use crate::playground::share::{self, Look, Seed, Shared};
 use crate::text::format;
 
@@ -155,6 +155,7 @@ impl App {
         let Some(text) = address() else { return };
         match text.as_str() {
             "#lessons" => return self.open_dialog(Dialog::Lessons),
+            "#sandbox" if self.is_learning() => return self.learn(context, LessonMsg::Leave),
             // The sandbox needs no run, and the demos are another page's.
             "#sandbox" | "#demos" => return,
             demo if demo.starts_with("#demo=") => return,
