@@ -94,6 +94,12 @@ impl Component for Stage {
             Msg::Pointer(event) => return self.point(props, &event),
             Msg::Click(event) => self.click(props, &event),
             Msg::Focus(id) => self.cursor = id.or(self.cursor.take()),
+            // On a busy page the focus lags behind the cursor.
+            Msg::Key(key) if key == " " => {
+                if let Some((Selection::Node(node), _)) = &self.cursor {
+                    props.tell.emit(ViewMsg::ToggleMark(node.clone()));
+                }
+            }
             Msg::Key(key) => {
                 let listed = spots::listed(&self.sheet, &props.snapshot.model.borrow());
                 let goal = self.tab_stop(&listed).and_then(|from| spots::after_key(&self.sheet, &listed, from, &key));
@@ -172,15 +178,11 @@ impl Stage {
             let (spot, id) = (&self.sheet.spots[index], spots::id(&self.sheet, index));
             let (key, focused) = (format!("{id:?}"), id.clone());
             let node = if let (Selection::Node(node), 0) = &id { Some(node.clone()) } else { None };
-            let (marks, dispatch) = (node.clone(), context.props().tell.clone());
+            let is_node = node.is_some();
             let onkeydown = on.batch_callback(move |event: KeyboardEvent| {
                 let key = event.key();
-                if let Some(node) = marks.clone().filter(|_| key == " ") {
-                    event.prevent_default();
-                    dispatch.emit(ViewMsg::ToggleMark(node));
-                }
-                let moves = key.starts_with("Arrow") || key == "Home" || key == "End";
-                moves.then(|| event.prevent_default()).map(|()| Msg::Key(key))
+                let is_handled = key.starts_with("Arrow") || key == "Home" || key == "End" || (is_node && key == " ");
+                is_handled.then(|| event.prevent_default()).map(|()| Msg::Key(key))
             });
             let class = classes!("spot", node.as_ref().and_then(|_| spots::node_classes(model, &spot.selects)));
             let title = menu::title(model, &spot.selects);
