@@ -53,8 +53,6 @@ async function markByKeyboard(page, names) {
 describe("each fault is done, said and mended", () => {
   test("by mouse", () =>
     onPage(DESK, async (page) => {
-      // Without moving messages, none can cover a link.
-      await page.keyboard.press("Space");
       for (const [name, , nodes, said] of FAULTS) {
         await touch(page, /[↔→]/u.test(said) ? `Link ${nodes.join("–")}` : `Node ${nodes[0]}`, name);
         await faulty(page, said);
