@@ -17,6 +17,7 @@ const SCREENS = [
   ["the first visit", { ...DESK, defaultPanes: true }, async () => {}],
   ["all panes open", DESK, async () => {}],
   ["the menu of views and layers", DESK, (page) => page.locator(".view-menu summary").click()],
+  ["the Cluster menu", { ...DESK, defaultPanes: true }, (page) => page.locator(".cluster-menu summary").click()],
   ["the quorums of a key", DESK, (page) => showView(page, "Quorums")],
   ["the help", DESK, (page) => page.keyboard.press("?")],
   ["the palette", DESK, (page) => page.keyboard.press("Control+k")],
@@ -28,7 +29,6 @@ const SCREENS = [
       await press(page, "Node B");
       await page.keyboard.press("c");
       await faulty(page, "B crashed");
-      await page.locator(".cluster-menu summary").click();
     },
   ],
   [
