@@ -104,6 +104,10 @@ impl Component for Stage {
                 let listed = spots::listed(&self.sheet, &props.snapshot.model.borrow());
                 let goal = self.tab_stop(&listed).and_then(|from| spots::after_key(&self.sheet, &listed, from, &key));
                 (self.cursor, self.hovered, self.mouse) = (goal.map(|goal| spots::id(&self.sheet, goal)), None, None);
+                // A busy page postpones `rendered`, so a spot that has an element gets the focus now.
+                if let Some(at) = listed.iter().position(|index| Some(*index) == goal) {
+                    drop(self.element(&format!(".spot:nth-child({})", at + 1)).map(|spot| spot.focus()));
+                }
             }
             Msg::Activate(id) => self.activate(props, self.spot(&id).cloned()),
             Msg::Close => (self.menu, self.hovered) = (None, None),
