@@ -12,10 +12,11 @@ use quorate_core::sim::script::{Instruction, Script};
 use quorate_core::time::Time;
 use quorate_core::view::{
     ClusterView, Endpoint, HostView, KeyView, LinkView, MemberView, MessageView, NodeView, OperationView, OutcomeView,
-    ProcessState, RebalancingView, ReplicaView, RingView, TokenView, VersionView, VoteView,
+    ProcessState, RebalancingView, ReplicaView, RingView, ServerView, TokenView, VersionView, VoteView,
 };
 
 use crate::model::Model;
+use crate::model::live::cluster::Cluster;
 
 pub(crate) fn node(name: &str) -> NodeId {
     NodeId::new(name).expect("a valid node name")
@@ -151,7 +152,7 @@ impl Fixture {
             sent_at: Time::from_ms(sent_ms),
             due_at: Time::from_ms(due_ms),
             lost: None,
-            cause: Some(EventId { origin: 9, number: u32::try_from(id).expect("few") }),
+            cause: Some(event_id(u32::try_from(id).expect("few"))),
         });
         self
     }
@@ -166,28 +167,13 @@ impl Fixture {
     pub(crate) fn put(mut self, id: u64, outcome: Option<OutcomeView>) -> Self {
         let vote =
             |name, us: u64, count, decisive| VoteView { node: node(name), at: Time(us * 1_000), count, decisive };
+        let request = (OperationKind::Put, key("cart"), Some("milk, eggs".into()));
         self.view.operations.push(OperationView {
-            id,
-            client: "alice".into(),
-            node: node("A"),
-            operation: OperationKind::Put,
-            key: key("cart"),
-            value: Some("milk, eggs".into()),
-            quorum: None,
-            started_at: Time::from_ms(2_400),
             ended_at: outcome.is_some().then_some(Time(2_414_600_000)),
             outcome,
-            absence: None,
-            deadline: None,
             coordinator: Some(node("A")),
             votes: vec![vote("A", 2_403_900, 1, false), vote("C", 2_412_400, 2, true)],
-            event: None,
-            is_strong: false,
-            revision: None,
-            context: None,
-            is_change: false,
-            crdt_type: None,
-            merged: None,
+            ..OperationView::begun(Time::from_ms(2_400), id, "alice", node("A"), request)
         });
         self
     }
@@ -195,24 +181,7 @@ impl Fixture {
     /// Wraps the view state in a frame of the first run.
     pub(crate) fn frame(self, events: Vec<Event>) -> Box<Frame> {
         let playback = Playback { run: 1, now: self.view.now, ..Playback::default() };
-        Box::new(Frame {
-            playback,
-            view: self.view,
-            distribution: quorate_core::sim::Distribution::default(),
-            key: None,
-            key_on_disk: None,
-            trees: None,
-            events,
-            events_skipped: 0,
-            retells: false,
-            outages: Vec::new(),
-            record: None,
-            violations: Vec::new(),
-            findings: Vec::new(),
-            beside: None,
-            lesson: None,
-            script: None,
-        })
+        Box::new(Frame { playback, view: self.view, ..Cluster::default().frame(events, None, None) })
     }
 }
 
@@ -247,10 +216,19 @@ pub(crate) fn ending(mut key: KeyView, wall_ms: u64, deadline_ms: u64) -> KeyVie
     key
 }
 
+pub(crate) const fn event_id(number: u32) -> EventId {
+    EventId { origin: 9, number }
+}
+
 /// Builds an event at node `at_node`.
 pub(crate) fn event(number: u32, cause: Option<u32>, at_ms: u64, at_node: &str, kind: EventKind) -> Event {
-    let id = |number| EventId { origin: 9, number };
-    Event { id: id(number), cause: cause.map(id), at: Time::from_ms(at_ms), node: node(at_node), kind }
+    Event { id: event_id(number), cause: cause.map(event_id), at: Time::from_ms(at_ms), node: node(at_node), kind }
+}
+
+/// Builds node A as the server of stream 7.
+pub(crate) fn server(epoch_ms: u64) -> ServerView {
+    let name = "quorate".parse().expect("a valid name");
+    ServerView { node: node("A"), stream: 7, epoch_ms, name, replication: Default::default(), may_write: false }
 }
 
 /// A simulator and the model that it feeds, which watches the key `cart`.

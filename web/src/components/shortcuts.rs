@@ -272,8 +272,8 @@ mod tests {
             let same = BINDINGS.iter().filter(|other| other.shortcut == binding.shortcut);
             assert_eq!(same.count(), 1, "{}", binding.says);
         }
-        for tool in Tool::COMMON.into_iter().chain(Tool::FURTHER) {
-            assert!(!keys_of(Shortcut::Tool(tool)).is_empty(), "{tool:?} has a key");
-        }
+        let tools =
+            BINDINGS.iter().filter(|bound| matches!(bound.shortcut, Shortcut::Tool(_)) && !bound.keys.is_empty());
+        assert_eq!(tools.count(), Tool::Elect as usize + 1, "every tool, up to the last, has a key");
     }
 }

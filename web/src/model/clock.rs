@@ -21,11 +21,7 @@ pub struct Clock {
 
 impl Clock {
     /// Records an update from the simulator, received at browser time `wall_ms`.
-    pub fn sync(&mut self, playback: Playback, wall_ms: f64) {
-        self.sync_at_rate(playback, None, wall_ms);
-    }
-
-    pub(super) fn sync_at_rate(&mut self, playback: Playback, rate: Option<(Duration, Time)>, wall_ms: f64) {
+    pub(super) fn sync(&mut self, playback: Playback, rate: Option<(Duration, Time)>, wall_ms: f64) {
         let shown = self.at(wall_ms).min(rate.map_or(Time(u64::MAX), |(_, limit)| limit));
         let same = playback.run == self.playback.run && playback.jumps == self.playback.jumps;
         let goes_on = same && playback.playing && !playback.settling;
@@ -68,19 +64,19 @@ mod tests {
     #[test]
     fn time_is_extrapolated_between_updates_up_to_a_limit() {
         let mut clock = Clock::default();
-        clock.sync(playback(2_000, true), 500.0);
+        clock.sync(playback(2_000, true), None, 500.0);
         for (wall_ms, shown_us) in [(500.0, 2_000), (510.0, 2_100), (600.0, 3_000), (5_000.0, 3_000)] {
             assert_eq!(clock.at(wall_ms), Time(shown_us * 1_000), "at {wall_ms} ms");
         }
-        clock.sync(playback(2_000, false), 510.0);
+        clock.sync(playback(2_000, false), None, 510.0);
         assert_eq!(clock.at(900.0), Time(2_000_000), "a paused clock shows the simulator's time");
     }
 
     #[test]
     fn a_new_run_begins_at_its_own_time() {
         let mut clock = Clock::default();
-        clock.sync(playback(9_000_000, true), 0.0);
-        clock.sync(Playback { run: 2, ..playback(10, true) }, 20.0);
+        clock.sync(playback(9_000_000, true), None, 0.0);
+        clock.sync(Playback { run: 2, ..playback(10, true) }, None, 20.0);
         assert_eq!(clock.at(20.0), Time(10_000));
     }
 
@@ -91,7 +87,7 @@ mod tests {
             for (advance_us, quiet_ms, look_ms) in updates {
                 now_us += advance_us * 100;
                 wall_ms += f64::from(quiet_ms);
-                clock.sync(playback(now_us, true), wall_ms);
+                clock.sync(playback(now_us, true), None, wall_ms);
                 wall_ms += f64::from(look_ms);
                 prop_assert!(clock.at(wall_ms) >= last);
                 last = clock.at(wall_ms);

@@ -379,11 +379,8 @@ mod tests {
 
     #[test]
     fn a_quorum_is_caused_by_every_vote_that_it_names() {
-        let votes = [vote(2, Some(1), "A"), vote(3, Some(1), "B"), vote(4, Some(1), "C")];
-        let mut events = vec![plain(1, None)];
-        events.extend(votes);
-        events.push(quorum(5, Some(4)));
-        let log = log(100, &events);
+        let [a, b, c] = [(2, "A"), (3, "B"), (4, "C")].map(|(number, from)| vote(number, Some(1), from));
+        let log = log(100, &[plain(1, None), a, b, c, quorum(5, Some(4))]);
         assert_eq!(cones(&log, 5).0, [1, 2, 4, 5], "B is not named");
         assert_eq!(cones(&log, 2).1, [2, 5]);
     }

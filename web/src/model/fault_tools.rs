@@ -64,26 +64,6 @@ pub enum Tool {
 }
 
 impl Tool {
-    /// The most used tools.
-    pub const COMMON: [Self; 8] =
-        [Self::Crash, Self::Restart, Self::Pause, Self::Resume, Self::Cut, Self::Split, Self::Heal, Self::Add];
-
-    /// Every other tool.
-    pub const FURTHER: [Self; 12] = [
-        Self::Stop,
-        Self::Slow,
-        Self::ClockAhead,
-        Self::ClockBehind,
-        Self::LoseDisk,
-        Self::CopyDisk,
-        Self::OldDisk,
-        Self::Leave,
-        Self::CutOneWay,
-        Self::Lossy,
-        Self::SlowLink,
-        Self::Elect,
-    ];
-
     /// Returns the label in a menu.
     #[must_use]
     pub const fn label(self) -> &'static str {
@@ -236,11 +216,8 @@ mod tests {
             (Tool::Split, &["A", "B", "C", "D", "E"], None),
             (Tool::Add, &[], Some(1)),
         ] {
-            assert_eq!(
-                tool.actions(&targets(names), 5, |copied| *copied == node("B")).ok().map(|actions| actions.len()),
-                done,
-                "{tool:?} on {names:?}"
-            );
+            let actions = tool.actions(&targets(names), 5, |copied| *copied == node("B"));
+            assert_eq!(actions.ok().map(|actions| actions.len()), done, "{tool:?} on {names:?}");
         }
     }
 }

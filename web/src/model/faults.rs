@@ -137,12 +137,6 @@ impl Fault {
         }
     }
 
-    /// Returns whether this is a network fault.
-    #[must_use]
-    pub const fn is_of_network(&self) -> bool {
-        matches!(self, Self::Partition { .. } | Self::Link { .. })
-    }
-
     /// Returns the label of the button that clears the fault.
     #[must_use]
     pub const fn remedy(&self) -> &'static str {
@@ -199,11 +193,9 @@ pub fn active(view: &ClusterView) -> Vec<Fault> {
     let mut faults: Vec<_> = down
         .map(|node| Fault::Down { node: node.node.clone(), stopped: node.process == ProcessState::Stopped })
         .collect();
-    let host_faults = |machine: &HostView| {
-        let node = machine.node.clone();
-        HostFault::of(machine).map(move |ailment| Fault::Machine { node: node.clone(), ailment }).collect::<Vec<_>>()
-    };
-    faults.extend(view.machines.iter().flat_map(host_faults));
+    for host in &view.machines {
+        faults.extend(HostFault::of(host).map(|ailment| Fault::Machine { node: host.node.clone(), ailment }));
+    }
     // Chaos may draw the same node for both ends of a link, which has no effect.
     let links: Vec<_> = view.links.iter().filter(|link| link.from != link.to).cloned().collect();
     faults.extend(of_links(&view.nodes, &links));

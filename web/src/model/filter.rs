@@ -3,9 +3,8 @@
 
 use quorate_core::event::{Event, EventKind, MessageKind};
 use quorate_core::id::Key;
-use quorate_core::view::Endpoint;
 
-use crate::model::trace::{Arrow, End, shown_kind};
+use crate::model::trace::{Arrow, End, endpoint_name, shown_kind};
 use crate::text::describe;
 
 /// The category of a message or event.
@@ -182,7 +181,7 @@ impl Filter {
         if self.is_open() {
             return true;
         }
-        let is_end = |name: &str| name_is(&arrow.from, name) || name_is(&arrow.to, name);
+        let is_end = |name: &str| [&arrow.from, &arrow.to].iter().any(|end| endpoint_name(end).to_lowercase() == name);
         self.fits(Some(Family::of(arrow.kind)), is_end, arrow.key.as_ref(), || {
             let lost = if matches!(arrow.end, End::Lost(..)) { " lost" } else { "" };
             format!("{}{lost}", describe::message(arrow.kind))
@@ -225,13 +224,6 @@ impl Filter {
                 let text = format!("{} {}", text(), key.map_or("", Key::as_str).to_lowercase());
                 self.words.iter().all(|word| text.contains(word))
             })
-    }
-}
-
-fn name_is(end: &Endpoint, name: &str) -> bool {
-    match end {
-        Endpoint::Node(node) => node.as_str().to_lowercase() == name,
-        Endpoint::Client(client) => client.to_lowercase() == name,
     }
 }
 

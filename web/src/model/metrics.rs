@@ -30,9 +30,7 @@ impl Default for Latencies {
 
 impl Latencies {
     fn add(&mut self, latency: Duration) {
-        if let Some(count) = self.0.get_mut(class(latency)) {
-            *count += 1;
-        }
+        self.0[class(latency)] += 1;
     }
 
     /// Returns the latency in milliseconds at quantile `share`, or `None` without samples.
@@ -257,9 +255,7 @@ impl Metrics {
         if index >= self.buckets.len() {
             self.buckets.resize(index + 1, Bucket::default());
         }
-        if let Some(bucket) = self.buckets.get_mut(index) {
-            change(bucket);
-        }
+        change(&mut self.buckets[index]);
     }
 
     /// Merges adjacent pairs of buckets.

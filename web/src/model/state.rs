@@ -10,7 +10,7 @@ use quorate_core::event::Event;
 use quorate_core::id::{Key, NodeId};
 use quorate_core::sim::player::{Beside, Frame, Playback, Record, Update};
 use quorate_core::sim::{
-    Action, ClientOperation, ConsistencyOptions, DiskFault, Distribution, Finding, KeyOnDisk, Setting, Step, Violation,
+    Action, ClientOperation, ConsistencyOptions, DiskFault, Distribution, Finding, KeyOnDisk, Setting, Violation,
 };
 use quorate_core::time::Time;
 use quorate_core::view::{ClusterView, KeyView, NodeView, OPERATIONS_MAX, OperationView, ProcessState};
@@ -140,7 +140,7 @@ impl Model {
         match update {
             Update::Clock(playback) if playback.run == self.playback.run => {
                 self.playback = playback;
-                self.clock.sync_at_rate(playback, self.pacing.rate, wall_ms);
+                self.clock.sync(playback, self.pacing.rate, wall_ms);
             }
             Update::Frame(frame) if frame.playback.run >= self.playback.run => self.absorb_frame(*frame, wall_ms),
             // A shared run is handled by the requester.
@@ -177,7 +177,7 @@ impl Model {
         }
         self.compare(&frame);
         self.playback = frame.playback;
-        self.clock.sync_at_rate(frame.playback, self.pacing.rate, wall_ms);
+        self.clock.sync(frame.playback, self.pacing.rate, wall_ms);
         self.key = frame.key;
         self.key_on_disk = frame.key_on_disk;
         self.trees = frame.trees;
@@ -221,22 +221,15 @@ impl Model {
     /// Adds the events of a frame and the actions since the previous frame to the story, in time order.
     fn narrate(&mut self, frame: &Frame) {
         let steps = frame.record.as_ref().map_or(&self.record.steps, |record| &record.steps);
-        let mut actions =
-            steps.iter().skip(self.actions_narrated).take_while(|step| step.at <= frame.playback.now).peekable();
-        let story = &mut self.story;
-        let mut count = 0;
-        let mut narrate_action = |story: &mut Story, step: &Step| {
-            count += 1;
-            story::describe_action(&step.action).into_iter().for_each(|text| story.add_action(step.at, text));
-        };
-        for event in &frame.events {
-            while let Some(step) = actions.next_if(|step| step.at <= event.at) {
-                narrate_action(story, step);
+        let mut events = frame.events.iter().peekable();
+        for step in steps.iter().skip(self.actions_narrated).take_while(|step| step.at <= frame.playback.now) {
+            while let Some(event) = events.next_if(|event| event.at < step.at) {
+                self.story.add_event(event);
             }
-            story.add_event(event);
+            story::describe_action(&step.action).into_iter().for_each(|text| self.story.add_action(step.at, text));
+            self.actions_narrated += 1;
         }
-        actions.for_each(|step| narrate_action(story, step));
-        self.actions_narrated += count;
+        events.for_each(|event| self.story.add_event(event));
     }
 
     /// Returns the clients to draw.
@@ -361,11 +354,7 @@ impl Model {
                 let arrow = self.trace.arrow(*id).filter(|arrow| !arrow.kind.is_for_strong_keys())?;
                 arrow.key.clone()
             }
-            Selection::Nothing
-            | Selection::Node(_)
-            | Selection::Link(..)
-            | Selection::Event(_)
-            | Selection::Client(_) => self.topic.clone(),
+            _ => self.topic.clone(),
         }
     }
 
@@ -426,12 +415,7 @@ impl Model {
         match &self.selection {
             Selection::Node(node) => vec![node.clone()],
             Selection::Link(from, to) => vec![from.clone(), to.clone()],
-            Selection::Nothing
-            | Selection::Key(_)
-            | Selection::Operation(_)
-            | Selection::Message(_)
-            | Selection::Event(_)
-            | Selection::Client(_) => Vec::new(),
+            _ => Vec::new(),
         }
     }
 
@@ -464,7 +448,7 @@ impl Model {
     /// Returns whether a node's process is running.
     #[must_use]
     pub fn runs(&self, node: &NodeId) -> bool {
-        runs(&self.view, node)
+        self.node(node).is_some_and(|node| node.process == ProcessState::Running)
     }
 
     /// Returns whether a node's data is known: it runs, and in a real cluster also reports.
@@ -571,10 +555,6 @@ impl Model {
     }
 }
 
-fn runs(view: &ClusterView, node: &NodeId) -> bool {
-    view.nodes.iter().any(|seen| seen.node == *node && seen.process == ProcessState::Running)
-}
-
 fn reports(view: &ClusterView, node: &NodeId) -> bool {
     view.nodes.iter().any(|seen| seen.node == *node && is_reporting(seen))
 }
@@ -590,6 +570,7 @@ mod tests {
     #[test]
     fn node_status_follows_the_majority_of_running_nodes() {
         let fixture = || cluster(5);
+        let two_down = fixture().down("D", ProcessState::Crashed).down("E", ProcessState::Crashed);
         for (seen, expected) in [
             (fixture(), NodeStatus::Alive),
             (fixture().believed(&["A"], "B", State::Suspect), NodeStatus::Alive),
@@ -602,14 +583,7 @@ mod tests {
             (fixture().believed(&["A", "C", "D"], "B", State::Left), NodeStatus::Leaving),
             (fixture().down("B", ProcessState::Crashed), NodeStatus::Crashed),
             (fixture().down("B", ProcessState::Stopped), NodeStatus::Stopped),
-            (
-                fixture().down("D", ProcessState::Crashed).down("E", ProcessState::Crashed).believed(
-                    &["D", "E"],
-                    "B",
-                    State::Dead,
-                ),
-                NodeStatus::Alive,
-            ),
+            (two_down.believed(&["D", "E"], "B", State::Dead), NodeStatus::Alive),
         ] {
             let model = model(seen);
             let (standing, _) = model.standing(model.node(&node("B")).expect("there is a B"));

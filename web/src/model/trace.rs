@@ -66,6 +66,14 @@ pub const fn shown_kind(kind: MessageKind, key: Option<&Key>) -> MessageKind {
     }
 }
 
+/// Returns the name of a node or a client.
+pub(crate) fn endpoint_name(end: &Endpoint) -> &str {
+    match end {
+        Endpoint::Node(node) => node.as_str(),
+        Endpoint::Client(name) => name,
+    }
+}
+
 /// The outcome of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
@@ -422,12 +430,9 @@ impl Trace {
             self.numbers.remove(&arrow.id);
         }
         self.evicted += excess;
-        let excess = self.spells.len().saturating_sub(SPELLS_MAX);
-        self.spells.drain(..excess);
-        let excess = self.clocks.len().saturating_sub(CLOCKS_MAX);
-        self.clocks.drain(..excess);
-        let excess = self.outages.len().saturating_sub(OUTAGES_MAX);
-        self.outages.drain(..excess);
+        self.spells.drain(..self.spells.len().saturating_sub(SPELLS_MAX));
+        self.clocks.drain(..self.clocks.len().saturating_sub(CLOCKS_MAX));
+        self.outages.drain(..self.outages.len().saturating_sub(OUTAGES_MAX));
     }
 }
 
@@ -532,11 +537,8 @@ mod tests {
     fn a_link_is_broken_from_its_cut_to_the_first_frame_without_it() {
         let mut healed = cluster(3);
         healed.view.now = Time::from_ms(2_500);
-        let trace = trace([
-            cluster(3).cut(&["A>B"]).frame(vec![]),
-            cluster(3).cut(&["A>B"]).frame(vec![]),
-            healed.frame(vec![]),
-        ]);
+        let cut = cluster(3).cut(&["A>B"]).frame(vec![]);
+        let trace = trace([cut.clone(), cut, healed.frame(vec![])]);
         let spans: Vec<_> = trace.outages().map(|link| (link.since.as_ms(), link.until.map(Time::as_ms))).collect();
         assert_eq!(spans, [(2_392, Some(2_500))]);
         let found = |from, to, ms| trace.outage_at(&node(from), &node(to), Time::from_ms(ms)).is_some();

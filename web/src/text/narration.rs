@@ -1,5 +1,7 @@
 //! The sentences under the stage, without their full stops. Where a line of the story reads well alone, it is reused.
 
+use std::collections::BTreeSet;
+
 use quorate_core::event::{Event, EventKind, MessageKind, OperationKind};
 use quorate_core::id::NodeId;
 use quorate_core::membership::{ChangeCause, ChangeKind, State};
@@ -17,16 +19,14 @@ fn nodes(names: &[&NodeId]) -> String {
 
 /// Describes the faults or remedies of one press, given the events of that instant.
 pub(crate) fn actions(steps: &[Step], events: &[Event]) -> Option<String> {
-    let action = &steps.last()?.action;
+    // A partition may be followed by steps that heal the links within its new side.
+    let partition = steps.first().filter(|step| matches!(step.action, Action::Partition { .. }));
+    let action = &partition.or_else(|| steps.last())?.action;
     let own = events.iter().rfind(|event| event.id.origin == 0 || matches!(event.kind, EventKind::Started { .. }));
     let crashed: Vec<_> =
         events.iter().filter(|event| event.kind == EventKind::Crashed).map(|event| &event.node).collect();
     match (action, own.map(|event| &event.kind)) {
-        // A press changes both directions of each link.
-        (Action::Link { .. }, _) if steps.len() > 1 => {
-            let first = story::describe_action(&steps[0].action)?.replace(" → ", "–");
-            Some(if steps.len() > 3 { format!("{first}, and {} more", steps.len() / 2 - 1) } else { first })
-        }
+        (Action::Link { .. }, _) => links(steps),
         (Action::Partition { groups }, _) if groups.len() == 1 => {
             Some(format!("a partition separates {} from the other nodes", nodes(&Vec::from_iter(&groups[0]))))
         }
@@ -37,11 +37,24 @@ pub(crate) fn actions(steps: &[Step], events: &[Event]) -> Option<String> {
             let loss = if *disk == CrashEffect::Lost { " and lost all data on disk" } else { "" };
             Some(format!("{} crashed{loss}", nodes(&crashed)))
         }
-        (Action::Restart { node }, Some(EventKind::Started { .. })) => Some(format!("{node} restarted")),
+        (Action::Restart { .. }, Some(EventKind::Started { .. })) => Some(format!("{} restarted", own?.node)),
         (Action::Stop { node }, None) => Some(format!("{node} was asked to shut down")),
         (_, Some(EventKind::ChangeSpared { .. })) => own.map(describe::event),
         _ => story::describe_action(action).or_else(|| own.map(describe::event)),
     }
+}
+
+/// Describes the first link that a press changes, in one direction or both, and counts the others.
+fn links(steps: &[Step]) -> Option<String> {
+    let ends = steps.iter().filter_map(|step| match &step.action {
+        Action::Link { from, to, .. } => Some((from.min(to), from.max(to))),
+        _ => None,
+    });
+    let ends: Vec<_> = ends.collect();
+    let arrow = if ends.get(1..)?.contains(&ends[0]) { "–" } else { " → " };
+    let first = story::describe_action(&steps[0].action)?.replace(" → ", arrow);
+    let others = BTreeSet::from_iter(ends).len() - 1;
+    Some(if others > 0 { format!("{first}, and {others} more") } else { first })
 }
 
 /// Describes an event. `instant` has all events of its time, and `world` is the state after them.
@@ -95,16 +108,19 @@ pub(crate) fn agreement(view: &ClusterView) -> Option<String> {
     let is_paused = |node: &NodeId| view.machines.iter().any(|host| host.paused && host.node == *node);
     let is_up = |node: &&NodeView| node.process == ProcessState::Running && !is_paused(&node.node);
     let down: Vec<_> = view.nodes.iter().filter(|node| !is_up(node)).map(|node| &node.node).collect();
+    // A probe fails if either direction is cut.
+    let cut = view.links.iter().filter(|link| link.cut && link.from != link.to);
+    let cut: BTreeSet<_> = cut.flat_map(|link| [(&link.from, &link.to), (&link.to, &link.from)]).collect();
     let mut is_split = false;
     for observer in view.nodes.iter().filter(is_up) {
-        let cut: Vec<_> = view.links.iter().filter(|link| link.cut && link.from == observer.node).collect();
         for member in &observer.members {
-            let (is_down, is_cut) = (down.contains(&&member.node), cut.iter().any(|link| link.to == member.node));
+            let (is_down, is_cut) = (down.contains(&&member.node), cut.contains(&(&observer.node, &member.node)));
             is_split |= is_cut && !is_down;
             (member.state == if is_down || is_cut { State::Dead } else { State::Alive }).then_some(())?;
         }
     }
     Some(match (is_split, down.is_empty()) {
+        _ if down.len() == view.nodes.len() => return None,
         (true, _) => "each side of the partition now sees the rest as dead".into(),
         (false, true) => "all nodes see each other as alive again".into(),
         (false, false) => format!("all other nodes now see {} as dead", nodes(&down)),

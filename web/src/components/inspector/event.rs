@@ -46,6 +46,7 @@ fn to_moment(event: &Event, dispatch: &Dispatch) -> Html {
 pub(super) fn message(model: &Model, arrow: &Arrow, dispatch: &Dispatch) -> Html {
     let outcome = match arrow.end {
         End::Unknown => "is in flight".into(),
+        End::Arrives(at) if at.since(model.playback.now) > HELD_FOR / 2 => "is held back".into(),
         End::Arrives(at) if at > model.playback.now => format!("is due at {}", format::moment(at)),
         End::Arrives(at) => format!("arrived after {}", format::duration(at.since(arrow.sent_at))),
         End::Lost(at, reason) if at <= model.playback.now => {
@@ -53,7 +54,6 @@ pub(super) fn message(model: &Model, arrow: &Arrow, dispatch: &Dispatch) -> Html
         }
         End::Lost(..) => "is in flight, and will be lost".into(),
     };
-    let outcome = if is_held(model, arrow) { "is held back".to_owned() } else { outcome };
     let bad = matches!(arrow.end, End::Lost(at, _) if at <= model.playback.now);
     let ends = [&arrow.from, &arrow.to].map(|endpoint| end(model, endpoint));
     html! {
@@ -71,10 +71,6 @@ pub(super) fn message(model: &Model, arrow: &Arrow, dispatch: &Dispatch) -> Html
             if let Some(why) = explain::message(model, arrow) { {account::account(&why, dispatch)} }
         </>
     }
-}
-
-fn is_held(model: &Model, arrow: &Arrow) -> bool {
-    matches!(arrow.end, End::Arrives(at) if at.since(model.playback.now) > HELD_FOR / 2)
 }
 
 fn end(model: &Model, end: &Endpoint) -> Html {

@@ -44,12 +44,9 @@ pub(super) fn panel(model: &Model, name: &Key, dispatch: &Dispatch) -> Html {
 
 /// Explains, for each owner that missed the last write, why it did.
 fn behind(model: &Model, key: &KeyView, dispatch: &Dispatch) -> Html {
-    let writes = model
-        .operations
-        .values()
-        .rev()
-        .filter(|operation| operation.is_of(&key.key) && operation.operation != OperationKind::Get);
-    let Some(last) = writes.into_iter().find(|write| write.outcome == Some(OutcomeView::Written)) else {
+    let writes =
+        model.operations.values().filter(|write| write.is_of(&key.key) && write.operation != OperationKind::Get);
+    let Some(last) = writes.rev().find(|write| write.outcome == Some(OutcomeView::Written)) else {
         return html! {};
     };
     let accounts: Vec<_> = key.primaries.iter().filter_map(|owner| explain::missed(model, last, owner)).collect();

@@ -51,15 +51,13 @@ pub(super) fn panel(model: &Model, operation: &OperationView, dispatch: &Dispatc
 /// Renders the inspector for an operation on a strong key, which has no replica votes.
 fn strong(model: &Model, operation: &OperationView, dispatch: &Dispatch) -> Html {
     let OperationView { client, node, started_at, .. } = operation;
-    let leader = operation.coordinator.as_ref().filter(|leader| *leader != node);
-    let via = leader.map(|leader| format!(", led by {leader}"));
     let took = operation.ended_at.map(|ended| format!("+{}", format::duration(ended.since(*started_at))));
     let onclick = dispatch.reform(|_: MouseEvent| ViewMsg::Show(StageView::Raft));
     html! {
         <>
             <p class="eyebrow"><span>{"Operation"}</span><span>{client}</span></p>
             <p class="title">{Sign::Client.icon()}{format::operation_verb(operation)}{" "}{format::short(operation.key.as_str(), 28)}</p>
-            <p class="sub">{format!("from {client} to {node} at {}", format::moment(*started_at))}{via}</p>
+            <p class="sub">{format!("from {client} to {node} at {}", format::moment(*started_at))}{via(operation)}</p>
             if let Some(value) = &operation.value { <p class="value mono"><ins>{format::short(value, 120)}</ins></p> }
             if let Some(took) = took {
                 <p class="big"><b>{took}</b>{for operation.revision.map(|revision| html! { <span>{format!("revision {revision}")}</span> })}</p>
@@ -75,7 +73,7 @@ fn strong(model: &Model, operation: &OperationView, dispatch: &Dispatch) -> Html
 
 fn via(operation: &OperationView) -> Option<String> {
     let coordinator = operation.coordinator.as_ref().filter(|node| **node != operation.node)?;
-    Some(format!(", coordinated by {coordinator}"))
+    Some(format!(", {} by {coordinator}", if operation.is_strong { "led" } else { "coordinated" }))
 }
 
 fn headline(model: &Model, operation: &OperationView) -> Html {

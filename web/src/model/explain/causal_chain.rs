@@ -41,9 +41,7 @@ pub fn message(model: &Model, arrow: &Arrow) -> Option<Explanation> {
     if let (End::Lost(at, _), Some(reason)) = (arrow.end, no_response::of_loss(&model.trace, arrow)) {
         let answer = format!("{}.", sentence(&reason.because(arrow.sent_at)));
         let lost = no_response::Silence { arrow: Some(arrow), at, reason };
-        let mut steps = missed_write::steps(&lost);
-        steps.sort_by_key(|step| step.at);
-        return Some(Explanation { question: "Why was it lost?".into(), answer, steps });
+        return Some(Explanation::new("Why was it lost?", answer, missed_write::steps(&lost)));
     }
     let account = event(model, sending(arrow)?)?;
     Some(Explanation { question: "Why was it sent?".into(), ..account })
@@ -53,21 +51,13 @@ pub fn message(model: &Model, arrow: &Arrow) -> Option<Explanation> {
 fn particular(model: &Model, number: u64, event: &Event) -> Option<Explanation> {
     let log = model.trace.log();
     match &event.kind {
-        EventKind::MemberChanged { change } => {
-            suspicion::suspicion_of(event)?;
-            suspicion::of_change(model, event, change)
-        }
+        EventKind::MemberChanged { .. } => suspicion::of_change(model, event, suspicion::suspicion_of(event)?),
         EventKind::HintStored { target, .. } => {
             let silence = no_response::of_request(model, log.root(number), target)?;
             let mut steps = missed_write::steps(&silence);
             steps.push(step(event));
-            steps.sort_by_key(|step| step.at);
-            let because = silence.reason.because(silence.at);
-            Some(Explanation {
-                question: format!("Why does {} store a hint for {target}?", event.node),
-                answer: format!("{target} did not get the write because {because}."),
-                steps,
-            })
+            let answer = format!("{target} did not get the write because {}.", silence.reason.because(silence.at));
+            Some(Explanation::new(format!("Why does {} store a hint for {target}?", event.node), answer, steps))
         }
         EventKind::Lost { .. } => message(model, model.trace.arrow_of(event)?),
         _ => None,
@@ -96,5 +86,5 @@ fn step(event: &Event) -> Step {
         EventKind::MemberChanged { .. } => Sign::Doubt,
         _ => Sign::Plain,
     };
-    Step { at: event.at, sign, text: format!("{}.", sentence(&describe::event(event))), event: Some(event.id) }
+    Step::of(event, sign, format!("{}.", sentence(&describe::event(event))))
 }

@@ -32,7 +32,7 @@ pub fn overlap(model: &Model, read: &OperationView) -> Option<Explanation> {
         )
     };
     let answer = format!("The read and the write were concurrent: {timing}. {rule}.");
-    Some(Explanation { question, answer, steps: steps(model, read, write) })
+    Some(Explanation::new(question, answer, steps(model, read, write)))
 }
 
 /// Lists the two requests, and when each node that served the read stored the write.
@@ -59,12 +59,8 @@ fn steps(model: &Model, read: &OperationView, write: &OperationView) -> Vec<Step
     let stored = root.map(|root| missed_write::events(model, root)).unwrap_or_default().into_iter().filter(|event| {
         matches!(event.kind, EventKind::Stored { .. }) && read.votes.iter().any(|vote| vote.node == event.node)
     });
-    steps.extend(stored.map(|event| Step {
-        at: event.at,
-        sign: Sign::Message(MessageKind::Write),
-        text: format!("{} stored it.", event.node),
-        event: Some(event.id),
-    }));
-    steps.sort_by_key(|step| step.at);
+    steps.extend(
+        stored.map(|event| Step::of(event, Sign::Message(MessageKind::Write), format!("{} stored it.", event.node))),
+    );
     steps
 }

@@ -29,7 +29,7 @@ pub fn absent(model: &Model, read: &OperationView) -> Option<Explanation> {
             _ => "It had been deleted.".into(),
         },
     };
-    Some(Explanation { question: format!("Why did {} find nothing?", read.client), answer, steps: steps(model, read) })
+    Some(Explanation::new(format!("Why did {} find nothing?", read.client), answer, steps(model, read)))
 }
 
 /// Explains why a read found a value that had expired by the true time.
@@ -40,11 +40,8 @@ pub fn late(model: &Model, read: &OperationView) -> Option<Explanation> {
     is_found.then(|| {
         let (by, off) = (coordinator(read), off(deadline));
         let left = between(deadline.clock_ms, deadline.deadline_ms);
-        Explanation {
-            question: format!("Why did {} still find it?", read.client),
-            answer: format!("By the clock of {by}, which was {off}, the value had {left} left."),
-            steps: steps(model, read),
-        }
+        let answer = format!("By the clock of {by}, which was {off}, the value had {left} left.");
+        Explanation::new(format!("Why did {} still find it?", read.client), answer, steps(model, read))
     })
 }
 
@@ -118,7 +115,5 @@ fn steps(model: &Model, read: &OperationView) -> Vec<Step> {
         Some(Step { at, sign: Sign::Plain, text: format!("The value expired, by the clock of {by}."), event: None })
     });
     let request = step(read, format!("{} read it, and {by} responded.", read.client));
-    let mut steps: Vec<_> = write.into_iter().chain(passed).chain([request]).collect();
-    steps.sort_by_key(|step| step.at);
-    steps
+    write.into_iter().chain(passed).chain([request]).collect()
 }

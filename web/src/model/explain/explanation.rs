@@ -1,6 +1,6 @@
 //! `Explanation` and the steps of its causal chain.
 
-use quorate_core::event::{EventId, MessageKind};
+use quorate_core::event::{Event, EventId, MessageKind};
 use quorate_core::time::Time;
 
 /// The icon beside a step.
@@ -39,6 +39,12 @@ pub struct Step {
     pub event: Option<EventId>,
 }
 
+impl Step {
+    pub(super) const fn of(event: &Event, sign: Sign, text: String) -> Self {
+        Self { at: event.at, sign, text, event: Some(event.id) }
+    }
+}
+
 /// An explanation: a question, its answer and the supporting steps.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Explanation {
@@ -48,4 +54,12 @@ pub struct Explanation {
     pub answer: String,
     /// The causal chain, in time order.
     pub steps: Vec<Step>,
+}
+
+impl Explanation {
+    /// Puts the steps in time order.
+    pub(super) fn new(question: impl Into<String>, answer: String, mut steps: Vec<Step>) -> Self {
+        steps.sort_by_key(|step| step.at);
+        Self { question: question.into(), answer, steps }
+    }
 }

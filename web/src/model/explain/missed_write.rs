@@ -27,13 +27,8 @@ pub fn missed(model: &Model, operation: &OperationView, owner: &NodeId) -> Optio
     }
     let mut steps = steps(&silence);
     steps.extend(afterwards(model, root, owner, silence.at));
-    steps.sort_by_key(|step| step.at);
-    let because = silence.reason.because(silence.at);
-    Some(Explanation {
-        question: format!("Why did {owner} miss it?"),
-        answer: format!("{owner} missed this write because {because}."),
-        steps,
-    })
+    let answer = format!("{owner} missed this write because {}.", silence.reason.because(silence.at));
+    Some(Explanation::new(format!("Why did {owner} miss it?"), answer, steps))
 }
 
 /// Explains why a request missed its quorum.
@@ -48,13 +43,9 @@ pub fn failed(model: &Model, operation: &OperationView) -> Option<Explanation> {
         _ => None,
     })?;
     let owners = model.watched_key().filter(|key| key.key == operation.key).map(|key| key.primaries.clone());
-    let silent: Vec<_> = match owners {
-        Some(owners) => owners.into_iter().filter(|owner| !by.contains(owner)).collect(),
-        None => contacted(&events).into_iter().filter(|node| !by.contains(node)).collect(),
-    };
     let mut steps: Vec<Step> = Vec::new();
     let mut reasons = Vec::new();
-    for node in &silent {
+    for node in owners.unwrap_or_else(|| contacted(&events)).iter().filter(|node| !by.contains(node)) {
         let Some(silence) = no_response::of_request(model, root, node) else { continue };
         reasons.push(format!("{node} did not respond because {}", silence.reason.because(silence.at)));
         for step in self::steps(&silence) {
@@ -65,13 +56,8 @@ pub fn failed(model: &Model, operation: &OperationView) -> Option<Explanation> {
     }
     let text = format!("Timed out: {} had responded, {needed} were needed.", format::list(by));
     steps.push(Step { at, sign: Sign::Plain, text, event: Some(id) });
-    steps.sort_by_key(|step| step.at);
     let answer = if reasons.is_empty() { message.clone() } else { reasons.join("; ") };
-    Some(Explanation {
-        question: "Why did it fail?".into(),
-        answer: format!("{}.", sentence(answer.trim_end_matches('.'))),
-        steps,
-    })
+    Some(Explanation::new("Why did it fail?", format!("{}.", sentence(answer.trim_end_matches('.'))), steps))
 }
 
 /// Lists the fault and its effect on the message.
@@ -112,18 +98,16 @@ fn afterwards(model: &Model, root: u64, owner: &NodeId, requested_at: Time) -> V
     for event in &events {
         let (sign, text) = match &event.kind {
             EventKind::StandInAsked { fallback, target, .. } if target == owner => {
-                let waited = no_response::after(event.at.since(requested_at));
-                (
-                    Sign::Plain,
-                    format!("{waited} without {owner}, {} sent the write to the fallback {fallback}.", event.node),
-                )
+                let (waited, node) = (format::duration(event.at.since(requested_at)), &event.node);
+                let text = format!("After {waited} without {owner}, {node} sent the write to the fallback {fallback}.");
+                (Sign::Plain, text)
             }
             EventKind::HintStored { target, .. } if target == owner => {
                 (Sign::Hint, format!("{} stores a hint until {owner} is reachable.", event.node))
             }
             _ => continue,
         };
-        steps.push(Step { at: event.at, sign, text, event: Some(event.id) });
+        steps.push(Step::of(event, sign, text));
     }
     // A later handoff or repair has its own cause, so it is found by key.
     let Some(key) = log.key(root) else { return steps };
@@ -136,6 +120,6 @@ fn afterwards(model: &Model, root: u64, owner: &NodeId, requested_at: Time) -> V
         }
         _ => None,
     });
-    steps.extend(later.map(|(event, text)| Step { at: event.at, sign: Sign::Repair, text, event: Some(event.id) }));
+    steps.extend(later.map(|(event, text)| Step::of(event, Sign::Repair, text)));
     steps
 }

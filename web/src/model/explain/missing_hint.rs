@@ -35,10 +35,11 @@ pub fn explain_missing_hint(model: &Model, write: &OperationView, owner: &NodeId
         return None;
     }
     let by = write.coordinator.as_ref().unwrap_or(&write.node);
+    let question = format!("Why is there no hint for {owner}?");
     let nodes = model.view.ring.owners.len();
     if nodes <= usize::from(model.setting.replication.n.get()) {
         let answer = format!("All {nodes} nodes own the key: there is no fallback to store a hint for {owner}.");
-        return Some(Explanation { question: question(owner), answer, steps: Vec::new() });
+        return Some(Explanation { question, answer, steps: Vec::new() });
     }
     if had_declared_dead(model, by, owner, write.started_at) {
         return None;
@@ -57,7 +58,6 @@ pub fn explain_missing_hint(model: &Model, write: &OperationView, owner: &NodeId
         text: format!("{by} declared {owner} dead: from now on fallbacks store hints for it."),
         event: Some(event),
     }));
-    steps.sort_by_key(|step| step.at);
     let since = match declared_dead {
         Some((at, _)) => format!("it declared {owner} dead {} later", format::duration(at.since(write.started_at))),
         None => format!("it has not declared {owner} dead yet"),
@@ -66,11 +66,7 @@ pub fn explain_missing_hint(model: &Model, write: &OperationView, owner: &NodeId
         "{by} reached its quorum, and did not know that {owner} was unreachable: {since}. Hints are stored for nodes \
          declared dead; {owner} gets this write by repair."
     );
-    Some(Explanation { question: question(owner), answer, steps })
-}
-
-fn question(owner: &NodeId) -> String {
-    format!("Why is there no hint for {owner}?")
+    Some(Explanation::new(question, answer, steps))
 }
 
 /// Returns the first event from `since` onwards in which `by` declared `owner` dead.

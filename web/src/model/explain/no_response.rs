@@ -1,8 +1,6 @@
 //! Explains why a node did not respond: the outcome of the request and of its response, and the fault active at the
 //! time.
 
-use std::time::Duration;
-
 use quorate_core::event::{Event, EventKind, LossReason, MessageKind};
 use quorate_core::id::NodeId;
 use quorate_core::time::Time;
@@ -10,9 +8,9 @@ use quorate_core::view::Endpoint;
 
 use super::{Sign, Step};
 use crate::model::Model;
-use crate::model::trace::{Arrow, DowntimeKind, End, Trace};
+use crate::model::trace::{Arrow, DowntimeKind, End, Trace, endpoint_name as name};
 use crate::text::describe;
-use crate::text::format::{self, sentence};
+use crate::text::format;
 
 /// The reason why a node did not respond.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -101,9 +99,7 @@ impl Silence<'_> {
             End::Lost(at, reason) => {
                 let lost = match reason {
                     LossReason::Cut => "the cut link dropped it",
-                    LossReason::Loss => "the network dropped it",
-                    LossReason::Down => "the receiver was down",
-                    LossReason::Full => "the link was full",
+                    other => describe::loss(other),
                 };
                 let text = format!("{from} sent {to} {what}; {lost}, and {from} was not notified.");
                 Step { at, sign: Sign::Lost, text, event }
@@ -137,7 +133,7 @@ pub(super) fn of_request<'a>(model: &'a Model, root: u64, node: &NodeId) -> Opti
     let mut requests = to_node.iter().filter(|arrow| last_kind.is_none_or(|kind| arrow.kind == kind));
     // After a declined proposal, it is the second round that counts.
     let mut undeclined = requests.clone().filter(|arrow| declining_response(trace, arrow).is_none());
-    let delivered = undeclined.clone().find(|arrow| was_delivered(trace, arrow));
+    let delivered = undeclined.clone().find(|arrow| delivery(trace, arrow).is_some());
     let Some(first) = delivered.or_else(|| undeclined.next()).or_else(|| requests.next()) else {
         let by = events.iter().find_map(|event| match &event.kind {
             EventKind::StandInAsked { target, .. } if target == node => Some((event.node.clone(), event.at)),
@@ -159,10 +155,6 @@ pub fn declining_response<'a>(trace: &'a Trace, write: &Arrow) -> Option<&'a Arr
     sent.find(|response| response.kind == MessageKind::ReadAnswer && response.to == write.from)
 }
 
-fn was_delivered(trace: &Trace, arrow: &Arrow) -> bool {
-    delivery(trace, arrow).is_some()
-}
-
 /// Explains why this message got no response.
 pub(super) fn of_message<'a>(model: &'a Model, arrow: &'a Arrow) -> Option<Silence<'a>> {
     let trace = &model.trace;
@@ -181,26 +173,17 @@ pub(super) fn of_message<'a>(model: &'a Model, arrow: &'a Arrow) -> Option<Silen
     let lost = response
         .filter(|response| response.to == arrow.from)
         .find_map(|response| Some((response, of_loss(trace, response)?)));
-    match lost {
-        Some((response, reason)) => Some(Silence {
-            arrow: Some(response),
-            at: response.sent_at,
-            reason: Reason::ResponseLost(Box::new(reason)),
-        }),
-        None => {
-            let at = trace.log().get(delivered).map_or(arrow.sent_at, |event| event.at);
-            // The node received the message, but paused or went down before responding.
-            let spell = trace.spells().find(|spell| spell.node == *node && spell.since >= at);
-            let reason = match spell {
-                Some(spell) if spell.kind == DowntimeKind::Paused => {
-                    Reason::Paused { node: node.clone(), since: spell.since }
-                }
-                Some(spell) => Reason::Down { node: node.clone(), since: Some(spell.since) },
-                None => Reason::Late,
-            };
-            silence(arrow, reason)
-        }
+    if let Some((response, reason)) = lost {
+        return silence(response, Reason::ResponseLost(Box::new(reason)));
     }
+    let at = trace.log().get(delivered).map_or(arrow.sent_at, |event| event.at);
+    // The node received the message, but paused or went down before responding.
+    let reason = match trace.spells().find(|spell| spell.node == *node && spell.since >= at) {
+        Some(spell) if spell.kind == DowntimeKind::Paused => Reason::Paused { node: node.clone(), since: spell.since },
+        Some(spell) => Reason::Down { node: node.clone(), since: Some(spell.since) },
+        None => Reason::Late,
+    };
+    silence(arrow, reason)
 }
 
 /// Returns why a message was lost, if it was, with the fault active at the time.
@@ -238,17 +221,4 @@ pub(super) const fn sending(arrow: &Arrow) -> Option<quorate_core::event::EventI
         crate::model::trace::MessageId::Sending(id) => Some(id),
         crate::model::trace::MessageId::Number(_) => None,
     }
-}
-
-/// Returns the name of an endpoint.
-pub(super) fn name(end: &Endpoint) -> &str {
-    match end {
-        Endpoint::Node(node) => node.as_str(),
-        Endpoint::Client(name) => name,
-    }
-}
-
-/// Formats a duration as the start of a sentence: `After 15.0 ms`.
-pub(super) fn after(duration: Duration) -> String {
-    sentence(&format!("after {}", format::duration(duration)))
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_core::id::NodeId;
 use quorate_core::sim::player::{Command, Player, Speed};
-use quorate_core::sim::{Action, ClientOperation, CrashEffect, RequestOptions, Setting};
+use quorate_core::sim::{Action, ClientOperation, CrashEffect, Setting};
 use quorate_core::view::OperationView;
 
 use super::*;
@@ -48,13 +48,9 @@ impl Run {
     }
 
     fn send_request(&mut self, client: &str, node: &NodeId, operation: ClientOperation) {
-        let options = RequestOptions::default();
-        self.player.command(Command::Act(Action::Client {
-            client: client.into(),
-            node: node.clone(),
-            operation,
-            options,
-        }));
+        let action =
+            Action::Client { client: client.into(), node: node.clone(), operation, options: Default::default() };
+        self.player.command(Command::Act(action));
         self.see(0);
     }
 

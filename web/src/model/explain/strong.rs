@@ -7,10 +7,10 @@ use quorate_core::id::NodeId;
 use quorate_core::time::Time;
 use quorate_core::view::{Endpoint, OperationView, OutcomeView};
 
-use super::no_response::{name, of_loss, sending};
+use super::no_response::{of_loss, sending};
 use super::{Explanation, Sign, Step};
 use crate::model::freshness::Sight;
-use crate::model::trace::{Arrow, End};
+use crate::model::trace::{Arrow, End, endpoint_name as name};
 use crate::model::{Model, raft_log};
 use crate::text::format;
 

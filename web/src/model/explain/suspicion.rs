@@ -5,6 +5,7 @@ use std::time::Duration;
 use quorate_core::event::{Event, EventKind, MessageKind};
 use quorate_core::id::NodeId;
 use quorate_core::membership::{Change, ChangeCause, ChangeKind};
+use quorate_core::time::Time;
 use quorate_core::view::Endpoint;
 
 use super::{Explanation, Sign, Step, missed_write, no_response};
@@ -20,7 +21,7 @@ const PROBES_WITHIN: Duration = Duration::from_secs(5);
 pub fn explain_suspicion(model: &Model, node: &NodeId) -> Option<Explanation> {
     let log = model.trace.log();
     let newest = log
-        .between(quorate_core::time::Time::ZERO, model.playback.now)
+        .between(Time::ZERO, model.playback.now)
         .rev()
         .find_map(|(_, event)| Some((event, suspicion_of(event).filter(|change| change.node == *node)?)));
     let (event, change) = newest?;
@@ -48,7 +49,7 @@ pub(super) fn of_change(model: &Model, event: &Event, change: &Change) -> Option
     let fault = reason.map(|silence| format!(": {}", silence.reason.because(silence.at))).unwrap_or_default();
     let verdict =
         if word == "suspects" { format!("{by} suspects {node}.") } else { format!("{by} declares {node} dead.") };
-    steps.push(Step { at: event.at, sign: Sign::Doubt, text: verdict, event: Some(event.id) });
+    steps.push(Step::of(event, Sign::Doubt, verdict));
     steps.sort_by_key(|step| step.at);
     steps.dedup_by(|after, before| after.text == before.text);
     let question = match model.failure(node) {
@@ -71,7 +72,7 @@ pub(super) fn suspicion_of(event: &Event) -> Option<&Change> {
 
 /// Returns the same change at the node that raised it, for one that arrived by gossip.
 fn original_suspicion<'a>(model: &'a Model, event: &Event, change: &Change) -> Option<(&'a Event, &'a Change)> {
-    let earlier = model.trace.log().between(quorate_core::time::Time::ZERO, event.at);
+    let earlier = model.trace.log().between(Time::ZERO, event.at);
     earlier.rev().find_map(|(_, event)| {
         let found = suspicion_of(event)?;
         let same = (&found.node, found.kind, found.incarnation) == (&change.node, change.kind, change.incarnation);
@@ -81,14 +82,8 @@ fn original_suspicion<'a>(model: &'a Model, event: &Event, change: &Change) -> O
 
 /// Returns the direct probes from the suspecting node to the suspect, before the suspicion.
 fn direct_probes<'a>(model: &'a Model, event: &Event, change: &Change) -> Vec<&'a Arrow> {
-    probes_between(model, event, &change.by, &change.node)
-}
-
-fn probes_between<'a>(model: &'a Model, event: &Event, from: &NodeId, to: &NodeId) -> Vec<&'a Arrow> {
-    let since = quorate_core::time::Time(
-        event.at.0.saturating_sub(u64::try_from(PROBES_WITHIN.as_nanos()).unwrap_or(u64::MAX)),
-    );
-    let (from, to) = (Endpoint::Node(from.clone()), Endpoint::Node(to.clone()));
+    let since = Time(event.at.0.saturating_sub(u64::try_from(PROBES_WITHIN.as_nanos()).unwrap_or(u64::MAX)));
+    let (from, to) = (Endpoint::Node(change.by.clone()), Endpoint::Node(change.node.clone()));
     let arrows = model.trace.arrows_between(since, event.at);
     arrows.filter(|arrow| arrow.kind == MessageKind::Probe && arrow.from == from && arrow.to == to).collect()
 }

@@ -1,15 +1,16 @@
 //! Table-driven tests of the explanations: the events, and the expected sentence.
 
+use quorate_core::causality::Dot;
 use quorate_core::event::{Event, EventKind, LossReason, MessageKind, OperationKind};
-use quorate_core::id::NodeId;
+use quorate_core::id::{ActorId, NodeId};
 use quorate_core::membership::{Change, ChangeCause, ChangeKind};
 use quorate_core::sim::player::Update;
 use quorate_core::sim::{Action, ClientOperation, RequestOptions, Setting, World};
 use quorate_core::time::Time;
-use quorate_core::view::{AbsenceView, ExpiryView, OperationView, OutcomeView, VoteView};
+use quorate_core::view::{AbsenceView, ExpiryView, OperationView, OutcomeView, VersionView, VoteView};
 
 use super::*;
-use crate::fixture::{Fixture, cart, cluster, event as happened, key, node};
+use crate::fixture::{Fixture, cart, cluster, event as happened, event_id as id, key, node};
 use crate::model::{Model, Selection};
 
 /// Builds a put of `cart` at A at 2,400 ms that reaches C but not D. The request is event 1, the write to D event 5.
@@ -36,28 +37,13 @@ fn arrived(at: u64) -> Event {
 }
 
 fn put() -> OperationView {
+    let request = (OperationKind::Put, key("cart"), Some("eggs".into()));
     OperationView {
-        id: 7,
-        client: "alice".into(),
-        node: node("A"),
-        operation: OperationKind::Put,
-        key: key("cart"),
-        value: Some("eggs".into()),
-        quorum: None,
-        started_at: Time::from_ms(2_398),
         ended_at: Some(Time::from_ms(2_410)),
         outcome: Some(OutcomeView::Written),
-        absence: None,
-        deadline: None,
         coordinator: Some(node("A")),
-        votes: vec![],
-        event: Some(happened(1, None, 0, "A", EventKind::Crashed).id),
-        is_strong: false,
-        revision: None,
-        context: None,
-        is_change: false,
-        crdt_type: None,
-        merged: None,
+        event: Some(id(1)),
+        ..OperationView::begun(Time::from_ms(2_398), 7, "alice", node("A"), request)
     }
 }
 
@@ -90,7 +76,7 @@ fn a_missed_write_is_explained_by_its_fault() {
     };
     let fallback_contacted = EventKind::StandInAsked { key: key("cart"), fallback: node("E"), target: node("D") };
     let (cut, whole) = (|| cluster(5).cut(&["A>D"]), || cluster(5));
-    for (fixture, more, because) in [
+    for (mut fixture, more, because) in [
         (cut(), vec![lost(LossReason::Cut)], "the link A → D was cut 8.0 ms earlier"),
         (whole(), vec![lost(LossReason::Loss)], "the network dropped it between A and D"),
         (whole(), vec![lost(LossReason::Full)], "the link A → D was full"),
@@ -102,11 +88,10 @@ fn a_missed_write_is_explained_by_its_fault() {
         (whole(), vec![paused(2_390, true)], "D had been paused for 10.0 ms"),
         (cluster(5).cut(&["D>A"]), answer(), "its response was lost: the link D → A was cut 13.0 ms earlier"),
     ] {
-        let mut fixture = fixture;
         // A message to a paused node is due, but waits.
         if because.contains("been paused") {
             fixture = fixture.message("A", "D", MessageKind::Write, 2_400, 2_404);
-            fixture.view.messages[0].cause = Some(happened(5, None, 0, "A", EventKind::Crashed).id);
+            fixture.view.messages[0].cause = Some(id(5));
         }
         assert_eq!(missed_by_d(fixture, more).as_deref(), Some(&*format!("D missed this write because {because}.")));
     }
@@ -150,8 +135,7 @@ fn the_chain_lists_the_fault_the_loss_the_hint_and_the_repair() {
     ];
     assert_eq!(texts, expected);
     assert_eq!(account.question, "Why did D miss it?");
-    let kept = happened(13, None, 0, "E", EventKind::Crashed).id;
-    let why_kept = event(&model, kept).expect("the hint is in the log");
+    let why_kept = event(&model, id(13)).expect("the hint is in the log");
     assert_eq!(why_kept.answer, "D did not get the write because the link A → D was cut 8.0 ms earlier.");
 }
 
@@ -214,21 +198,16 @@ fn a_stale_read_leads_to_the_write_that_its_voters_missed() {
         "D responded without the latest value: D had missed the write because the link A → D was cut 8.0 ms earlier.";
     assert_eq!(answer.as_deref(), Some(expected));
     assert_eq!(stale_of(read(&["eggs"], &["D"]), vec![]), None, "it is what was written");
-    let newer =
-        OperationView { id: 9, value: Some("salt".into()), started_at: Time::from_ms(2_420), ended_at: None, ..put() };
+    let later = OperationView { id: 9, started_at: Time::from_ms(2_420), ..put() };
+    let newer = OperationView { value: Some("salt".into()), ended_at: None, ..later.clone() };
     assert_eq!(stale_of(read(&["salt"], &["D"]), vec![newer]), None, "a concurrent write may be seen");
-    let delete = OperationView {
-        id: 9,
-        operation: OperationKind::Delete,
-        value: None,
-        started_at: Time::from_ms(2_420),
-        ..put()
-    };
+    let delete = OperationView { operation: OperationKind::Delete, value: None, ..later };
     assert_eq!(stale_of(read(&[], &["D"]), vec![delete]), None, "it was deleted since");
 }
 
-fn change(name: &str, by: &str, kind: ChangeKind, why: ChangeCause) -> EventKind {
-    EventKind::MemberChanged { change: Change { node: node(name), kind, incarnation: 1, by: node(by), why } }
+fn e_suspects_d(why: ChangeCause) -> EventKind {
+    let change = Change { node: node("D"), kind: ChangeKind::Suspected, incarnation: 1, by: node("E"), why };
+    EventKind::MemberChanged { change }
 }
 
 #[test]
@@ -242,14 +221,8 @@ fn a_suspicion_leads_to_the_failed_probes() {
         happened(4, Some(3), 2_412, "B", EventKind::Delivered { from: node("E"), message: MessageKind::Probe }),
         happened(5, Some(4), 2_412, "B", probe("D")),
         happened(6, Some(5), 2_414, "B", gone("D")),
-        happened(
-            7,
-            None,
-            2_500,
-            "E",
-            change("D", "E", ChangeKind::Suspected, ChangeCause::ProbeTimeout { helpers: 1, nacks: 1 }),
-        ),
-        happened(8, None, 2_550, "A", change("D", "E", ChangeKind::Suspected, ChangeCause::Told { teller: node("E") })),
+        happened(7, None, 2_500, "E", e_suspects_d(ChangeCause::ProbeTimeout { helpers: 1, nacks: 1 })),
+        happened(8, None, 2_550, "A", e_suspects_d(ChangeCause::Told { teller: node("E") })),
     ];
     let model = model(cluster(5).cut(&["E>D", "B>D"]), vec![], events);
     let account = explain_suspicion(&model, &node("D")).expect("D is suspected");
@@ -272,48 +245,28 @@ fn a_suspicion_leads_to_the_failed_probes() {
 
 #[test]
 fn siblings_are_explained_by_concurrent_writes() {
-    let minted = |number, at, name: &str, counter| {
-        let dot = quorate_core::causality::Dot { actor: quorate_core::id::ActorId(u128::from(counter)), counter };
-        happened(
-            number,
-            None,
-            at,
-            name,
-            EventKind::Minted { key: key("cart"), dot, replaces: Default::default(), request: None },
-        )
-    };
-    let view = |siblings: &[(NodeId, u64)]| {
-        let mut view = cart();
-        let versions = siblings.iter().map(|(issuer, counter)| quorate_core::view::VersionView {
-            issuer: Some(issuer.clone()),
-            actor: quorate_core::id::ActorId(u128::from(*counter)),
-            counter: *counter,
-            value: None,
-            wall_ms: 0,
-            deadline_ms: None,
-            part: None,
-        });
-        view.replicas[0].versions = versions.collect();
-        view
-    };
-    let events = || vec![minted(1, 2_400, "A", 1), minted(2, 2_410, "D", 2)];
-    let two = || [(node("A"), 1), (node("D"), 2)];
-    let explain = |fixture| {
-        siblings(&model(fixture, vec![], vec![minted(1, 2_400, "A", 1), minted(2, 2_410, "D", 2)]), &view(&two()))
-    };
+    let (mut view, mut events) = (cart(), Vec::new());
+    let template = view.replicas[0].versions.remove(0);
+    for (number, at, name) in [(1_u32, 2_400, "A"), (2, 2_410, "D")] {
+        let dot @ Dot { actor, counter } = Dot { actor: ActorId(number.into()), counter: number.into() };
+        let minted = EventKind::Minted { key: key("cart"), dot, replaces: Default::default(), request: None };
+        events.push(happened(number, None, at, name, minted));
+        let version = VersionView { issuer: Some(node(name)), actor, counter, value: None, ..template.clone() };
+        view.replicas[0].versions.push(version);
+    }
+    let explain = |fixture| siblings(&model(fixture, vec![], events.clone()), &view);
     assert_eq!(
         explain(cluster(5).cut(&["A>D"])).expect("two values").answer,
         "A and D accepted concurrent writes: the link A → D had been cut for 18.0 ms."
     );
     assert_eq!(explain(cluster(5)).expect("two values").answer, "A and D accepted concurrent writes.");
-    let alone = model(cluster(5), vec![], events());
-    assert_eq!(siblings(&alone, &view(&two()[..1])), None);
+    view.replicas[0].versions.pop();
+    assert_eq!(siblings(&model(cluster(5), vec![], events), &view), None);
 }
 
 #[test]
 fn any_event_is_explained_by_its_chain_and_a_root_by_its_origin() {
     let model = model(cluster(5), vec![put()], write());
-    let id = |number| happened(number, None, 0, "A", EventKind::Crashed).id;
     let chain = event(&model, id(40)).expect("it is in the log");
     assert_eq!(chain.answer, "It was caused by this: C received a replica write from A.");
     let texts: Vec<_> = chain.steps.iter().map(|step| step.text.as_str()).collect();

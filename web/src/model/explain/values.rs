@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use quorate_core::event::{Event, EventKind, OperationKind};
+use quorate_core::event::{Event, EventKind, MessageKind, OperationKind};
 use quorate_core::view::{KeyView, OperationView};
 
 use super::{Explanation, Sign, Step, missed_write, no_response};
 use crate::model::freshness::write_before;
+use crate::model::trace::Outage;
 use crate::model::{Model, parts};
 use crate::text::format;
 
@@ -19,17 +20,10 @@ pub fn stale(model: &Model, read: &OperationView) -> Option<Explanation> {
     let mut voters: Vec<_> = read.votes.iter().map(|vote| vote.node.clone()).collect();
     voters.dedup();
     let outdated: Vec<_> = voters.iter().filter(|voter| !stored.contains(voter)).cloned().collect();
-    let mut steps = vec![Step {
-        at: write.started_at,
-        sign: Sign::Message(quorate_core::event::MessageKind::Client),
-        text: format!(
-            "{} wrote {}; {} stored it.",
-            write.client,
-            write.value.as_deref().unwrap_or_default(),
-            format::list(&stored)
-        ),
-        event: write.event,
-    }];
+    let value = write.value.as_deref().unwrap_or_default();
+    let text = format!("{} wrote {value}; {} stored it.", write.client, format::list(&stored));
+    let mut steps =
+        vec![Step { at: write.started_at, sign: Sign::Message(MessageKind::Client), text, event: write.event }];
     let mut reasons = Vec::new();
     for voter in &outdated {
         let Some(silence) = no_response::of_request(model, root, voter) else { continue };
@@ -38,18 +32,13 @@ pub fn stale(model: &Model, read: &OperationView) -> Option<Explanation> {
     }
     steps.push(Step {
         at: read.started_at,
-        sign: Sign::Message(quorate_core::event::MessageKind::Read),
+        sign: Sign::Message(MessageKind::Read),
         text: format!("{} read it, and {} responded.", read.client, format::list(&voters)),
         event: read.event,
     });
-    steps.sort_by_key(|step| step.at);
     let who = format!("{} responded without the latest value", format::list(&outdated));
     let answer = if reasons.is_empty() { who } else { format!("{who}: {}", reasons.join("; ")) };
-    Some(Explanation {
-        question: format!("Why did {} get a stale value?", read.client),
-        answer: format!("{answer}."),
-        steps,
-    })
+    Some(Explanation::new(format!("Why did {} get a stale value?", read.client), answer + ".", steps))
 }
 
 /// Explains why a key has siblings.
@@ -87,34 +76,22 @@ pub fn siblings(model: &Model, key: &KeyView) -> Option<Explanation> {
                 format!("{} {what} through {}", request.client, event.node)
             },
         );
-        steps.push(Step {
-            at: event.at,
-            sign: Sign::Message(quorate_core::event::MessageKind::Write),
-            text: format!("{who}."),
-            event: Some(event.id),
-        });
+        steps.push(Step::of(event, Sign::Message(MessageKind::Write), who + "."));
     }
     let (a, b) = (&first.node, &last.node);
     let cut =
         model.trace.outage_at(a, b, last.at).or_else(|| model.trace.outage_at(b, a, last.at)).filter(|link| link.cut);
     let answer = match cut {
-        Some(link) => {
-            steps.extend(
-                no_response::Reason::Cut { from: link.from.clone(), to: link.to.clone(), since: Some(link.since) }
-                    .fault(),
-            );
-            let ago = format::duration(last.at.since(link.since));
-            format!(
-                "{a} and {b} accepted concurrent writes: the link {} → {} had been cut for {ago}",
-                link.from, link.to
-            )
+        Some(Outage { from, to, since, .. }) => {
+            steps.extend(no_response::Reason::Cut { from: from.clone(), to: to.clone(), since: Some(*since) }.fault());
+            let ago = format::duration(last.at.since(*since));
+            format!("{a} and {b} accepted concurrent writes: the link {from} → {to} had been cut for {ago}")
         }
         None if a == b => {
             format!("{a} accepted concurrent writes: each began before its client had seen the other")
         }
         None => format!("{a} and {b} accepted concurrent writes"),
     };
-    steps.sort_by_key(|step| step.at);
     let count = format::count(live.len(), "sibling");
-    Some(Explanation { question: format!("Why {count}?"), answer: format!("{answer}."), steps })
+    Some(Explanation::new(format!("Why {count}?"), answer + ".", steps))
 }

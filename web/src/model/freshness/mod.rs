@@ -7,4 +7,5 @@ mod staleness;
 
 pub use histogram::Freshness;
 pub use prediction::expected;
+pub(super) use staleness::expires_at;
 pub use staleness::{Sight, write_before, write_meanwhile};

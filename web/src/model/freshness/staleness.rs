@@ -75,7 +75,8 @@ pub fn write_before<'a>(
     let is_newer = |write: &&OperationView| write.ended_at.is_none_or(|ended| Some(ended) >= last.ended_at);
     // After a delete, even one that may have failed, or after expiry, the read need not return the value.
     let is_deleted = of_kind(OperationKind::Delete).any(|delete| delete.started_at >= last.started_at);
-    let has_expired = read.absence == Some(AbsenceView::Ended) || has_expired(last, read.ended_at?);
+    let read_at = read.ended_at?;
+    let has_expired = read.absence == Some(AbsenceView::Ended) || expires_at(last).is_some_and(|at| at <= read_at);
     (!is_deleted && !has_expired).then(|| (last, writes().filter(is_newer).any(is_shown)))
 }
 
@@ -86,10 +87,9 @@ fn is_comparable(read: &OperationView, operations: &BTreeMap<u64, OperationView>
     read.operation == OperationKind::Get && read.crdt_type.is_none() && !operations.values().any(is_change)
 }
 
-/// Returns true if the written value had expired at `at`, by true time rather than a node's clock.
-fn has_expired(write: &OperationView, at: Time) -> bool {
-    let left_ms = write.deadline.map(|deadline| {
-        deadline.deadline_ms.saturating_add_signed(deadline.clock_ahead_ms).saturating_sub(deadline.clock_ms)
-    });
-    write.ended_at.zip(left_ms).is_some_and(|(ended, left_ms)| ended + Duration::from_millis(left_ms) <= at)
+/// Returns when a written value expires, by true time rather than a node's clock.
+pub(crate) fn expires_at(write: &OperationView) -> Option<Time> {
+    let expiry = write.deadline?;
+    let left_ms = expiry.deadline_ms.saturating_add_signed(expiry.clock_ahead_ms).saturating_sub(expiry.clock_ms);
+    Some(write.ended_at? + Duration::from_millis(left_ms))
 }

@@ -229,24 +229,15 @@ impl Cluster {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::{cart, cluster, event, key, node};
-    use quorate_core::config::Replication;
+    use crate::fixture::{cart, cluster, event, key, node, server};
     use quorate_core::view::ProcessState;
 
     fn hello() -> LiveMessage {
-        let server = ServerView {
-            node: node("A"),
-            stream: 7,
-            epoch_ms: 1_800_000_000_000,
-            name: "quorate".parse().expect("a valid name"),
-            replication: Replication::default(),
-            may_write: false,
-        };
         let view = cluster(3).view;
         let report =
             |view: NodeView| ReportView { view: Some(view.clone()), ..ReportView::new(view.node, Time::from_ms(5)) };
         LiveMessage {
-            server: Some(server),
+            server: Some(server(1_800_000_000_000)),
             nodes: view.nodes.into_iter().map(report).collect(),
             ring: Some(view.ring),
             ..LiveMessage::new(LiveKind::Hello, 3, Time::from_ms(10))

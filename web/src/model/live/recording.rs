@@ -216,21 +216,12 @@ impl Tape {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::{event, key, node};
-    use quorate_core::config::Replication;
+    use crate::fixture::{event, key, server};
     use quorate_core::event::{EventKind, OperationKind};
 
     /// Returns a recording with a request at 20 ms, a response at 30 ms reported late, and a second one at 40 ms.
     fn recording() -> String {
-        let server = ServerView {
-            node: node("A"),
-            stream: 7,
-            epoch_ms: 0,
-            name: "quorate".parse().expect("a valid name"),
-            replication: Replication::default(),
-            may_write: false,
-        };
-        let hello = LiveMessage { server: Some(server), ..LiveMessage::new(LiveKind::Hello, 0, Time::from_ms(10)) };
+        let hello = LiveMessage { server: Some(server(0)), ..LiveMessage::new(LiveKind::Hello, 0, Time::from_ms(10)) };
         let requested = EventKind::Requested { operation: OperationKind::Put, key: key("cart") };
         let replied = || EventKind::Replied { operation: OperationKind::Put, key: key("cart"), error: None };
         let events = vec![event(2, Some(1), 30, "A", replied()), event(1, None, 20, "A", requested)];

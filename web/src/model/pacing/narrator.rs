@@ -12,7 +12,7 @@ use quorate_core::sim::{Action, Step};
 use quorate_core::time::Time;
 use quorate_core::view::{ClusterView, OperationView, OutcomeView};
 
-use crate::model::freshness::Sight;
+use crate::model::freshness::{Sight, expires_at};
 use crate::model::{StageView, traffic};
 use crate::text::{format, narration};
 
@@ -162,13 +162,10 @@ impl Narrator {
     }
 
     fn note_expiry(&mut self, write: &OperationView) {
-        let (Some(OutcomeView::Written), Some(at)) = (&write.outcome, write.ended_at) else { return };
-        self.expiries.retain(|(_, key)| *key != write.key);
-        self.expiries.extend(write.deadline.map(|expiry| {
-            let left_ms =
-                expiry.deadline_ms.saturating_add_signed(expiry.clock_ahead_ms).saturating_sub(expiry.clock_ms);
-            (at + Duration::from_millis(left_ms), write.key.clone())
-        }));
+        if write.outcome == Some(OutcomeView::Written) {
+            self.expiries.retain(|(_, key)| *key != write.key);
+            self.expiries.extend(expires_at(write).map(|at| (at, write.key.clone())));
+        }
     }
 
     fn expiry(&mut self, now: Time) -> Option<String> {

@@ -127,7 +127,7 @@ impl Pacer {
             Command::Watch(_) | Command::WatchTrees(_) | Command::Beside(_) => {}
             Command::Workload(workload) if !self.player.has_script() => {
                 let step = Step { at: self.player.world().now(), action: Action::Clients { workload: *workload } };
-                self.history.push(&self.player, Press::Steps(self.player.applied().len(), step));
+                self.history.push(&self.player, Press::Steps(self.player.applied().len(), Box::new(step)));
                 self.reset(self.pacing.is_auto);
             }
             Command::Change(setting) => {
@@ -146,7 +146,7 @@ impl Pacer {
         actions.into_iter().for_each(|action| self.player.command(Command::Act(action)));
         let first = self.player.applied().len() - count;
         let Some(step) = self.player.applied().get(first) else { return };
-        self.history.push(&self.player, Press::Steps(first, step.clone()));
+        self.history.push(&self.player, Press::Steps(first, Box::new(step.clone())));
         if self.pacing.is_auto {
             let mut lookahead = self.look_ahead(count);
             (self.shown_at, self.pacing.is_resting) = (lookahead.now(), false);

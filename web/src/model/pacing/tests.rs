@@ -88,7 +88,12 @@ fn isolate(name: &str) -> Action {
 
 fn request(value: Option<&str>, ttl_s: Option<u64>) -> Action {
     let put = value.map(|value| ClientOperation::Put { key: key("cart"), value: value.into(), informed: false });
-    Model::default().request("alice".into(), node("A"), put.unwrap_or(ClientOperation::Get { key: key("cart") }), ttl_s)
+    Model::default().request(
+        "alice".into(),
+        node("A"),
+        put.unwrap_or_else(|| ClientOperation::Get { key: key("cart") }),
+        ttl_s,
+    )
 }
 
 #[test]
@@ -126,6 +131,20 @@ fn a_dropped_or_delayed_message_is_narrated() {
         let write = viewer.1.view.messages.iter().rfind(|message| message.key.is_some() && message.from != message.to);
         let sending = write.and_then(|write| write.cause).expect("the write is in flight");
         viewer.expect(Action::Message { sending, fate }, &format!("{phrases}|sends the write"));
+    }
+}
+
+#[test]
+fn a_press_of_several_steps_is_one_true_sentence() {
+    let way = |from, to, cut| crate::model::faults::link(&node(from), &node(to), cut, 0);
+    for (press, sentence) in [
+        (vec![way("A", "B", true), way("B", "A", true)], "Link A–B cut."),
+        (vec![way("A", "B", false), way("A", "C", false)], "Link A → B healed, and 1 more."),
+        (vec![isolate("C"), way("A", "B", false)], "A partition separates C from the other nodes."),
+    ] {
+        let mut viewer = Viewer::new(1, 3);
+        viewer.send(Request::Act(press));
+        assert_eq!(viewer.1.pacing.sentence.as_deref(), Some(sentence));
     }
 }
 

@@ -6,7 +6,7 @@ use quorate_core::sim::{Setting, Step};
 /// Something that the user did.
 pub(super) enum Press {
     /// Actions: the index of the first in the schedule, and that step.
-    Steps(usize, Step),
+    Steps(usize, Box<Step>),
     /// A change of the setting: before and after.
     Setting(Box<[Setting; 2]>),
 }
@@ -35,7 +35,7 @@ impl History {
     /// Finds the latest press that led to the displayed state.
     fn latest(&self, player: &Player) -> Option<usize> {
         let applies = |press: &Press| match press {
-            Press::Steps(index, step) => player.applied().get(*index) == Some(step),
+            Press::Steps(index, step) => player.applied().get(*index) == Some(&**step),
             Press::Setting(settings) => player.schedule().setting == settings[1],
         };
         self.0.iter().rposition(|(run, press)| *run == player.playback().run && applies(press))

@@ -196,10 +196,8 @@ impl Story {
                     return None;
                 }
                 self.layouts.push((at, *version, *owners));
-                if *owners == owners_before {
-                    return None;
-                }
-                Some((format!("the ring has {}", format::count(*owners, "owner")), Tone::Plain))
+                let text = format!("the ring has {}", format::count(*owners, "owner"));
+                (*owners != owners_before).then_some((text, Tone::Plain))
             }
             EventKind::TwoLayouts { other, version } => {
                 Some((format!("{node} and {other} disagree on layout {version}: both were forced"), Tone::Bad))
@@ -351,25 +349,9 @@ pub fn describe_action(action: &Action) -> Option<String> {
         Action::Slow { node, .. } => Some(format!("{node} slowed down")),
         Action::SlowControl { node, by } if by.is_zero() => Some(format!("{node}’s control plane is fast again")),
         Action::SlowControl { node, .. } => Some(format!("you slowed {node}’s control plane")),
-        Action::Disk { node, fault } => describe_disk_fault(node, *fault),
+        Action::Disk { node, fault: DiskFault::Copied } => Some(format!("you copied {node}’s disk")),
+        Action::Disk { node, fault: DiskFault::Healthy } => Some(format!("you repaired {node}’s disk")),
         // The resulting events describe these.
-        Action::Pause { .. } | Action::Resume { .. } | Action::Clock { .. } => None,
-    }
-}
-
-/// Describes a disk fault. Returns `None` if the resulting event describes it.
-fn describe_disk_fault(node: &NodeId, fault: DiskFault) -> Option<String> {
-    match fault {
-        DiskFault::Copied => Some(format!("you copied {node}’s disk")),
-        DiskFault::Healthy => Some(format!("you repaired {node}’s disk")),
-        DiskFault::Unreadable
-        | DiskFault::Full
-        | DiskFault::Slow { .. }
-        | DiskFault::Rot
-        | DiskFault::Fills { .. }
-        | DiskFault::AlwaysSlow { .. }
-        | DiskFault::OnlyReserve
-        | DiskFault::CorruptBlock
-        | DiskFault::CorruptStrong => None,
+        Action::Pause { .. } | Action::Resume { .. } | Action::Clock { .. } | Action::Disk { .. } => None,
     }
 }

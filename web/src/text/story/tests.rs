@@ -49,11 +49,6 @@ fn a_suspicion_gives_its_reason() {
 
 #[test]
 fn operations_and_their_failures_are_reported() {
-    let replied = |error: Option<&str>| EventKind::Replied {
-        operation: OperationKind::Put,
-        key: key("cart"),
-        error: error.map(Into::into),
-    };
     let missed =
         EventKind::QuorumMissed { operation: OperationKind::Get, key: key("cart"), by: vec![node("A")], needed: 2 };
     for (kind, text) in [
@@ -133,10 +128,9 @@ fn a_crash_and_the_first_failure_stay_visible_among_a_thousand_requests() {
 fn a_replay_after_a_seek_gives_the_same_story() {
     let events: Vec<_> = (1..60).map(|number| (number, u64::from(number) * 700, replied(Some("timeout")))).collect();
     let all = |story: &mut Story, from: u64| {
-        events
-            .iter()
-            .filter(|(_, ms, _)| *ms >= from)
-            .for_each(|(number, ms, kind)| at(story, *number, *ms, kind.clone()));
+        for (number, ms, kind) in events.iter().filter(|(_, ms, _)| *ms >= from) {
+            at(story, *number, *ms, kind.clone());
+        }
     };
     let mut whole = Story::default();
     all(&mut whole, 0);
