@@ -144,11 +144,7 @@ async fn next_turn() {
 
 #[wasm_bindgen_test]
 async fn the_header_shows_the_seed_and_verdicts_and_offers_sharing() {
-    let header = Mounted::new::<Header>(|dispatch| HeaderProps {
-        snapshot: snapshot(model()),
-        tell: dispatch,
-        children: html! {},
-    });
+    let header = Mounted::new::<Header>(|dispatch| HeaderProps { snapshot: snapshot(model()), tell: dispatch });
     header.find(".chip", "seed 1").await;
     header.find(".chip.verdict.ok", "no write lost").await;
     header.find("button", "Share").await.click();

@@ -10,17 +10,13 @@ use crate::platform::browser::is_embedded;
 pub(crate) struct Props {
     pub(crate) title: AttrValue,
     /// The buttons beside the title.
-    #[prop_or_default]
     pub(crate) header: Html,
     /// The stage.
     pub(crate) children: Html,
     /// The row under the stage.
-    #[prop_or_default]
     pub(crate) controls: Html,
-    #[prop_or_default]
     pub(crate) sentence: Html,
     /// The controls of time, beside the sentence.
-    #[prop_or_default]
     pub(crate) navigation: Html,
     pub(crate) on_theme: Callback<()>,
     /// Intercepts the link to the lessons, on a page that can list them without losing its address.

@@ -1,11 +1,14 @@
 //! Handlers for user actions: on the cluster, on playback, and on the UI itself.
 
+use std::collections::BTreeSet;
+
 use quorate_core::id::Key;
 use quorate_core::sim::ClientOperation::{Delete, Get, Put};
 use quorate_core::sim::player::{Command, Speed};
 use quorate_core::sim::{Action, ConsistencyOptions, Setting, Workload};
 use quorate_core::time::Time;
 
+use super::lessons::eventual_key;
 use super::{App, Export};
 use crate::components::menu;
 use crate::components::panes::Pane;
@@ -52,7 +55,7 @@ impl App {
 
     /// Returns the key that the drawings are about while the selection has none.
     pub(super) fn topic(&self) -> Option<Key> {
-        if self.is_learning() { self.key_of_lesson() } else { self.recent_key.clone() }
+        self.lesson().map_or_else(|| self.recent_key.clone(), eventual_key)
     }
 
     /// Points the drawings at another run, whose most recent key is `key`.
@@ -83,8 +86,7 @@ impl App {
     }
 
     fn use_tool(&mut self, tool: Tool) {
-        let lesson = self.course.as_ref().filter(|course| course.is_shown()).map(|course| &course.handout);
-        if lesson.is_some_and(|lesson| !tool.is_in(&lesson.tools)) {
+        if self.lesson().is_some_and(|lesson| !tool.is_in(&lesson.tools)) {
             self.remark = Some(format!("“{}” is not available in this lesson.", tool.label()));
             return;
         }
@@ -130,14 +132,8 @@ impl App {
             Shortcut::Begin => self.seek(playback.begin),
             Shortcut::End => self.seek(playback.end),
             Shortcut::Bookmark => self.model.borrow_mut().toggle_bookmark(),
-            Shortcut::BookmarkBefore => {
-                let before = self.model.borrow().bookmarks.range(..playback.now).next_back().copied();
-                self.seek_bookmark(before);
-            }
-            Shortcut::BookmarkAfter => {
-                let after = self.model.borrow().bookmarks.range(Time(playback.now.0 + 1)..).next().copied();
-                self.seek_bookmark(after);
-            }
+            Shortcut::BookmarkBefore => self.seek_bookmark(|all| all.range(..playback.now).next_back()),
+            Shortcut::BookmarkAfter => self.seek_bookmark(|all| all.range(Time(playback.now.0 + 1)..).next()),
             Shortcut::Beside => self.toggle_beside(),
             Shortcut::Share => self.request_export(Export::Address),
             Shortcut::Save => self.request_export(Export::File),
@@ -146,7 +142,7 @@ impl App {
                 focus_on("#open-file");
             }
             Shortcut::Picture(format) => export::save(&self.model.borrow(), format),
-            Shortcut::Workload | Shortcut::Nemesis if self.is_learning() => {
+            Shortcut::Workload | Shortcut::Nemesis if self.lesson().is_some() => {
                 self.remark = Some("In a lesson only you act on the cluster.".into());
             }
             Shortcut::Workload => self.set_workload(playback.workload.is_none().then(Workload::default)),
@@ -160,8 +156,7 @@ impl App {
             }
             Shortcut::View(view) => self.show_view(view),
             Shortcut::Ring => {
-                let lesson = self.course.as_ref().filter(|course| course.is_shown());
-                self.show_view(lesson.map_or(StageView::Ring, |course| course.handout.view));
+                self.show_view(self.lesson().map_or(StageView::Ring, |lesson| lesson.view));
                 focus_on(".spot[tabindex='0']");
             }
             Shortcut::NewRun => self.open_dialog(Dialog::NewRun),
@@ -222,8 +217,8 @@ impl App {
     pub(super) fn show_view(&mut self, view: StageView) {
         self.panes.current = Pane::Stage;
         let mut model = self.model.borrow_mut();
-        if let Some(course) = self.course.as_ref().filter(|course| course.is_shown() && model.stage != view) {
-            (model.stage, model.focus) = (view, course.handout.focus(view));
+        if let Some(lesson) = self.lesson().filter(|_| model.stage != view) {
+            (model.stage, model.focus) = (view, lesson.focus(view));
         } else {
             model.show_view(view);
         }
@@ -244,7 +239,8 @@ impl App {
         self.send(Command::Seek(moment));
     }
 
-    fn seek_bookmark(&mut self, bookmark: Option<Time>) {
+    fn seek_bookmark(&mut self, find: impl Fn(&BTreeSet<Time>) -> Option<&Time>) {
+        let bookmark = find(&self.model.borrow().bookmarks).copied();
         match bookmark {
             Some(moment) => self.seek(moment),
             None => {

@@ -37,7 +37,7 @@ impl App {
             LessonMsg::Begin(id) => self.accept(context, LessonLink::to(id)),
             LessonMsg::Forget => self.progress.forget(),
             LessonMsg::Leave => self.leave_lesson(),
-            LessonMsg::Tip => self.on_course(Course::reveal_tip),
+            LessonMsg::Tip => self.course.iter_mut().for_each(Course::reveal_tip),
             LessonMsg::ShowMe => self.try_lesson(ActionSource::Shown),
             LessonMsg::Again => self.try_lesson(ActionSource::Own),
             LessonMsg::Bet(choice) => self.quiz(choice),
@@ -45,21 +45,9 @@ impl App {
         }
     }
 
-    /// Returns true while a lesson is shown.
-    pub(super) fn is_learning(&self) -> bool {
-        self.course.as_ref().is_some_and(Course::is_shown)
-    }
-
-    /// Returns the eventual key that the current lesson is about.
-    pub(super) fn key_of_lesson(&self) -> Option<Key> {
-        let course = self.course.as_ref().filter(|course| course.is_shown() && !course.handout.is_strong)?;
-        course.handout.key.clone()
-    }
-
-    fn on_course(&mut self, change: impl FnOnce(&mut Course)) {
-        if let Some(course) = &mut self.course {
-            change(course);
-        }
+    /// Returns the lesson that is shown.
+    pub(super) fn lesson(&self) -> Option<&Handout> {
+        self.course.as_ref().filter(|course| course.is_shown()).map(|course| &*course.handout)
     }
 
     /// Requests a lesson named in a URL or chosen from the list.
@@ -77,7 +65,7 @@ impl App {
         let request =
             FileRequest::Lesson { id: invitation.id.clone(), source, solution: solution.clone().map(Box::new) };
         self.pending_lesson = PendingLesson { invitation, solution };
-        if !self.is_learning() {
+        if self.lesson().is_none() {
             self.wait_with("Loading the lesson …".into());
         }
         self.request_files(context, &request);
@@ -97,9 +85,10 @@ impl App {
         self.dialog = None;
         self.remark = None;
         self.panes.set_aside(true);
-        self.open_view_of(&handout);
+        self.model.borrow_mut().stage = handout.view;
+        self.model.borrow_mut().focus = handout.focus(handout.view);
         show_address(&invitation.to_string());
-        let key = selection(&handout);
+        let key = eventual_key(&handout).map_or(Selection::Nothing, Selection::Key);
         let (run, jumps) = self.shown_run();
         let mut course = Course::new(handout, invitation, (run, jumps));
         self.forward(replay.unwrap_or(&course.handout.opening));
@@ -111,19 +100,13 @@ impl App {
             }
         }
         self.send(Request::Auto);
-        let is_same = self.course.as_ref().is_some_and(|before| before.is_shown() && before.handout == course.handout);
+        let is_same = self.lesson() == Some(&*course.handout);
         self.course = Some(course);
         if is_same {
             self.show(key);
         } else {
             self.pending_marks = Some((run, key, Vec::new()));
         }
-    }
-
-    /// Puts a lesson's view on the stage, and hides the traffic that the lesson is not about.
-    fn open_view_of(&self, handout: &Handout) {
-        let mut model = self.model.borrow_mut();
-        (model.stage, model.focus) = (handout.view, handout.focus(handout.view));
     }
 
     /// Returns the current run number and its jump count. The worker's initial run is number 1, even before it is
@@ -148,7 +131,7 @@ impl App {
         } else {
             self.forward(&handout.opening);
         }
-        self.show(selection(&handout));
+        self.show(eventual_key(&handout).map_or(Selection::Nothing, Selection::Key));
     }
 
     /// Restores the run that was shown before the lesson.
@@ -193,7 +176,7 @@ impl App {
 
     /// Pauses or resumes playback. After the learner has paused, actions do not resume it.
     pub(super) fn hold(&mut self, is_held: bool, command: Command) {
-        self.on_course(|course| course.is_held = is_held);
+        self.course.iter_mut().for_each(|course| course.is_held = is_held);
         self.send(command);
     }
 
@@ -204,10 +187,8 @@ impl App {
 
     /// Replays the learner's actions with the settings of the chosen answer.
     fn quiz(&mut self, choice: usize) {
-        let (home, setting) = {
-            let model = self.model.borrow();
-            (model.record.branch, model.setting.clone())
-        };
+        let home = self.model.borrow().record.branch;
+        let setting = self.model.borrow().setting.clone();
         let Some(course) = &mut self.course else { return };
         course.choice = Some(choice);
         let Some(reached) = course.reached().filter(|_| course.answer().is_none()) else { return };
@@ -230,9 +211,9 @@ impl App {
     }
 }
 
-/// Returns a lesson's initial selection: its key, unless that is a strong key, which has no owners on the ring.
-fn selection(handout: &Handout) -> Selection {
-    handout.key.clone().filter(|_| !handout.is_strong).map_or(Selection::Nothing, Selection::Key)
+/// Returns the key that a lesson is about, unless that is a strong key, which has no owners on the ring.
+pub(super) fn eventual_key(handout: &Handout) -> Option<Key> {
+    handout.key.clone().filter(|_| !handout.is_strong)
 }
 
 /// Returns true if two settings agree on everything that a learner can choose.

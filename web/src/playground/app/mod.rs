@@ -255,14 +255,11 @@ impl App {
         let link = context.link().clone();
         self.model = Rc::default();
         self.trees = (0, None);
-        (self.files, self.failure, self.narrated_view) = (None, None, None);
-        self.simulator = match Link::open(worker::CLUSTER, move |update| link.send_message(Msg::Heard(update))) {
-            Ok(simulator) => Some(simulator),
-            Err(reason) => {
-                self.failure = Some(format!("the simulated cluster could not start: {reason}"));
-                None
-            }
-        };
+        (self.files, self.narrated_view) = (None, None);
+        let simulator = Link::open(worker::CLUSTER, move |update| link.send_message(Msg::Heard(update)));
+        self.failure =
+            simulator.as_ref().err().map(|reason| format!("the simulated cluster could not start: {reason}"));
+        self.simulator = simulator.ok();
     }
 
     /// Handles a user action in a view. Returns true to redraw the panels.
@@ -371,10 +368,8 @@ impl App {
         if waits_ms <= 0.0 || self.model.borrow().frames <= 1 {
             return self.redraw();
         }
-        if self.refresh.is_none() {
-            let link = context.link().clone();
-            self.refresh = Some(after(waits_ms, move || link.send_message(Msg::Refresh)));
-        }
+        let link = context.link().clone();
+        self.refresh.get_or_insert_with(|| after(waits_ms, move || link.send_message(Msg::Refresh)));
         false
     }
 
@@ -395,10 +390,7 @@ impl App {
 
     /// Watches the Merkle trees that the stage shows, if they have changed.
     fn watch_trees(&mut self) {
-        let wanted = {
-            let model = self.model.borrow();
-            (model.playback.run, merkle::wanted(&model))
-        };
+        let wanted = (self.model.borrow().playback.run, merkle::wanted(&self.model.borrow()));
         if wanted != self.trees {
             self.send(Command::WatchTrees(wanted.1.clone()));
             self.trees = wanted;

@@ -104,7 +104,7 @@ impl App {
                 let text =
                     Some(share::encode(&shared)).filter(|text| text.len() <= share::TEXT_MAX).unwrap_or_default();
                 // During a lesson, keep the lesson's URL in the address bar rather than that of one moment.
-                if !text.is_empty() && !self.is_learning() {
+                if !text.is_empty() && self.lesson().is_none() {
                     show_address(&text);
                 }
                 self.show_share(text);
@@ -155,7 +155,7 @@ impl App {
         let Some(text) = address() else { return };
         match text.as_str() {
             "#lessons" => return self.open_dialog(Dialog::Lessons),
-            "#sandbox" if self.is_learning() => return self.learn(context, LessonMsg::Leave),
+            "#sandbox" if self.lesson().is_some() => return self.learn(context, LessonMsg::Leave),
             // The sandbox needs no run, and the demos are another page's.
             "#sandbox" | "#demos" => return,
             demo if demo.starts_with("#demo=") => return,

@@ -6,7 +6,7 @@ use quorate_core::change::{Change, Edit, Expiry, Text};
 use quorate_core::id::Key;
 use quorate_core::sim::{Action, ClientOperation, RequestOptions};
 
-use super::syntax::{CommandError, Context, fail, last_ttl, split_node};
+use super::syntax::{CommandError, Context, fail, first_word, last_ttl, split_node};
 use crate::model::ttl;
 
 /// Each command, with what it takes and an example.
@@ -48,10 +48,6 @@ pub(super) fn request(
         Ok(Action::Client { client: client.into(), node, operation: ClientOperation::Change { key, change }, options })
     };
     Some(parse())
-}
-
-fn first_word(text: &str) -> (&str, &str) {
-    text.split_once(char::is_whitespace).map_or((text, ""), |(first, rest)| (first, rest.trim()))
 }
 
 fn edit(word: &str, argument: &str) -> Option<Edit> {

@@ -13,7 +13,7 @@ use quorate_core::sim::{Action, ClientOperation, CrashEffect, RequestOptions};
 use crate::model::clients::CLIENTS;
 use crate::model::faults;
 pub use syntax::{CommandError, Context};
-use syntax::{fail, known, last_ttl, split_node};
+use syntax::{fail, first_word, known, last_ttl, split_node};
 
 /// The commands with an example each, for the help.
 pub const EXAMPLES: [(&str, &str); 20] = [
@@ -45,8 +45,7 @@ pub const EXAMPLES: [(&str, &str); 20] = [
 /// Returns a message that explains the mistake and the correct form.
 pub fn parse(line: &str, context: &Context<'_>) -> Result<Vec<Action>, CommandError> {
     let (client, line) = split_client(line.trim(), context)?;
-    let (word, rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
-    let rest = rest.trim();
+    let (word, rest) = first_word(line);
     if let Some(change) = change::request(client, &word.to_lowercase(), rest, context) {
         return change.map(|action| vec![action]);
     }
@@ -76,12 +75,12 @@ pub fn parse(line: &str, context: &Context<'_>) -> Result<Vec<Action>, CommandEr
 
 /// Parses a request that goes to both an eventual and a strong key.
 fn both(client: &str, rest: &str, context: &Context<'_>) -> Result<Vec<Action>, CommandError> {
-    let (word, about) = rest.split_once(char::is_whitespace).unwrap_or((rest, ""));
+    let (word, about) = first_word(rest);
     let word = word.to_lowercase();
     if !matches!(word.as_str(), "put" | "set" | "get" | "del" | "delete") {
         return fail("both needs put, get or del, for example: both put lock alice");
     }
-    Ok(vec![request(client, &word, about.trim(), context)?, strong::request(client, rest, context)?])
+    Ok(vec![request(client, &word, about, context)?, strong::request(client, rest, context)?])
 }
 
 /// Splits off a leading `client:`. Defaults to the client of the context.
@@ -113,8 +112,7 @@ fn request(client: &str, word: &str, rest: &str, context: &Context<'_>) -> Resul
 /// # Errors
 /// Returns a message if the key or value is missing or invalid.
 pub fn operation(word: &str, rest: &str) -> Result<ClientOperation, CommandError> {
-    let (key, value) = rest.split_once(char::is_whitespace).unwrap_or((rest, ""));
-    let value = value.trim();
+    let (key, value) = first_word(rest);
     if key.is_empty() {
         return fail(match word {
             "put" | "set" => "put needs a key and a value, for example: put cart milk".into(),
@@ -215,6 +213,14 @@ mod tests {
             ("set cart x: y", put("alice", "A", "cart", "x: y")),
         ] {
             assert_eq!(typed(line), Ok(meant), "{line}");
+        }
+    }
+
+    #[test]
+    fn every_example_in_the_help_parses() {
+        let more = ["alice: put cart milk @B", "crash B lose-disk", "cut A > D", "split A B | C D", "heal A D"];
+        for line in EXAMPLES.iter().map(|(line, _)| *line).chain(more) {
+            assert!(!typed(line).expect(line).is_empty(), "{line}");
         }
     }
 

@@ -3,7 +3,7 @@
 use quorate_core::id::Key;
 use quorate_core::sim::{Action, StrongOperation};
 
-use super::syntax::{CommandError, Context, fail, last_ttl, split_node};
+use super::syntax::{CommandError, Context, fail, first_word, last_ttl, split_node};
 
 /// The suffix that makes a write a compare-and-swap.
 const UNCHANGED: &str = "if-unchanged";
@@ -19,22 +19,17 @@ pub struct Options {
 
 /// Parses the text after `strong`. A write may end with `if-unchanged`, `@B` and `ttl=10`, in any order.
 pub(super) fn request(client: &str, line: &str, context: &Context<'_>) -> Result<Action, CommandError> {
-    let (word, mut rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
+    let (word, mut rest) = first_word(line);
     let word = word.to_lowercase();
-    let is_write = match word.as_str() {
-        "put" | "set" => true,
-        "get" | "del" | "delete" => false,
-        _ => {
-            return fail(
-                "strong what? There are strong put, strong get and strong del, for example: strong put lock alice",
-            );
-        }
-    };
+    if !matches!(word.as_str(), "put" | "set" | "get" | "del" | "delete") {
+        return fail(
+            "strong what? There are strong put, strong get and strong del, for example: strong put lock alice",
+        );
+    }
     let (mut options, mut node) = (Options::default(), context.node.clone());
     loop {
-        let before = rest.trim();
-        rest = before;
-        if is_write {
+        let before = rest;
+        if matches!(word.as_str(), "put" | "set") {
             let ttl_s;
             (rest, ttl_s) = last_ttl(rest)?;
             options.ttl_s = ttl_s.or(options.ttl_s);
@@ -43,10 +38,7 @@ pub(super) fn request(client: &str, line: &str, context: &Context<'_>) -> Result
                 (rest, options.unchanged) = (shorter.trim_end(), true);
             }
         }
-        let last = rest.split_whitespace().next_back().unwrap_or("");
-        if last.starts_with('@') {
-            (rest, node) = split_node(rest, context)?;
-        }
+        (rest, node) = split_node(rest, &Context { node: &node, ..*context })?;
         if rest == before {
             break;
         }
@@ -60,8 +52,7 @@ pub(super) fn request(client: &str, line: &str, context: &Context<'_>) -> Result
 /// # Errors
 /// Fails if the key or value is missing or invalid.
 pub fn operation(word: &str, rest: &str, options: Options) -> Result<StrongOperation, CommandError> {
-    let (key, value) = rest.split_once(char::is_whitespace).unwrap_or((rest, ""));
-    let value = value.trim();
+    let (key, value) = first_word(rest);
     if key.is_empty() {
         return fail(match word {
             "put" | "set" => "strong put what? A key and a value, for example: strong put lock alice".into(),
@@ -98,10 +89,6 @@ mod tests {
         Ok(actions.into_iter().next().expect("one request"))
     }
 
-    fn request(at: &str, operation: StrongOperation) -> Result<Action, String> {
-        Ok(Action::Strong { client: "alice".into(), node: node(at), operation, retry: vec![] })
-    }
-
     fn put(value: &str, informed: bool, ttl_ms: Option<u64>) -> StrongOperation {
         StrongOperation::Put { key: "lock".into(), value: value.into(), informed, ttl_ms }
     }
@@ -117,7 +104,8 @@ mod tests {
             ("Strong get lock @b", "B", StrongOperation::Get { key: "lock".into() }),
             ("strong del lock", "A", StrongOperation::Delete { key: "lock".into() }),
         ] {
-            assert_eq!(typed(line), request(at, operation), "{line}");
+            let request = Action::Strong { client: "alice".into(), node: node(at), operation, retry: vec![] };
+            assert_eq!(typed(line), Ok(request), "{line}");
         }
     }
 

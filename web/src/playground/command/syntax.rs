@@ -23,28 +23,27 @@ pub(super) fn fail<T>(sentence: impl Into<String>) -> Result<T, CommandError> {
     Err(CommandError(sentence.into()))
 }
 
+/// Splits a text into its first word and the trimmed rest.
+pub(super) fn first_word(text: &str) -> (&str, &str) {
+    text.split_once(char::is_whitespace).map_or((text, ""), |(first, rest)| (first, rest.trim()))
+}
+
+/// Splits off the last word if it starts with `prefix`, and returns it without the prefix.
+fn last_word<'l>(text: &'l str, prefix: &str) -> Option<(&'l str, &'l str)> {
+    let last = text.split_whitespace().next_back()?;
+    Some((text.strip_suffix(last).unwrap_or(text).trim_end(), last.strip_prefix(prefix)?))
+}
+
 /// Splits off a trailing `@B`. Defaults to the node of the context.
 pub(super) fn split_node<'l>(rest: &'l str, context: &Context<'_>) -> Result<(&'l str, NodeId), CommandError> {
-    let last = rest.split_whitespace().next_back().unwrap_or("");
-    match last.strip_prefix('@') {
-        Some(name) => {
-            let before = rest.strip_suffix(last).unwrap_or(rest).trim_end();
-            Ok((before, known(name, context)?))
-        }
-        None => Ok((rest, context.node.clone())),
-    }
+    let Some((before, name)) = last_word(rest, "@") else { return Ok((rest, context.node.clone())) };
+    Ok((before, known(name, context)?))
 }
 
 /// Splits off a trailing `ttl=10`.
 pub(super) fn last_ttl(rest: &str) -> Result<(&str, Option<u64>), CommandError> {
-    let last = rest.split_whitespace().next_back().unwrap_or("");
-    match last.strip_prefix("ttl=") {
-        Some(typed) => {
-            let ttl_s = ttl::parse_seconds(typed).map_err(CommandError)?;
-            Ok((rest.strip_suffix(last).unwrap_or(rest).trim_end(), Some(ttl_s)))
-        }
-        None => Ok((rest, None)),
-    }
+    let Some((before, seconds)) = last_word(rest, "ttl=") else { return Ok((rest, None)) };
+    Ok((before, Some(ttl::parse_seconds(seconds).map_err(CommandError)?)))
 }
 
 pub(super) fn known(name: &str, context: &Context<'_>) -> Result<NodeId, CommandError> {

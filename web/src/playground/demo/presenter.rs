@@ -157,7 +157,7 @@ impl Presenter {
             Phase::Animating { animation, elapsed_ms, .. }
                 if *elapsed_ms >= animation.duration_ms() && Some(model.playback.now) == self.end =>
             {
-                self.phase = Phase::Still
+                self.phase = Phase::Still;
             }
             Phase::Animating { sought, .. } => _ = sought.take_if(|sought| *sought == model.playback.now),
             Phase::Rewinding { .. } | Phase::Still | Phase::Forked => {}

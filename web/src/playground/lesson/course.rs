@@ -352,6 +352,18 @@ mod tests {
     }
 
     #[test]
+    fn a_setting_from_the_sliders_can_be_undone() {
+        let mut visit = Visit::begin("any-two-may-die");
+        let before = visit.pacer.player().schedule().setting.clone();
+        let chosen = Setting { replication: Replication::new(4, 1, 1).expect("in range"), ..before.clone() };
+        for (request, expected) in [(Command::Change(chosen.clone()).into(), chosen), (Request::Undo, before)] {
+            visit.pacer.request(request);
+            visit.turn();
+            assert_eq!(visit.pacer.player().schedule().setting.replication, expected.replication);
+        }
+    }
+
+    #[test]
     fn a_bet_replays_the_actions_of_the_learner() {
         let mut visit = Visit::begin("old-news");
         visit.show();

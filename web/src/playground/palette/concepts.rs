@@ -65,32 +65,23 @@ pub(super) const CONCEPTS: [Concept; 11] = [
         names: "log events story news timeline",
         leads_to: |_| Taken::Select(Selection::Nothing),
     },
-    Concept {
-        title: "Write a value: put cart milk",
-        names: "set insert update store save",
-        leads_to: |_| Taken::Shortcut(Shortcut::Console),
-    },
-    Concept {
-        title: "Read a value: get cart",
-        names: "fetch query lookup select",
-        leads_to: |_| Taken::Shortcut(Shortcut::Console),
-    },
-    Concept {
-        title: "Delete a value: del cart",
-        names: "remove erase tombstone",
-        leads_to: |_| Taken::Shortcut(Shortcut::Console),
-    },
-    Concept {
-        title: "Write a strong key: strong put lock alice",
-        names: "lock mutex compare-and-set cas transaction strict serializable",
-        leads_to: |_| Taken::Shortcut(Shortcut::Console),
-    },
-    Concept {
-        title: "Write a value with a TTL: put cart milk ttl=10",
-        names: "expire expiry expiration time-to-live lifetime deadline let end after",
-        leads_to: |_| Taken::Shortcut(Shortcut::Console),
-    },
+    request("Write a value: put cart milk", "set insert update store save"),
+    request("Read a value: get cart", "fetch query lookup select"),
+    request("Delete a value: del cart", "remove erase tombstone"),
+    request(
+        "Write a strong key: strong put lock alice",
+        "lock mutex compare-and-set cas transaction strict serializable",
+    ),
+    request(
+        "Write a value with a TTL: put cart milk ttl=10",
+        "expire expiry expiration time-to-live lifetime deadline let end after",
+    ),
 ];
+
+/// Returns a concept that leads to the console.
+const fn request(title: &'static str, names: &'static str) -> Concept {
+    Concept { title, names, leads_to: |_| Taken::Shortcut(Shortcut::Console) }
+}
 
 const fn view(view: StageView) -> Taken {
     Taken::Shortcut(Shortcut::View(view))

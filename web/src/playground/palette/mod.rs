@@ -5,6 +5,8 @@ mod concepts;
 mod entry;
 mod synonyms;
 
+use std::collections::BTreeSet;
+
 use quorate_core::id::NodeId;
 
 use crate::components::shortcuts::{BINDINGS, Shortcut};
@@ -23,15 +25,8 @@ const OFFERS_MAX: usize = 9;
 #[must_use]
 pub fn find(typed: &str, model: &Model) -> Vec<Offer> {
     let (line, typed) = (line(typed.trim(), model), typed.trim().to_lowercase());
-    let commands = everything(model).into_iter().map(|offer| (names_of(&offer), offer));
-    let notions = CONCEPTS.iter().map(|concept| {
-        let Concept { title, names, leads_to } = concept;
-        (*names, Offer { title: (*title).into(), keys: "", taken: leads_to(model) })
-    });
-    let mut found: Vec<_> = commands
-        .chain(notions)
-        .filter_map(|(names, offer)| Some((rank(&offer.title.to_lowercase(), names, &typed)?, offer)))
-        .collect();
+    let ranked = |(names, offer): (&str, Offer)| Some((rank(&offer.title.to_lowercase(), names, &typed)?, offer));
+    let mut found: Vec<_> = everything(model).into_iter().filter_map(ranked).collect();
     // The sort is stable, so ties keep their original order.
     found.sort_by_key(|(rank, _)| *rank);
     let mut offers: Vec<_> = line.into_iter().chain(found.into_iter().map(|(_, offer)| offer)).collect();
@@ -50,49 +45,32 @@ fn is_allowed(taken: &Taken, model: &Model) -> bool {
     })
 }
 
-/// Returns the synonyms of a command.
-const fn names_of(offer: &Offer) -> &'static str {
-    match offer.taken {
-        Taken::Shortcut(shortcut) => synonyms::of(shortcut),
-        Taken::Select(_) | Taken::Demo(_) | Taken::Do(_) => "",
+/// Returns all entries, each with its synonyms.
+fn everything(model: &Model) -> Vec<(&'static str, Offer)> {
+    let mut offers = Vec::new();
+    for binding in BINDINGS.iter().filter(|binding| !matches!(binding.shortcut, Shortcut::Palette)) {
+        let offer = Offer { title: binding.says.into(), keys: binding.keys, taken: Taken::Shortcut(binding.shortcut) };
+        offers.push((synonyms::of(binding.shortcut), offer));
     }
-}
-
-fn everything(model: &Model) -> Vec<Offer> {
-    let shortcuts = BINDINGS.iter().filter(|binding| !matches!(binding.shortcut, Shortcut::Palette));
-    let mut offers: Vec<_> = shortcuts
-        .map(|binding| Offer {
-            title: binding.says.into(),
-            keys: binding.keys,
-            taken: Taken::Shortcut(binding.shortcut),
-        })
-        .collect();
-    offers.extend(catalog::FILES.iter().map(|(id, _)| Offer {
-        title: format!("Guided demo: {}", id.replace('-', " ")),
-        keys: "",
-        taken: Taken::Demo(id),
-    }));
-    let inspect = |title: String, selection| Offer { title, keys: "", taken: Taken::Select(selection) };
-    offers.extend(
-        model
-            .view
-            .nodes
-            .iter()
-            .map(|node| inspect(format!("Inspect node {}", node.node), Selection::Node(node.node.clone()))),
-    );
-    let known = model.operations.values().filter(|operation| !operation.is_strong);
-    let mut keys: Vec<_> = known.map(|operation| &operation.key).collect();
-    keys.sort_unstable();
-    keys.dedup();
-    offers.extend(keys.into_iter().map(|key| inspect(format!("Inspect key {key}"), Selection::Key(key.clone()))));
-    offers.extend(model.operations.values().rev().map(|operation| {
-        let verb = format::operation_verb(operation);
-        let at = format::moment(operation.started_at);
-        inspect(
-            format!("Inspect {}’s {verb} of {} at {at}", operation.client, operation.key),
-            Selection::Operation(operation.id),
-        )
-    }));
+    let mut add = |title, names, taken| offers.push((names, Offer { title, keys: "", taken }));
+    for (id, _) in catalog::FILES {
+        add(format!("Guided demo: {}", id.replace('-', " ")), "", Taken::Demo(id));
+    }
+    for node in &model.view.nodes {
+        add(format!("Inspect node {}", node.node), "", Taken::Select(Selection::Node(node.node.clone())));
+    }
+    let eventual = model.operations.values().filter(|operation| !operation.is_strong);
+    for key in eventual.map(|operation| &operation.key).collect::<BTreeSet<_>>() {
+        add(format!("Inspect key {key}"), "", Taken::Select(Selection::Key(key.clone())));
+    }
+    for operation in model.operations.values().rev() {
+        let (verb, at) = (format::operation_verb(operation), format::moment(operation.started_at));
+        let title = format!("Inspect {}’s {verb} of {} at {at}", operation.client, operation.key);
+        add(title, "", Taken::Select(Selection::Operation(operation.id)));
+    }
+    for Concept { title, names, leads_to } in CONCEPTS {
+        add(title.into(), names, leads_to(model));
+    }
     offers
 }
 
@@ -147,13 +125,10 @@ mod tests {
     use proptest::prelude::*;
     use quorate_core::event::OperationKind;
     use quorate_core::sim::Action;
-    use quorate_core::sim::player::Update;
     use quorate_core::view::{OperationView, OutcomeView};
 
     fn model() -> Model {
-        let mut model = Model::default();
-        model.absorb(Update::Frame(cluster(5).put(7, Some(OutcomeView::Written)).frame(vec![])), 0.0);
-        model
+        crate::fixture::model(cluster(5).put(7, Some(OutcomeView::Written)))
     }
 
     #[test]

@@ -17,9 +17,6 @@ pub struct Props {
     pub snapshot: Snapshot,
     /// The callback for user actions.
     pub tell: Dispatch,
-    /// Further buttons.
-    #[prop_or_default]
-    pub children: Html,
 }
 
 /// Renders the header.
@@ -31,7 +28,6 @@ pub fn Header(props: &Props) -> Html {
         <>
             {run(&model)}
             <span class="space">{verdict(&model, &props.tell)}</span>
-            {props.children.clone()}
             <button class="button quiet" onclick={does(Shortcut::Share)} title="Share this moment as a link (s)">
                 {"Share"}
             </button>

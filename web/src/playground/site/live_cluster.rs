@@ -37,13 +37,9 @@ impl Component for LiveCluster {
         let (has_changed, session) = (self.0.update(msg), &mut self.0);
         if session.presenter.is_still() {
             session.presenter.fork(&mut session.shown.model.borrow_mut());
-            session
-                .send([Command::Workload(Some(Workload { per_second: REQUESTS_PER_SECOND, ..Workload::default() }))]);
-            session.send([if media_matches("(prefers-reduced-motion: reduce)") {
-                Command::Pause
-            } else {
-                Command::Play
-            }]);
+            let workload = Workload { per_second: REQUESTS_PER_SECOND, ..Workload::default() };
+            let is_paused = media_matches("(prefers-reduced-motion: reduce)");
+            session.send([Command::Workload(Some(workload)), if is_paused { Command::Pause } else { Command::Play }]);
         }
         has_changed
     }

@@ -1,7 +1,5 @@
 //! The rows of the key list. They are one tab stop, and the arrow keys move between them.
 
-use std::time::Duration;
-
 use wasm_bindgen::JsCast as _;
 use web_sys::{Element, HtmlElement};
 use yew::prelude::*;
@@ -9,7 +7,7 @@ use yew::prelude::*;
 use super::listing::Row;
 use crate::dashboard::keys::model::clock::now_ms;
 use crate::dashboard::keys::model::name::Name;
-use crate::dashboard::keys::model::snapshot::remaining_s;
+use crate::dashboard::keys::model::snapshot::{remaining_s, ttl_text};
 use crate::dashboard::keys::model::value::{type_label, visible};
 use crate::dashboard::route::KeysRoute;
 use crate::text::format;
@@ -38,11 +36,8 @@ pub(crate) fn view(rows: &[Row], route: &KeysRoute) -> Html {
 
 fn facts(row: &Row) -> Html {
     let Some(summary) = &row.summary else { return Html::default() };
-    let ttl = match summary.ttl_s.map(|ttl_s| remaining_s(ttl_s, now_ms() - row.at_ms)) {
-        None => String::new(),
-        Some(0) => " · TTL elapsed".into(),
-        Some(left) => format!(" · TTL {}", format::roughly(Duration::from_secs(left))),
-    };
+    let left_s = summary.ttl_s.map(|ttl_s| remaining_s(ttl_s, now_ms() - row.at_ms));
+    let ttl = if left_s.is_some() { format!(" · {}", ttl_text(left_s)) } else { String::new() };
     let plain = type_label(summary.content_type.as_deref().unwrap_or_default());
     let label = summary.crdt_type.map_or(plain, |kind| kind.name());
     let merged = row.merged.as_ref().map(|merged| format!(" {merged}")).unwrap_or_default();

@@ -12,6 +12,7 @@ use crate::dashboard::keys::model::value::{BINARY, HEX_BYTES, JSON, TEXT, Value,
 use crate::dashboard::keys::state::action::Action;
 use crate::platform::browser::value_of;
 use crate::text::format;
+use crate::views::common::msg::filter_map;
 
 /// The number of characters shown of a text that is not edited.
 const PREVIEW_CHARS: usize = 2_000;
@@ -43,7 +44,7 @@ pub(crate) fn Editor(props: &Props) -> Html {
     };
     let can_format = !is_locked && draft.value.is_json() && error.is_none() && draft.text().is_some();
     let content_types = [JSON, TEXT, BINARY].into_iter().chain(Kind::ALL.map(Kind::content_type));
-    let onchange = dispatch_if(dispatch, |event: Event| {
+    let onchange = filter_map(dispatch, |event: Event| {
         let input: HtmlInputElement = event.target_unchecked_into();
         let file = input.files()?.get(0);
         // Otherwise choosing the same file again has no effect.
@@ -100,12 +101,6 @@ fn collection_check(draft: &Draft) -> Html {
         None => return Html::default(),
     };
     html! { <span class="warn">{text}</span> }
-}
-
-/// Returns a listener for events of which only some are actions.
-fn dispatch_if<E: 'static>(dispatch: &Callback<Action>, action: fn(E) -> Option<Action>) -> Callback<E> {
-    let dispatch = dispatch.clone();
-    Callback::from(move |event| action(event).into_iter().for_each(|action| dispatch.emit(action)))
 }
 
 fn text_area(props: &Props, text: &str, is_invalid: bool) -> Html {

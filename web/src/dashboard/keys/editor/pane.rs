@@ -194,9 +194,7 @@ impl Pane<'_> {
         let kind = if value.is_some() { current.crdt_type() } else { Some(self.state.new_type?) };
         let has_ttl = current.versions.iter().any(|version| version.ttl_s.is_some());
         let (is_read_only, is_writing) = (!self.session.rights.can_write(), self.state.is_writing);
-        Some(
-            html! { <CrdtEditor {kind} {value} {has_ttl} {is_read_only} {is_writing} dispatch={self.dispatch.clone()} /> },
-        )
+        Some(html! { <CrdtEditor {kind} {value} {has_ttl} {is_read_only} {is_writing} dispatch={self.dispatch} /> })
     }
 
     fn editor(&self, draft: &Draft) -> Html {

@@ -7,6 +7,7 @@ use crate::dashboard::keys::model::draft::{Draft, Ttl};
 use crate::dashboard::keys::model::elements::ElementEdit;
 use crate::dashboard::keys::requests::change::Edit;
 use crate::dashboard::keys::requests::write::Change;
+use crate::views::common::msg::filter_map;
 
 /// A request by the user.
 pub(crate) enum Action {
@@ -47,11 +48,8 @@ pub(crate) enum Action {
 impl Action {
     /// Returns a key listener that saves on Ctrl+Enter.
     pub(crate) fn save_shortcut(dispatch: &Callback<Self>) -> Callback<KeyboardEvent> {
-        let dispatch = dispatch.clone();
-        Callback::from(move |event: KeyboardEvent| {
-            if event.key() == "Enter" && (event.ctrl_key() || event.meta_key()) {
-                dispatch.emit(Self::Save);
-            }
+        filter_map(dispatch, |event: KeyboardEvent| {
+            (event.key() == "Enter" && (event.ctrl_key() || event.meta_key())).then_some(Self::Save)
         })
     }
 }

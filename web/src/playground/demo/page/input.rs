@@ -67,8 +67,8 @@ pub(super) fn listen(on_input: &Callback<Input>) -> [EventListener; 4] {
         let Some(event) = event.dyn_ref::<KeyboardEvent>() else { return };
         let focused = event.target_dyn_into::<Element>().map(|element| element.tag_name()).unwrap_or_default();
         let is_plain = !(event.ctrl_key() || event.meta_key() || event.alt_key());
-        let is_undo = !is_plain && event.key() == "z";
-        let input = Input::of_key(&event.key(), &focused).filter(|_| is_plain).or(is_undo.then_some(Input::Undo));
+        let input =
+            if is_plain { Input::of_key(&event.key(), &focused) } else { (event.key() == "z").then_some(Input::Undo) };
         if let Some(input) = input.filter(|_| !event.default_prevented() && !is_within(event, ".spot-menu label")) {
             event.prevent_default();
             on_key.emit(input);

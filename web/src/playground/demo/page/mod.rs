@@ -235,11 +235,8 @@ impl DemoPage {
         show_address(&DemoLink { source: context.props().link.source.clone(), step: self.step, controls }.to_string());
         if is_embedded() {
             let (number, count) = (self.step + 1, demo.step_count());
-            post_to_parent(&if number > count {
-                "quorate end".into()
-            } else {
-                format!("quorate step {number} of {count}")
-            });
+            let position = if number > count { "end".into() } else { format!("step {number} of {count}") };
+            post_to_parent(&format!("quorate {position}"));
         }
         self.failure =
             result.err().map(|cause| format!("This demo file is invalid: {cause}. Fix the file and open it again."));
@@ -251,7 +248,7 @@ impl DemoPage {
         let has_changed = session.update(msg);
         // Undoing the first action of a fork returns to the script.
         let is_undone = could_undo && !session.shown.model.borrow().pacing.can_undo;
-        if let Some(animate) = self.pending.take_if(|_| has_changed).or(is_undone.then_some(false)) {
+        if let Some(animate) = self.pending.take_if(|_| has_changed).or_else(|| is_undone.then_some(false)) {
             self.present(context, animate);
         }
         has_changed

@@ -1,7 +1,5 @@
 //! The stateless parts of the demo page: header, controls, sentence, navigation and summary.
 
-use std::rc::Rc;
-
 use yew::prelude::*;
 
 use super::input::Input;
@@ -44,12 +42,8 @@ pub(super) fn controls(demo: &Demo, scene: &Scene, on_choose: &Callback<(String,
         let (control, position) = (&demo.controls[name], scene.positions[name]);
         let own_name = name.clone();
         let on_position = on_choose.reform(move |position| (own_name.clone(), position));
-        let control = if control.is_slider() {
-            slider(control, position, &on_position)
-        } else {
-            buttons(control, position, &on_position)
-        };
-        html! { <div key={name.as_str()} class="frame-control">{control}</div> }
+        let widget = if control.is_slider() { slider } else { buttons };
+        html! { <div key={name.as_str()} class="frame-control">{widget(control, position, &on_position)}</div> }
     };
     scene.step.controls.iter().map(render).collect()
 }
@@ -130,7 +124,7 @@ pub(super) fn navigation(
 }
 
 /// Renders the screen after the last step: the terms once more, and where to go next.
-pub(super) fn summary(demo: &Rc<Demo>, source: &str, exits: &Exits) -> Html {
+pub(super) fn summary(demo: &Demo, source: &str, exits: &Exits) -> Html {
     let card = |fragment: &str, kind: &str, title: &str| {
         html! { <li>{exits.link("card", fragment, html! { <><span>{kind}</span><b>{title}</b></> })}</li> }
     };

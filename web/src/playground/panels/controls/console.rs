@@ -120,8 +120,8 @@ impl Component for Console {
             Msg::Ttl(ttl) => self.ttl = ttl,
             Msg::Strong(is_strong) => self.is_strong = is_strong,
             Msg::Unchanged(unchanged) => self.unchanged = unchanged,
-            Msg::SendLine => self.send_line(context),
-            Msg::SendForm => self.send_form(context),
+            Msg::SendLine => self.send_line(&context.props().panel),
+            Msg::SendForm => self.send_form(&context.props().panel),
         }
         true
     }
@@ -191,16 +191,6 @@ impl Console {
         }
     }
 
-    /// Applies the chosen request options to a client request.
-    fn as_chosen(action: Action, model: &Model) -> Action {
-        match action {
-            Action::Client { client, node, operation, options } => {
-                model.request(client, node, operation, options.ttl_s)
-            }
-            other => other,
-        }
-    }
-
     fn command_line(&self, context: &Context<Self>) -> Html {
         let on = context.link();
         let oninput = on.callback(|event: InputEvent| Msg::Typed(value_of(&event)));
@@ -239,11 +229,7 @@ impl Console {
         let onttl = on.callback(|event: InputEvent| Msg::Ttl(value_of(&event)));
         let is_put = self.verb == "put";
         // Select the previous value, since the user usually wants to replace it.
-        let select_all = |event: FocusEvent| {
-            if let Some(input) = event.target_dyn_into::<HtmlInputElement>() {
-                input.select();
-            }
-        };
+        let select_all = |event: FocusEvent| event.target_unchecked_into::<HtmlInputElement>().select();
         html! {
             <form class="ask" {onsubmit}>
                 <div class="segmented" role="group" aria-label="Operation">{for verbs(context.props().lesson.as_deref()).into_iter().map(verb)}</div>
@@ -302,40 +288,38 @@ impl Console {
         self.recalled = (goal < self.typed.len()).then_some(goal);
     }
 
-    fn send_line(&mut self, context: &Context<Self>) {
-        let props = &context.props().panel;
+    fn send_line(&mut self, props: &PanelProps) {
         let model = props.snapshot.model.borrow();
         let Some(node) = self.target(&model) else { return };
         let nodes: Vec<_> = model.view.nodes.iter().map(|node| node.node.clone()).collect();
         let context = command::Context { client: &self.client, node: &node, nodes: &nodes };
-        match command::parse(&self.line, &context) {
-            Ok(actions) => {
-                props.tell.emit(AppMsg::View(ViewMsg::Do(
-                    actions.into_iter().map(|action| Self::as_chosen(action, &model)).collect(),
-                )));
-                let line = std::mem::take(&mut self.line);
-                if self.typed.len() == TYPED_MAX {
-                    self.typed.remove(0);
-                }
-                self.typed.push(line);
-                self.recalled = None;
-                self.error = None;
+        let with_options = |action| match action {
+            Action::Client { client, node, operation, options } => {
+                model.request(client, node, operation, options.ttl_s)
             }
-            Err(error) => self.error = Some(error.0),
+            other => other,
+        };
+        let actions = command::parse(&self.line, &context);
+        self.submit(props, actions.map(|actions| actions.into_iter().map(with_options).collect()));
+        if self.error.is_none() {
+            if self.typed.len() == TYPED_MAX {
+                self.typed.remove(0);
+            }
+            self.typed.push(std::mem::take(&mut self.line));
+            self.recalled = None;
         }
     }
 
-    fn send_form(&mut self, context: &Context<Self>) {
-        let props = &context.props().panel;
+    fn send_form(&mut self, props: &PanelProps) {
         let Some(node) = self.target(&props.snapshot.model.borrow()) else { return };
-        let target = self.request(node, &props.snapshot.model.borrow());
-        match target {
-            Ok(action) => {
-                props.tell.emit(AppMsg::View(ViewMsg::Do(vec![action])));
-                self.error = None;
-            }
-            Err(error) => self.error = Some(error.0),
-        }
+        let request = self.request(node, &props.snapshot.model.borrow());
+        self.submit(props, request.map(|action| vec![action]));
+    }
+
+    /// Sends the actions, or shows the error.
+    fn submit(&mut self, props: &PanelProps, actions: Result<Vec<Action>, CommandError>) {
+        let sent = actions.map(|actions| props.tell.emit(AppMsg::View(ViewMsg::Do(actions))));
+        self.error = sent.err().map(|error| error.0);
     }
 }
 

@@ -15,10 +15,8 @@ use crate::text::format;
 /// Renders the request options.
 #[component]
 pub fn ConsistencyPanel(props: &PanelProps) -> Html {
-    let (replication, consistency, is_strict) = {
-        let model = props.snapshot.model.borrow();
-        (model.setting.replication, model.asking, model.setting.strict)
-    };
+    let model = props.snapshot.model.borrow();
+    let (replication, consistency) = (model.setting.replication, model.asking);
     let set = props.tell.reform(Msg::Asking);
     let quorum = |label: &'static str,
                   usual: u8,
@@ -49,7 +47,7 @@ pub fn ConsistencyPanel(props: &PanelProps) -> Html {
             {quorum("write quorum W", replication.w.get(), consistency.w, |old, w| ConsistencyOptions { w, ..old })}
             {check("strict quorum: owners only", consistency.strict, |old, strict| ConsistencyOptions { strict, ..old })}
             {check("a write replaces what its client has read", consistency.informed, |old, informed| ConsistencyOptions { informed, ..old })}
-            <p class="quiet-text" role="status">{consequence(replication, ConsistencyOptions { strict: consistency.strict || is_strict, ..consistency })}</p>
+            <p class="quiet-text" role="status">{consequence(replication, ConsistencyOptions { strict: consistency.strict || model.setting.strict, ..consistency })}</p>
         </section>
     }
 }

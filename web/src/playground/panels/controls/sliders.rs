@@ -63,10 +63,8 @@ pub fn Choosing(props: &Props) -> Html {
     let Props { setting, tools, tell: dispatch } = props;
     let shown = Numbers::of(setting);
     let chosen = use_state(|| shown);
-    {
-        let chosen = chosen.clone();
-        use_effect_with(shown, move |shown| chosen.set(*shown));
-    }
+    let setter = chosen.setter();
+    use_effect_with(shown, move |shown| setter.set(*shown));
     let slider = |label: &'static str, most: u16, value: u16, to: fn(Numbers, u16) -> Numbers| {
         let chosen = chosen.clone();
         let oninput = Callback::from(move |event: InputEvent| {

@@ -40,18 +40,15 @@ pub struct Props {
 #[component]
 pub fn OpenDialog(props: &Props) -> Html {
     let node = use_node_ref();
-    {
-        let node = node.clone();
-        use_effect_with((), move |()| {
-            let element = node.cast::<HtmlDialogElement>();
-            if let Some(element) = &element {
-                // This fails only if the dialog is already open.
-                drop(element.show_modal());
-            }
-            // Close it explicitly, or the browser does not restore the focus.
-            move || element.iter().for_each(HtmlDialogElement::close)
-        });
-    }
+    use_effect_with(node.clone(), |node| {
+        let element = node.cast::<HtmlDialogElement>();
+        if let Some(element) = &element {
+            // This fails only if the dialog is already open.
+            drop(element.show_modal());
+        }
+        // Close it explicitly, or the browser does not restore the focus.
+        move || element.iter().for_each(HtmlDialogElement::close)
+    });
     let (dialog, opening, dispatch) = (props.dialog, props.opening, &props.tell);
     let onclose = dispatch.reform(move |_: Event| Msg::Closed(opening));
     let close = dispatch.reform(move |_: MouseEvent| Msg::Close(dialog));
@@ -59,13 +56,11 @@ pub fn OpenDialog(props: &Props) -> Html {
         Dialog::NewRun => {
             let model = props.snapshot.model.borrow();
             let (setting, has_before) = (model.setting.clone(), model.playback.has_before);
-            html! { <SettingForm {setting} {has_before} is_lesson={props.course.is_some()} tell={dispatch.clone()} /> }
+            html! { <SettingForm {setting} {has_before} is_lesson={props.course.is_some()} tell={dispatch} /> }
         }
-        Dialog::Share => {
-            html! { <Share run={props.run.clone()} course={props.course.clone()} tell={dispatch.clone()} /> }
-        }
-        Dialog::Palette => html! { <Palette snapshot={props.snapshot.clone()} tell={dispatch.clone()} /> },
-        Dialog::Lessons => html! { <LessonList progress={props.progress.clone()} tell={dispatch.clone()} /> },
+        Dialog::Share => html! { <Share run={&props.run} course={props.course.clone()} tell={dispatch} /> },
+        Dialog::Palette => html! { <Palette snapshot={props.snapshot.clone()} tell={dispatch} /> },
+        Dialog::Lessons => html! { <LessonList progress={props.progress.clone()} tell={dispatch} /> },
         Dialog::Help => help(dispatch),
     };
     html! {
@@ -99,23 +94,5 @@ fn help(dispatch: &Dispatch) -> Html {
                      the same seed and the same actions give the same run."}</p>
             </section>
         </div>
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use quorate_core::id::NodeId;
-
-    use super::*;
-
-    #[test]
-    fn every_example_in_the_help_parses() {
-        let nodes = ["A", "B", "C", "D", "E"].map(|name| NodeId::new(name).expect("a name"));
-        let context = command::Context { client: "alice", node: &nodes[0], nodes: &nodes };
-        let more = ["alice: put cart milk @B", "crash B lose-disk", "cut A > D", "split A B | C D", "heal A D"];
-        for line in command::EXAMPLES.iter().map(|(line, _)| *line).chain(more) {
-            let done = command::parse(line, &context);
-            assert!(done.as_ref().is_ok_and(|actions| !actions.is_empty()), "{line}: {done:?}");
-        }
     }
 }

@@ -86,10 +86,8 @@ pub fn Share(props: &Props) -> Html {
         })
     };
     let kind = |kind: Kind, text: &'static str, is_there: bool| {
-        let onclick = {
-            let chosen = chosen.clone();
-            Callback::from(move |_: MouseEvent| chosen.set(Choices { kind, ..*chosen }))
-        };
+        let state = chosen.clone();
+        let onclick = move |_: MouseEvent| state.set(Choices { kind, ..*state });
         html! { <button {onclick} aria-pressed={(chosen.kind == kind).to_string()} disabled={!is_there}>{text}</button> }
     };
     let check = |text: &'static str, checked: bool, to: fn(Choices, bool) -> Choices| {

@@ -8,7 +8,8 @@ use super::branches::Branches;
 use super::scrubber::Scrubber;
 use crate::components::shortcuts::{Shortcut, keys_of};
 use crate::components::{icon, menu};
-use crate::playground::msg::Msg;
+use crate::platform::browser::value_of;
+use crate::playground::msg::{Msg, shortcut_item};
 use crate::playground::panels::props::PanelProps;
 use crate::text::format;
 
@@ -22,9 +23,7 @@ pub fn Transport(props: &PanelProps) -> Html {
     let step = |label: &str, shortcut| {
         html! { <button class="menu-item" onclick={does(shortcut)}>{label}<small aria-hidden="true">{keys_of(shortcut)}</small></button> }
     };
-    let until = |condition| {
-        menu::item(format::condition(condition), keys_of(Shortcut::Until(condition)), does(Shortcut::Until(condition)))
-    };
+    let until = |condition| shortcut_item(format::condition(condition), Shortcut::Until(condition), &props.tell);
     let more = html! {<>
         {step("Step", Shortcut::Step)}{step("Step back", Shortcut::StepBack)}
         <div role="group" aria-label="Run until">{for Condition::ALL.map(until)}</div>
@@ -54,17 +53,13 @@ fn SpeedChoice(props: &PanelProps) -> Html {
     let speed = Some(model.playback.speed).filter(|_| !model.pacing.is_auto);
     // Once the user has chosen an option, the `selected` attribute no longer follows the shortcuts.
     use_effect_with((select.clone(), speed), |(select, speed)| {
-        select
-            .cast::<HtmlSelectElement>()
-            .iter()
-            .for_each(|select| select.set_value(speed.map_or("Auto", format::ratio)));
+        if let Some(select) = select.cast::<HtmlSelectElement>() {
+            select.set_value(speed.map_or("Auto", format::ratio));
+        }
     });
     let onchange = props.tell.reform(|event: Event| {
-        let value = event.target_unchecked_into::<HtmlSelectElement>().value();
-        Speed::ALL
-            .into_iter()
-            .find(|speed| format::ratio(*speed) == value)
-            .map_or(Msg::Shortcut(Shortcut::AutoSpeed), Msg::Speed)
+        let chosen = Speed::ALL.into_iter().find(|speed| format::ratio(*speed) == value_of(&event));
+        chosen.map_or(Msg::Shortcut(Shortcut::AutoSpeed), Msg::Speed)
     });
     let pace = if model.playback.behind {
         "limited by this device"
