@@ -246,6 +246,17 @@ pub enum Align {
     End,
 }
 
+impl Align {
+    /// Returns the left edge of a text of this width that is anchored at `x`.
+    pub(crate) fn left(self, x: f64, width: f64) -> f64 {
+        match self {
+            Self::Start => x,
+            Self::Middle => x - width / 2.0,
+            Self::End => x - width,
+        }
+    }
+}
+
 /// A shape on the canvas. Angles are radians, clockwise from the top.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Shape {

@@ -38,10 +38,7 @@ struct PaintState {
 
 /// Updates a cached value and returns whether it changed.
 fn is_new<T: PartialEq>(cached: &mut Option<T>, value: T) -> bool {
-    let value = Some(value);
-    let is_new = *cached != value;
-    *cached = value;
-    is_new
+    cached.replace(value) != *cached
 }
 
 impl Painter {
@@ -111,23 +108,16 @@ impl Painter {
             Shape::Hatched(..) | Shape::Cross(..) | Shape::Glyph(..) => {
                 return compound::parts(shape, *style).chunk_by(are_one_path).for_each(|alike| self.marks(alike));
             }
-            Shape::Rect(from, to) if style.stroke.is_none() => return self.filled(*from, *to, style),
+            // The fast path, since there may be thousands of rectangles without an outline.
+            Shape::Rect(from, to) if style.stroke.is_none() => {
+                let Some(token) = style.fill else { return };
+                self.set_fill(token);
+                return self.context.fill_rect(from.x, from.y, to.x - from.x, to.y - from.y);
+            }
             _ => {}
         }
         self.context.begin_path();
         alike.iter().for_each(|mark| self.outline(&mark.shape));
-        self.fill_and_stroke(style);
-    }
-
-    /// Fills a rectangle without an outline. This is the fast path, since there may be thousands.
-    fn filled(&self, from: Point, to: Point, style: &Style) {
-        if let Some(token) = style.fill {
-            self.set_fill(token);
-            self.context.fill_rect(from.x, from.y, to.x - from.x, to.y - from.y);
-        }
-    }
-
-    fn fill_and_stroke(&self, style: &Style) {
         if let Some(token) = style.fill {
             self.set_fill(token);
             self.context.fill();
@@ -227,11 +217,6 @@ fn are_one_path(one: &Mark, next: &Mark) -> bool {
     matches!((&one.shape, &next.shape), (Shape::Line(..), Shape::Line(..))) && one.style == next.style
 }
 
-#[expect(
-    clippy::cast_possible_truncation,
-    clippy::cast_sign_loss,
-    reason = "the size of a canvas is a small positive number"
-)]
 fn to_pixels(length: f64) -> u32 {
     length.round().clamp(0.0, 16_384.0) as u32
 }

@@ -1,7 +1,6 @@
 //! Renders a draw list as SVG that matches the canvas. Pure: the caller supplies the colour of each token.
 
 use std::f64::consts::TAU;
-use std::fmt::Write as _;
 
 use crate::render::compound;
 use crate::render::draw_list::{Align, DrawList, Mark, Point, Shape, Style, Token};
@@ -12,113 +11,66 @@ const FONT: &str = "Inter, system-ui, sans-serif";
 /// Returns the SVG document for an image of this size.
 #[must_use]
 pub fn write<'a>(list: &DrawList, (width, height): (f64, f64), colour: impl Fn(Token) -> &'a str) -> String {
-    let mut writer = Writer { text: String::new(), colour };
-    for mark in &list.marks {
-        writer.mark(mark);
-    }
+    let elements: String = list.marks.iter().map(|mark| element(mark, &colour)).collect();
     format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" viewBox=\"0 0 {width} {height}\" \
-         font-family=\"{FONT}\">{}</svg>\n",
-        writer.text
+         font-family=\"{FONT}\">{elements}</svg>\n"
     )
 }
 
-struct Writer<F> {
-    text: String,
-    colour: F,
-}
-
-impl<'a, F: Fn(Token) -> &'a str> Writer<F> {
-    fn mark(&mut self, mark: &Mark) {
-        let style = &mark.style;
-        match &mark.shape {
-            Shape::Line(from, to) => self.path(&line(*from, *to), style),
-            Shape::Arc { center, radius, start, end } => self.path(&arc(*center, *radius, *start, *end), style),
-            Shape::Disc(center, radius) => self.disc(*center, *radius, style),
-            Shape::Path(points) => {
-                let corners: Vec<_> = points.iter().map(|at| format!("{:.1} {:.1}", at.x, at.y)).collect();
-                self.path(&format!("M{}", corners.join("L")), style);
+fn element<'a>(Mark { shape, style }: &Mark, colour: &impl Fn(Token) -> &'a str) -> String {
+    let look = attributes(style, colour);
+    let path = |path: String| format!(r#"<path d="{path}" {look}/>"#);
+    match *shape {
+        Shape::Line(from, to) => path(polyline(&[from, to])),
+        Shape::Path(ref points) => path(polyline(points)),
+        Shape::Arc { center, radius, start, end } => path(arc(center, radius, start, end)),
+        Shape::Rect(Point { x, y }, to) => path(format!("M{x:.1} {y:.1}H{:.1}V{:.1}H{x:.1}Z", to.x, to.y)),
+        Shape::Disc(Point { x, y }, radius) => format!(r#"<circle cx="{x:.1}" cy="{y:.1}" r="{radius:.1}" {look}/>"#),
+        Shape::Rounded(Point { x, y }, to, radius) => {
+            let (width, height) = (to.x - x, to.y - y);
+            let radius = radius.min(width / 2.0).min(height / 2.0);
+            format!(r#"<rect x="{x:.1}" y="{y:.1}" width="{width:.1}" height="{height:.1}" rx="{radius:.1}" {look}/>"#)
+        }
+        Shape::Hatched(..) | Shape::Cross(..) | Shape::Glyph(..) => {
+            compound::parts(shape, *style).iter().map(|part| element(part, colour)).collect()
+        }
+        Shape::Text { at: Point { x, y }, ref text, size, weight, align } => {
+            let anchor = match align {
+                Align::Start => "start",
+                Align::Middle => "middle",
+                Align::End => "end",
+            };
+            let mut look = format!(r#"font-size="{size}" font-weight="{weight}" text-anchor="{anchor}" {look}"#);
+            // As on the canvas, a halo in the background colour keeps text readable over lines.
+            if !style.fill.is_some_and(Token::is_on_mark) && size > 9.5 {
+                let halo = colour(Token::Stage);
+                look += &format!(r#" stroke="{halo}" stroke-width="4" stroke-linejoin="round" paint-order="stroke""#);
             }
-            Shape::Rect(from, to) => self.path(&rectangle(*from, *to), style),
-            Shape::Rounded(from, to, radius) => self.rounded(*from, *to, *radius, style),
-            Shape::Hatched(..) | Shape::Cross(..) | Shape::Glyph(..) => {
-                compound::parts(&mark.shape, *style).iter().for_each(|part| self.mark(part));
-            }
-            Shape::Text { at, text, size, weight, align } => self.words(*at, text, *size, *weight, *align, style),
+            format!(r#"<text x="{x:.1}" y="{y:.1}" {look}>{}</text>"#, escaped(text))
         }
     }
+}
 
-    fn colour(&self, token: Option<Token>) -> &'a str {
-        token.map_or("none", &self.colour)
-    }
-
-    /// Returns the presentation attributes of a style.
-    fn look(&self, style: &Style) -> String {
-        let mut look = format!("fill=\"{}\"", self.colour(style.fill));
-        if style.stroke.is_some() {
+/// Returns the presentation attributes of a style.
+fn attributes<'a>(style: &Style, colour: &impl Fn(Token) -> &'a str) -> String {
+    let mut look = format!(r#"fill="{}""#, style.fill.map_or("none", colour));
+    if let Some(stroke) = style.stroke {
+        look += &format!(r#" stroke="{}" stroke-width="{}""#, colour(stroke), style.width);
+        if !style.dash.is_empty() {
             let dashes: Vec<_> = style.dash.iter().map(ToString::to_string).collect();
-            let _ = write!(look, " stroke=\"{}\" stroke-width=\"{}\"", self.colour(style.stroke), style.width);
-            if !dashes.is_empty() {
-                let _ = write!(look, " stroke-dasharray=\"{}\"", dashes.join(" "));
-            }
+            look += &format!(r#" stroke-dasharray="{}""#, dashes.join(" "));
         }
-        if style.opacity < 1.0 {
-            let _ = write!(look, " opacity=\"{:.2}\"", style.opacity);
-        }
-        look
     }
-
-    fn path(&mut self, path: &str, style: &Style) {
-        let look = self.look(style);
-        let _ = write!(self.text, "<path d=\"{path}\" {look}/>");
+    if style.opacity < 1.0 {
+        look += &format!(r#" opacity="{:.2}""#, style.opacity);
     }
-
-    fn disc(&mut self, center: Point, radius: f64, style: &Style) {
-        let look = self.look(style);
-        let _ = write!(self.text, "<circle cx=\"{:.1}\" cy=\"{:.1}\" r=\"{radius:.1}\" {look}/>", center.x, center.y);
-    }
-
-    fn rounded(&mut self, from: Point, to: Point, radius: f64, style: &Style) {
-        let (Point { x, y }, width, height, look) = (from, to.x - from.x, to.y - from.y, self.look(style));
-        let radius = radius.min(width / 2.0).min(height / 2.0);
-        let _ = write!(
-            self.text,
-            "<rect x=\"{x:.1}\" y=\"{y:.1}\" width=\"{width:.1}\" height=\"{height:.1}\" rx=\"{radius:.1}\" {look}/>"
-        );
-    }
-
-    fn words(&mut self, at: Point, text: &str, size: f64, weight: u16, align: Align, style: &Style) {
-        let anchor = match align {
-            Align::Start => "start",
-            Align::Middle => "middle",
-            Align::End => "end",
-        };
-        // As on the canvas, a halo in the background colour keeps text readable over lines.
-        let border = if !style.fill.is_some_and(Token::is_on_mark) && size > 9.5 {
-            format!(
-                " stroke=\"{}\" stroke-width=\"4\" stroke-linejoin=\"round\" paint-order=\"stroke\"",
-                (self.colour)(Token::Stage)
-            )
-        } else {
-            String::new()
-        };
-        let look = self.look(style);
-        let _ = write!(
-            self.text,
-            "<text x=\"{:.1}\" y=\"{:.1}\" font-size=\"{size}\" font-weight=\"{weight}\" text-anchor=\"{anchor}\" {look}{border}>{}</text>",
-            at.x,
-            at.y,
-            escaped(text)
-        );
-    }
+    look
 }
 
-fn line(from: Point, to: Point) -> String {
-    format!("M{:.1} {:.1}L{:.1} {:.1}", from.x, from.y, to.x, to.y)
-}
-
-fn rectangle(from: Point, to: Point) -> String {
-    format!("M{:.1} {:.1}H{:.1}V{:.1}H{:.1}Z", from.x, from.y, to.x, to.y, from.x)
+fn polyline(points: &[Point]) -> String {
+    let corners: Vec<_> = points.iter().map(|at| format!("{:.1} {:.1}", at.x, at.y)).collect();
+    format!("M{}", corners.join("L"))
 }
 
 fn arc(center: Point, radius: f64, start: f64, end: f64) -> String {

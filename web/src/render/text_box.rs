@@ -2,7 +2,7 @@
 //! font, so a layout that is checked natively holds in every browser.
 
 use super::area::Area;
-use super::draw_list::{Align, DrawList, Shape};
+use super::draw_list::{DrawList, Shape};
 
 /// Returns the width of a label, in pixels.
 #[must_use]
@@ -39,11 +39,7 @@ pub(crate) fn text_areas(list: &DrawList) -> impl Iterator<Item = (&str, f64, Ar
     list.marks.iter().filter_map(|mark| {
         let Shape::Text { at, text, size, weight, align } = &mark.shape else { return None };
         let width = text_width(text, *size, *weight);
-        let left = match align {
-            Align::Start => at.x,
-            Align::Middle => at.x - width / 2.0,
-            Align::End => at.x - width,
-        };
+        let left = align.left(at.x, width);
         (!text.is_empty()).then(|| (text.as_str(), *size, Area::new(left, at.y - size * 0.76, width, size * 0.96)))
     })
 }
@@ -69,7 +65,7 @@ pub fn layout_problems(list: &DrawList, width: f64, height: f64, font_min: f64) 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::render::draw_list::{Point, Token};
+    use crate::render::draw_list::{Align, Point, Token};
 
     #[test]
     fn labels_that_cannot_be_read_are_reported() {

@@ -18,6 +18,8 @@ pub mod ring;
 pub mod spacetime;
 pub(crate) mod stage;
 #[cfg(test)]
+mod testing;
+#[cfg(test)]
 mod tests;
 pub mod versions;
 pub(crate) mod with_controls;

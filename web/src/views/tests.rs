@@ -1,7 +1,5 @@
 //! What all drawings have in common, on a simulated cluster: everything can be touched, and every fault is visible.
 
-use std::time::Duration;
-
 use quorate_core::sim::player::Command;
 use quorate_core::sim::script::Instruction;
 use quorate_core::sim::{Action, ClientOperation, CrashEffect, Setting};
@@ -14,6 +12,7 @@ use crate::model::StageView::{Gossip, Merkle, Quorum, Raft, Ring, Versions};
 use crate::model::{Model, Selection, faults};
 use crate::render::draw_list::{Shape, Token};
 use crate::render::text_box::layout_problems;
+use crate::views::testing::wait;
 
 const SIZES: [Size; 3] = [Size::new(390.0, 460.0), Size::new(1_000.0, 430.0), Size::new(1_920.0, 850.0)];
 
@@ -24,7 +23,6 @@ fn write(client: &str) -> Action {
 
 /// Writes a key, acts, and waits for some milliseconds.
 fn after(nodes: u8, actions: &[Action], ms: u64) -> Run {
-    let wait = |ms| Instruction::Wait(Duration::from_millis(ms));
     let start = [wait(2_000), Instruction::Do(write("alice")), wait(100)].into_iter();
     let steps = start.chain(actions.iter().cloned().map(Instruction::Do)).chain([wait(ms)]).collect();
     let mut run = Run::new(Setting { nodes, ..Setting::playground() }, steps);
@@ -54,12 +52,8 @@ fn each_sheet(mut model: Model, check: impl Fn(&Model, &Sheet, &str)) {
 
 fn can_touch(sheet: &Sheet, wanted: &Selection) -> bool {
     let hit = |spot: &Spot| sheet.spot_at(spot.middle(), Spot::FINGER);
-    sheet
-        .spots
-        .iter()
-        .find(|spot| spot.selects == *wanted)
-        .and_then(hit)
-        .is_some_and(|hit| sheet.spots[hit].selects == *wanted)
+    let subject = sheet.spots.iter().find(|spot| spot.selects == *wanted);
+    subject.and_then(hit).is_some_and(|hit| sheet.spots[hit].selects == *wanted)
 }
 
 #[test]

@@ -93,16 +93,20 @@ impl Message {
     }
 
     pub(super) fn description(&self) -> String {
-        let [from, to] = [&self.from, &self.to].map(|end| match end {
-            Endpoint::Node(node) => node.as_str(),
-            Endpoint::Client(name) => name,
-        });
+        let [from, to] = [&self.from, &self.to].map(endpoint_name);
         match (self.state, &self.label) {
             (State::InFlight(_, kind, _), _) => format!("{from} → {to}: {}, in flight", name(kind)),
             (State::Lost, _) => format!("{from} → {to}: lost"),
             (State::Delivered, Label::Beside(text, _) | Label::Content(text)) => format!("{from} → {to}: {text}"),
             (State::Delivered, _) => format!("{from} → {to}: delivered"),
         }
+    }
+}
+
+pub(crate) fn endpoint_name(end: &Endpoint) -> &str {
+    match end {
+        Endpoint::Node(node) => node.as_str(),
+        Endpoint::Client(name) => name,
     }
 }
 

@@ -92,7 +92,7 @@ impl Cluster<'_> {
             NodeStatus::Crashed => sign::draw(list, SeenState::Dead, corner, size),
             NodeStatus::Stopped => sign::bars(list, corner, size, &[0.0]),
             _ if model.host_faults(name).any(|fault| fault == HostFault::Paused) => {
-                sign::bars(list, corner, size, &[-0.25, 0.25])
+                sign::bars(list, corner, size, &[-0.25, 0.25]);
             }
             NodeStatus::Suspected | NodeStatus::Dead => sign::draw(list, SeenState::Suspect, corner, size),
             NodeStatus::Alive | NodeStatus::NotReady | NodeStatus::Leaving => {}

@@ -16,7 +16,7 @@ use crate::views::common::drawing::Size;
 use crate::views::common::sheet::{Sheet, Spot};
 
 /// Above this many nodes, idle links and background messages would cover everything.
-const UNCROWDED_MAX: usize = 12;
+pub(crate) const UNCROWDED_MAX: usize = 12;
 /// The gap between a node or a client and the end of its links, in pixels.
 const LINK_GAP: f64 = 5.0;
 

@@ -81,6 +81,7 @@ pub enum Msg {
 }
 
 /// A canvas that shows the model.
+#[derive(Default)]
 pub struct Canvas {
     node: NodeRef,
     painter: Option<Painter>,
@@ -88,12 +89,11 @@ pub struct Canvas {
     /// The time, revision, size and camera change count of the last paint.
     shown: Option<(Time, u64, (f64, f64), u64)>,
     shown_at_ms: f64,
-    theme: u32,
     /// True while messages are aggregated, because they are too fast or too many to draw individually.
     flow: bool,
     /// True if the last paint showed nothing that moves, so that only a new revision needs another.
     is_static: bool,
-    _frame: AnimationFrame,
+    _frame: Option<AnimationFrame>,
     _scheme: Option<EventListener>,
     observer: Option<(ResizeObserver, Closure<dyn FnMut()>)>,
 }
@@ -103,26 +103,14 @@ impl Component for Canvas {
     type Properties = Props;
 
     fn create(context: &Context<Self>) -> Self {
-        Self {
-            node: NodeRef::default(),
-            painter: None,
-            size: (0.0, 0.0),
-            shown: None,
-            shown_at_ms: 0.0,
-            theme: context.props().theme,
-            flow: false,
-            is_static: false,
-            _frame: next_frame(context),
-            _scheme: on_scheme(context),
-            observer: None,
-        }
+        Self { _frame: Some(next_frame(context)), _scheme: on_scheme(context), ..Self::default() }
     }
 
     fn update(&mut self, context: &Context<Self>, msg: Msg) -> bool {
         match msg {
             Msg::Tick(now_ms) => {
                 self.show(context, now_ms);
-                self._frame = next_frame(context);
+                self._frame = Some(next_frame(context));
             }
             Msg::Measured => self.measure(context),
             Msg::Themed => self.read_theme(),
@@ -130,10 +118,8 @@ impl Component for Canvas {
         false
     }
 
-    fn changed(&mut self, context: &Context<Self>, _: &Props) -> bool {
-        let theme = context.props().theme;
-        if theme != self.theme {
-            self.theme = theme;
+    fn changed(&mut self, context: &Context<Self>, old: &Props) -> bool {
+        if context.props().theme != old.theme {
             self.read_theme();
         }
         false

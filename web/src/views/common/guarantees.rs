@@ -5,7 +5,7 @@ use quorate_core::sim::{Finding, Guarantee, GuaranteeStatus};
 use yew::prelude::*;
 
 use crate::model::{Model, Selection};
-use crate::views::common::msg::{Dispatch, ViewMsg};
+use crate::views::common::msg::{Dispatch, ViewMsg, filter_map};
 
 /// Returns a guarantee's short name.
 const fn title(guarantee: Guarantee) -> &'static str {
@@ -144,8 +144,8 @@ pub fn list(model: &Model, dispatch: &Dispatch) -> Html {
 }
 
 fn navigate(finding: &Finding, dispatch: &Dispatch) -> Callback<MouseEvent> {
-    let (finding, dispatch) = (finding.clone(), dispatch.clone());
-    Callback::from(move |_: MouseEvent| target_of(&finding).into_iter().for_each(|msg| dispatch.emit(msg)))
+    let finding = finding.clone();
+    filter_map(dispatch, move |_| target_of(&finding))
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 //! a particular view.
 
 pub mod canvas;
+pub(crate) mod distinct;
 pub mod drawing;
 pub mod guarantees;
 pub mod icon;

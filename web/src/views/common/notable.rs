@@ -15,16 +15,10 @@ pub fn notable(model: &Model) -> Vec<usize> {
     let selected = selected(model);
     let owners = model.watched_key().map(|key| key.primaries.as_slice()).unwrap_or_default();
     let weight = |node: &NodeView| -> Weight {
-        if selected.contains(&node.node.as_str()) {
-            return Some(0);
-        }
-        if model.marked.contains(&node.node) {
-            return Some(1);
-        }
-        if owners.contains(&node.node) {
-            return Some(2);
-        }
         match model.standing(node).0 {
+            _ if selected.contains(&node.node.as_str()) => Some(0),
+            _ if model.marked.contains(&node.node) => Some(1),
+            _ if owners.contains(&node.node) => Some(2),
             NodeStatus::Crashed | NodeStatus::Dead => Some(3),
             NodeStatus::Suspected => Some(4),
             _ if model.host_faults(&node.node).next().is_some() => Some(5),

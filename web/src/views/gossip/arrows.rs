@@ -4,7 +4,7 @@ use quorate_core::event::MessageKind;
 use quorate_core::membership::{ChangeKind, State};
 use quorate_core::view::Endpoint;
 
-use super::probe::{DeliveryOutcome, Kind, Probe};
+use super::probe::{Kind, Probe};
 use super::rumour::{Rumour, index_of};
 use super::subject::Subject;
 use crate::model::trace::MessageId;
@@ -20,7 +20,7 @@ pub(super) fn add_probe(cluster: &mut Cluster<'_>, probe: &Probe<'_>) {
     for message in &probe.messages {
         let Some(arrow) = cluster.model.trace.arrow(MessageId::Sending(message.id)) else { continue };
         let (token, dash): (Token, &'static [f64]) = match message.kind {
-            _ if matches!(message.outcome, DeliveryOutcome::Lost(_)) => (Token::Lost, &[]),
+            _ if message.is_lost => (Token::Lost, &[]),
             Kind::Ping => (Token::Ink, &[]),
             Kind::PingReq => (Token::Quorum, &[]),
             Kind::Ack => (Token::RepairLine, &[]),

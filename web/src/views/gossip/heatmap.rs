@@ -40,9 +40,8 @@ pub(super) fn draw(sheet: &mut Sheet, model: &Model, area: Area, font: f64) {
         for (column, block) in blocks.iter().enumerate() {
             let at = Point::new(corner.x + column as f64 * side, corner.y + row as f64 * side);
             block.draw(&mut sheet.list, at, side);
-            sheet.spots.push(Spot::rect(
-                at,
-                Point::new(at.x + side, at.y + side),
+            sheet.spots.push(Spot::area(
+                Area::new(at.x, at.y, side, side),
                 format!("{} about {}: {}.", names[row], names[column], block.description()),
                 block.worst.map_or(Selection::Nothing, |(_, at)| Selection::Node(nodes[at].node.clone())),
             ));

@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use quorate_core::event::{Event, EventId, EventKind, LossReason, MessageKind};
+use quorate_core::event::{Event, EventId, EventKind, MessageKind};
 use quorate_core::id::NodeId;
 use quorate_core::time::Time;
 
@@ -27,15 +27,6 @@ pub(super) enum Kind {
     Nack,
 }
 
-/// What has become of a message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum DeliveryOutcome {
-    /// In flight, or queued at a paused process.
-    Pending,
-    Delivered(Time),
-    Lost(LossReason),
-}
-
 /// A message of a probe.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Message<'a> {
@@ -44,7 +35,9 @@ pub(super) struct Message<'a> {
     pub(super) kind: Kind,
     pub(super) from: &'a NodeId,
     pub(super) to: &'a NodeId,
-    pub(super) outcome: DeliveryOutcome,
+    /// `None` if it is lost, in flight, or queued at a paused process.
+    delivered_at: Option<Time>,
+    pub(super) is_lost: bool,
 }
 
 impl Message<'_> {
@@ -55,7 +48,7 @@ impl Message<'_> {
             Kind::Ack => "ack",
             Kind::Nack => "nack",
         };
-        if matches!(self.outcome, DeliveryOutcome::Lost(_)) { format!("{name} lost") } else { name.to_owned() }
+        if self.is_lost { format!("{name} lost") } else { name.to_owned() }
     }
 }
 
@@ -81,13 +74,13 @@ impl<'a> Probe<'a> {
 
     /// Returns the acks that have reached the prober.
     pub(super) fn acks(&self) -> impl Iterator<Item = &Message<'a>> {
-        let is_ack =
-            |sent: &&Message<'_>| sent.kind == Kind::Ack && matches!(sent.outcome, DeliveryOutcome::Delivered(_));
-        self.messages.iter().filter(is_ack).filter(|ack| ack.to == self.prober)
+        self.messages
+            .iter()
+            .filter(|sent| sent.kind == Kind::Ack && sent.delivered_at.is_some() && sent.to == self.prober)
     }
 
     fn is_open(&self, model: &Model, at: Time) -> bool {
-        let is_acked = self.acks().any(|ack| matches!(ack.outcome, DeliveryOutcome::Delivered(acked) if acked <= at));
+        let is_acked = self.acks().any(|ack| ack.delivered_at.is_some_and(|acked| acked <= at));
         !is_acked && at.since(self.last_sent) < model.setting.timing.probe_timeout
     }
 
@@ -137,20 +130,14 @@ impl<'a> Probe<'a> {
     fn follow(&mut self, log: &'a Log, sent: u64, kind: Kind) {
         let Some(Event { id, node: from, kind: EventKind::Sent { to, .. }, .. }) = log.get(sent) else { return };
         let outcome = log.effects(sent).filter_map(|effect| log.get(effect)).find_map(|effect| match effect.kind {
-            EventKind::Delivered { .. } => Some(DeliveryOutcome::Delivered(effect.at)),
-            EventKind::Lost { reason, .. } => Some(DeliveryOutcome::Lost(reason)),
+            EventKind::Delivered { .. } => Some((Some(effect.at), false)),
+            EventKind::Lost { .. } => Some((None, true)),
             _ => None,
         });
-        let message = Message { id: *id, kind, from, to, outcome: outcome.unwrap_or(DeliveryOutcome::Pending) };
+        let (delivered_at, is_lost) = outcome.unwrap_or_default();
+        let message = Message { id: *id, kind, from, to, delivered_at, is_lost };
         match self.messages.iter_mut().find(|known| (known.kind, known.from, known.to) == (kind, from, to)) {
-            Some(known)
-                if matches!(
-                    (known.outcome, message.outcome),
-                    (DeliveryOutcome::Lost(_), DeliveryOutcome::Delivered(_))
-                ) =>
-            {
-                *known = message;
-            }
+            Some(known) if known.is_lost && delivered_at.is_some() => *known = message,
             Some(_) => {}
             None => self.messages.push(message),
         }

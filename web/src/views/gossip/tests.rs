@@ -14,6 +14,7 @@ use crate::model::{Selection, member};
 use crate::render::draw_list::{Shape, Token};
 use crate::render::text_box::layout_problems;
 use crate::views::common::sheet::{Outline, Spot};
+use crate::views::testing::{count, model_with, wait};
 
 const DESK: Size = Size::new(816.0, 446.0);
 
@@ -31,10 +32,6 @@ fn fact(run: &Run, name: &str) -> String {
 fn until(event: Trigger, count: u16) -> Instruction {
     let (peer, count) = (Some(node("B")), Some(count));
     Instruction::Until(EventPattern { event, node: None, peer, message: None, key: None, count })
-}
-
-fn wait(ms: u64) -> Instruction {
-    Instruction::Wait(Duration::from_millis(ms))
 }
 
 fn crash() -> Instruction {
@@ -125,8 +122,7 @@ fn spots_and_words_state_each_belief_and_its_source() {
     let fixture = cluster(5).believed(&["A", "C"], "B", State::Suspect).believed(&["D", "E"], "B", State::Dead);
     let events =
         vec![received(1, "D", "B", ChangeKind::Died, None), received(2, "E", "B", ChangeKind::Died, Some("D"))];
-    let mut model = Model::default();
-    model.absorb(Update::Frame(fixture.down("C", ProcessState::Crashed).frame(events)), 0.0);
+    let model = model_with(fixture.down("C", ProcessState::Crashed), events);
     let sheet = sheet(&model, DESK);
     assert_eq!(
         sheet.words,
@@ -145,9 +141,8 @@ fn spots_and_words_state_each_belief_and_its_source() {
     ]) {
         assert_eq!((&spot.selects, spot.says.as_str()), (&Selection::Node(node(selects)), description));
     }
-    let shapes = |is: fn(&Shape) -> bool| sheet.list.marks.iter().filter(|mark| is(&mark.shape)).count();
-    assert_eq!(shapes(|shape| matches!(shape, Shape::Cross(..))), 3, "the cells of D and E, and C’s crash");
-    assert_eq!(shapes(|shape| matches!(shape, Shape::Hatched(..))), 5, "the row of C");
+    assert_eq!(count(&sheet.list, |shape| matches!(shape, Shape::Cross(..))), 3, "the cells of D and E, and C’s crash");
+    assert_eq!(count(&sheet.list, |shape| matches!(shape, Shape::Hatched(..))), 5, "the row of C");
 }
 
 #[test]

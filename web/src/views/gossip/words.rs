@@ -3,7 +3,7 @@
 use quorate_core::id::NodeId;
 use quorate_core::membership::{ChangeCause, ChangeKind, GOSSIP_FANOUT};
 
-use super::probe::{DeliveryOutcome, Kind, Probe};
+use super::probe::{Kind, Probe};
 use super::subject::Subject;
 use crate::model::membership::SeenState;
 use crate::model::{Model, member};
@@ -116,19 +116,9 @@ pub(super) fn facts(model: &Model) -> Facts {
         helpers.sort_unstable();
         facts.set("prober", probe.prober);
         facts.set("helpers", format::list(&helpers));
-        let direct = probe.acks().any(|ack| ack.from == subject.name());
-        facts.set(
-            "ack",
-            if direct {
-                "direct"
-            } else if probe.acks().next().is_some() {
-                "indirect"
-            } else {
-                "none"
-            },
-        );
-        facts
-            .set("lost", probe.messages.iter().filter(|sent| matches!(sent.outcome, DeliveryOutcome::Lost(_))).count());
+        let indirect = probe.acks().next().map_or("none", |_| "indirect");
+        facts.set("ack", if probe.acks().any(|ack| ack.from == subject.name()) { "direct" } else { indirect });
+        facts.set("lost", probe.messages.iter().filter(|sent| sent.is_lost).count());
         facts.set("nacks", probe.messages.iter().filter(|sent| sent.kind == Kind::Nack).count());
     }
     if let Some(rumour) = &subject.rumour {

@@ -81,11 +81,7 @@ impl Verdict {
             None => Self::Open,
             Some(OutcomeView::Failed { code, .. }) if code != "not_found" => Self::Failed,
             Some(OutcomeView::Failed { .. } | OutcomeView::Written) => Self::Fine,
-            Some(OutcomeView::Found(_))
-                if Sight::of(operation, &model.operations).is_some_and(|sight| sight.is_stale) =>
-            {
-                Self::Old
-            }
+            Some(OutcomeView::Found(_)) if Sight::is_old(operation, &model.operations) => Self::Old,
             Some(OutcomeView::Found(values)) if values.len() > 1 => Self::Several,
             Some(OutcomeView::Found(_)) => Self::Fine,
         }
@@ -226,7 +222,6 @@ mod tests {
 
     /// Builds a model from rows of id, client, start and end in milliseconds, and outcome.
     fn model(table: &[OperationRow<'_>]) -> Model {
-        let mut model = Model::default();
         let mut fixture = cluster(3);
         for (id, client, start, end, outcome) in table {
             fixture = fixture.put(*id, outcome.clone());
@@ -234,8 +229,7 @@ mod tests {
             (put.client, put.started_at, put.ended_at) =
                 ((*client).into(), Time::from_ms(*start), end.map(Time::from_ms));
         }
-        model.absorb(Update::Frame(fixture.frame(vec![])), 0.0);
-        model
+        crate::fixture::model(fixture)
     }
 
     #[test]

@@ -7,7 +7,7 @@ use super::descent::{Cost, Descent};
 use super::layout::Layout;
 use super::report::{amount, content, stage_name};
 use crate::render::area::Area;
-use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
+use crate::render::draw_list::{Align, DrawList, Point, Style, Token};
 use crate::render::path::Path;
 use crate::render::text_box::text_width;
 use crate::text::format;
@@ -91,10 +91,7 @@ pub(super) fn draw_cost(list: &mut DrawList, cost: &Cost, layout: &Layout) {
     for (row, (name, bytes, remark, fill, ink)) in bars.into_iter().enumerate() {
         let (y, end) = (layout.bottom + font * (1.3 + 1.6 * row as f64), left + (scale * bytes as f64).max(2.0));
         list.label(Point::new(left - 0.8 * font, y), name, font, 600, Align::End, ink);
-        list.push(
-            Shape::Rounded(Point::new(left, y - 0.55 * font), Point::new(end, y + 0.55 * font), 3.0),
-            Style::fill(fill),
-        );
+        list.push(Area::new(left, y - 0.55 * font, end - left, 1.1 * font).rounded(3.0), Style::fill(fill));
         list.label(Point::new(end + 0.5 * font, y), amount(bytes) + &remark, font, 700, Align::Start, ink);
     }
 }

@@ -2,12 +2,13 @@
 
 use quorate_core::hash::{Position, SLICES};
 use quorate_core::id::NodeId;
-use quorate_core::view::{KeyView, ProcessState, TreePair};
+use quorate_core::view::{KeyView, TreePair};
 use yew::prelude::*;
 
 use super::descent::{differs_at, dots};
 use crate::model::{Model, Selection, StageView};
 use crate::platform::browser::value_of;
+use crate::views::common::distinct::distinct_by;
 use crate::views::common::msg::{Dispatch, ViewMsg, filter_map};
 
 /// Returns the trees to watch: the user's choice, or else two that differ. Returns `None` while another view is shown.
@@ -46,7 +47,6 @@ fn interesting_pair(model: &Model) -> Option<TreePair> {
 /// Picks two of the replicas. In order of importance: one is in focus, both run, they hold different versions of the
 /// key, and they are on display already.
 fn best_pair(model: &Model, slice: u8, replicas: &[NodeId], key: Option<&KeyView>) -> Option<[NodeId; 2]> {
-    let is_running = |node: &NodeId| model.node(node).is_some_and(|seen| seen.process == ProcessState::Running);
     let held = |node: &NodeId| {
         key?.replicas.iter().find(|replica| replica.node == *node).map(|replica| dots(&replica.versions))
     };
@@ -56,7 +56,7 @@ fn best_pair(model: &Model, slice: u8, replicas: &[NodeId], key: Option<&KeyView
     let best = pairs.min_by_key(|pair| {
         (
             !pair.iter().any(|node| model.focus.nodes.contains(node)),
-            !pair.iter().all(|node| is_running(node)),
+            !pair.iter().all(|node| model.runs(node)),
             held(pair[0]) == held(pair[1]),
             shown.is_none_or(|shown| !pair.iter().all(|node| shown.nodes.contains(node))),
         )
@@ -71,16 +71,8 @@ fn owners(model: &Model, slice: u8) -> Vec<NodeId> {
     let at = ring.tokens.partition_point(|token| token.hash < first);
     let walk = ring.tokens.iter().cycle().skip(at).take(ring.tokens.len());
     let clockwise = walk.filter_map(|token| ring.owners.get(usize::from(token.owner)));
-    let mut found: Vec<NodeId> = Vec::new();
-    for node in model.focus.nodes.iter().chain(clockwise).chain(model.view.nodes.iter().map(|node| &node.node)) {
-        if found.len() == usize::from(ring.n).max(2) {
-            break;
-        }
-        if !found.contains(node) {
-            found.push(node.clone());
-        }
-    }
-    found
+    let candidates = model.focus.nodes.iter().chain(clockwise).chain(model.view.nodes.iter().map(|node| &node.node));
+    distinct_by(candidates.cloned(), usize::from(ring.n).max(2), NodeId::clone)
 }
 
 /// Renders the selectors for the Merkle trees: two nodes and a slice.

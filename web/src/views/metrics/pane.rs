@@ -13,32 +13,18 @@ use crate::text::{format, story};
 use crate::views::common::props::StageProps;
 
 /// A chart's title, unit, series and optional fixed maximum. The first series is drawn bold.
-struct Chart {
-    title: &'static str,
-    unit: &'static str,
-    metrics: &'static [(Metric, &'static str)],
-    most: Option<f64>,
-}
-
-const fn chart(
-    title: &'static str,
-    unit: &'static str,
-    metrics: &'static [(Metric, &'static str)],
-    most: Option<f64>,
-) -> Chart {
-    Chart { title, unit, metrics, most }
-}
+struct Chart(&'static str, &'static str, &'static [(Metric, &'static str)], Option<f64>);
 
 const CHARTS: [Chart; 9] = [
-    chart("Latency", " ms", &[(Metric::LatencyTail, "p99"), (Metric::LatencyMedian, "p50")], None),
-    chart("Success", " %", &[(Metric::Success, "")], Some(100.0)),
-    chart("Responses/s", "", &[(Metric::Rate, "")], None),
-    chart("Messages per operation", "", &[(Metric::MessagesPerOperation, "")], None),
-    chart("Stale reads", "", &[(Metric::Stale, "")], None),
-    chart("Siblings", "", &[(Metric::Siblings, "")], None),
-    chart("Pending hints", "", &[(Metric::Hints, "")], None),
-    chart("Replicas repaired", "", &[(Metric::Repairs, "")], None),
-    chart("Repair traffic", " kB", &[(Metric::RepairTraffic, "")], None),
+    Chart("Latency", " ms", &[(Metric::LatencyTail, "p99"), (Metric::LatencyMedian, "p50")], None),
+    Chart("Success", " %", &[(Metric::Success, "")], Some(100.0)),
+    Chart("Responses/s", "", &[(Metric::Rate, "")], None),
+    Chart("Messages per operation", "", &[(Metric::MessagesPerOperation, "")], None),
+    Chart("Stale reads", "", &[(Metric::Stale, "")], None),
+    Chart("Siblings", "", &[(Metric::Siblings, "")], None),
+    Chart("Pending hints", "", &[(Metric::Hints, "")], None),
+    Chart("Replicas repaired", "", &[(Metric::Repairs, "")], None),
+    Chart("Repair traffic", " kB", &[(Metric::RepairTraffic, "")], None),
 ];
 
 /// Renders the Metrics view.
@@ -107,24 +93,24 @@ fn of_node(action: &Action) -> String {
     }
 }
 
-fn draw(metrics: &Metrics, chart: &Chart, markers: &[Marker]) -> Html {
-    let series: Vec<_> = chart.metrics.iter().map(|(figure, name)| (metrics.series(*figure), *name)).collect();
+fn draw(metrics: &Metrics, &Chart(title, unit, shown, most): &Chart, markers: &[Marker]) -> Html {
+    let series: Vec<_> = shown.iter().map(|(figure, name)| (metrics.series(*figure), *name)).collect();
     let values = series.iter().flat_map(|(series, _)| series.iter().copied().flatten());
     let greatest = values.fold(0.0, f64::max);
-    let most = chart.most.unwrap_or_else(|| ceiling(greatest));
+    let most = most.unwrap_or_else(|| ceiling(greatest));
     let newest = |series: &[Option<f64>]| series.iter().rev().find_map(|value| *value);
     let latest = |series: &[Option<f64>]| {
-        newest(series).map_or_else(|| "–".into(), |value| format!("{}{}", figure(value), chart.unit))
+        newest(series).map_or_else(|| "–".into(), |value| format!("{}{}", figure(value), unit))
     };
     let spoken: Vec<_> = series.iter().map(|(series, name)| format!("{name} {} now", latest(series))).collect();
-    let label = format!("{}: {}, at most {}{}", chart.title, spoken.join(", "), figure(greatest), chart.unit);
+    let label = format!("{}: {}, at most {}{}", title, spoken.join(", "), figure(greatest), unit);
     let line = |(index, (series, _)): (usize, &(Vec<Option<f64>>, &str))| {
         let class = if index == 0 { "series" } else { "series second" };
         html! { <path {class} d={path(series, WIDTH, HEIGHT, most)} /> }
     };
     html! {
         <figure class="chart">
-            <figcaption><span>{chart.title}</span><span class="chart-values">
+            <figcaption><span>{title}</span><span class="chart-values">
                 {for series.iter().map(|(series, name)| html! { <span>{*name}{" "}<b>{latest(series)}</b></span> })}
             </span></figcaption>
             <svg viewBox={format!("0 -6 {WIDTH} {}", HEIGHT + 7.0)} preserveAspectRatio="none" role="img" aria-label={label}>
@@ -136,7 +122,7 @@ fn draw(metrics: &Metrics, chart: &Chart, markers: &[Marker]) -> Html {
                 })}
                 {for series.iter().enumerate().map(line)}
             </svg>
-            <span class="chart-most">{format!("{}{}", figure(most), chart.unit)}</span>
+            <span class="chart-most">{format!("{}{}", figure(most), unit)}</span>
         </figure>
     }
 }

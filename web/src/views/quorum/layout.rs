@@ -10,6 +10,7 @@ use crate::render::area::Area;
 use crate::render::draw_list::Point;
 use crate::render::text_box::{fit, text_width};
 use crate::views::cluster::Cluster;
+use crate::views::common::distinct::distinct_by;
 use crate::views::common::drawing::Size;
 
 /// The most columns, however wide the canvas is, unless a key has more replicas.
@@ -139,15 +140,8 @@ fn choose_columns<'a>(model: &'a Model, scene: &Scene<'_>, capacity: usize) -> V
     let holders = scene.holdings.others.iter().map(|holding| holding.node);
     let voters = scene.sets().flat_map(|set| set.members.iter().copied());
     let all = model.view.nodes.iter().map(|node| &node.node);
-    let mut chosen: Vec<&NodeId> = Vec::new();
-    for node in replicas.chain(holders).chain(voters).chain(scene.fallbacks).chain(all) {
-        if chosen.len() == capacity {
-            break;
-        }
-        if !chosen.contains(&node) {
-            chosen.push(node);
-        }
-    }
+    let candidates = replicas.chain(holders).chain(voters).chain(scene.fallbacks).chain(all);
+    let chosen = distinct_by(candidates, capacity, |node| *node);
     let mut columns: Vec<_> = model.view.nodes.iter().filter(|node| chosen.contains(&&node.node)).collect();
     columns.sort_by_key(|node| !scene.holdings.is_replica(&node.node));
     columns

@@ -11,6 +11,7 @@ use super::sets::{Progress, QuorumSet, is_write};
 use crate::model::Model;
 use crate::model::freshness::Sight;
 use crate::text::format;
+use crate::views::common::distinct::distinct_by;
 
 /// The most clients that are shown.
 const CLIENTS_MAX: usize = 3;
@@ -49,16 +50,9 @@ impl<'a> Scene<'a> {
         let is_current =
             |read: &&OperationView| read.ended_at.zip(write).is_none_or(|(at, write)| at > write.started_at);
         let read = coordinated().find(|operation| !is_write(operation)).filter(is_current);
-        let mut operations: Vec<&OperationView> = Vec::new();
-        for operation in all().filter(|operation| is_write(operation) || is_current(operation)) {
-            // The clients of a real cluster all have one name, so its last read and its last write are shown.
-            let is_same_client = |other: &&OperationView| {
-                other.client == operation.client && (!model.is_real || is_write(other) == is_write(operation))
-            };
-            if operations.len() < CLIENTS_MAX && !operations.iter().any(is_same_client) {
-                operations.push(operation);
-            }
-        }
+        let current = all().filter(|operation| is_write(operation) || is_current(operation));
+        // The clients of a real cluster all have one name, so its last read and its last write are shown.
+        let operations = distinct_by(current, CLIENTS_MAX, |&last| (&last.client, model.is_real && is_write(last)));
         let set = |operation| QuorumSet::of(model, operation, view.primaries.len());
         let since = model.focus.step_start.or_else(|| Some(operations.first()?.started_at)).unwrap_or(Time::ZERO);
         let events = model.trace.log().between(since, now).rev().take(EVENTS_MAX);

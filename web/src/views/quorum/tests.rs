@@ -1,7 +1,6 @@
 //! Tests of the drawing: its facts against the simulator's events, and its layout on every canvas.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use quorate_core::event::{EventKind, OperationKind};
 use quorate_core::id::NodeId;
@@ -18,6 +17,7 @@ use crate::fixture::{self, Run, key, node};
 use crate::model::{Model, Selection};
 use crate::render::text_box::layout_problems;
 use crate::views::common::drawing::Size;
+use crate::views::testing::wait;
 
 const SIZES: [Size; 6] = [
     Size::new(360.0, 300.0),
@@ -54,10 +54,6 @@ fn put(value: &str, informed: bool) -> ClientOperation {
 
 fn get() -> ClientOperation {
     ClientOperation::Get { key: key("cart") }
-}
-
-const fn wait(ms: u64) -> Instruction {
-    Instruction::Wait(Duration::from_millis(ms))
 }
 
 fn isolate(name: &str) -> Instruction {

@@ -14,7 +14,7 @@ use crate::render::draw_list::{Align, DrawList, Shape, Style, Token};
 use crate::render::labels::Labels;
 use crate::render::text_box::text_width;
 use crate::text::format;
-use crate::views::cluster::badge;
+use crate::views::cluster::{Cluster, badge};
 use crate::views::common::node_badge;
 use crate::views::common::sheet::Sheet;
 
@@ -35,13 +35,8 @@ struct Range<'a> {
 }
 
 /// Draws the band. `change` is the layout change to mark, with the progress of its animation.
-pub(super) fn draw(
-    sheet: &mut Sheet,
-    labels: &mut Labels,
-    model: &Model,
-    layout: &Layout,
-    change: Option<(&Change<'_>, f64)>,
-) {
+pub(super) fn draw(cluster: &mut Cluster<'_>, layout: &Layout, change: Option<(&Change<'_>, f64)>) {
+    let Cluster { model, sheet, labels, .. } = cluster;
     let (ring, width) = (&model.view.ring, layout.outer - layout.inner);
     let arc = |start, end| Shape::Arc { center: layout.center, radius: layout.radius(), start, end };
     let has_discs = model.focus.shows(&TOKENS) && do_discs_fit(ring, layout);

@@ -7,7 +7,7 @@ use crate::model::Model;
 use crate::render::area::Area;
 use crate::render::draw_list::{Align, DrawList, Point, Style, Token};
 use crate::render::text_box::{fit, text_width};
-use crate::views::cluster::badge;
+use crate::views::cluster::{Cluster, badge};
 use crate::views::common::node_badge;
 use crate::views::common::sheet::Sheet;
 
@@ -34,14 +34,8 @@ pub(super) fn least_height(model: &Model) -> f64 {
 }
 
 /// Draws the charts, centred in their area. If only one fits, it is the comparison.
-pub(super) fn draw(
-    sheet: &mut Sheet,
-    model: &Model,
-    area: Area,
-    font: f64,
-    shares: &Shares<'_>,
-    change: Option<&Change<'_>>,
-) {
+pub(super) fn draw(cluster: &mut Cluster<'_>, area: Area, shares: &Shares<'_>, change: Option<&Change<'_>>) {
+    let (model, font, sheet) = (cluster.model, cluster.font, &mut cluster.sheet);
     let compared = if model.focus.shows(&COMPARISON) { COMPARISON_HEIGHT } else { 0.0 };
     let wanted = if model.focus.shows(&SHARES) { shares.0.len().min(ROWS_MAX) } else { 0 };
     let needed = compared + TITLE + FOOTNOTE + wanted as f64 * ROW_MAX;
@@ -115,9 +109,8 @@ impl Chart {
         let (x, bottom) = (left + equal * scale, top + rows as f64 * pitch);
         sheet.list.line(Point::new(x, top), Point::new(x, bottom), Style::stroke(Token::Ink, 1.3).dashed(&[4.0, 4.0]));
         let text = format!("equal: {}", percent(equal));
-        let x = x
-            .max(self.area.left + text_width(&text, font, 450) / 2.0)
-            .min(self.area.right() - text_width(&text, font, 450) / 2.0);
+        let half = text_width(&text, font, 450) / 2.0;
+        let x = x.max(self.area.left + half).min(self.area.right() - half);
         sheet.list.label(Point::new(x, bottom + font * 0.8), text, font, 450, Align::Middle, Token::Ink2);
     }
 

@@ -32,7 +32,7 @@ pub(super) fn draw(model: &Model, mut size: Size, now: Time) -> Sheet {
     cluster.labels.rings.push((layout.center, layout.inner, layout.outer));
 
     // Labels get their space in the order of the calls.
-    band::draw(&mut cluster.sheet, &mut cluster.labels, model, &layout, animated);
+    band::draw(&mut cluster, &layout, animated);
     if model.focus.shows(&KEYS) {
         keys::draw(&mut cluster.sheet, model, &layout, animated);
     }
@@ -51,7 +51,7 @@ pub(super) fn draw(model: &Model, mut size: Size, now: Time) -> Sheet {
         cluster.link_all();
     }
     if let Some(area) = layout.charts {
-        charts::draw(&mut cluster.sheet, model, area, layout.font, &shares, change.as_ref());
+        charts::draw(&mut cluster, area, &shares, change.as_ref());
     }
     cluster.finish()
 }

@@ -69,8 +69,6 @@ enum State {
 }
 
 impl State {
-    const ALL: [Self; 6] = [Self::Well, Self::Changing, Self::Stopped, Self::Owner, Self::Suspected, Self::Down];
-
     const fn token(self) -> Token {
         match self {
             Self::Well => Token::Node2,
@@ -108,7 +106,7 @@ pub(super) fn draw(cluster: &mut Cluster<'_>, layout: &Layout, owned: &Shares<'_
         cluster.place(Node::new(&model.view.nodes[*index].node, at, radius));
     }
     let (list, labels) = (&mut cluster.sheet.list, &mut cluster.labels);
-    bars(list, layout, &bars_of(layout, &order, &shares, &states), most.max(1e-9));
+    bars(list, layout, bars_of(layout, &order, &shares, &states), most.max(1e-9));
     if model.watched_key().is_none() {
         summary(labels, model, layout, &states, most);
     }
@@ -148,19 +146,18 @@ fn bars_of(layout: &Layout, order: &[usize], shares: &[f64], states: &[State]) -
     order.chunks(each).enumerate().map(bar).collect()
 }
 
-fn bars(list: &mut DrawList, layout: &Layout, bars: &[Bar], most: f64) {
+fn bars(list: &mut DrawList, layout: &Layout, mut bars: Vec<Bar>, most: f64) {
     let apart = TAU / bars.len().max(1) as f64;
     let width = (apart * layout.circle * 0.7).min(BAR_WIDTH);
     // Grouped by colour, so that the canvas switches colour once per state and the worst states are on top.
-    for state in State::ALL {
-        for Bar { angle, share, .. } in bars.iter().filter(|bar| bar.state == state) {
-            let length = length(*share, most);
-            // A node that is down still owns its share. Widen its bar so that it stands out.
-            let width = if state > State::Stopped { width.max(3.0) } else { width };
-            let at = |radius| layout.center.around(radius, *angle);
-            let (from, to) = (at(layout.circle), at(layout.circle + length));
-            list.line(from, to, Style::stroke(state.token(), width));
-        }
+    bars.sort_by_key(|bar| bar.state);
+    for Bar { angle, share, state } in bars {
+        let length = length(share, most);
+        // A node that is down still owns its share. Widen its bar so that it stands out.
+        let width = if state > State::Stopped { width.max(3.0) } else { width };
+        let at = |radius| layout.center.around(radius, angle);
+        let (from, to) = (at(layout.circle), at(layout.circle + length));
+        list.line(from, to, Style::stroke(state.token(), width));
     }
 }
 

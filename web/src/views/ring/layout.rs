@@ -9,13 +9,11 @@ use crate::model::Model;
 use crate::render::area::Area;
 use crate::render::draw_list::Point;
 use crate::render::text_box::text_width;
-use crate::views::cluster::idle_clients;
+use crate::views::cluster::{UNCROWDED_MAX, idle_clients};
 use crate::views::common::drawing::Size;
 
 /// Above this many nodes they are condensed to bars, and only notable nodes are named.
 pub const LABELLED_NODES_MAX: usize = 20;
-/// Above this many nodes idle links are not drawn.
-pub const LINKED_NODES_MAX: usize = 12;
 /// The space outside the band for the bars of a large cluster, in pixels.
 pub(super) const BARS_DEPTH: f64 = 34.0;
 /// The width of a node's caption, and the least and greatest width of the charts, in multiples of the font size.
@@ -57,7 +55,7 @@ impl Layout {
         let count = if model.focus.shows(&NODES) { model.view.nodes.len() } else { 0 };
         let (area, charts) = divide(model, size);
         // On a wide canvas, an even number of nodes leaves the top and the bottom to the ring.
-        let is_turned = count % 2 == 0 && count <= LINKED_NODES_MAX && area.width > area.height * 1.3;
+        let is_turned = count % 2 == 0 && count <= UNCROWDED_MAX && area.width > area.height * 1.3;
         let first = if is_turned { -0.5 } else { 0.0 };
         let angles: Vec<_> = (0..count).map(|index| TAU * (first + index as f64) / count as f64).collect();
         let short_side = area.width.min(area.height);
@@ -118,7 +116,7 @@ pub(super) fn display_order(model: &Model) -> Vec<usize> {
 /// Divides the canvas between the ring and the charts. Where captions can give the shares, the ring yields no space.
 fn divide(model: &Model, size: Size) -> (Area, Option<Area>) {
     let Size { width, height } = size;
-    let (font, whole) = (size.font(), Area::new(0.0, 0.0, width, height));
+    let (font, whole) = (size.font(), size.area());
     let has_nodes = model.focus.shows(&NODES);
     let is_required = !has_nodes || model.focus.shows(&COMPARISON);
     let stacked = charts::least_height(model) * font;

@@ -10,7 +10,7 @@ use crate::model::faults::HostFault;
 use crate::model::node_status::is_reporting;
 use crate::model::parts;
 use crate::model::ttl::TtlState;
-use crate::model::{Model, NodeStatus, Selection};
+use crate::model::{Model, NodeStatus};
 use crate::text::format;
 use crate::views::cluster::status;
 
@@ -24,18 +24,12 @@ pub struct Face {
     status: String,
     /// The node.
     pub node: NodeId,
-    /// Its status, as the other nodes see it.
-    pub standing: NodeStatus,
-    /// True if its process is paused.
-    pub is_paused: bool,
     /// True if it owns the selected key.
     pub is_replica: bool,
     /// True if it is the Raft leader.
     pub is_leader: bool,
     /// The number of hints that it stores for unreachable owners.
     pub hints: u64,
-    /// True if the inspector shows it.
-    pub is_selected: bool,
     /// True if it is marked for the next fault.
     pub is_marked: bool,
     /// The caption's first line, which may be empty.
@@ -116,12 +110,9 @@ pub fn face_of(model: &Model, node: &NodeView) -> Face {
     Face {
         status: status(model, name),
         node: name.clone(),
-        standing,
-        is_paused: ailment == Some(HostFault::Paused),
         is_replica,
         is_leader,
         hints: node.hints.values().sum(),
-        is_selected: model.selection == Selection::Node(name.clone()),
         is_marked: model.marked.contains(name),
         title,
         detail,
@@ -199,38 +190,36 @@ fn holds(model: &Model, replica: &ReplicaView) -> String {
 mod tests {
     use super::*;
     use crate::fixture::{Fixture, cart, cluster, key, node};
+    use crate::model::Selection;
     use quorate_core::membership::State;
     use quorate_core::sim::player::Update;
     use quorate_core::view::ProcessState;
+    use std::collections::BTreeMap;
 
-    fn captions(fixture: Fixture, selection: Selection) -> Vec<(String, String, String)> {
+    fn captions(fixture: Fixture, selection: Selection) -> BTreeMap<String, String> {
         let mut model = Model::default();
         let mut frame = fixture.frame(vec![]);
         frame.key = Some(cart());
         model.absorb(Update::Frame(frame), 0.0);
         model.selection = selection;
-        faces(&model).into_iter().map(|face| (face.node.to_string(), face.title, face.detail)).collect()
-    }
-
-    fn said(captions: &[(String, String, String)], name: &str) -> String {
-        let (_, title, detail) = captions.iter().find(|(node, ..)| node == name).expect("the node is there");
-        format!("{title} / {detail}")
+        faces(&model)
+            .into_iter()
+            .map(|face| (face.node.to_string(), format!("{} / {}", face.title, face.detail)))
+            .collect()
     }
 
     #[test]
     fn a_healthy_cluster_has_no_captions() {
-        for (_, title, detail) in captions(cluster(5), Selection::Nothing) {
-            assert_eq!((title.as_str(), detail.as_str()), ("", ""));
-        }
+        assert_eq!(Vec::from_iter(captions(cluster(5), Selection::Nothing).into_values()), [" / "; 5]);
     }
 
     #[test]
     fn a_selected_operation_shows_roles_and_response_times() {
         let captions = captions(cluster(5).put(7, None), Selection::Operation(7));
-        assert_eq!(said(&captions, "A"), "Coordinator / replica 1 · +3.9 ms");
-        assert_eq!(said(&captions, "C"), "Has milk, eggs / replica 2 · +12.4 ms");
-        assert_eq!(said(&captions, "D"), "Has nothing / replica 3");
-        assert_eq!(said(&captions, "E"), " / ");
+        assert_eq!(captions["A"], "Coordinator / replica 1 · +3.9 ms");
+        assert_eq!(captions["C"], "Has milk, eggs / replica 2 · +12.4 ms");
+        assert_eq!(captions["D"], "Has nothing / replica 3");
+        assert_eq!(captions["E"], " / ");
     }
 
     #[test]
@@ -241,9 +230,9 @@ mod tests {
             State::Suspect,
         );
         let captions = captions(fixture, Selection::Key(key("cart")));
-        assert_eq!(said(&captions, "B"), "Suspected / by A and C");
-        assert_eq!(said(&captions, "D"), "Crashed / replica 3");
-        assert_eq!(said(&captions, "E"), "Stopped / gracefully");
+        assert_eq!(captions["B"], "Suspected / by A and C");
+        assert_eq!(captions["D"], "Crashed / replica 3");
+        assert_eq!(captions["E"], "Stopped / gracefully");
     }
 
     #[test]
@@ -253,16 +242,14 @@ mod tests {
             .with_host_fault("B", |machine| machine.clock_ahead_ms = 300)
             .handing_over("E", 12);
         let captions = captions(fixture, Selection::Nothing);
-        assert_eq!(said(&captions, "A"), "Paused / ");
-        assert_eq!(said(&captions, "B"), "Clock ahead / by 300 ms");
-        assert_eq!(said(&captions, "E"), "Syncing / 12 of 64 slices");
+        assert_eq!(captions["A"], "Paused / ");
+        assert_eq!(captions["B"], "Clock ahead / by 300 ms");
+        assert_eq!(captions["E"], "Syncing / 12 of 64 slices");
     }
 
     #[test]
     fn the_description_matches_the_drawing() {
-        let mut model = Model::default();
-        let fixture = cluster(5).believed(&["A", "C", "D"], "B", State::Suspect);
-        model.absorb(Update::Frame(fixture.frame(vec![])), 0.0);
+        let mut model = crate::fixture::model(cluster(5).believed(&["A", "C", "D"], "B", State::Suspect));
         model.toggle_mark(&node("B"));
         let descriptions: Vec<_> = faces(&model).iter().map(Face::description).collect();
         assert_eq!(

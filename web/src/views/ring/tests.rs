@@ -27,6 +27,7 @@ use crate::render::draw_list::{DrawList, Glyph, Point, Shape, Token};
 use crate::render::text_box::layout_problems;
 use crate::views::common::drawing::Size;
 use crate::views::common::sheet::Spot;
+use crate::views::testing::count;
 
 const DESK: Size = Size::new(816.0, 446.0);
 const SIZES: [Size; 6] = [
@@ -45,10 +46,6 @@ fn drawn(model: &Model) -> DrawList {
 fn hit(model: &Model, ms: u64, at: Point, target: f64) -> Option<Selection> {
     let sheet = draw(model, DESK, Time::from_ms(ms));
     sheet.spot_at(at, target).map(|index| sheet.spots[index].selects.clone())
-}
-
-fn count(list: &DrawList, is: impl Fn(&Shape) -> bool) -> usize {
-    list.marks.iter().filter(|mark| is(&mark.shape)).count()
 }
 
 fn crosses(list: &DrawList) -> usize {

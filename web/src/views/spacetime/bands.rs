@@ -43,10 +43,8 @@ fn band(list: &mut DrawList, lanes: &Lanes, cast: &LaneMap<'_>, fault: &Fault, s
     let unreachable: Vec<NodeId> = match fault {
         Fault::Link { to, .. } => vec![to.clone()],
         Fault::Partition { groups, .. } => {
-            let largest = groups.iter().map(Vec::len).max().unwrap_or(0);
-            let keeps = groups.iter().position(|group| group.len() == largest);
-            let others = groups.iter().enumerate().filter(|(index, _)| Some(*index) != keeps);
-            others.flat_map(|(_, group)| group.clone()).collect()
+            let largest = groups.iter().rev().max_by_key(|group| group.len());
+            groups.iter().filter(|group| Some(*group) != largest).flatten().cloned().collect()
         }
         Fault::Down { .. } | Fault::Machine { .. } => return,
     };

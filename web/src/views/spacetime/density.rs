@@ -1,14 +1,13 @@
 //! Histograms on the lanes, for when there are too many messages to draw individually. Every message is counted, and a
 //! caption gives the total.
 
-use quorate_core::time::Time;
-
 use super::Lanes;
-use super::positions::LaneMap;
-use crate::model::trace::{Arrow, End};
+use super::positions::arrows;
+use super::scene::Scene;
+use crate::model::trace::End;
 use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
 use crate::text::format;
-use crate::views::common::message_style::Look;
+use crate::views::cluster::is_background;
 
 /// Width of a bar along the lanes, in pixels.
 const STEP: f64 = 6.0;
@@ -22,28 +21,18 @@ struct Bucket {
 }
 
 /// Draws the number of messages sent and received, and marks losses.
-pub(super) fn draw<'a>(
-    list: &mut DrawList,
-    lanes: &Lanes,
-    cast: &LaneMap<'_>,
-    arrows: impl Iterator<Item = &'a Arrow>,
-    count: usize,
-) {
+pub(super) fn draw(list: &mut DrawList, Scene { model, lanes, cast, .. }: &Scene<'_>) {
     let (begin, end) = (lanes.along(lanes.start), lanes.far_edge());
     let steps = to_index((end - begin) / STEP) + 1;
     let mut buckets = vec![Bucket::default(); steps * cast.count().max(1)];
-    for arrow in arrows {
-        let is_gossip = Look::of(arrow.kind).fill == Token::Gossip;
+    for arrow in arrows(model, lanes) {
         let lost = matches!(arrow.end, End::Lost(..));
         let ends = [(cast.lane(&arrow.from), Some(arrow.sent_at), false), (cast.lane(&arrow.to), arrow.end.at(), lost)];
         for (lane, at, lost) in ends {
-            let (Some(lane), Some(at)) = (lane, at) else { continue };
-            if at < lanes.start || at > lanes.now.min(lanes.end) {
-                continue;
-            }
+            let Some((lane, at)) = lane.zip(at).filter(|(_, at)| lanes.shows(*at)) else { continue };
             let step = to_index((lanes.along(at) - begin) / STEP).min(steps - 1);
             let Some(bucket) = buckets.get_mut(to_index(lane) * steps + step) else { continue };
-            if is_gossip {
+            if is_background(arrow.kind) {
                 bucket.gossip += 1;
             } else {
                 bucket.story += 1;
@@ -54,6 +43,7 @@ pub(super) fn draw<'a>(
     for (index, bucket) in buckets.iter().enumerate() {
         bars(list, lanes, (index / steps) as f64, begin + (index % steps) as f64 * STEP, *bucket);
     }
+    let count = arrows(model, lanes).count();
     let caption = format!("{}: shown as bars. Zoom in to see each one.", format::count(count, "message"));
     let at = if lanes.downward { Point::new(4.0, 14.0) } else { Point::new(begin, lanes.edges().0 - 2.0) };
     list.text(at, caption, 11.5, 500, Align::Start, Token::Ink2);
@@ -81,9 +71,4 @@ fn bars(list: &mut DrawList, lanes: &Lanes, lane: f64, along: f64, bucket: Bucke
 #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a number of pixels or a lane")]
 fn to_index(value: f64) -> usize {
     value.clamp(0.0, 1e6) as usize
-}
-
-/// Returns whether a time is within the visible range.
-pub(super) fn is_shown(lanes: &Lanes, at: Time) -> bool {
-    at >= lanes.start && at <= lanes.now.min(lanes.end)
 }

@@ -1,8 +1,6 @@
 //! Marks for the events of a node that are not messages, and the ring and label of the focused item.
 
 use quorate_core::event::{Event, EventKind};
-use quorate_core::time::Time;
-use quorate_core::view::Endpoint;
 
 use super::highlight;
 use super::positions::{EventSign, sign_of, way};
@@ -10,6 +8,7 @@ use super::scene::{DIMMED, GLYPH, Scene};
 use crate::model::Selection;
 use crate::render::draw_list::{Align, DrawList, Glyph, Point, Shape, Style, Token};
 use crate::text::{describe, format};
+use crate::views::cluster::endpoint_name;
 
 /// Approximate width of a character in a label, in pixels.
 const LETTER: f64 = 6.2;
@@ -38,15 +37,12 @@ pub(super) fn draw(list: &mut DrawList, scene: &Scene<'_>) {
 fn mark(list: &mut DrawList, sign: EventSign, at: Point, size: f64, opacity: f64) {
     let outlined = |token| Style::stroke(Token::Outline, 1.0).filled(token).opacity(opacity);
     let hollow = |token| Style::stroke(token, 1.6).filled(Token::Stage).opacity(opacity);
+    let glyph = |glyph| Shape::Glyph(glyph, at, size);
     match sign {
-        EventSign::OwnDisk => list.push(Shape::Glyph(Glyph::Square, at, size), outlined(Token::Copy)),
-        EventSign::Hint { delivered: false } => {
-            list.push(Shape::Glyph(Glyph::Diamond, at, size), outlined(Token::Hint));
-        }
-        EventSign::Hint { delivered: true } => {
-            list.push(Shape::Glyph(Glyph::Diamond, at, size), hollow(Token::HintLine));
-        }
-        EventSign::Repair => list.push(Shape::Glyph(Glyph::Pentagon, at, size), outlined(Token::Repair)),
+        EventSign::OwnDisk => list.push(glyph(Glyph::Square), outlined(Token::Copy)),
+        EventSign::Hint { delivered: false } => list.push(glyph(Glyph::Diamond), outlined(Token::Hint)),
+        EventSign::Hint { delivered: true } => list.push(glyph(Glyph::Diamond), hollow(Token::HintLine)),
+        EventSign::Repair => list.push(glyph(Glyph::Pentagon), outlined(Token::Repair)),
         EventSign::Missed => list.push(Shape::Cross(at, size), Style::stroke(Token::Lost, 2.2)),
         EventSign::Clock => {
             let line = Style::stroke(Token::Ink, 1.3).opacity(opacity);
@@ -106,27 +102,19 @@ pub(super) fn focus(list: &mut DrawList, scene: &Scene<'_>) {
 /// Returns the position and description of a selected event or message, if it is visible.
 fn place_of(scene: &Scene<'_>, selection: &Selection) -> Option<(Point, String)> {
     let (model, lanes) = (scene.model, scene.lanes);
-    let is_shown = |at: Time| super::density::is_shown(lanes, at);
     match selection {
-        Selection::Event(id) => {
-            let event = model.trace.log().find(*id).filter(|event| is_shown(event.at))?;
+        // An operation is drawn as a bar; its cone starts at its request.
+        Selection::Operation(_) if model.camera.focus.is_none() => None,
+        Selection::Event(_) | Selection::Operation(_) => {
+            let id = highlight::event_of(model, selection)?;
+            let event = model.trace.log().find(id).filter(|event| lanes.shows(event.at))?;
             Some((lanes.place(event.at, scene.cast.node(&event.node)?), describe::event(event)))
         }
         Selection::Message(id) => {
             let arrow = model.trace.arrow(*id)?;
-            let name = |end: &Endpoint| match end {
-                Endpoint::Node(node) => node.to_string(),
-                Endpoint::Client(name) => name.clone(),
-            };
-            let text = format!("{}, {} → {}", describe::message(arrow.kind), name(&arrow.from), name(&arrow.to));
+            let [from, to] = [&arrow.from, &arrow.to].map(endpoint_name);
+            let text = format!("{}, {from} → {to}", describe::message(arrow.kind));
             Some((way(lanes, &scene.cast, arrow)?.head, text))
-        }
-        // An operation is drawn as a bar; its cone starts at its request.
-        Selection::Operation(_) => {
-            let event =
-                model.trace.log().find(highlight::event_of(model, selection)?).filter(|event| is_shown(event.at))?;
-            model.camera.focus.as_ref()?;
-            Some((lanes.place(event.at, scene.cast.node(&event.node)?), describe::event(event)))
         }
         _ => None,
     }

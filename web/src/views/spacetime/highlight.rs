@@ -9,8 +9,7 @@ use quorate_core::view::{Endpoint, OperationView};
 
 use crate::model::trace::{Arrow, MessageId};
 use crate::model::{Model, Selection};
-use crate::render::draw_list::Token;
-use crate::views::common::message_style::Look;
+use crate::views::cluster::is_background;
 
 /// The highlighted part of the diagram.
 #[derive(Clone, Debug)]
@@ -44,8 +43,8 @@ impl<'a> Emphasis<'a> {
     #[must_use]
     pub fn has_arrow(&self, model: &Model, arrow: &Arrow) -> bool {
         match self {
-            Self::Key(None) => Look::of(arrow.kind).fill != Token::Gossip,
-            Self::Key(key) => arrow.key == *key && Look::of(arrow.kind).fill != Token::Gossip,
+            Self::Key(None) => !is_background(arrow.kind),
+            Self::Key(key) => arrow.key == *key && !is_background(arrow.kind),
             Self::Cone { numbers, operations } => match arrow.id {
                 MessageId::Sending(id) => model.trace.log().number(id).is_some_and(|number| numbers.contains(&number)),
                 MessageId::Number(_) => operations.iter().any(|operation| carries(operation, arrow)),

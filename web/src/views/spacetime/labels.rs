@@ -1,6 +1,7 @@
 //! Label placement on the lanes, first come, first served. Labels never overlap; one that does not fit appears after
 //! zooming in. They are drawn above all lines.
 
+use crate::render::area::Area;
 use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
 
 /// Approximate width of a character, in pixels.
@@ -13,8 +14,8 @@ const RING: f64 = 9.0;
 /// The labels and the space that they occupy.
 #[derive(Debug, Default)]
 pub(super) struct Notes {
-    /// The start and width of each label.
-    taken: Vec<(Point, f64)>,
+    /// The area of each label, with the gap after it.
+    taken: Vec<Area>,
     rings: Vec<Point>,
     /// The marks of the top layer.
     pub(super) list: DrawList,
@@ -35,17 +36,9 @@ impl Notes {
     pub(super) fn write(&mut self, at: Point, text: impl Into<String>, weight: u16, align: Align, token: Token) {
         let text = text.into();
         let width = text.chars().count() as f64 * LETTER;
-        let left = match align {
-            Align::Start => at.x,
-            Align::Middle => at.x - width / 2.0,
-            Align::End => at.x - width,
-        };
-        let is_there = |(other, other_width): &(Point, f64)| {
-            let is_beside = left >= other.x + other_width + LETTER || other.x >= left + width + LETTER;
-            (other.y - at.y).abs() < LINE && !is_beside
-        };
-        if !self.taken.iter().any(is_there) {
-            self.taken.push((Point::new(left, at.y), width));
+        let area = Area::new(align.left(at.x, width), at.y, width + LETTER, LINE);
+        if !self.taken.iter().any(|other| other.overlaps(area)) {
+            self.taken.push(area);
             self.list.text(at, text, 11.5, weight, align, token);
         }
     }

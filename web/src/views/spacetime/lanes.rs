@@ -71,6 +71,11 @@ impl Lanes {
         self.pitch() >= LETTER_PITCH_MIN
     }
 
+    /// Returns whether a time is within the visible range.
+    pub(super) fn shows(&self, at: Time) -> bool {
+        at >= self.start && at <= self.now.min(self.end)
+    }
+
     /// Converts a time to an offset along the lanes.
     #[must_use]
     pub fn along(&self, at: Time) -> f64 {
@@ -102,20 +107,12 @@ impl Lanes {
     fn share(&self, at: Time) -> f64 {
         if self.moments.is_empty() {
             let whole = self.end.since(self.start).as_secs_f64().max(1e-12);
-            return if at >= self.start {
-                at.since(self.start).as_secs_f64() / whole
-            } else {
-                -(self.start.since(at).as_secs_f64() / whole)
-            };
+            return (at.since(self.start).as_secs_f64() - self.start.since(at).as_secs_f64()) / whole;
         }
         // Interpolate linearly between two events.
         let after = self.moments.partition_point(|moment| *moment <= at);
-        let (Some(before), next) =
-            (after.checked_sub(1).and_then(|index| self.moments.get(index)), self.moments.get(after))
-        else {
-            return -0.05;
-        };
-        let Some(next) = next else { return if at > *before { 1.05 } else { LAST } };
+        let Some(before) = self.moments[..after].last() else { return -0.05 };
+        let Some(next) = self.moments.get(after) else { return if at > *before { 1.05 } else { LAST } };
         let part = at.since(*before).as_secs_f64() / next.since(*before).as_secs_f64().max(1e-12);
         ((after - 1) as f64 + part) / self.gaps() * LAST
     }
@@ -202,18 +199,12 @@ impl Lanes {
     /// Returns the times of the axis ticks.
     #[must_use]
     pub fn ticks(&self) -> Vec<Time> {
+        let available = ((self.along - HEAD - TAIL) / TICK_SPACING).max(1.0);
         if self.is_by_order() {
-            let available = ((self.along - HEAD - TAIL) / TICK_SPACING).max(1.0);
             let each = (self.moments.len() as f64 / available).ceil().max(1.0);
-            let spread = self.moments.iter().scan(0.0_f64, |left, at| {
-                let due = *left <= 0.0;
-                *left = if due { each - 1.0 } else { *left - 1.0 };
-                Some(due.then_some(*at))
-            });
-            return spread.flatten().collect();
+            return self.moments.iter().copied().step_by(each as usize).collect();
         }
         let duration = self.end.since(self.start).as_nanos();
-        let available = ((self.along - HEAD - TAIL) / TICK_SPACING).max(1.0);
         let wanted = u64::try_from(duration).unwrap_or(u64::MAX) as f64 / available;
         let step = round_step(wanted);
         let first = self.start.0.div_ceil(step);
@@ -223,16 +214,8 @@ impl Lanes {
 
 /// Rounds `wanted` nanoseconds up to 1, 2 or 5 times a power of ten.
 fn round_step(wanted: f64) -> u64 {
-    let mut power = 1_u64;
-    loop {
-        for digit in [1, 2, 5] {
-            let step = power.saturating_mul(digit);
-            if step as f64 >= wanted || step == u64::MAX {
-                return step;
-            }
-        }
-        power = power.saturating_mul(10);
-    }
+    let mut steps = (0..20).flat_map(|exponent| [1, 2, 5].map(|digit| 10_u64.pow(exponent).saturating_mul(digit)));
+    steps.find(|step| *step as f64 >= wanted).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]

@@ -33,48 +33,31 @@ pub enum Direction {
 #[must_use]
 pub fn from_focus(model: &Model, now: Time, direction: Direction) -> Option<(Selection, Time)> {
     let log = model.trace.log();
-    let focus = model.camera.focus.as_ref().or(Some(&model.selection));
-    let here = focus.and_then(|focus| highlight::event_of(model, focus)).and_then(|id| log.number(id));
+    let arrived = |event: &Event| (Selection::Event(event.id), event.at);
+    let focus = model.camera.focus.as_ref().unwrap_or(&model.selection);
+    let here = highlight::event_of(model, focus).and_then(|id| log.number(id));
     let Some(here) = here else {
         return shown(model, Time::ZERO, now).next_back().map(|(_, event)| arrived(event));
     };
     let event = log.get(here)?;
+    let mut earlier = shown(model, Time::ZERO, event.at).filter_map(|(at, other)| (at < here).then_some(other));
+    let mut later = shown(model, event.at, now).filter_map(|(at, other)| (at > here).then_some(other));
     let found = match direction {
         Direction::Cause => log.cause(here).and_then(|cause| log.get(cause)),
         Direction::Effect => log.effects(here).last().and_then(|effect| log.get(effect)),
-        Direction::Earlier => before(model, here, event, |other| other.node == event.node),
-        Direction::Later => after(model, now, here, event, |other| other.node == event.node),
-        Direction::Before => before(model, here, event, |_| true),
-        Direction::After => after(model, now, here, event, |_| true),
+        Direction::Earlier => earlier.rfind(|other| other.node == event.node),
+        Direction::Later => later.find(|other| other.node == event.node),
+        Direction::Before => earlier.next_back(),
+        Direction::After => later.next(),
         Direction::Up | Direction::Down => beside(model, now, event, direction == Direction::Down),
     };
     found.map(arrived)
-}
-
-fn arrived(event: &Event) -> (Selection, Time) {
-    (Selection::Event(event.id), event.at)
 }
 
 /// Returns the events that pass the filter.
 fn shown(model: &Model, from: Time, to: Time) -> impl DoubleEndedIterator<Item = (u64, &Event)> {
     let log = model.trace.log();
     log.between(from, to).filter(move |(number, event)| model.diagram_shows_event(event, log.key(*number)))
-}
-
-fn before<'a>(model: &'a Model, here: u64, event: &Event, wanted: impl Fn(&Event) -> bool) -> Option<&'a Event> {
-    let earlier = shown(model, Time::ZERO, event.at).rev();
-    earlier.filter(|(number, _)| *number < here).find(|(_, other)| wanted(other)).map(|(_, event)| event)
-}
-
-fn after<'a>(
-    model: &'a Model,
-    now: Time,
-    here: u64,
-    event: &Event,
-    wanted: impl Fn(&Event) -> bool,
-) -> Option<&'a Event> {
-    let mut later = shown(model, event.at, now).filter(|(number, _)| *number > here);
-    later.find(|(_, other)| wanted(other)).map(|(_, event)| event)
 }
 
 /// Returns the nearest event in time on the next lane above or below that has any.
@@ -103,8 +86,9 @@ mod tests {
     use super::*;
     use crate::fixture::{cluster, event, key, node};
     use crate::model::camera::Change;
+    use crate::views::testing::model_with;
     use quorate_core::event::MessageKind;
-    use quorate_core::sim::player::{Speed, Update};
+    use quorate_core::sim::player::Speed;
 
     const NOW: Time = Time::from_ms(2_400);
 
@@ -118,9 +102,7 @@ mod tests {
             event(4, Some(2), 2_385, "C", delivered),
             event(5, Some(4), 2_386, "C", EventKind::Stored { key: key("cart") }),
         ];
-        let mut model = Model::default();
-        model.absorb(Update::Frame(cluster(3).frame(events)), 0.0);
-        model
+        model_with(cluster(3), events)
     }
 
     fn walk(model: &mut Model, directions: &[Direction]) -> u32 {

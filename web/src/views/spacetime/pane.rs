@@ -13,7 +13,7 @@ use crate::platform::browser::{now_ms, value_of};
 use crate::render::draw_list::Point;
 use crate::text::{describe, format};
 use crate::views::common::canvas::{Canvas, CanvasContent, Subject};
-use crate::views::common::msg::{Dispatch, ViewMsg};
+use crate::views::common::msg::{Dispatch, ViewMsg, select};
 use crate::views::common::props::StageProps;
 use crate::views::common::sheet::Spot;
 use crate::views::menu::{self, Menu};
@@ -174,7 +174,7 @@ impl LanesPane {
         let pointer = Point::new(event.client_x().into(), event.client_y().into());
         match head.map(|(_, head)| head).or_else(|| spacetime::under(&model, &lanes, at)) {
             Some(found) if menu::actions(&model, &found).is_empty() => {
-                context.props().tell.emit(ViewMsg::Select(found))
+                context.props().tell.emit(ViewMsg::Select(found));
             }
             Some(found) => self.menu = Some(Spot::disc(pointer, 12.0, String::new(), found)),
             None => spacetime::unfolded(&lanes, at).into_iter().for_each(|wanted| change(context, wanted)),
@@ -277,8 +277,7 @@ fn bar(context: &Context<LanesPane>, model: &Model, as_text: bool) -> Html {
     let family = |family: Family| {
         let text = camera.filter.toggled(family);
         let onclick = link.callback(move |_: MouseEvent| PaneMsg::Change(Change::Filter(text.clone())));
-        let pressed = if camera.filter.has(family) { "true" } else { "false" };
-        html! { <button class="family" aria-pressed={pressed} {onclick}>{family.word()}</button> }
+        html! { <button class="family" aria-pressed={camera.filter.has(family).to_string()} {onclick}>{family.word()}</button> }
     };
     let does = |label: &'static str, title: &'static str, wanted: Change| {
         let onclick = link.callback(move |_: MouseEvent| PaneMsg::Change(wanted.clone()));
@@ -295,9 +294,9 @@ fn bar(context: &Context<LanesPane>, model: &Model, as_text: bool) -> Html {
                 onkeydown={taken(context.props(), search_key)} placeholder="key:cart node:B kind:hint lost"
                 aria-label="Filter by key, node, kind or text. Enter goes to the previous match" />
             <span class="families" role="group" aria-label="Kinds">{for Family::ALL.map(family)}</span>
-            <button class="family" aria-pressed={if by_order { "true" } else { "false" }} onclick={turn}
+            <button class="family" aria-pressed={by_order.to_string()} onclick={turn}
                 title="Space events evenly, ignoring the time between them; gossip is collapsed">{"by order"}</button>
-            <button class="family" aria-pressed={if as_text { "true" } else { "false" }} onclick={text}
+            <button class="family" aria-pressed={as_text.to_string()} onclick={text}
                 title="The same events as a list">{"as text"}</button>
             {does("−", "Zoom out (−)", Change::Zoom(1.0 / ZOOM_STEP, 0.5))}
             {does("+", "Zoom in (+)", Change::Zoom(ZOOM_STEP, 0.5))}
@@ -318,7 +317,7 @@ fn list(model: &Model, dispatch: &Dispatch) -> Html {
     });
     let row = |(number, event): (u64, &quorate_core::event::Event)| {
         let id = event.id;
-        let onclick = dispatch.reform(move |_: MouseEvent| ViewMsg::Select(Selection::Event(id)));
+        let onclick = select(dispatch, Selection::Event(id));
         let current = (model.selection == Selection::Event(id)).then_some("true");
         html! {
             <li key={number}><button {onclick} aria-current={current}>
@@ -327,10 +326,9 @@ fn list(model: &Model, dispatch: &Dispatch) -> Html {
         }
     };
     let rows: Vec<_> = shown.take(LISTED_MAX).map(row).collect();
-    let empty = rows.is_empty();
     html! {
         <div class="event-scroll" tabindex="0" role="region" aria-label="Events, newest first">
-            if empty { <p class="quiet-text">{"No matching events."}</p> }
+            if rows.is_empty() { <p class="quiet-text">{"No matching events."}</p> }
             <ol class="event-list">{for rows}</ol>
         </div>
     }

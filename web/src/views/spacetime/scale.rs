@@ -114,14 +114,14 @@ mod tests {
     use super::*;
     use crate::fixture::{cluster, event, node};
     use crate::model::camera::Change;
+    use crate::views::testing::model_with;
     use quorate_core::event::{Event, MessageKind};
-    use quorate_core::sim::player::{Speed, Update};
+    use quorate_core::sim::player::Speed;
 
     const NOW: Time = Time::from_ms(10_000);
 
     fn model(events: impl Iterator<Item = Event>) -> Model {
-        let mut model = Model::default();
-        model.absorb(Update::Frame(cluster(2).frame(events.collect())), 0.0);
+        let mut model = model_with(cluster(2), events.collect());
         model.camera.apply(Change::Axis(Axis::Order), NOW, Speed::Hundredth);
         model
     }

@@ -2,10 +2,10 @@
 
 use quorate_core::id::ActorId;
 
-use super::history::{Actor, History};
+use super::history::{Actor, History, Version};
 use crate::model::Model;
 use crate::render::area::Area;
-use crate::render::draw_list::{Align, DrawList, Point, Style, Token};
+use crate::render::draw_list::{Align, DrawList, Style, Token};
 use crate::render::text_box::{fit, text_width};
 use crate::views::common::node_badge;
 
@@ -71,6 +71,10 @@ impl<'a> Row<'a> {
         row
     }
 
+    pub(super) fn of(history: &'a History<'_>, version: &Version, width_max: f64) -> Self {
+        Self::new(history, |actor| history.entry_of(version, actor), Some(version.dot.actor), width_max)
+    }
+
     /// Returns its least width, in font sizes.
     pub(super) fn width(&self) -> f64 {
         self.0.iter().map(Cell::width).sum::<f64>() - GAP
@@ -82,12 +86,7 @@ impl<'a> Row<'a> {
         let mut left = area.left;
         for cell in &self.0 {
             let width = cell.width() * stretch - GAP * font;
-            cell.draw(
-                list,
-                model,
-                Area::around(Point::new(left + width / 2.0, area.center().y), width, area.height),
-                font,
-            );
+            cell.draw(list, model, Area { left, width, ..area }, font);
             left += width + GAP * font;
         }
     }

@@ -7,12 +7,14 @@ use super::cells::Row;
 use super::comparison::Comparison;
 use super::description;
 use super::history::{Content, History, Version};
+use super::layers::{CLUSTER, CONTEXTS, VECTORS, WALL_CLOCKS};
 use crate::model::ttl::TtlState;
 use crate::model::{Model, Selection};
 use crate::render::area::Area;
 use crate::render::draw_list::{Align, DrawList, Point, Style, Token};
 use crate::render::text_box::{fit, text_width};
 use crate::text::format;
+use crate::views::cluster::Cluster;
 use crate::views::common::sheet::{Sheet, Spot};
 
 const CARD_WIDTH_MIN: f64 = 9.4;
@@ -27,14 +29,6 @@ const COLUMN_GAP_MIN: f64 = 1.0;
 const COLUMN_GAP_MAX: f64 = 3.6;
 const VALUE_SIZE: f64 = 1.15;
 
-/// The optional parts of a card.
-#[derive(Clone, Copy)]
-pub(super) struct Layers {
-    pub(super) vectors: bool,
-    pub(super) contexts: bool,
-    pub(super) wall_clocks: bool,
-}
-
 /// The positions of the cards.
 struct Layout {
     font: f64,
@@ -45,23 +39,15 @@ struct Layout {
     lane: f64,
 }
 
-pub(super) fn draw(
-    sheet: &mut Sheet,
-    model: &Model,
-    history: &History<'_>,
-    comparison: Option<&Comparison<'_>>,
-    layers: Layers,
-    (area, font): (Area, f64),
-) {
+pub(super) fn draw(cluster: &mut Cluster<'_>, history: &History<'_>, comparison: Option<&Comparison<'_>>, area: Area) {
+    let (model, font, sheet) = (cluster.model, cluster.font, &mut cluster.sheet);
+    let shows = |layer| model.focus.shows(layer);
     if history.versions.is_empty() {
         let text = fit(&format!("No replica is known to hold {}", history.key.key), font, 400, area.width);
         return sheet.list.label(area.center(), text, font, 400, Align::Middle, Token::Ink3);
     }
     let width_max = CARD_WIDTH_MAX.min(area.width / font) - 2.0 * PADDING;
-    let row = |version: &Version| {
-        Row::new(history, |actor| history.entry_of(version, actor), Some(version.dot.actor), width_max)
-    };
-    let rows: Vec<_> = history.versions.iter().map(row).collect();
+    let rows: Vec<_> = history.versions.iter().map(|version| Row::of(history, version, width_max)).collect();
     let values = history.versions.iter().map(|version| text_width(&version.label(), VALUE_SIZE, 700).min(12.0));
     let content_width = values.chain(rows.iter().map(Row::width)).fold(0.0, f64::max).min(width_max);
     let card_width = (content_width + 2.0 * PADDING).max(CARD_WIDTH_MIN);
@@ -69,8 +55,8 @@ pub(super) fn draw(
     let columns = columns(history, is_compared);
     // On a low canvas, a sibling matters more than the line for contexts.
     let fits_contexts = area.height / font >= columns[0].len() as f64 * (ROW_HEIGHT + LINE) + 1.2;
-    let layers = Layers { contexts: layers.contexts && fits_contexts, ..layers };
-    let row_height = if layers.contexts { ROW_HEIGHT + LINE } else { ROW_HEIGHT };
+    let has_contexts = shows(&CONTEXTS) && !shows(&CLUSTER) && fits_contexts;
+    let row_height = if has_contexts { ROW_HEIGHT + LINE } else { ROW_HEIGHT };
     let layout = Layout::new(&columns, (card_width, row_height), area, font);
     if history.versions.iter().zip(&layout.cards).any(|(version, card)| version.is_live() && card.is_none()) {
         return draw_siblings(sheet, model, history, area, font);
@@ -86,19 +72,19 @@ pub(super) fn draw(
             sheet.list.arrow(at(0.5 * layout.column_gap), at(2.0), Style::stroke(Token::Faint, 0.1 * layout.font));
         }
         draw_card(&mut sheet.list, version, is_compared(version), card, layout.font);
-        draw_captions(&mut sheet.list, history, version, layers, (card, layout.font));
+        draw_captions(&mut sheet.list, history, version, has_contexts, card, layout.font);
         let center = Point::new(card.center().x, card.bottom() - 1.35 * layout.font);
-        if layers.vectors {
+        if shows(&VECTORS) {
             let cells = Area::around(center, card.width - 2.0 * PADDING * layout.font, 1.9 * layout.font);
             row.draw(&mut sheet.list, model, cells, layout.font);
-        } else if let Some(ms) = version.wall_clock_ms(model).filter(|_| layers.wall_clocks) {
+        } else if let Some(ms) = version.wall_clock_ms(model).filter(|_| shows(&WALL_CLOCKS)) {
             let text = format!("at {}", description::wall_clock(ms));
             let is_wrong = version.write.as_ref().is_some_and(|write| model.wall_ms(write.at) != ms);
             let ink = if is_wrong { Token::Lost } else { Token::Ink2 };
             sheet.list.label(center, text, VALUE_SIZE * layout.font, 600, Align::Middle, ink);
         }
-        let ((from, to), selects) = (card.corners(), Selection::Key(history.key.key.clone()));
-        sheet.spots.push(Spot::rect(from, to, description::version(history, version), selects));
+        let selects = Selection::Key(history.key.key.clone());
+        sheet.spots.push(Spot::area(card, description::version(history, version), selects));
     }
     let hidden = layout.cards.iter().filter(|card| card.is_none()).count();
     if hidden > 0 {
@@ -122,13 +108,7 @@ fn draw_siblings(sheet: &mut Sheet, model: &Model, history: &History<'_>, area: 
         draw_card(&mut sheet.list, version, false, card, font);
         if card.height > 4.2 * font {
             let cells = Area { top: card.bottom() - 2.2 * font, height: 1.9 * font, ..card.inset(PADDING * font, 0.0) };
-            let row = Row::new(
-                history,
-                |actor| history.entry_of(version, actor),
-                Some(version.dot.actor),
-                cells.width / font,
-            );
-            row.draw(&mut sheet.list, model, cells, font);
+            Row::of(history, version, cells.width / font).draw(&mut sheet.list, model, cells, font);
         }
         let selects = Selection::Key(history.key.key.clone());
         sheet.spots.push(Spot::area(card, description::version(history, version), selects));
@@ -226,8 +206,9 @@ fn draw_captions(
     list: &mut DrawList,
     history: &History<'_>,
     version: &Version,
-    layers: Layers,
-    (card, font): (Area, f64),
+    has_contexts: bool,
+    card: Area,
+    font: f64,
 ) {
     let mut line = |y: f64, text: &str, ink: Token| {
         list.label(Point::new(card.center().x, y), fit(text, font, 400, card.width), font, 400, Align::Middle, ink);
@@ -250,7 +231,7 @@ fn draw_captions(
     };
     line(card.bottom() + 0.85 * font, &status, ink);
     let clients = history.clients_at(version);
-    if let (true, [first, others @ ..]) = (layers.contexts, &clients[..]) {
+    if let (true, [first, others @ ..]) = (has_contexts, &clients[..]) {
         let all = format!("context of {}", clients.join(", "));
         let fits = others.is_empty() || text_width(&all, font, 400) <= card.width;
         let text = if fits { all } else { format!("context of {first} +{}", others.len()) };

@@ -1,12 +1,11 @@
 //! The recently used keys, which are offered while none is selected.
 
-use quorate_core::id::Key;
-
 use crate::model::{Model, Selection};
 use crate::render::area::Area;
 use crate::render::draw_list::{Align, Point, Style, Token};
 use crate::render::text_box::fit;
 use crate::text::format;
+use crate::views::common::distinct::distinct_by;
 use crate::views::common::sheet::{Sheet, Spot};
 
 const KEYS_MAX: usize = 8;
@@ -15,12 +14,8 @@ const ROW: f64 = 3.4;
 
 pub(super) fn draw(sheet: &mut Sheet, model: &Model, area: Area, font: f64) {
     sheet.words.push("Choose a key to see its versions, their vector clocks, and their replicas.".into());
-    let mut keys: Vec<&Key> = Vec::new();
-    for operation in model.operations.values().rev().filter(|operation| !operation.is_strong) {
-        if keys.len() < KEYS_MAX && !keys.contains(&&operation.key) {
-            keys.push(&operation.key);
-        }
-    }
+    let recent = model.operations.values().rev().filter(|operation| !operation.is_strong);
+    let keys = distinct_by(recent.map(|operation| &operation.key), KEYS_MAX, |key| *key);
     let columns = if keys.len() > KEYS_MAX / 2 { 2 } else { 1 };
     let top = area.center().y - keys.len().div_ceil(columns) as f64 * ROW * font / 2.0;
     let title = if keys.is_empty() { "Write or read a key first" } else { "Choose a key" };
@@ -33,7 +28,7 @@ pub(super) fn draw(sheet: &mut Sheet, model: &Model, area: Area, font: f64) {
         sheet.list.push(button.rounded(0.6 * font), Style::stroke(Token::Faint, 1.5));
         let name = fit(key.as_str(), font, 600, button.width - font);
         sheet.list.label(center, name, font, 600, Align::Middle, Token::Ink);
-        let ((from, to), says) = (button.corners(), format!("The key {}.", format::short(key.as_str(), 40)));
-        sheet.spots.push(Spot::rect(from, to, says, Selection::Key(key.clone())));
+        let says = format!("The key {}.", format::short(key.as_str(), 40));
+        sheet.spots.push(Spot::area(button, says, Selection::Key(key.clone())));
     }
 }

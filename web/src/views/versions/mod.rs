@@ -9,6 +9,7 @@ mod description;
 mod graph;
 mod history;
 mod key_choice;
+mod layers;
 mod outcomes;
 mod replicas;
 mod table;
@@ -19,20 +20,12 @@ use quorate_core::time::Time;
 
 use self::comparison::Comparison;
 use self::history::History;
+use self::layers::{CLUSTER, COMPARISON, CONTENTS, CONTEXTS, OUTCOMES, VECTORS, WALL_CLOCKS};
 use super::common::drawing::{Drawing, Size};
 use super::common::sheet::Sheet;
 use crate::model::Model;
-use crate::model::focus::Layer;
 use crate::render::draw_list::{Point, Style, Token};
 use crate::views::cluster::Cluster;
-
-const VECTORS: Layer = Layer { name: "vectors", label: None, is_default: true };
-const COMPARISON: Layer = Layer { name: "comparison", label: Some("Comparison"), is_default: true };
-const CONTEXTS: Layer = Layer { name: "contexts", label: Some("Causal contexts"), is_default: true };
-const CLUSTER: Layer = Layer { name: "cluster", label: None, is_default: false };
-const WALL_CLOCKS: Layer = Layer { name: "wall_clocks", label: None, is_default: false };
-const CONTENTS: Layer = Layer { name: "contents", label: None, is_default: false };
-const OUTCOMES: Layer = Layer { name: "outcomes", label: None, is_default: false };
 
 /// The drawing of vector clocks.
 pub const DRAWING: Drawing = Drawing {
@@ -77,25 +70,15 @@ fn draw(model: &Model, size: Size, now: Time) -> Sheet {
             (main, side)
         }
     };
-    let layers = graph::Layers {
-        vectors: shows(&VECTORS),
-        contexts: shows(&CONTEXTS) && !shows(&CLUSTER),
-        wall_clocks: shows(&WALL_CLOCKS),
-    };
     if shows(&CONTENTS) || history.has_parts() {
         contents::draw(sheet, model, &history, (main, font));
     } else {
-        graph::draw(sheet, model, &history, comparison.as_ref(), layers, (main, font));
+        graph::draw(&mut cluster, &history, comparison.as_ref(), main);
     }
     if shows(&CLUSTER) {
-        let layers = replicas::Layers {
-            contexts: shows(&CONTEXTS),
-            wall_clocks: shows(&WALL_CLOCKS),
-            long_values: shows(&CONTENTS),
-        };
-        replicas::draw(&mut cluster, &history, layers, side);
+        replicas::draw(&mut cluster, &history, side);
     } else if let Some(comparison) = &comparison {
-        table::draw(sheet, model, comparison, side, font);
+        table::draw(&mut cluster.sheet, model, comparison, side, font);
     }
     if !cluster.is_scripted() {
         cluster.traffic(|arrow| arrow.key.as_ref() == Some(&key.key));

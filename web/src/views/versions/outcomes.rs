@@ -10,6 +10,7 @@ use crate::model::Model;
 use crate::render::area::Area;
 use crate::render::draw_list::{Align, DrawList, Point, Style, Token};
 use crate::render::text_box::fit;
+use crate::views::common::distinct::distinct_by;
 use crate::views::common::sheet::Sheet;
 
 const KEYS_MAX: usize = 3;
@@ -32,24 +33,15 @@ impl<'a> Outcome<'a> {
     pub(super) fn all(model: &'a Model) -> Vec<Self> {
         let since = model.focus.step_start.unwrap_or_default();
         let is_recent = |read: &&OperationView| !read.is_strong && read.started_at >= since;
-        let mut all: Vec<Self> = Vec::new();
-        for read in model.operations.values().rev().filter(is_recent).filter(|one| one.operation == OperationKind::Get)
-        {
-            if all.len() < KEYS_MAX && all.iter().all(|other| other.read.key != read.key) {
-                all.insert(0, Self::of(model, read));
-            }
-        }
-        all
+        let reads = model.operations.values().rev().filter(is_recent).filter(|one| one.operation == OperationKind::Get);
+        distinct_by(reads, KEYS_MAX, |&read| &read.key).into_iter().rev().map(|read| Self::of(model, read)).collect()
     }
 
     fn of(model: &'a Model, read: &'a OperationView) -> Self {
         let earlier = model.operations.range(..read.id).rev().map(|(_, operation)| operation);
-        let mut writes: Vec<&OperationView> = Vec::new();
-        for write in earlier.filter(|other| other.is_of(&read.key) && other.outcome == Some(OutcomeView::Written)) {
-            if writes.len() < WRITERS_MAX && writes.iter().all(|other| other.client != write.client) {
-                writes.insert(0, write);
-            }
-        }
+        let written = earlier.filter(|other| other.is_of(&read.key) && other.outcome == Some(OutcomeView::Written));
+        let mut writes = distinct_by(written, WRITERS_MAX, |&write| &write.client);
+        writes.reverse();
         let is_last_writer_wins = model.setting.strategies.of(&read.key) == Strategy::Lww;
         let resolution = match read.crdt_type {
             None if writes.iter().any(|write| write.is_change) => "CRDT",

@@ -12,6 +12,7 @@ use quorate_core::view::{Endpoint, OperationView};
 use super::cells::Row;
 use super::description;
 use super::history::{History, wall_clock_ms};
+use super::layers::{CONTENTS, CONTEXTS, WALL_CLOCKS};
 use crate::model::Model;
 use crate::model::trace::{Arrow, MessageId};
 use crate::render::area::Area;
@@ -33,18 +34,9 @@ const VALUE_X: f64 = 20.6;
 const LONG_VALUE_X: f64 = 19.9;
 const VALUE_HEIGHT: f64 = 2.0;
 
-/// The optional parts of the cluster.
-#[derive(Clone, Copy)]
-pub(super) struct Layers {
-    pub(super) contexts: bool,
-    pub(super) wall_clocks: bool,
-    pub(super) long_values: bool,
-}
-
 struct Scene<'a> {
     model: &'a Model,
     history: &'a History<'a>,
-    layers: Layers,
     /// The replicas, from the top.
     nodes: Vec<&'a NodeId>,
     /// The middle of the first row.
@@ -65,9 +57,9 @@ pub(super) fn shown<'a>(history: &History<'a>) -> Vec<&'a NodeId> {
     replicas
 }
 
-pub(super) fn draw(cluster: &mut Cluster<'_>, history: &History<'_>, layers: Layers, area: Area) {
+pub(super) fn draw(cluster: &mut Cluster<'_>, history: &History<'_>, area: Area) {
     let (model, now, font_min) = (cluster.model, cluster.now, cluster.font);
-    let width = if layers.long_values { (area.width / font_min).clamp(WIDTH, WIDTH_MAX) } else { WIDTH };
+    let width = if model.focus.shows(&CONTENTS) { (area.width / font_min).clamp(WIDTH, WIDTH_MAX) } else { WIDTH };
     let font = (area.width / width).min(area.height / 20.0).floor().max(font_min);
     let (left, pitch) = (area.center().x - width * font / 2.0, (area.height / REPLICAS_MAX as f64).min(9.5 * font));
     let latest = model.operations.values().rfind(|operation| operation.is_of(&history.key.key));
@@ -75,7 +67,7 @@ pub(super) fn draw(cluster: &mut Cluster<'_>, history: &History<'_>, layers: Lay
     let changes = model.view.links.iter().map(|link| link.since).chain(latest.map(|latest| latest.started_at));
     let since = model.focus.step_start.or_else(|| changes.max()).unwrap_or(now);
     let (nodes, top) = (shown(history), area.center().y - pitch);
-    let scene = Scene { model, history, layers, nodes, top, left, width, font, pitch, since, now };
+    let scene = Scene { model, history, nodes, top, left, width, font, pitch, since, now };
     for (row, node) in scene.nodes.iter().enumerate() {
         let at = Point::new(left + (NODE_X + (row % 2) as f64 * INDENT) * font, top + row as f64 * pitch);
         let (x, height) = ((NODE_X - RADIUS - 0.5) * font, (pitch - 0.5 * font).min(6.0 * font));
@@ -131,7 +123,8 @@ impl Scene<'_> {
             let write = recent.clone().find(|other| other.operation != OperationKind::Get);
             // Beside a write stands the context that the client had before it, not the one in its response.
             let mut earlier = own.filter(|other| write.is_none_or(|write| other.id < write.id));
-            let context = earlier.find_map(|other| other.context.as_ref()).filter(|_| self.layers.contexts);
+            let context =
+                earlier.find_map(|other| other.context.as_ref()).filter(|_| self.model.focus.shows(&CONTEXTS));
             self.draw_client(cluster, name, context, self.top + row as f64 * self.pitch);
             // The value travels in the request to write, and in the response to a read.
             for (index, (operation, label)) in [(write, "write"), (read, "read")].into_iter().enumerate() {
@@ -159,9 +152,9 @@ impl Scene<'_> {
     fn draw_values(&self, list: &mut DrawList, node: &NodeId, y: f64) {
         let font = self.font;
         let held = self.history.values_on(node);
-        let clock_lines = usize::from(self.layers.wall_clocks);
+        let clock_lines = usize::from(self.model.focus.shows(&WALL_CLOCKS));
         let lines = (clock_lines + held.len()).min(((self.pitch / font - 1.4) / VALUE_HEIGHT).max(2.0) as usize);
-        let x = if self.layers.long_values { LONG_VALUE_X } else { VALUE_X };
+        let x = if self.model.focus.shows(&CONTENTS) { LONG_VALUE_X } else { VALUE_X };
         let width = (self.width - x) * font;
         for line in 0..lines {
             let y = y + (line as f64 - (lines - 1) as f64 / 2.0) * VALUE_HEIGHT * font;

@@ -75,8 +75,7 @@ pub fn canvas_content(model: &Model, lanes: &Lanes) -> CanvasContent {
         }
     }
     if is_counted {
-        let all = || positions::arrows(model, lanes);
-        density::draw(&mut list, lanes, &scene.cast, all(), all().count());
+        density::draw(&mut list, &scene);
     } else {
         // Draw dimmed messages below highlighted ones.
         let (story, rest): (Vec<_>, Vec<_>) =
@@ -176,7 +175,7 @@ fn node_lane(list: &mut DrawList, model: &Model, lanes: &Lanes, cast: &LaneMap<'
         }
         lane_line(list, lanes, lane, up_since, spell.since.min(last), style);
         up_since = spell.until.unwrap_or(Time(u64::MAX)).max(lanes.start);
-        let begins_here = spell.since >= lanes.start && spell.since <= last;
+        let begins_here = lanes.shows(spell.since);
         match spell.kind {
             DowntimeKind::Down if begins_here => {
                 list.push(Shape::Cross(lanes.place(spell.since, lane), GLYPH), Style::stroke(Token::Lost, 2.2));
@@ -253,18 +252,11 @@ fn operation_bar(list: &mut DrawList, scene: &Scene<'_>, operation: &OperationVi
     scene.note(Point::new(at.x, at.y - 8.0), label, weight, Align::Start, token);
     if ended.is_some() {
         let place = lanes.place(end, lane);
-        let (word, token) = outcome_word(model, operation);
+        let (word, token) = match response_word(operation) {
+            (word, _) if Sight::is_old(operation, &model.operations) => (format!("{word}, stale"), Token::CopyLine),
+            fresh => fresh,
+        };
         scene.note(Point::new(place.x + 10.0, place.y + 4.0), word, 550, Align::Start, token);
-    }
-}
-
-/// Returns a short label for the outcome of an operation, marking stale reads.
-fn outcome_word(model: &Model, operation: &OperationView) -> (String, Token) {
-    let (word, token) = response_word(operation);
-    if Sight::is_old(operation, &model.operations) {
-        (format!("{word}, stale"), Token::CopyLine)
-    } else {
-        (word, token)
     }
 }
 
@@ -314,7 +306,7 @@ fn quorum(scene: &Scene<'_>, operation: &OperationView) {
     let lanes = scene.lanes;
     let Some(lane) = operation.coordinator.as_ref().and_then(|node| scene.cast.node(node)) else { return };
     for vote in operation.votes.iter().filter(|vote| vote.decisive) {
-        if density::is_shown(lanes, vote.at) {
+        if lanes.shows(vote.at) {
             let at = lanes.place(vote.at, lane);
             let belongs = scene.emphasis.has_operation(operation);
             let opacity = if belongs { 1.0 } else { DIMMED };

@@ -4,24 +4,28 @@ use super::*;
 use crate::fixture::{Fixture, cluster, event, key, node};
 use crate::model::camera;
 use crate::views::spacetime::{under, unfolded};
+use crate::views::testing::{count, model_with};
+use quorate_core::event::MessageKind::{Gossip, Write};
 use quorate_core::event::{Event, EventKind, LossReason, MessageKind};
-use quorate_core::sim::player::Update;
 
 fn drawn(fixture: Fixture, events: Vec<Event>, selection: Selection) -> DrawList {
-    let mut model = Model::default();
-    model.absorb(Update::Frame(fixture.frame(events)), 0.0);
+    let mut model = model_with(fixture, events);
     model.selection = selection;
     let lanes = lanes_at(&model, 2_420);
     canvas_content(&model, &lanes).list
 }
 
+fn sent(message: MessageKind, number: u32, cause: Option<u32>, ms: u64, [from, to]: [&str; 2]) -> Event {
+    event(number, cause, ms, from, EventKind::Sent { to: node(to), message, key: None })
+}
+
+fn delivered(message: MessageKind, number: u32, cause: u32, ms: u64, [from, to]: [&str; 2]) -> Event {
+    event(number, Some(cause), ms, to, EventKind::Delivered { from: node(from), message })
+}
+
 fn lanes_at(model: &Model, ms: u64) -> Lanes {
     let now = Time::from_ms(ms);
     Lanes::new(816.0, 296.0, false, lane_count(model), now, Scale::of(model, now))
-}
-
-fn count(list: &DrawList, found: impl Fn(&Shape) -> bool) -> usize {
-    list.marks.iter().filter(|mark| found(&mark.shape)).count()
 }
 
 #[test]
@@ -36,10 +40,7 @@ fn every_node_and_client_has_a_lane_with_its_name() {
 #[test]
 fn evicted_messages_are_labelled() {
     let says_so = |messages: u32| {
-        let sent = |number| {
-            let kind = EventKind::Sent { to: node("B"), message: MessageKind::Gossip, key: None };
-            event(number, None, 2_410 + u64::from(number / 5_000), "A", kind)
-        };
+        let sent = |number| sent(Gossip, number, None, 2_410 + u64::from(number / 5_000), ["A", "B"]);
         let drawn = drawn(cluster(2), (1..=messages).map(sent).collect(), Selection::Nothing);
         drawn.words().any(|word| word == "Older messages are not kept.")
     };
@@ -49,7 +50,7 @@ fn evicted_messages_are_labelled() {
 
 #[test]
 fn a_message_is_a_line_whose_slope_is_its_latency() {
-    let lost = || cluster(2).message("A", "B", MessageKind::Write, 2_400, 2_410);
+    let lost = || cluster(2).message("A", "B", Write, 2_400, 2_410);
     let end = |list: &DrawList| {
         let glyph = list.marks.iter().find_map(|mark| match mark.shape {
             Shape::Glyph(_, at, _) | Shape::Cross(at, _) => Some(at),
@@ -98,7 +99,7 @@ fn an_operation_is_a_bar_with_its_outcome_and_its_quorum() {
 
 #[test]
 fn messages_unrelated_to_the_selected_key_are_dimmed() {
-    let fixture = || cluster(2).message("A", "B", MessageKind::Write, 2_400, 2_410);
+    let fixture = || cluster(2).message("A", "B", Write, 2_400, 2_410);
     let opacity = |selection| {
         let list = drawn(fixture(), vec![], selection);
         let head = list.marks.iter().find(|mark| matches!(mark.shape, Shape::Glyph(..)));
@@ -110,24 +111,16 @@ fn messages_unrelated_to_the_selected_key_are_dimmed() {
 
 #[test]
 fn the_causal_cone_of_the_focus_is_highlighted_and_the_rest_is_dimmed() {
-    let message = MessageKind::Write;
-    let sent = |number, cause, at, from, to| {
-        event(number, cause, at, from, EventKind::Sent { to: node(to), message, key: None })
-    };
-    let delivered = |number, cause, at, from, to| {
-        event(number, Some(cause), at, to, EventKind::Delivered { from: node(from), message })
-    };
     let events = vec![
-        sent(1, None, 2_390, "A", "B"),
-        sent(2, None, 2_391, "D", "E"),
-        delivered(3, 1, 2_395, "A", "B"),
-        sent(4, Some(3), 2_396, "B", "C"),
-        delivered(5, 2, 2_397, "D", "E"),
-        delivered(6, 4, 2_400, "B", "C"),
+        sent(Write, 1, None, 2_390, ["A", "B"]),
+        sent(Write, 2, None, 2_391, ["D", "E"]),
+        delivered(Write, 3, 1, 2_395, ["A", "B"]),
+        sent(Write, 4, Some(3), 2_396, ["B", "C"]),
+        delivered(Write, 5, 2, 2_397, ["D", "E"]),
+        delivered(Write, 6, 4, 2_400, ["B", "C"]),
     ];
     let middle = events.get(2).map(|event| event.id).expect("six events");
-    let mut model = Model::default();
-    model.absorb(Update::Frame(cluster(5).frame(events)), 0.0);
+    let mut model = model_with(cluster(5), events);
     let focus = camera::Change::Focus(Some(Selection::Event(middle)));
     model.camera.apply(focus, Time::from_ms(2_420), model.playback.speed);
     let list = canvas_content(&model, &lanes_at(&model, 2_420)).list;
@@ -138,10 +131,8 @@ fn the_causal_cone_of_the_focus_is_highlighted_and_the_rest_is_dimmed() {
 
 #[test]
 fn the_order_axis_folds_gossip_into_numbered_dots_unless_filtered() {
-    let message = MessageKind::Gossip;
-    let sent = |number, at| event(number, None, at, "A", EventKind::Sent { to: node("B"), message, key: None });
-    let delivered =
-        |number, at| event(number, Some(number - 1), at, "B", EventKind::Delivered { from: node("A"), message });
+    let sent = |number, at| sent(Gossip, number, None, at, ["A", "B"]);
+    let delivered = |number, at| delivered(Gossip, number, number - 1, at, ["A", "B"]);
     let events = vec![
         event(1, None, 2_300, "A", EventKind::Crashed),
         sent(2, 2_310),
@@ -150,8 +141,7 @@ fn the_order_axis_folds_gossip_into_numbered_dots_unless_filtered() {
         delivered(5, 2_322),
         sent(6, 2_330),
     ];
-    let mut model = Model::default();
-    model.absorb(Update::Frame(cluster(2).frame(events)), 0.0);
+    let mut model = model_with(cluster(2), events);
     let mut drawn = |filter: &str| {
         for change in [camera::Change::Axis(camera::Axis::Order), camera::Change::Filter(filter.into())] {
             model.camera.apply(change, Time::from_ms(2_420), model.playback.speed);
@@ -175,8 +165,7 @@ fn a_partition_hatches_the_lanes_of_the_smaller_side() {
 
 #[test]
 fn a_bar_is_hit_where_it_is_drawn() {
-    let mut model = Model::default();
-    model.absorb(Update::Frame(cluster(5).put(7, None).frame(vec![])), 0.0);
+    let model = model_with(cluster(5).put(7, None), vec![]);
     let lanes = lanes_at(&model, 2_420);
     let found = |lane| under(&model, &lanes, lanes.place(Time::from_ms(2_410), lane));
     assert_eq!((found(0.0), found(4.0)), (Some(Selection::Operation(7)), None));
@@ -184,17 +173,10 @@ fn a_bar_is_hit_where_it_is_drawn() {
 
 #[test]
 fn fifty_thousand_events_give_a_bounded_draw_list_and_a_total() {
-    let sent = |number: u32| {
-        let kind = EventKind::Sent { to: node("B"), message: MessageKind::Write, key: None };
-        event(number, None, 1_000 + u64::from(number) / 30, "A", kind)
-    };
-    let delivered = |number: u32| {
-        let kind = EventKind::Delivered { from: node("A"), message: MessageKind::Write };
-        event(number + 1, Some(number), 1_003 + u64::from(number) / 30, "B", kind)
-    };
+    let sent = |number: u32| sent(Write, number, None, 1_000 + u64::from(number) / 30, ["A", "B"]);
+    let delivered = |number: u32| delivered(Write, number + 1, number, 1_003 + u64::from(number) / 30, ["A", "B"]);
     let events = (1..50_000).step_by(2).flat_map(|number| [sent(number), delivered(number)]);
-    let mut model = Model::default();
-    model.absorb(Update::Frame(cluster(5).frame(events.collect())), 0.0);
+    let mut model = model_with(cluster(5), events.collect());
     assert_eq!(model.trace.log().len(), 50_000);
     let now = Time::from_ms(3_100);
     model.camera.apply(camera::Change::Zoom(0.01, 0.5), now, model.playback.speed);
@@ -211,13 +193,7 @@ fn in_a_large_cluster_notable_nodes_have_lanes_and_the_others_share_one() {
     let at_a = |ms| event(1, None, ms, "Z", EventKind::Crashed);
     for nodes in [40, 1_000] {
         let fixture = cluster(nodes).down("Z", quorate_core::view::ProcessState::Crashed);
-        let fixture = fixture.message("Z", "M1", MessageKind::Write, 2_400, 2_410).message(
-            "M1",
-            "L1",
-            MessageKind::Gossip,
-            2_400,
-            2_410,
-        );
+        let fixture = fixture.message("Z", "M1", Write, 2_400, 2_410).message("M1", "L1", Gossip, 2_400, 2_410);
         let list = drawn(fixture, vec![at_a(2_390)], Selection::Node(node("K")));
         let words: Vec<_> = list.words().collect();
         let more = format!("{} more", nodes - 9);

@@ -1,0 +1,25 @@
+//! Setup and queries that the tests of the views share.
+
+use std::time::Duration;
+
+use quorate_core::event::Event;
+use quorate_core::sim::player::Update;
+use quorate_core::sim::script::Instruction;
+
+use crate::fixture::Fixture;
+use crate::model::Model;
+use crate::render::draw_list::{DrawList, Shape};
+
+pub(super) fn model_with(fixture: Fixture, events: Vec<Event>) -> Model {
+    let mut model = Model::default();
+    model.absorb(Update::Frame(fixture.frame(events)), 0.0);
+    model
+}
+
+pub(super) const fn wait(ms: u64) -> Instruction {
+    Instruction::Wait(Duration::from_millis(ms))
+}
+
+pub(super) fn count(list: &DrawList, is: impl Fn(&Shape) -> bool) -> usize {
+    list.marks.iter().filter(|mark| is(&mark.shape)).count()
+}
