@@ -34,6 +34,12 @@ pub fn fit(text: &str, size: f64, weight: u16, width: f64) -> String {
     kept.chain(['…']).collect()
 }
 
+/// Returns the first wording that fits, or else the last one, shortened.
+pub(crate) fn best_fit<T: AsRef<str>>(wordings: &[T], size: f64, weight: u16, width: f64) -> String {
+    let fitting = wordings.iter().find(|text| text_width(text.as_ref(), size, weight) <= width);
+    fitting.or_else(|| wordings.last()).map(|text| fit(text.as_ref(), size, weight, width)).unwrap_or_default()
+}
+
 /// Yields the text, the font size and the bounding box of each label.
 pub(crate) fn text_areas(list: &DrawList) -> impl Iterator<Item = (&str, f64, Area)> {
     list.marks.iter().filter_map(|mark| {

@@ -111,3 +111,18 @@ fn every_drawing_has_messages_to_touch_and_only_while_they_are_in_flight() {
     }
     panic!("no message in {unseen:?}");
 }
+
+#[test]
+fn a_new_partition_removes_the_arrows_that_cross_it() {
+    for (stage, action) in [(Raft, Action::Elect { node: node("B") }), (Gossip, Action::Add)] {
+        let mut model = after(4, &[action], 200).model;
+        let crosses = |model: &Model| {
+            let sheet = (catalog::drawing(stage).expect("a drawing").draw)(model, SIZES[1], model.playback.now);
+            let mut links = sheet.spots.iter().filter(|spot| matches!(spot.selects, Selection::Link(..)));
+            links.any(|spot| spot.says.contains("→ B: ") && !spot.says.ends_with("in flight"))
+        };
+        assert!(crosses(&model), "{stage:?}");
+        model.view.links = crate::fixture::cluster(5).split(&[&["B"], &["A", "C", "D", "E"]]).view.links;
+        assert!(!crosses(&model), "{stage:?}");
+    }
+}

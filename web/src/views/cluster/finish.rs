@@ -17,6 +17,8 @@ impl<'a> Cluster<'a> {
         self.sheet.words.extend(faults.iter().map(|fault| format!("Network: {}.", fault.title())));
         self.labels.taken.extend(text_areas(&self.sheet.list).map(|(_, _, area)| area));
         let (mut top, mut captions) = (DrawList::default(), Vec::new());
+        // The arrow of a message from before a cut would seem to cross it.
+        self.messages.retain(|message| !message.is_outdated(self.model));
         self.draw_links(&faults, &mut captions);
         let borders = self.draw_partition(&faults, &mut captions);
         self.draw_messages(&mut top, &borders);

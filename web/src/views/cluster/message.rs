@@ -92,6 +92,13 @@ impl Message {
         [(one, other), (other, one)].contains(&(&self.from, &self.to))
     }
 
+    /// Returns true if it was delivered along a link that is now cut.
+    pub(super) fn is_outdated(&self, model: &Model) -> bool {
+        let (Endpoint::Node(from), Endpoint::Node(to)) = (&self.from, &self.to) else { return false };
+        let mut cuts = model.view.links.iter().filter(|link| link.cut);
+        self.state == State::Delivered && self.path.is_none() && cuts.any(|link| (&link.from, &link.to) == (from, to))
+    }
+
     pub(super) fn description(&self) -> String {
         let [from, to] = [&self.from, &self.to].map(endpoint_name);
         match (self.state, &self.label) {

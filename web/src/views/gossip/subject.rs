@@ -1,11 +1,17 @@
 //! `Subject`: the node that the view is about, and what the other nodes believe about it.
 
+use std::time::Duration;
+
 use quorate_core::id::NodeId;
+use quorate_core::membership::ChangeKind;
 use quorate_core::view::{MemberView, ProcessState};
 
 use super::rumour::{Receipt, Rumour, index_of};
 use crate::model::membership::SeenState;
 use crate::model::{Model, Selection, member};
+
+/// The time for which a suspicion, a death or a refutation counts as news.
+const NEWS_FOR: Duration = Duration::from_secs(10);
 
 /// The node that the view is about. Nodes are identified by their index in the cluster view.
 pub(super) struct Subject<'a> {
@@ -17,14 +23,21 @@ pub(super) struct Subject<'a> {
 
 impl<'a> Subject<'a> {
     /// Chooses the selected node, the one in focus, the one of the latest membership change, or else the first.
+    /// Acting on a node selects it, but the consequences may concern another: so a node without news yields.
     pub(super) fn of(model: &'a Model) -> Option<Self> {
         let selected = match &model.selection {
             Selection::Node(node) => Some(node),
             _ => None,
         };
-        let changed = model.trace.log().member_changes().rev().map(|(_, change)| &change.node);
+        let changes = || model.trace.log().member_changes().rev();
+        let recent = changes().take_while(|(event, _)| model.playback.now.since(event.at) < NEWS_FOR);
+        let news = recent.filter(|(_, change)| !matches!(change.kind, ChangeKind::Joined | ChangeKind::Updated));
+        let news: Vec<_> = news.map(|(_, change)| &change.node).collect();
+        let is_fixed = model.is_real || model.focus.step_start.is_some() || news.is_empty();
+        let chosen = selected.into_iter().chain(model.focus.nodes.first());
+        let chosen = chosen.filter(|node| is_fixed || !model.runs(node) || news.contains(node));
         let first = model.view.nodes.first().map(|first| &first.node);
-        let mut candidates = selected.into_iter().chain(model.focus.nodes.first()).chain(changed).chain(first);
+        let mut candidates = chosen.chain(changes().map(|(_, change)| &change.node)).chain(first);
         let index = candidates.find_map(|node| index_of(model, node))?;
         Some(Self { model, index, rumour: Rumour::about(model, index) })
     }

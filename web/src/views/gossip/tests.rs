@@ -111,9 +111,13 @@ fn the_subject_is_the_selected_node_or_the_one_in_focus_or_the_one_that_changed_
     model.absorb(Update::Frame(cluster(5).frame(vec![received(1, "A", "C", ChangeKind::Suspected, None)])), 0.0);
     assert_eq!(subject(&model), "C");
     model.focus.nodes = vec![node("D")];
+    assert_eq!(subject(&model), "C", "only C has news");
+    model.playback.now = Time::from_ms(20_000);
     assert_eq!(subject(&model), "D");
     model.selection = Selection::Node(node("E"));
     assert_eq!(subject(&model), "E");
+    model.playback.now = Time::from_ms(2_400);
+    assert_eq!(subject(&model), "C", "a selected node yields too");
     assert_eq!(sheet(&Model::default(), DESK).words, ["There are no nodes yet."]);
 }
 

@@ -1,11 +1,12 @@
 //! Draws the write set and the read set as bands under their nodes, and marks where they overlap.
 
-use super::layout::{Layout, Row, best_fit};
+use super::layout::{Layout, Row};
 use super::scene::Scene;
 use super::sets::{Progress, QuorumSet};
 use super::words;
 use crate::model::Selection;
 use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
+use crate::render::text_box::best_fit;
 use crate::text::format;
 use crate::views::common::sheet::{Sheet, Spot};
 
@@ -52,6 +53,8 @@ fn wordings(set: &QuorumSet<'_>) -> [String; 3] {
             [format!("{name} set, {letter} = {needed}"), format!("{name} set"), format!("{letter} = {needed}")]
         }
         Progress::Waiting => [format!("{name} set: {count} so far"), format!("{name}: {count}"), count],
+        // The coordinator can fail after it has enough responses.
+        Progress::Failed if set.members.len() >= needed => [format!("{name} unconfirmed"), "unconfirmed".into(), count],
         Progress::Failed => [format!("{name} failed: only {count}"), format!("No quorum: {count}"), count],
     }
 }

@@ -1,8 +1,8 @@
-//! Draws each client's last request and its response, above the node that received it.
+//! Draws each client's last request and its response, joined to the node that received it.
 
 use quorate_core::view::OperationView;
 
-use super::layout::{Layout, best_fit};
+use super::layout::Layout;
 use super::scene::{Response, Scene};
 use super::words;
 use crate::model::Selection;
@@ -11,6 +11,7 @@ use crate::render::area::{Area, spread};
 use crate::render::draw_list::{Point, Style, Token};
 use crate::render::labels::Line;
 use crate::render::path::Path;
+use crate::render::text_box::best_fit;
 use crate::text::format;
 use crate::views::cluster::{Cluster, Label, Message, Route, idle_clients};
 use crate::views::common::sheet::Spot;
@@ -21,8 +22,11 @@ pub(super) fn draw(cluster: &mut Cluster<'_>, scene: &Scene<'_>, layout: &Layout
     let active = scene.operations.iter().map(|last| (above(last).unwrap_or(layout.right), &*last.client, Some(*last)));
     let mut clients: Vec<_> = active.collect();
     for (index, name) in idle_clients(model).iter().enumerate() {
-        if clients.iter().all(|(_, other, _)| other != name) {
-            clients.push((layout.left + width * (0.2 + 0.3 * index as f64), name, None));
+        // A client that the viewer can use keeps its place.
+        let x = layout.left + width * (0.2 + 0.3 * index as f64);
+        match clients.iter_mut().find(|(_, other, _)| other == name) {
+            Some(client) => client.0 = x,
+            None => clients.push((x, name, None)),
         }
     }
     clients.sort_by(|a, b| a.0.total_cmp(&b.0).then(a.1.cmp(b.1)));

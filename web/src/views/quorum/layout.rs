@@ -8,7 +8,6 @@ use super::scene::Scene;
 use crate::model::Model;
 use crate::render::area::Area;
 use crate::render::draw_list::Point;
-use crate::render::text_box::{fit, text_width};
 use crate::views::cluster::Cluster;
 use crate::views::common::distinct::distinct_by;
 use crate::views::common::drawing::Size;
@@ -145,10 +144,4 @@ fn choose_columns<'a>(model: &'a Model, scene: &Scene<'_>, capacity: usize) -> V
     let mut columns: Vec<_> = model.view.nodes.iter().filter(|node| chosen.contains(&&node.node)).collect();
     columns.sort_by_key(|node| !scene.holdings.is_replica(&node.node));
     columns
-}
-
-/// Returns the first wording that fits, or else the last one, shortened.
-pub(super) fn best_fit<T: AsRef<str>>(wordings: &[T], size: f64, weight: u16, width: f64) -> String {
-    let fitting = wordings.iter().find(|text| text_width(text.as_ref(), size, weight) <= width);
-    fitting.or_else(|| wordings.last()).map(|text| fit(text.as_ref(), size, weight, width)).unwrap_or_default()
 }

@@ -17,14 +17,14 @@ mod words;
 
 use quorate_core::time::Time;
 
-use self::layout::{Layout, best_fit};
+use self::layout::Layout;
 use self::messages::Request;
 use self::scene::Scene;
 use crate::model::Model;
 use crate::model::faults::{self, Fault};
 use crate::model::focus::Layer;
 use crate::render::draw_list::{Align, DrawList, Token};
-use crate::render::text_box::{fit, text_width};
+use crate::render::text_box::{best_fit, fit, text_width};
 use crate::text::format;
 use crate::views::cluster::{Cluster, idle_clients};
 use crate::views::common::drawing::{Drawing, Size};

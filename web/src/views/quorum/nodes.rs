@@ -5,13 +5,13 @@ use quorate_core::sim::{Action, CrashEffect};
 use quorate_core::view::{NodeView, ProcessState};
 
 use super::holdings::{Freshness, Holding};
-use super::layout::{Layout, best_fit};
+use super::layout::Layout;
 use super::scene::Scene;
 use super::{CLIENTS, words};
 use crate::model::faults::Fault;
 use crate::model::{Model, Selection};
 use crate::render::draw_list::{Align, DrawList, Point, Style, Token};
-use crate::render::text_box::{fit, text_width};
+use crate::render::text_box::{best_fit, fit, text_width};
 use crate::text::format;
 use crate::views::cluster::{Cluster, Node, Route};
 use crate::views::common::sheet::Spot;

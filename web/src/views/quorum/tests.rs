@@ -8,7 +8,7 @@ use quorate_core::sim::player::Command;
 use quorate_core::sim::script::Instruction;
 use quorate_core::sim::{Action, ClientOperation, CrashEffect, RequestOptions, Setting};
 use quorate_core::time::Time;
-use quorate_core::view::{NodeView, ProcessState};
+use quorate_core::view::{NodeView, OutcomeView, ProcessState};
 
 use super::scene::Scene;
 use super::sets::Progress;
@@ -214,4 +214,18 @@ fn a_real_node_that_is_down_holds_nothing_known() {
 fn without_a_key_it_says_what_to_do() {
     let model = fixture::model(fixture::cluster(3));
     assert!(draw(&model, Size::default(), Time::ZERO).words[0].starts_with("Select"));
+}
+
+#[test]
+fn clients_keep_their_places_and_a_late_failure_is_no_missed_quorum() {
+    let sheet = |model: &Model| draw(model, SIZES[4], model.playback.now);
+    let clients = |model: &Model| {
+        let spots = sheet(model).spots.into_iter().filter(|spot| matches!(spot.selects, Selection::Client(_)));
+        Vec::from_iter(spots.map(|spot| (spot.middle().x.round(), spot.selects)))
+    };
+    let mut model = after_milk(vec![request("carol", "A", put("eggs", false), Some(1)), wait(50)]).model;
+    assert_eq!(clients(&model), clients(&after_milk(Vec::new()).model));
+    let failure = OutcomeView::Failed { code: "unreachable".into(), message: String::new() };
+    model.operations.values_mut().next_back().expect("Carol's write").outcome = Some(failure);
+    assert!(sheet(&model).list.words().any(|word| word == "Write unconfirmed"));
 }

@@ -5,10 +5,11 @@ use quorate_core::event::LossReason;
 use quorate_core::time::Time;
 use quorate_core::view::LinkView;
 
-use super::layout::{Layout, best_fit};
+use super::layout::Layout;
 use super::messages::{Delivery, Purpose, Request};
 use crate::render::draw_list::{Align, Point, Style, Token};
 use crate::render::path::Path;
+use crate::render::text_box::best_fit;
 use crate::views::cluster::{Cluster, Label, Message};
 
 /// For each lane, the distance of its branches from the centre of a disc, in radii. The client's line has the centre.

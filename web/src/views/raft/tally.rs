@@ -38,13 +38,10 @@ pub(super) fn tallies<'a>(group: &Group<'a>) -> Vec<Tally<'a>> {
     let mut campaigns = if focus.shows(&layers::VOTES) { group.election() } else { Vec::new() };
     // At full speed the next election follows within a second, and would hide why this one failed.
     if focus.step_start.is_none() && !campaigns.is_empty() && !campaigns.iter().any(|campaign| is_behind(campaign)) {
-        campaigns.splice(..0, group.campaigns().rfind(|campaign| is_behind(campaign)));
+        campaigns.extend(group.campaigns().rfind(|campaign| is_behind(campaign)));
     }
-    pending
-        .into_iter()
-        .chain(campaigns.into_iter().map(|campaign| of_campaign(group, campaign)))
-        .chain(committed)
-        .collect()
+    let campaigns = campaigns.into_iter().map(|campaign| of_campaign(group, campaign));
+    pending.into_iter().chain(campaigns).chain(committed).collect()
 }
 
 fn is_behind(campaign: &CampaignView) -> bool {
@@ -69,10 +66,19 @@ fn of_campaign<'a>(group: &Group<'_>, campaign: &'a CampaignView) -> Tally<'a> {
         (reasons.join("; "), Token::Lost)
     } else if campaign.is_won {
         (format!("a majority of {}", group.voters().count()), Token::Quorum)
+    } else if campaign.is_pre_vote {
+        (format!("a poll before it starts term {}", campaign.term), Token::Ink2)
     } else {
         ("no majority so far".into(), Token::Ink2)
     };
-    let title = format!("{candidate}, term {}: {votes}, {result}", campaign.term);
+    // A pre-vote is for the term after the one in the candidate's caption.
+    let state = group.view.member(candidate).filter(|state| state.role != RaftRole::Follower);
+    let is_over = state.is_none_or(|state| state.term + u64::from(campaign.is_pre_vote) != campaign.term);
+    let title = match (is_over && group.model.focus.step_start.is_none(), campaign.is_pre_vote) {
+        (true, _) => format!("{candidate}, earlier: {votes}, {result}"),
+        (false, true) => format!("{candidate}: {votes}, {result}"),
+        (false, false) => format!("{candidate}, term {}: {votes}, {result}", campaign.term),
+    };
     Tally { supporters, refused: refusals.len(), title, detail, colour }
 }
 

@@ -35,7 +35,7 @@ fn run_until(world: &mut World, condition: impl Fn(&ClusterView) -> bool) {
     let deadline = world.now() + Duration::from_secs(30);
     while !condition(&world.view()) {
         assert!(world.now() < deadline, "the condition did not become true: {:?}", world.view().strong);
-        world.run_until(world.now() + Duration::from_millis(10));
+        world.run_until(world.now() + Duration::from_millis(2));
     }
 }
 
@@ -105,6 +105,8 @@ fn a_follower_starts_its_pre_vote_when_its_timer_expires() {
     let started: Vec<_> = activity(&view).campaigns.iter().map(|one| (&one.candidate, one.started_at)).collect();
     assert_eq!(started, [(&first.node, first.due_at)]);
     assert!(shows(&world, "pre-vote, term 1") && shows(&world, "crashed"));
+    run_until(&mut world, |view| activity(view).campaigns[0].ballots.iter().any(|ballot| ballot.decision.is_some()));
+    assert!(shows(&world, &format!("{}: 1 pre-vote, 2 needed", first.node)), "no term that it is not in yet");
 }
 
 #[test]
@@ -151,6 +153,8 @@ fn a_refusal_stays_visible_after_the_next_election() {
     assert_readable(&model(&world));
     world.run_until(world.now() + Duration::from_secs(4));
     assert!(shows(&world, "B and C refused: E’s log is behind"), "{:?}", sheet(&model(&world), SIZES[5]).words);
+    let words = sheet(&model(&world), SIZES[1]).words;
+    assert!(words[1].starts_with("B, term 3") && words[2].starts_with("E, earlier"), "{words:?}");
     assert_eq!(fact(&world, "log.A"), "lock=Alice", "a crashed member keeps its log");
 }
 

@@ -27,7 +27,9 @@ pub(super) fn draw(cluster: &mut Cluster<'_>, layout: &Layout) {
     for (holder, (owner, count)) in hints.filter(|(_, (_, count))| **count > 0).take(HINT_LINES_MAX) {
         let label = Label::Beside(format!("{} for {owner}", format::count(*count, "hint")), Token::Ink2);
         let style = Style::stroke(Token::Ink2, 1.4).dashed(&[6.0, 4.0]);
-        cluster.messages.push(Message::delivered(holder, owner, style, label));
+        // With a path of its own, it also points across a cut.
+        let hint = Message::delivered(holder, owner, style, label);
+        cluster.messages.push(Message { path: cluster.path(&hint.from, &hint.to), ..hint });
     }
     if !cluster.traffic(|arrow| shows_message(model, arrow.kind)) {
         return draw_load(cluster, layout);

@@ -12,7 +12,7 @@ use crate::model::ttl::TtlState;
 use crate::model::{Model, Selection};
 use crate::render::area::Area;
 use crate::render::draw_list::{Align, DrawList, Point, Style, Token};
-use crate::render::text_box::{fit, text_width};
+use crate::render::text_box::{best_fit, fit, text_width};
 use crate::text::format;
 use crate::views::cluster::Cluster;
 use crate::views::common::sheet::{Sheet, Spot};
@@ -230,11 +230,10 @@ fn draw_captions(
         (false, true) => ("no known holder".into(), Token::Ink3),
     };
     line(card.bottom() + 0.85 * font, &status, ink);
-    let clients = history.clients_at(version);
-    if let (true, [first, others @ ..]) = (has_contexts, &clients[..]) {
-        let all = format!("context of {}", clients.join(", "));
-        let fits = others.is_empty() || text_width(&all, font, 400) <= card.width;
-        let text = if fits { all } else { format!("context of {first} +{}", others.len()) };
+    let clients = history.clients_at(version).join(", ");
+    if has_contexts && !clients.is_empty() {
+        let wordings = [format!("context of {clients}"), format!("{clients} saw it"), clients];
+        let text = best_fit(&wordings, font, 400, card.width);
         line(card.bottom() + (0.85 + LINE) * font, &text, Token::Quorum);
     }
 }

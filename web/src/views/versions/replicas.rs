@@ -107,7 +107,7 @@ impl Scene<'_> {
         }
     }
 
-    /// Draws the clients that can act, or else those of this step, each beside its last node if that row is free.
+    /// Draws the clients that can act in fixed rows, or else those of this step beside their last nodes if possible.
     fn draw_clients(&self, cluster: &mut Cluster<'_>) {
         let operations = self.model.operations.values().rev().filter(|other| other.is_of(&self.history.key.key));
         let active = operations.clone().filter(|other| other.started_at >= self.since).map(|other| &*other.client);
@@ -117,7 +117,8 @@ impl Scene<'_> {
         for name in names.into_iter().take(REPLICAS_MAX) {
             let own = operations.clone().filter(|other| other.client == name);
             let used = own.clone().next().map(|latest| &latest.node);
-            let row = free.remove(free.iter().position(|row| self.nodes.get(*row).copied() == used).unwrap_or(0));
+            let beside = free.iter().position(|row| idle.is_empty() && self.nodes.get(*row).copied() == used);
+            let row = free.remove(beside.unwrap_or(0));
             let recent = own.clone().filter(|other| other.started_at >= self.since);
             let read = recent.clone().find(|other| other.operation == OperationKind::Get);
             let write = recent.clone().find(|other| other.operation != OperationKind::Get);

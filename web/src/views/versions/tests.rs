@@ -8,7 +8,7 @@ use quorate_core::event::{Event, EventKind, OperationKind};
 use quorate_core::id::ActorId;
 use quorate_core::sim::player::Update;
 use quorate_core::sim::{Action, ClientOperation, RequestOptions, Setting, World, node_name};
-use quorate_core::view::{KeyView, PartKind, ReplicaView, VersionView};
+use quorate_core::view::{KeyView, OperationView, PartKind, ReplicaView, VersionView};
 
 use super::comparison::{Sign, Verdict};
 use super::history::Content;
@@ -245,6 +245,8 @@ fn holders_stale_replicas_and_contexts_are_named() {
     );
     let labels: BTreeSet<_> = sheet.list.words().collect();
     assert!(labels.is_superset(&["held by A, C", "stale on B", "context of alice"].into()), "{labels:?}");
+    model.operations.insert(8, OperationView { id: 8, client: "carol".into(), ..model.operations[&7].clone() });
+    assert!(draw(&model, DESKTOP, model.playback.now).list.words().any(|word| word == "alice, carol saw it"));
 }
 
 #[test]
