@@ -139,7 +139,7 @@ describe("merkle", () => {
       await page.locator(".sheet-choice select").last().selectOption("7");
       await about(page, "Slice 7: C and D agree");
       await cursor(page).focus();
-      await walk(page, "ArrowUp", "C, slice 7");
+      await walk(page, "ArrowUp", "C, the root");
     }));
 });
 

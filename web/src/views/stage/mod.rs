@@ -93,21 +93,12 @@ impl Component for Stage {
             }
             Msg::Pointer(event) => return self.point(props, &event),
             Msg::Click(event) => self.click(props, &event),
-            Msg::Focus(id) => self.cursor = id.or(self.cursor.take()),
-            // On a busy page the focus lags behind the cursor.
-            Msg::Key(key) if key == " " => {
-                if let Some((Selection::Node(node), _)) = &self.cursor {
-                    props.tell.emit(ViewMsg::ToggleMark(node.clone()));
-                }
-            }
+            Msg::Focus(None) => {}
+            Msg::Focus(id) => (self.cursor, self.hovered, self.mouse) = (id, None, None),
             Msg::Key(key) => {
                 let listed = spots::listed(&self.sheet, &props.snapshot.model.borrow());
-                let goal = self.tab_stop(&listed).and_then(|from| spots::after_key(&self.sheet, &listed, from, &key));
+                let goal = self.tab_stop(&listed).and_then(|from| self.sheet.beside(from, &key));
                 (self.cursor, self.hovered, self.mouse) = (goal.map(|goal| spots::id(&self.sheet, goal)), None, None);
-                // A busy page postpones `rendered`, so a spot that has an element gets the focus now.
-                if let Some(at) = listed.iter().position(|index| Some(*index) == goal) {
-                    drop(self.element(&format!(".spot:nth-child({})", at + 1)).map(|spot| spot.focus()));
-                }
             }
             Msg::Activate(id) => self.activate(props, self.spot(&id).cloned()),
             Msg::Close => (self.menu, self.hovered) = (None, None),
@@ -182,11 +173,18 @@ impl Stage {
             let (spot, id) = (&self.sheet.spots[index], spots::id(&self.sheet, index));
             let (key, focused) = (format!("{id:?}"), id.clone());
             let node = if let (Selection::Node(node), 0) = &id { Some(node.clone()) } else { None };
-            let is_node = node.is_some();
+            let (marked, tell, is_listed) = (node.clone(), context.props().tell.clone(), listed.contains(&index));
+            // A busy page postpones messages, so keys take effect here: otherwise a later shortcut would overtake them.
             let onkeydown = on.batch_callback(move |event: KeyboardEvent| {
-                let key = event.key();
-                let is_handled = key.starts_with("Arrow") || key == "Home" || key == "End" || (is_node && key == " ");
-                is_handled.then(|| event.prevent_default()).map(|()| Msg::Key(key))
+                let (key, mut msg) = (event.key(), None);
+                match (spots::after_key(&event.target_unchecked_into(), is_listed, &key), &marked) {
+                    (Some(goal), _) => drop(goal.unchecked_into::<HtmlElement>().focus()),
+                    (_, Some(node)) if key == " " => tell.emit(ViewMsg::ToggleMark(node.clone())),
+                    _ if key.starts_with("Arrow") || key == "End" => msg = Some(Msg::Key(key)),
+                    _ => return None,
+                }
+                event.prevent_default();
+                msg
             });
             let class = classes!("spot", node.as_ref().and_then(|_| spots::node_classes(model, &spot.selects)));
             let title = menu::title(model, &spot.selects);
@@ -284,7 +282,7 @@ impl Stage {
                 props.tell.emit(ViewMsg::Mark(nodes));
             }
             (_, Some(Spot { selects: Selection::Node(node), .. })) if is_marking => {
-                props.tell.emit(ViewMsg::ToggleMark(node))
+                props.tell.emit(ViewMsg::ToggleMark(node));
             }
             (_, spot) => self.activate(props, spot),
         }

@@ -1,5 +1,6 @@
 //! The spots of a drawing as parts of the page: their identity, keyboard order and appearance.
 
+use web_sys::Element;
 use yew::prelude::*;
 
 use crate::model::faults::HostFault;
@@ -37,12 +38,13 @@ pub(super) fn listed(sheet: &Sheet, model: &Model) -> Vec<usize> {
 }
 
 /// Returns the spot that a key moves to. Left and right cycle through the listed spots, so that none is out of reach.
-pub(super) fn after_key(sheet: &Sheet, listed: &[usize], from: usize, key: &str) -> Option<usize> {
-    match (key, listed.iter().position(|index| *index == from)) {
-        ("ArrowRight", Some(at)) => Some(listed[(at + 1) % listed.len()]),
-        ("ArrowLeft", Some(at)) => Some(listed[(at + listed.len() - 1) % listed.len()]),
-        ("Home", _) if !listed.is_empty() => Some(listed[0]),
-        _ => sheet.beside(from, key),
+pub(super) fn after_key(from: &Element, is_listed: bool, key: &str) -> Option<Element> {
+    let all = from.parent_element()?;
+    match key {
+        "ArrowRight" if is_listed => from.next_element_sibling().or_else(|| all.first_element_child()),
+        "ArrowLeft" if is_listed => from.previous_element_sibling().or_else(|| all.last_element_child()),
+        "Home" => all.first_element_child(),
+        _ => None,
     }
 }
 
