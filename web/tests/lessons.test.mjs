@@ -61,7 +61,8 @@ async function send(page, client, via, value) {
   const before = await row.elementHandles();
   await request(page, client, value ? "Write" : "Read", { via, value });
   await page.waitForFunction(([old]) => document.querySelector(".console .history li:last-child") !== (old ?? null), before);
-  await row.locator(".outcome:not(.open)").waitFor({ state: "attached" });
+  // Time stops at the goal, which may precede the response.
+  await row.locator(".outcome:not(.open)").or(solved(page)).first().waitFor({ state: "attached" });
 }
 
 const tap = (page, name) => page.locator(".frame-controls").getByRole("button", { name }).tap();
